@@ -337,13 +337,14 @@ static void a_forked_child_does_not_affect_the_parents_broker(void **state) {
     /* The parent's acquire, lock and connections are unaffected. */
     assert_int_equal(__atomic_load_n(&pending.has_ended, __ATOMIC_ACQUIRE), 0);
     assert_int_equal(__atomic_load_n(&server->release_count, __ATOMIC_RELAXED), before);
-    __atomic_store_n(&server->is_silent, 0, __ATOMIC_RELAXED);
     assert_int_equal(ticketing_release(ticket), TICKETING_OK);
     ticketing_ticket_free(ticket);
     ticketing_operation_cancel(operation);
     ticketing_operation_free(operation);
     ticketing_broker_free(broker);
     ticketing_broker_free(polled);
+    /* Only now: the server may read the pending acquire late, and must not grant it. */
+    __atomic_store_n(&server->is_silent, 0, __ATOMIC_RELAXED);
 }
 
 /* Runs one iteration of an event loop. */
