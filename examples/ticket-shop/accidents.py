@@ -9,13 +9,19 @@ import web
 
 def plan(processes, program, bank, has_cluster):
     """Yield each accident: the number of seats sold before it, its description, its function."""
-    yield 25, "shop 2 is killed", lambda: processes.kill("shop 2")
+    yield 10, "shop 2 is killed", lambda: processes.kill("shop 2")
     if has_cluster:
         leader = server.leader(processes, program)
         text = f"the leader of the lock servers ({leader}) is killed"
-        yield 40, text, lambda: processes.kill(leader)
-    yield 55, "shop 3 is frozen", lambda: freeze(processes, "shop 3", bank)
+        yield 20, text, lambda: processes.kill(leader)
+    yield 30, "shop 3 is frozen", lambda: freeze(processes, "shop 3", bank)
     yield 100, "shop 3 goes on", lambda: processes.thaw("shop 3")
+
+
+def sold_count():
+    """Count the sold seats. The shops are too busy to answer in time for an accident."""
+    with database.transaction() as execute:
+        return execute("SELECT count(buyer) FROM seats").fetchone()[0]
 
 
 def freeze(processes, shop, bank):

@@ -46,18 +46,20 @@ class Buyer(threading.Thread):
             time.sleep(1)  # As the header Retry-After says.
 
 
-def sell_out(shops, accidents):
+def sell_out(shops, accidents, sold_count):
     """Run the buyers until all seats are sold. `accidents` are those of accidents.plan."""
     begin = time.monotonic()
     buyers = [Buyer(number, shops) for number in range(BUYER_COUNT)]
     print(f"{BUYER_COUNT} buyers want {len(hall(shops))} seats.", flush=True)
-    for buyer in buyers:
-        buyer.start()
+    # The first accidents happen before all buyers are there.
+    doors = threading.Thread(target=lambda: [buyer.start() for buyer in buyers], daemon=True)
+    doors.start()
     for count, text, happen in accidents:
-        while (sold := sum(seat["sold"] for seat in hall(shops))) < count:
+        while (sold := sold_count()) < count:
             time.sleep(0.02)
         happen()
         print(f"{sold:5} seats sold after {time.monotonic() - begin:4.1f} s: {text}", flush=True)
+    doors.join()
     for buyer in buyers:
         buyer.join()
     return buyers

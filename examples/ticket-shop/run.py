@@ -96,7 +96,9 @@ def main():
 
         bank = os.environ["SHOP_BANK"]
         trouble = accidents.plan(processes, program, bank, chosen.cluster)
-        buyers = load.sell_out(shops, [] if chosen.without_locks else trouble)
+        if chosen.without_locks:
+            trouble = []
+        buyers = load.sell_out(shops, trouble, accidents.sold_count)
         payments = load.settled(bank) if chosen.worker else None
         is_right = load.report(buyers, load.hall(shops), payments)
         sys.exit(0 if is_right else 1)
