@@ -9,7 +9,7 @@ use ticketing_auth::TokenSet;
 use ticketing_client::{Broker, Tls};
 
 /// Holds the token. There is no flag for it, because other users can see command lines.
-const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
+pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]

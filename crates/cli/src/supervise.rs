@@ -3,6 +3,7 @@
 use crate::exit::{CANNOT_START, Failure, INTERNAL, NOT_FOUND};
 use crate::group::Group;
 use crate::messages::Messages;
+use crate::settings::TOKEN_VARIABLE;
 use crate::signals::Signals;
 use crate::sys;
 use std::ffi::OsString;
@@ -16,6 +17,10 @@ use tokio::time::{Instant, sleep_until};
 pub(crate) const KILL_MARGIN: Duration = Duration::from_millis(100);
 /// Time for killed processes to disappear.
 const KILLED_WINDOW: Duration = Duration::from_secs(1);
+
+/// Variables with tokens, of this program and of a server that shares its environment. The command
+/// does not get them, because its own children and its crash reports would have them too.
+const SECRETS: [&str; 2] = [TOKEN_VARIABLE, "TICKETING_PEER_TOKEN"];
 
 /// When the command gets TERM and KILL.
 #[derive(Clone, Copy)]
@@ -168,6 +173,9 @@ impl Supervisor<'_> {
 fn start(command: &[OsString], variables: [(&str, String); 2]) -> Result<Child, Failure> {
     let (program, arguments) = command.split_first().expect("the command line requires one");
     let mut command = Command::new(program);
+    for name in SECRETS {
+        command.env_remove(name);
+    }
     command.args(arguments).envs(variables).process_group(0);
     sys::kill_with_parent(&mut command);
     command.spawn().map_err(|error| {

@@ -11,9 +11,10 @@ use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
 use ticketing_test_models::servers::{Act, Peer, Request, Server};
 use ticketing_test_servers::free_address;
-use ticketing_wire_codec::{ErrorCode, Reply};
+use ticketing_wire_codec::{ErrorCode, Mode, Reply};
 use tokio::net::{TcpListener, TcpStream};
 
 fn grant(_: &Request) -> Act {
@@ -45,6 +46,29 @@ async fn the_command_runs_with_its_input_output_variables_and_exit_code() {
     assert_eq!(server.opcodes(), "AR");
     assert_eq!((&*requests[0].keys, requests[0].terms), (&["k".to_owned()][..], Some((5, 60))));
     assert_eq!((&*requests[1].keys, requests[1].token), (&["k".to_owned()][..], Some(41)));
+}
+
+#[tokio::test]
+async fn the_command_does_not_inherit_tokens() {
+    const TOKEN: &str = "a token of this test";
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port");
+    let address = listener.local_addr().expect("bound");
+    tokio::spawn(async move {
+        let token = ClientToken::new(TOKEN.as_bytes()).expect("a valid token");
+        while let Ok((stream, _)) = listener.accept().await {
+            let token = token.clone();
+            tokio::spawn(async move {
+                let peer = Peer::accept_as(stream, Mode::Single, &SINGLE_FINGERPRINT, &token);
+                peer.await.serve(41).await
+            });
+        }
+    });
+    let mut command = ticketing(address, &["lock", "k", "--", "env"]);
+    command.env("TICKETING_TOKEN", TOKEN).env("TICKETING_PEER_TOKEN", TOKEN);
+    let output = output(command).await;
+    assert_eq!(code(&output), 0, "{output:?}");
+    assert!(stdout(&output).contains("TICKETING_FENCING_TOKEN=41\n"), "{output:?}");
+    assert!(!stdout(&output).contains(TOKEN), "{output:?}");
 }
 
 /// Grants an acquire after it has confirmed that it was not granted for about 2 s.
