@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-packages="iproute2 mariadb-server openssl postgresql python3-venv"
+packages="curl iproute2 mariadb-server openssl postgresql python3-venv"
 dpkg -s $packages >/dev/null 2>&1 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends $packages; }
 tools="${CI_TOOLS:-$PWD/target/ci-tools}"
 [ -x "$tools/handbook/bin/moto_server" ] || {

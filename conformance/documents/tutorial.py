@@ -69,8 +69,8 @@ def check_sale(command, shown):
         assert count(done.stdout, "seats are sold more than once") > 0
         return
     assert done.returncode == 0, done.stdout
-    assert count(done.stdout, "requests were cut off") > 0, "the kill hit no sale"
-    assert count(done.stdout, "late sales") > 0, "the fencing rule had nothing to refuse"
+    assert count(done.stdout, "requests were cut off") > 0, done.stdout
+    assert count(done.stdout, "late sales") > 0, done.stdout
 
 
 def check_shop(command, shown):

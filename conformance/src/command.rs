@@ -7,6 +7,7 @@ use crate::scenario::{Group, Scenario};
 use crate::vectors::Vectors;
 use crate::{bench, clock, documents, groups, live, losses, packages, readme, registry, runner};
 use clap::Parser;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -40,6 +41,16 @@ struct Options {
     /// Instead, kill leaders, cut connections and cancel calls under load, in this many rounds.
     #[arg(long, value_name = "ROUNDS", conflicts_with_all = ["live", "bench"])]
     losses: Option<usize>,
+    /// Instead, restart a single server under load, this many times in order and more often by
+    /// killing it.
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["live", "bench", "losses"])]
+    restarts: Option<NonZeroUsize>,
+    /// With `--restarts`, also begin with this server program of an earlier version.
+    #[arg(long, value_name = "PROGRAM", requires = "restarts")]
+    previous: Option<PathBuf>,
+    /// With `--live`, `--losses` or `--restarts`, use the drivers that an earlier run has built.
+    #[arg(long)]
+    no_build: bool,
     /// Instead, install each language's package from this directory, and run its README's examples.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["live", "bench"])]
     packages: Option<PathBuf>,
@@ -107,6 +118,9 @@ async fn run(options: &Options) -> Result<bool, String> {
     }
     if let Some(rounds) = options.losses {
         return run_losses(options, rounds).await;
+    }
+    if let Some(count) = options.restarts {
+        return run_restarts(options, count.get()).await;
     }
     let languages = chosen_languages(options)?;
     let mut rows = build(&languages).await;
@@ -215,6 +229,9 @@ async fn measure(options: &Options) -> Result<bool, String> {
 
 /// Builds the drivers that have to work together. Returns whether none is missing.
 async fn build_available(options: &Options) -> Result<(Vec<Language>, bool), String> {
+    if options.no_build {
+        return Ok((chosen_languages(options)?, true));
+    }
     let mut available = Vec::new();
     let mut is_good = true;
     for language in chosen_languages(options)? {
@@ -239,6 +256,15 @@ async fn run_losses(options: &Options, rounds: usize) -> Result<bool, String> {
     let (available, is_good) = build_available(options).await?;
     let report = |line| println!("losses: {line}");
     losses::judge(&available, rounds, report).await.map_err(|failure| failure.to_string())?;
+    Ok(is_good)
+}
+
+/// Runs all clients while their server is restarted.
+async fn run_restarts(options: &Options, count: usize) -> Result<bool, String> {
+    let (available, is_good) = build_available(options).await?;
+    let report = |line| println!("restarts: {line}");
+    let judged = losses::judge_restarts(&available, count, options.previous.as_deref(), report);
+    judged.await.map_err(|failure| failure.to_string())?;
     Ok(is_good)
 }
 

@@ -7,7 +7,7 @@ use crate::driver::{Driver, Pending};
 use crate::failure::{Check, Failure, fail, same};
 use crate::registry::Language;
 use crate::scenario::{Broker, TestContext, options_of};
-use crate::server_process::ServerProcess;
+use crate::server_process::{ServerProcess, fast_directory};
 use crate::tls::Authority;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -203,7 +203,7 @@ async fn contend(
     warm_up: Duration,
     failures: &mut Vec<Failure>,
 ) -> Check<BTreeMap<String, Vec<u64>>> {
-    let directory = tempfile::tempdir()?;
+    let directory = fast_directory()?;
     let start = clock::now() + warm_up;
     let end = start + COUNTED;
     let mut callers = JoinSet::new();
@@ -252,13 +252,13 @@ async fn contend(
 fn unfair(shares: &BTreeMap<String, Vec<u64>>, key: usize) -> Vec<Failure> {
     let sum: u64 = shares.values().map(|counts| counts[key]).sum();
     let equal = sum as f64 / shares.len().max(1) as f64;
+    // The counted time ends within a turn of all callers. That matters if there were few turns.
+    let tolerance = (equal * SHARE_TOLERANCE).max(CALLER_COUNT as f64);
     shares
         .iter()
-        .filter(|(_, counts)| {
-            (counts[key] as f64 - equal).abs() > equal * SHARE_TOLERANCE || counts[key] == 0
-        })
+        .filter(|(_, counts)| (counts[key] as f64 - equal).abs() > tolerance || counts[key] == 0)
         .map(|(name, counts)| Failure {
-            expected: format!("{name}: {equal:.0} grants of key {key}, within 10 %"),
+            expected: format!("{name}: {equal:.0} grants of key {key}, ± {tolerance:.0}"),
             seen: counts[key].to_string(),
         })
         .collect()
@@ -335,6 +335,12 @@ mod tests {
         assert!(unfair(&shares(95), 0).is_empty());
         assert_eq!(unfair(&shares(50), 0).len(), 2);
         assert!(!unfair(&shares(0), 0).is_empty());
+    }
+
+    #[test]
+    fn an_incomplete_turn_is_fair() {
+        let shares = BTreeMap::from([("go".to_owned(), vec![8]), ("c".to_owned(), vec![12])]);
+        assert!(unfair(&shares, 0).is_empty());
     }
 
     #[tokio::test]

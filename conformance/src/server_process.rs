@@ -4,7 +4,7 @@ use crate::limits::STEP_LIMIT;
 use crate::program::{self, program};
 use std::ffi::OsStr;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use ticketing_test_servers::Process;
@@ -48,21 +48,31 @@ async fn build(profile: Profile) -> Result<PathBuf, String> {
 impl ServerProcess {
     /// Starts a server on a free port.
     pub async fn start(arguments: &[&str]) -> Result<Self, String> {
-        Self::run(Profile::Debug, ANY_PORT, arguments).await
+        Self::run(server_binary(Profile::Debug).await?, ANY_PORT, arguments).await
     }
 
     /// Starts a server for measurements on a free port.
     pub(crate) async fn start_for_measuring() -> Result<Self, String> {
-        Self::run(Profile::Dist, ANY_PORT, &[]).await
+        Self::run(server_binary(Profile::Dist).await?, ANY_PORT, &[]).await
     }
 
     /// Starts a server at an address.
     pub async fn start_at(address: SocketAddr, arguments: &[&str]) -> Result<Self, String> {
-        Self::run(Profile::Debug, &address.to_string(), arguments).await
+        let program = server_binary(Profile::Debug).await?;
+        Self::start_program(&program, address, arguments).await
     }
 
-    async fn run(profile: Profile, address: &str, arguments: &[&str]) -> Result<Self, String> {
-        let mut command = Command::new(server_binary(profile).await?);
+    /// Starts another server program at an address.
+    pub(crate) async fn start_program(
+        program: &Path,
+        address: SocketAddr,
+        arguments: &[&str],
+    ) -> Result<Self, String> {
+        Self::run(program.to_owned(), &address.to_string(), arguments).await
+    }
+
+    async fn run(program: PathBuf, address: &str, arguments: &[&str]) -> Result<Self, String> {
+        let mut command = Command::new(program);
         command.args(["--listen", address, "--log", "warn"]).args(arguments);
         for (name, _) in std::env::vars_os() {
             if is_server_setting(&name) {
@@ -104,4 +114,10 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 fn is_server_setting(name: &OsStr) -> bool {
     name.to_str().is_some_and(|name| name.starts_with("TICKETING_"))
+}
+
+/// In memory if possible, so that the disk accesses of other programs do not count. On a busy disk,
+/// one write can take seconds.
+pub(crate) fn fast_directory() -> std::io::Result<tempfile::TempDir> {
+    tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())
 }

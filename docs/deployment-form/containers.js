@@ -7,6 +7,7 @@
   const OPEN_FILES = 20000;
   /** Paths in the container. */
   const PATHS = {
+    secrets: "/run/secrets",
     token: "/run/secrets/token",
     peerToken: "/run/secrets/peer-token",
     state: "/var/lib/ticketing",
@@ -36,11 +37,14 @@
     return ports.map((port) => `${port}:${port}`);
   };
 
-  /** The image's user must be able to read the secrets. Other users of the machine cannot enter their directory. */
+  /**
+   * The image's user must be able to read the secrets. Other users of the machine cannot enter the directory around them.
+   * The containers mount the whole directory: a file mounted alone would stay the old one after it is replaced.
+   */
   const inDirectory = (plan, rest) => `(
   umask 022
-  mkdir -p ~/ticketing-server && cd ~/ticketing-server && chmod 700 . || exit
-${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > ${name}\n`)}${rest})
+  mkdir -p ~/ticketing-server/secrets && cd ~/ticketing-server && chmod 700 . || exit
+${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${name}\n`)}${rest})
 `;
 
   const dockerText = (plan, node) => {
@@ -49,7 +53,7 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > ${name}\n`
       `--read-only --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=${OPEN_FILES}`,
       `--tmpfs ${SOCKET_DIRECTORY}`,
       ...publishedPorts(plan, node).map((port) => `--publish ${port}`),
-      ...Object.keys(secretFiles(plan)).map((name) => `--volume "$PWD/${name}:/run/secrets/${name}:ro"`),
+      `--volume "$PWD/secrets:${PATHS.secrets}:ro"`,
       `--volume ticketing-${stateName(plan, node)}:${PATHS.state}`,
       ...Object.entries(settings(plan, node)).map(([name, value]) => `--env ${quoted(`${name}=${value}`)}`),
     ];
@@ -60,7 +64,7 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > ${name}\n`
     `[${publishedPorts(plan, node)
       .map((port) => `"${port}"`)
       .join(", ")}]`;
-  const volumeList = (plan, node) => `["${stateName(plan, node)}:${PATHS.state}"]`;
+  const volumeList = (plan, node) => `["./secrets:${PATHS.secrets}:ro", "${stateName(plan, node)}:${PATHS.state}"]`;
 
   /** The first service of a file. The others refer to its anchors. */
   const composeFirst = (plan, node, [service, environment]) => `  ${serviceName(plan, node)}:${service}
@@ -73,7 +77,6 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > ${name}\n`
     tmpfs: ["${SOCKET_DIRECTORY}"]
     ports: ${portList(plan, node)}
     volumes: ${volumeList(plan, node)}
-    secrets: [${Object.keys(secretFiles(plan)).join(", ")}]
     environment:${environment}
 ${textOfEach(settings(plan, node), (name, value) => `      ${name}: "${value}"\n`)}    healthcheck:
       test: ["CMD", "/ticketing-server", "status"]
@@ -95,9 +98,8 @@ ${textOfEach(settings(plan, node), (name, value) => `      ${name}: "${value}"\n
     const [first, ...others] = nodes;
     const anchors = others.length > 0 ? [" &node", " &settings"] : ["", ""];
     const services = composeFirst(plan, first, anchors) + others.map((node) => composeNext(plan, node)).join("");
-    const secrets = textOfEach(secretFiles(plan), (name) => `  ${name}: { file: ./${name} }\n`);
     const volumes = nodes.map((node) => `  ${stateName(plan, node)}:\n`).join("");
-    const file = `services:\n${services}secrets:\n${secrets}volumes:\n${volumes}`;
+    const file = `services:\n${services}volumes:\n${volumes}`;
     return inDirectory(plan, `  cat > compose.yaml <<'END'\n${file}END\n  docker compose up --detach\n`);
   };
 

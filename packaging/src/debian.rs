@@ -67,6 +67,9 @@ fn files(release: &Release, programs: &Programs, documents: &Documents) -> Resul
         let path = format!("usr/share/{place}/{}", completion.file_name);
         tree.add(&path, DATA, completion.script.clone());
     }
+    for (name, content) in &documents.monitoring {
+        tree.add(&format!("usr/share/{NAME}/monitoring/{name}"), DATA, content.clone());
+    }
     for (name, content) in &documents.licences {
         tree.add(&format!("{DOCUMENTS}/{name}.gz"), DATA, gzip(content)?);
     }

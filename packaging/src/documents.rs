@@ -1,4 +1,4 @@
-//! Makes the documents that accompany the programs: manual pages, completions, licences.
+//! Makes the documents that accompany the programs: manual pages, completions, licences, alerts.
 
 use crate::Result;
 use crate::dependencies::Dependency;
@@ -15,6 +15,8 @@ pub(crate) struct Documents {
     pub(crate) completions: Vec<Completion>,
     /// Licence texts and notices by their file names.
     pub(crate) licences: Vec<(&'static str, Vec<u8>)>,
+    /// Alert rules and dashboard by their file names.
+    pub(crate) monitoring: Vec<(&'static str, Vec<u8>)>,
 }
 
 /// A script by which a shell completes a program's arguments.
@@ -35,6 +37,10 @@ impl Documents {
                 ("LICENSE-MIT", release.file("LICENSE-MIT")?),
                 ("THIRD-PARTY.txt", licences::third_party(release, dependencies)?.into_bytes()),
                 ("RUST-STANDARD-LIBRARY.html", licences::standard_library()?),
+            ],
+            monitoring: vec![
+                ("alerts.yml", release.file("packaging/monitoring/alerts.yml")?),
+                ("dashboard.json", release.file("packaging/monitoring/dashboard.json")?),
             ],
         };
         for definition in [ticketing_server::definition(), ticketing_cli::definition()] {

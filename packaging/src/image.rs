@@ -12,6 +12,8 @@ use std::path::Path;
 
 /// The number that minimal images commonly use for an unprivileged user.
 const USER: u32 = 65532;
+/// The server makes its admin socket there.
+const TEMPORARY_FOLDER: &str = "tmp";
 /// Mount point of the volume for the state. A new volume takes its owner from this folder.
 const STATE_FOLDER: &str = "var/lib/ticketing";
 const PORT: &str = "5225/tcp";
@@ -66,6 +68,7 @@ pub(crate) fn make(
 fn files(programs: &Programs, documents: &Documents) -> Tree {
     let mut tree = Tree::default();
     tree.add("ticketing-server", PROGRAM, programs.server.clone());
+    tree.add_folder(TEMPORARY_FOLDER, 0o1777, 0);
     tree.add_folder(STATE_FOLDER, 0o700, USER);
     for (name, content) in &documents.licences {
         tree.add(&format!("usr/share/doc/ticketing-server/{name}"), DATA, content.clone());

@@ -30,6 +30,9 @@ pub(crate) fn make(
     for (file, content) in &documents.licences {
         add(&format!("licences/{file}"), DATA, content);
     }
+    for (file, content) in &documents.monitoring {
+        add(&format!("monitoring/{file}"), DATA, content);
+    }
     for (file, page) in &documents.manuals {
         add(&format!("share/man/man1/{file}"), DATA, page);
     }

@@ -19,7 +19,8 @@ for page in share/man/man1/*; do
   problems=$(LC_ALL=C.UTF-8 MANWIDTH=80 man --warnings --local-file "$page" 2>&1 >/dev/null)
   [ -z "$problems" ] || fail "$page: $problems"
 done
-for file in README.md CHANGELOG.md licences/{LICENSE-APACHE,LICENSE-MIT,THIRD-PARTY.txt,RUST-STANDARD-LIBRARY.html}; do
+for file in README.md CHANGELOG.md monitoring/{alerts.yml,dashboard.json} \
+  licences/{LICENSE-APACHE,LICENSE-MIT,THIRD-PARTY.txt,RUST-STANDARD-LIBRARY.html}; do
   [ -s "$file" ] || fail "$file is missing"
 done
 

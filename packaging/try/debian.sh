@@ -23,6 +23,9 @@ inside dpkg --install /new.deb
 [ "$(owner /etc/ticketing/server.env)" = "root:ticketing 640" ] || fail "settings: $(owner /etc/ticketing/server.env)"
 inside systemctl is-enabled --quiet ticketing-server || fail "the service is not enabled"
 inside systemd-analyze verify /usr/lib/systemd/system/ticketing-server.service
+for file in alerts.yml dashboard.json; do
+  [ -s "$root/usr/share/ticketing-server/monitoring/$file" ] || fail "$file is missing"
+done
 user=$(inside id --user ticketing)
 inside install --directory --owner=ticketing --mode=700 /var/lib/ticketing
 serves "$user" "$root/usr/bin/ticketing" \

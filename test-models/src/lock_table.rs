@@ -135,7 +135,11 @@ impl Model {
         let new_count = keys.len() - taken_count;
         let keys_fit =
             new_count == 0 || self.key_count() + new_count <= self.limits.key_count_max as usize;
-        if keys.iter().any(|key| is_queue_full(&key)) || !keys_fit || self.token_last == u64::MAX {
+        if keys.iter().any(|key| is_queue_full(&key)) {
+            self.events.push(Event::Refused { owner, reason: RefusedReason::Waiters });
+            return;
+        }
+        if !keys_fit || self.token_last == u64::MAX {
             self.events.push(Event::Refused { owner, reason: RefusedReason::Capacity });
             return;
         }

@@ -1,8 +1,5 @@
 //! Virtual time, and a network of ordered links. Both are driven by one seed.
 
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
-
 /// A seeded random number generator.
 pub struct Random(u64);
 
@@ -52,9 +49,12 @@ struct Link {
 pub struct World<E> {
     pub now: u64,
     pub random: Random,
-    queue: BTreeMap<Reverse<(u64, u64)>, E>,
-    sequence: u64,
+    /// The next event is the last. There are few, and most new ones are due soon, so a list is
+    /// faster than a tree.
+    queue: Vec<(u64, E)>,
     links: Vec<Vec<Link>>,
+    /// The time that every message takes at least.
+    pub distance: u64,
 }
 
 impl<E> World<E> {
@@ -63,15 +63,21 @@ impl<E> World<E> {
         Self {
             now: 0,
             random: Random::new(seed),
-            queue: BTreeMap::new(),
-            sequence: 0,
+            queue: Vec::new(),
+            distance: 0,
             links: vec![vec![link; slot_count]; slot_count],
         }
     }
 
     pub fn at(&mut self, time: u64, event: E) {
-        self.sequence += 1;
-        self.queue.insert(Reverse((time, self.sequence)), event);
+        // Events of the same time keep their order.
+        let mut later = &self.queue[..];
+        while let [rest @ .., (last, _)] = later
+            && *last <= time
+        {
+            later = rest;
+        }
+        self.queue.insert(later.len(), (time, event));
     }
 
     pub fn after(&mut self, delay: u64, event: E) {
@@ -80,13 +86,13 @@ impl<E> World<E> {
 
     /// Returns the next event before `end`.
     pub fn next(&mut self, end: u64) -> Option<E> {
-        let time = self.queue.last_key_value()?.0.0.0;
+        let time = self.queue.last()?.0;
         if time >= end {
             self.now = end;
             return None;
         }
         self.now = time;
-        self.queue.pop_last().map(|(_, event)| event)
+        self.queue.pop().map(|(_, event)| event)
     }
 
     /// Sends a message. `event` gets the epoch of the link.
@@ -97,10 +103,17 @@ impl<E> World<E> {
         if link.state == LinkState::Silent {
             return;
         }
-        let arrival = (now + jitter + link.slowness).max(link.last_arrival + 1);
+        let time = self.distance + jitter + link.slowness;
+        let arrival = (now + time).max(link.last_arrival + 1);
         link.last_arrival = arrival;
         let event = event(link.epoch);
         self.at(arrival, event);
+    }
+
+    /// Delays everything on a link until then, as a lost packet does.
+    pub fn stall(&mut self, from: u8, to: u8, time: u64) {
+        let link = &mut self.links[usize::from(from)][usize::from(to)];
+        link.last_arrival = link.last_arrival.max(self.now + time);
     }
 
     /// Whether a message that was sent in this epoch can be delivered now.

@@ -1,10 +1,15 @@
 //! Runs a simulation with many seeds, or with the one in `SEED`.
 
+use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Runs the first `count` seeds on all processors. `COUNT` overrides the number.
+/// Progress is shown after this many seeds.
+const SEEDS_PER_REPORT: u64 = 250;
+
+/// Runs the first `count` seeds on all processors. `COUNT` overrides the number of seeds, and
+/// `RUST_TEST_THREADS` that of the threads.
 pub fn run(count: u64, simulate: impl Fn(u64) + Sync) {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     if let Some(seed) = number("SEED") {
@@ -18,6 +23,10 @@ pub fn run(count: u64, simulate: impl Fn(u64) + Sync) {
             if seed >= count {
                 return;
             }
+            if seed > 0 && seed.is_multiple_of(SEEDS_PER_REPORT) {
+                // The test harness would keep the output of `eprintln!` until the end.
+                let _ = writeln!(std::io::stderr(), "seed {seed} of {count}");
+            }
             if catch_unwind(AssertUnwindSafe(|| simulate(seed))).is_err() {
                 // The other threads stop after their current seed.
                 next.store(count, Ordering::Relaxed);
@@ -27,7 +36,7 @@ pub fn run(count: u64, simulate: impl Fn(u64) + Sync) {
     };
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
-        for _ in 0..processors {
+        for _ in 0..number("RUST_TEST_THREADS").unwrap_or(processors as u64) {
             scope.spawn(simulate_all);
         }
     });

@@ -3,67 +3,117 @@
 //!
 //! Letting the system choose a port and closing it again is not enough. The system may assign the
 //! port to another server or to an outgoing connection in the meantime.
+//!
+//! A port that is free now may also belong to a test in another process, whose server is down for a
+//! moment. So processes claim blocks of ports. The claim is a UDP socket on the block's first port,
+//! which the system gives to one process and takes back when that ends.
 
+use socket2::{Domain, Socket, Type};
+use std::collections::VecDeque;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::ops::Range;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
 /// Below the ephemeral ports of Linux (from 32768) and of macOS and Windows (from 49152).
-const PORTS: Range<u32> = 10_000..32_768;
-/// Spreads processes over the range, because several may run tests at the same time.
-const SPREAD: u32 = 2_654_435_769;
+const PORTS: Range<u16> = 10_240..32_768;
+const BLOCK_PORT_COUNT: u16 = 128;
+const BLOCK_COUNT: u16 = (PORTS.end - PORTS.start) / BLOCK_PORT_COUNT;
+/// A process that needs more blocks gives up its oldest one.
+const CLAIM_COUNT_MAX: usize = 32;
 
-/// Returns an address at `host` that no server listens on. A process gets the same address again
-/// only after all other ones.
+/// Returns an address at `host` that no server listens on, and that no other process gets. This
+/// process gets the same address again only after all other ones.
 ///
 /// # Errors
 /// Fails with [`ErrorKind::AddrNotAvailable`] if `host` is not an address of this machine, for
 /// example without IPv6, and with [`ErrorKind::AddrInUse`] if every port is in use.
 pub fn free_address(host: impl Into<IpAddr>) -> io::Result<SocketAddr> {
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
-    let host = host.into();
-    let start = std::process::id().wrapping_mul(SPREAD);
-    let mut candidates = PORTS.map(|_| {
-        let place = start.wrapping_add(GIVEN.fetch_add(1, Ordering::Relaxed));
-        let port = PORTS.start + place % (PORTS.end - PORTS.start);
-        SocketAddr::new(host, u16::try_from(port).expect("a port number"))
-    });
-    let free = candidates.find_map(|address| match TcpListener::bind(address) {
-        Ok(_) => Some(Ok(address)),
-        Err(error) if error.kind() == ErrorKind::AddrInUse => None,
-        Err(error) => Some(Err(error)),
-    });
-    free.unwrap_or_else(|| Err(ErrorKind::AddrInUse.into()))
+    static OWN: LazyLock<Mutex<Ports>> =
+        LazyLock::new(|| Mutex::new(Ports::after_block(std::process::id() as u16)));
+    OWN.lock().unwrap_or_else(PoisonError::into_inner).free_address(host.into())
+}
+
+/// The ports of one process.
+struct Ports {
+    claims: VecDeque<UdpSocket>,
+    /// The newest block, and the ports that are left of it.
+    block: u16,
+    left: Range<u16>,
+}
+
+impl Ports {
+    fn after_block(block: u16) -> Self {
+        Self { claims: VecDeque::new(), block: block % BLOCK_COUNT, left: 0..0 }
+    }
+
+    fn free_address(&mut self, host: IpAddr) -> io::Result<SocketAddr> {
+        for _ in 0..=BLOCK_COUNT {
+            for port in &mut self.left {
+                let address = SocketAddr::new(host, port);
+                if unless_in_use(try_bind(address))?.is_some() {
+                    return Ok(address);
+                }
+            }
+            self.try_next_block()?;
+        }
+        Err(ErrorKind::AddrInUse.into())
+    }
+
+    fn try_next_block(&mut self) -> io::Result<()> {
+        self.block = (self.block + 1) % BLOCK_COUNT;
+        let first = PORTS.start + self.block * BLOCK_PORT_COUNT;
+        if let Some(claim) = unless_in_use(UdpSocket::bind((Ipv4Addr::LOCALHOST, first)))? {
+            self.claims.push_front(claim);
+            self.claims.truncate(CLAIM_COUNT_MAX);
+            self.left = first..first + BLOCK_PORT_COUNT;
+        }
+        Ok(())
+    }
+}
+
+/// The socket does not listen. If another thread starts a process now, that has a copy of it for a
+/// moment, and a listening one would keep the caller from using the address.
+fn try_bind(address: SocketAddr) -> io::Result<()> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())
+}
+
+fn unless_in_use<T>(bound: io::Result<T>) -> io::Result<Option<T>> {
+    match bound {
+        Err(error) if error.kind() == ErrorKind::AddrInUse => Ok(None),
+        other => other.map(Some),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
-    use std::net::Ipv4Addr;
+    use std::net::TcpListener;
+
+    const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
     #[test]
-    fn addresses_differ_and_can_be_bound_twice() {
+    fn processes_that_begin_at_the_same_port_get_different_addresses() {
+        let mut processes = [Ports::after_block(7), Ports::after_block(7)];
         let mut seen = BTreeSet::new();
-        for _ in 0..100 {
-            let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
-            assert!(PORTS.contains(&u32::from(address.port())), "{address}");
+        for turn in 0..3 * usize::from(BLOCK_PORT_COUNT) {
+            let address = processes[turn % 2].free_address(HOST).expect("a free port");
+            assert!(PORTS.contains(&address.port()), "{address}");
             assert!(seen.insert(address), "{address} was returned before");
-            for _ in 0..2 {
-                drop(TcpListener::bind(address).expect("the address is free"));
-            }
+            drop(TcpListener::bind(address).expect("the address is free"));
         }
     }
 
     #[test]
     fn an_address_in_use_is_skipped() {
-        // After all other ports, the range starts again and includes the taken one.
-        let taken = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+        let mut ports = Ports::after_block(0);
+        let taken = ports.free_address(HOST).expect("a free port");
         let _listener = TcpListener::bind(taken).expect("the address is free");
-        for _ in PORTS {
-            assert_ne!(free_address(Ipv4Addr::LOCALHOST).expect("a free port"), taken);
-        }
+        ports.left.start = taken.port();
+        assert_ne!(ports.free_address(HOST).expect("a free port"), taken);
     }
 
     #[test]

@@ -3,12 +3,14 @@
 
 mod address;
 mod cluster;
+mod http;
 mod identity;
 mod process;
 mod status;
 
 pub use address::free_address;
 pub use cluster::{Cluster, Settings};
+pub use http::{Http, Response};
 pub use identity::{Identity, Slot, free_slots};
 pub use process::{Process, wait_until};
 pub use status::Status;

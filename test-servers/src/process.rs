@@ -64,6 +64,15 @@ impl Process {
         self.child.id()
     }
 
+    /// Returns the resident memory of the process. Works only on Linux.
+    pub fn resident_bytes(&self) -> Result<u64, String> {
+        let path = format!("/proc/{}/status", self.id());
+        let status = std::fs::read_to_string(&path).map_err(|error| format!("{path}: {error}"))?;
+        let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+        let size = size.and_then(|size| size.trim().parse::<u64>().ok());
+        size.map(|kibibytes| kibibytes * 1_024).ok_or_else(|| format!("{path}: no VmRSS"))
+    }
+
     /// Sends the signal with this name.
     pub fn signal(&self, name: &str) -> Result<(), String> {
         // The shell's own: slim machines have no program `kill`.

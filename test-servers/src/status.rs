@@ -1,6 +1,7 @@
 //! The status that a server sends to every connection on its admin socket.
 
 use std::io::{self, Read};
+use std::net::Shutdown;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -17,6 +18,8 @@ impl Status {
     pub fn read(admin_socket: &Path) -> io::Result<Self> {
         let mut stream = UnixStream::connect(admin_socket)?;
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
+        // A server need not wait for a request then.
+        stream.shutdown(Shutdown::Write)?;
         let mut text = String::new();
         stream.read_to_string(&mut text)?;
         Ok(Self(text))

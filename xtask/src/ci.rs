@@ -5,15 +5,19 @@ use crate::process::{output, run_cargo, run_cargo_with};
 use crate::{
     TaskResult, chaos, conformance, docs, fuzz_smoke, manifests, sim, test, tidy, vectors,
 };
+use clap::builder::PossibleValuesParser;
 
 /// Seconds per fuzz target: enough to see that it works.
 const FUZZ_SECONDS: u32 = 10;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Skip `cargo xtask test`, which has just passed.
-    #[arg(long)]
-    after_tests: bool,
+    /// Run only these checks.
+    #[arg(value_parser = names())]
+    only: Vec<String>,
+    /// Run all checks except these.
+    #[arg(long, value_name = "CHECK", num_args = 1.., value_parser = names())]
+    skip: Vec<String>,
 }
 
 /// The name of a check, and its function.
@@ -31,13 +35,20 @@ const CHECKS: &[Check] = &[
     ("clients", conformance::run_all),
     ("simulations", sim::run_all),
     ("chaos", chaos::run_short),
+    ("tests", test::run),
 ];
-const TESTS: Check = ("tests", test::run);
+
+fn names() -> PossibleValuesParser {
+    PossibleValuesParser::new(CHECKS.iter().map(|(name, _)| name))
+}
 
 /// Runs the command. It goes on after a failure, and names every check that failed at the end.
-pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let tests = (!arguments.after_tests).then_some(&TESTS);
-    run_all(&CHECKS.iter().chain(tests).copied().collect::<Vec<_>>())
+pub(crate) fn run(Arguments { only, skip }: &Arguments) -> TaskResult {
+    let is_chosen = |(name, _): &Check| {
+        let is_in = |names: &[String]| names.iter().any(|other| other == name);
+        (only.is_empty() || is_in(only)) && !is_in(skip)
+    };
+    run_all(&CHECKS.iter().copied().filter(is_chosen).collect::<Vec<_>>())
 }
 
 fn run_all(checks: &[Check]) -> TaskResult {

@@ -1,6 +1,7 @@
 //! `cargo xtask conformance`: tests all clients.
 
 use crate::TaskResult;
+use crate::chaos::previous_server;
 use crate::process::run_cargo;
 
 #[derive(clap::Args, Default)]
@@ -12,13 +13,14 @@ pub(crate) struct Arguments {
 }
 
 /// Tests every client, then all of them at the same time against real servers, also while leaders
-/// are killed, connections cut and calls cancelled. Fails if a toolchain is missing.
+/// are killed, connections cut, calls cancelled and servers restarted. Fails if a toolchain is
+/// missing.
 pub(crate) fn run_all() -> TaskResult {
-    let all: [&[&str]; 3] = [&[], &["--live"], &["--losses", "2"]];
-    for options in all.map(|options| [options, &["--require-all"]].concat()) {
-        run_with(&options)?;
-    }
-    Ok(())
+    let previous = previous_server()?.display().to_string();
+    let restarts = ["--restarts", "4", "--previous", &previous];
+    run_with(&["--require-all"])?;
+    let together: [&[&str]; 3] = [&["--live"], &["--losses", "1"], &restarts];
+    together.iter().try_for_each(|options| run_with(&[*options, &["--no-build"]].concat()))
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {

@@ -9,6 +9,7 @@ mod dist;
 mod docs;
 mod fuzz_smoke;
 mod manifests;
+mod mutants;
 mod process;
 mod root;
 mod sim;
@@ -46,6 +47,8 @@ enum Command {
     FuzzSmoke(fuzz_smoke::Arguments),
     /// Update all manifests from project.toml.
     Manifests(manifests::Arguments),
+    /// Check that the simulations catch deliberately wrong versions of the code.
+    Mutants(mutants::Arguments),
     /// Simulate clusters with random faults in virtual time.
     Sim(sim::Arguments),
     /// Run all tests that need only the Rust toolchain.
@@ -69,6 +72,7 @@ fn main() -> ExitCode {
         Command::Docs(arguments) => docs::run(&arguments),
         Command::FuzzSmoke(arguments) => fuzz_smoke::run(&arguments),
         Command::Manifests(arguments) => manifests::run(&arguments),
+        Command::Mutants(arguments) => mutants::run(&arguments),
         Command::Sim(arguments) => sim::run(&arguments),
         Command::Test => test::run(),
         Command::Tidy => tidy::run(),

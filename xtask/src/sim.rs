@@ -6,19 +6,37 @@ use crate::process::run_cargo_with;
 /// Number of seeds that a change must pass.
 pub(crate) const SEED_COUNT: u64 = 500;
 
-/// The simulations: the log with a minimal state machine, and the replicated engine.
-const SIMULATIONS: [&[&str]; 2] = [
-    &["test", "--package", "ticketing-raft-log", "--test", "simulation", "--locked", "--quiet"],
-    &["test", "--package", "ticketing-server", "--lib", "--locked", "--quiet"],
+/// The test of each simulation that runs seeds. Its other tests are directed scenarios.
+pub(crate) const SEEDS_TEST: &str = "seeds_keep_every_invariant";
+
+pub(crate) struct Simulation {
+    pub(crate) name: &'static str,
+    /// Cargo's options for its test program.
+    pub(crate) target: [&'static str; 2],
+    /// The beginning of the names of its tests.
+    pub(crate) module: &'static str,
+}
+
+/// The log with a minimal state machine, and the replicated engine.
+pub(crate) const SIMULATIONS: [Simulation; 2] = [
+    Simulation {
+        name: "log",
+        target: ["--package=ticketing-raft-log", "--test=simulation"],
+        module: "",
+    },
+    Simulation {
+        name: "cluster",
+        target: ["--package=ticketing-server", "--lib"],
+        module: "cluster::simulation::",
+    },
 ];
-const FILTERS: [&str; 2] = ["seeds_keep_every_invariant", "simulation::seeds_keep_every_invariant"];
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
     /// Run only this seed.
     #[arg(long, conflicts_with = "count")]
     seed: Option<u64>,
-    /// Run this many seeds, starting from 0.
+    /// Run this many seeds, starting from 0. Fewer than the default run without optimisation.
     #[arg(long, default_value_t = SEED_COUNT)]
     count: u64,
 }
@@ -28,8 +46,13 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         Some(seed) => ("SEED", seed.to_string()),
         None => ("COUNT", arguments.count.to_string()),
     };
-    for (simulation, filter) in SIMULATIONS.iter().zip(FILTERS) {
-        run_cargo_with(&[*simulation, &[filter]].concat(), &[(name, &value)])?;
+    // For few seeds, the optimised build takes longer than it saves.
+    let is_long = arguments.seed.is_none() && arguments.count >= SEED_COUNT;
+    let profile = if is_long { "--profile=sim" } else { "--profile=test" };
+    for Simulation { target: [package, target], module, .. } in SIMULATIONS {
+        let test = format!("{module}{SEEDS_TEST}");
+        let words = ["test", profile, package, target, "--locked", "--quiet", &test];
+        run_cargo_with(&words, &[(name, &value)])?;
     }
     Ok(())
 }

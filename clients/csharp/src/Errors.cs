@@ -201,7 +201,7 @@ namespace Ticketing
             "code 0",
             "BadKey (a key breaks the key rule)",
             "BadLease (lease out of range)",
-            "NotActive (this node is joining the cluster, or is no longer a member)",
+            "NotActive (this server or node does not serve yet, or no longer)",
             "NoLeader (no leader known, or no majority)",
             "BadKeySet (count outside 2-16, or keys not strictly ascending)",
             "GroupMismatch (the token is current but was granted for another set of keys)",

@@ -162,7 +162,7 @@ export class ReleaseUnconfirmedError extends TicketingError {
 const REJECTIONS: Readonly<Record<number, string>> = {
   1: "BadKey (a key breaks the key rule)",
   2: "BadLease (lease out of range)",
-  3: "NotActive (this node is joining the cluster, or is no longer a member)",
+  3: "NotActive (this server or node does not serve yet, or no longer)",
   4: "NoLeader (no leader known, or no majority)",
   5: "BadKeySet (count outside 2-16, or keys not strictly ascending)",
   6: "GroupMismatch (the token is current but was granted for another set of keys)",

@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::process::Stdio;
 use tokio::process::Command;
 
-/// The ports in the documents, for clients and between nodes.
-const PORTS: [u16; 6] = [5225, 5226, 5227, 6225, 6226, 6227];
+/// The ports in the documents, for clients, between nodes and for HTTP.
+const PORTS: [u16; 7] = [5225, 5226, 5227, 6225, 6226, 6227, 9225];
 /// Set when this program already runs in such a namespace.
 const MARK: &str = "CONFORMANCE_IN_NETWORK_NAMESPACE";
 /// Brings up the loopback interface, then runs the arguments.

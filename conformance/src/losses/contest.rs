@@ -1,25 +1,30 @@
 //! Clients that compete for two keys while faults happen.
 
 use super::brokers;
-use super::key::Key;
+use super::key::{Grant, Key};
+use crate::delay;
 use crate::driver::{Outcome, Pending};
 use crate::failure::{Check, fail};
+use crate::limits::DELAY_COUNT_MAX;
 use crate::registry::Language;
-use crate::scenario::Broker;
+use crate::scenario::{Broker, one_of};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// The keys, in hex, and how long each holder keeps them.
+/// The keys, and how long each holder keeps them.
 const KEYS: [(&str, Duration); 2] =
-    [("73686f7274", Duration::from_micros(500)), ("6c6f6e67", Duration::from_millis(20))];
+    [("short", Duration::from_micros(500)), ("long", Duration::from_millis(20))];
 /// Clients of each language and key. Each has a broker of its own.
 const CLIENT_COUNT: usize = 8;
 const WAIT: Duration = Duration::from_secs(60);
 /// Longer than the whole test, so that a lock that is left to its lease is noticed.
 const LEASE_SECONDS: u32 = 250;
 
+const SHORTEST_LEASE: Duration = Duration::from_secs(1);
+
 /// Running clients.
+#[derive(Default)]
 pub(super) struct Contest {
     keys: Vec<Arc<Key>>,
     callers: JoinSet<Check>,
@@ -27,18 +32,36 @@ pub(super) struct Contest {
 
 impl Contest {
     pub(super) async fn start(languages: &[Language], options: &str) -> Check<Self> {
-        let mut contest = Self { keys: Vec::new(), callers: JoinSet::new() };
         let mut clients = Vec::new();
         for language in languages {
             let brokers = brokers(language, KEYS.len() * CLIENT_COUNT, options).await?;
             clients.extend(brokers.into_iter().map(|broker| (language.name.clone(), broker)));
         }
-        contest.keys.extend(KEYS.map(|(name, hold)| Arc::new(Key::new(name, hold))));
-        for (number, (client, broker)) in clients.into_iter().enumerate() {
-            let key = Arc::clone(&contest.keys[number % KEYS.len()]);
-            contest.callers.spawn(compete(client, broker, key));
+        let mut contest = Self::default();
+        for (turn, (label, hold)) in KEYS.into_iter().enumerate() {
+            let of_key = clients.iter().skip(turn).step_by(KEYS.len()).cloned();
+            contest.add(Key::new(label, hold, LEASE_SECONDS), of_key);
         }
         Ok(contest)
+    }
+
+    /// Lets these clients compete for another key.
+    pub(super) fn add(&mut self, key: Key, clients: impl Iterator<Item = (String, Broker)>) {
+        let key = Arc::new(key);
+        for (client, broker) in clients {
+            self.callers.spawn(compete(client, broker, Arc::clone(&key)));
+        }
+        self.keys.push(key);
+    }
+
+    /// Does something under load. Fails as soon as a call fails.
+    pub(super) async fn during(&mut self, work: impl Future<Output = Check>) -> Check {
+        tokio::select! {
+            done = work => done,
+            Some(ended) = self.callers.join_next() => {
+                ended.unwrap_or_else(|error| fail("a caller that goes on", error.to_string()))
+            }
+        }
     }
 
     /// Ends the load. Returns the figures of each key. Fails if one was free for longer.
@@ -56,29 +79,45 @@ impl Contest {
 
 async fn compete(client: String, broker: Broker, key: Arc<Key>) -> Check {
     while !key.is_over() {
-        let mut call = broker.acquire(key.name, WAIT.as_millis() as u64, LEASE_SECONDS);
-        let token = granted(&client, &mut call).await?;
-        key.enter(&client, token)?;
+        let mut call = broker.acquire(&key.name, WAIT.as_millis() as u64, key.lease_seconds);
+        let outcome = call.outcome_within(WAIT * 2).await?;
+        let Some(grant) = grant(&client, &call, &outcome)? else { continue };
+        key.enter(&client, grant)?;
         tokio::time::sleep(key.hold).await;
-        key.leave();
-        let outcome = broker.release(&call).outcome().await?;
-        // The server may have carried out an attempt whose answer was lost.
-        if !["released", "not-held"].contains(&outcome.text.as_str()) {
-            return fail(format!("{client}: released"), outcome.text);
-        }
+        key.leave(grant);
+        release(&client, &broker, &call).await?;
     }
     Ok(())
 }
 
-/// Waits for a grant and returns its token.
-pub(super) async fn granted(client: &str, call: &mut Pending) -> Check<u64> {
-    token(client, &call.outcome_within(WAIT * 2).await?)
+/// Waits for a grant.
+pub(super) async fn granted(client: &str, call: &mut Pending) -> Check<Grant> {
+    let outcome = call.outcome_within(WAIT * 2).await?;
+    match grant(client, call, &outcome)? {
+        Some(grant) => Ok(grant),
+        None => fail(format!("{client}: granted"), outcome.text),
+    }
 }
 
-pub(super) fn token(client: &str, outcome: &Outcome) -> Check<u64> {
-    let token = outcome.text.strip_prefix("granted token=").and_then(|rest| rest.split(' ').next());
-    match token.and_then(|token| token.parse().ok()) {
-        Some(token) => Ok(token),
-        None => fail(format!("{client}: granted"), outcome.text.clone()),
+/// Returns the lock that the client got. `None` if this machine was so slow that the lease ended on
+/// the way.
+pub(super) fn grant(client: &str, call: &Pending, outcome: &Outcome) -> Check<Option<Grant>> {
+    let delay = delay::worst_since(call.at) * DELAY_COUNT_MAX;
+    if outcome.text == "error InsufficientLease" && delay >= SHORTEST_LEASE {
+        return Ok(None);
     }
+    let values = outcome.text.strip_prefix("granted token=");
+    let values = values.and_then(|rest| rest.split_once(" remaining_ms="));
+    let values = values.and_then(|(token, left)| Some((token.parse().ok()?, left.parse().ok()?)));
+    let Some((token, left)) = values else {
+        return fail(format!("{client}: granted"), outcome.text.clone());
+    };
+    let left = Duration::from_millis(left);
+    Ok(Some(Grant { token, valid_before: outcome.at + left.saturating_sub(delay) }))
+}
+
+/// Releases a lock. The server may have carried out an attempt whose answer was lost.
+pub(super) async fn release(client: &str, broker: &Broker, call: &Pending) -> Check {
+    let outcome = broker.release(call).outcome().await?;
+    one_of(client, &["released", "not-held"], &outcome.text)
 }

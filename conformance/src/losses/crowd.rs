@@ -1,7 +1,7 @@
 //! Many callers of one client and few keys, as in a real program. Every second call is cancelled,
 //! while leaders and servers are killed.
 
-use super::contest::token;
+use super::contest::{grant, release};
 use super::key::Key;
 use super::{GAP_MAX, LOAD_TIME, brokers, extended, server_failure};
 use crate::clock;
@@ -9,15 +9,16 @@ use crate::cluster_process::ClusterProcess;
 use crate::failure::{Check, Failure, fail};
 use crate::registry::Language;
 use crate::scenario::{Broker, options_of};
-use crate::server_process::ServerProcess;
+use crate::server_process::{ServerProcess, fast_directory};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_test_servers::free_address;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 const CALLER_COUNT: usize = 200;
-/// In hex.
-const KEYS: [&str; 3] = ["6f6e65", "74776f", "7468726565"];
+const KEYS: [&str; 3] = ["one", "two", "three"];
 const HOLD: Duration = Duration::from_millis(1);
 const WAIT: Duration = Duration::from_secs(10);
 /// About the time of a turn of all callers, so that calls are cancelled before, at and after their
@@ -57,17 +58,18 @@ async fn leaders(language: &Language, rounds: usize) -> Check<String> {
 }
 
 async fn restarts(language: &Language, rounds: usize) -> Check<String> {
-    let directory = tempfile::tempdir()?;
+    let directory = fast_directory()?;
     let path = directory.path().to_string_lossy();
     let arguments = ["--state-dir", &*path];
-    let mut server = ServerProcess::start(&arguments).await.map_err(server_failure)?;
+    let address = free_address(Ipv4Addr::LOCALHOST)?;
+    let start = || async { ServerProcess::start_at(address, &arguments).await };
+    let mut server = start().await.map_err(server_failure)?;
     let options = format!("addrs={} mode=single", server.address);
     let crowd = Crowd::start(language, &options, SHORT_LEASE_SECONDS).await?;
     for _ in 0..rounds {
         tokio::time::sleep(LOAD_TIME).await;
-        let address = server.address;
         server.kill().await.map_err(server_failure)?;
-        server = ServerProcess::start_at(address, &arguments).await.map_err(server_failure)?;
+        server = start().await.map_err(server_failure)?;
         tokio::time::sleep(RESTART_PAUSE).await;
     }
     tokio::time::sleep(LOAD_TIME).await;
@@ -82,11 +84,12 @@ struct Crowd {
 impl Crowd {
     async fn start(language: &Language, options: &str, lease_seconds: u32) -> Check<Self> {
         let broker = brokers(language, 1, options).await?.remove(0);
-        let keys: Vec<_> = KEYS.iter().map(|name| Arc::new(Key::new(name, HOLD))).collect();
+        let keys: Vec<_> =
+            KEYS.iter().map(|key| Arc::new(Key::new(key, HOLD, lease_seconds))).collect();
         let mut callers = JoinSet::new();
         for number in 0..CALLER_COUNT {
             let key = Arc::clone(&keys[number % KEYS.len()]);
-            callers.spawn(call(broker.clone(), key, number, lease_seconds));
+            callers.spawn(call(broker.clone(), key, number));
         }
         Ok(Self { keys, callers })
     }
@@ -102,14 +105,14 @@ impl Crowd {
     }
 }
 
-async fn call(broker: Broker, key: Arc<Key>, number: usize, lease_seconds: u32) -> Check {
+async fn call(broker: Broker, key: Arc<Key>, number: usize) -> Check {
     let client = format!("caller {number}");
     for round in number.. {
         if key.is_over() {
             break;
         }
         let begun = clock::now();
-        let mut call = broker.acquire(key.name, WAIT.as_millis() as u64, lease_seconds);
+        let mut call = broker.acquire(&key.name, WAIT.as_millis() as u64, key.lease_seconds);
         let patience = match round % 2 {
             0 => CANCEL_TIME_MAX * (round as u32 * 37 % 101) / 100,
             _ => WAIT * 2,
@@ -128,14 +131,11 @@ async fn call(broker: Broker, key: Arc<Key>, number: usize, lease_seconds: u32) 
         if outcome.text == "error Cancelled" {
             continue;
         }
-        key.enter(&client, token(&client, &outcome)?)?;
+        let Some(grant) = grant(&client, &call, &outcome)? else { continue };
+        key.enter(&client, grant)?;
         tokio::time::sleep(HOLD).await;
-        key.leave();
-        let released = broker.release(&call).outcome().await?;
-        // The server may have carried out an attempt whose answer was lost.
-        if !["released", "not-held"].contains(&released.text.as_str()) {
-            return fail(format!("{client}: released"), released.text);
-        }
+        key.leave(grant);
+        release(&client, &broker, &call).await?;
     }
     Ok(())
 }

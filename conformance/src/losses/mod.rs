@@ -6,6 +6,7 @@ mod contest;
 mod crowd;
 mod key;
 mod proxy;
+mod restarts;
 
 use crate::cluster_process::ClusterProcess;
 use crate::delay;
@@ -17,6 +18,7 @@ use crate::server_process::ServerProcess;
 use crate::tls::Authority;
 use contest::Contest;
 use proxy::Proxy;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,10 +92,34 @@ async fn cuts(languages: &[Language], rounds: usize) -> Check<String> {
     contest.finish(GAP_MAX).await
 }
 
+/// Restarts a single server under load, `count` times in order, and reports a line after each part.
+/// The drivers must have been built. `previous` is a server program of an earlier version.
+pub(crate) async fn judge_restarts(
+    languages: &[Language],
+    count: usize,
+    previous: Option<&Path>,
+    report: impl Fn(String),
+) -> Check {
+    let watch = tokio::spawn(delay::watch());
+    let check = restarts::judge(languages, count, previous, report).await;
+    watch.abort();
+    check
+}
+
+/// Starts the driver of each client.
+fn drivers(languages: &[Language]) -> Check<Vec<(String, TestContext)>> {
+    let start = |language: &Language| Ok((language.name.clone(), driver(language)?));
+    languages.iter().map(start).collect()
+}
+
+fn driver(language: &Language) -> Check<TestContext> {
+    let driver = Arc::new(Driver::start(&language.run, &language.directory)?);
+    Ok(TestContext::new(driver, Arc::new(Authority::new()?), "losses"))
+}
+
 /// Starts the client's driver and opens brokers.
 async fn brokers(language: &Language, count: usize, options: &str) -> Check<Vec<Broker>> {
-    let driver = Arc::new(Driver::start(&language.run, &language.directory)?);
-    let context = TestContext::new(driver, Arc::new(Authority::new()?), "losses");
+    let context = driver(language)?;
     let mut brokers = Vec::new();
     for _ in 0..count {
         let broker = context.open(options).await?;

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum TokenFault {
+    /// The line of a token file begins with `#`. It is meant as a comment, not as a secret.
+    Comment,
     /// The token is empty.
     Empty,
     /// The token contains a line break, or ends with a carriage return. Token files have one token
@@ -51,6 +53,7 @@ pub enum TokenError {
 impl fmt::Display for TokenFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Comment => write!(f, "the line begins with #, but token files have no comments"),
             Self::Empty => write!(f, "the token is empty"),
             Self::LineBreak => write!(f, "the token contains a line break (LF or CR)"),
             Self::TooLong => write!(f, "the token has more than {TOKEN_SIZE_BYTES_MAX} bytes"),
@@ -64,6 +67,7 @@ impl fmt::Display for TokenFault {
 impl TokenFault {
     const fn remedy(self) -> &'static str {
         match self {
+            Self::Comment => "remove it",
             Self::Empty => "set a token, or unset it to run without one on loopback",
             Self::LineBreak => "write one token without line breaks; end file lines with LF only",
             Self::TooLong => "use a shorter one, such as 32 random bytes in hex",

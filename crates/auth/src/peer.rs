@@ -2,7 +2,7 @@
 
 use crate::error::{TokenError, TokenFault};
 use crate::limits::{TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
-use crate::token_set::{check_line_breaks, parse_lines, read_lines};
+use crate::token_set::{check_line_breaks, parse_lines};
 use std::fmt;
 use std::path::Path;
 
@@ -37,13 +37,13 @@ impl PeerTokens {
             .map_err(|fault| TokenError::Value { name: name.to_owned(), fault })
     }
 
-    /// Reads the tokens from a file with one token per line, newest first.
+    /// Reads the tokens from the content of a file with one token per line, newest first. Error
+    /// messages name the path.
     ///
     /// # Errors
-    /// Fails if the file cannot be read, is empty or too large, or contains an invalid token.
-    pub fn from_file(path: &Path) -> Result<Self, TokenError> {
-        let content = read_lines(path)?;
-        Ok(Self { keys: parse_lines(path, &content, derive_key)? })
+    /// Fails if the content is empty or too large, or contains an invalid token.
+    pub fn from_content(path: &Path, content: &[u8]) -> Result<Self, TokenError> {
+        Ok(Self { keys: parse_lines(path, content, derive_key)? })
     }
 
     /// Returns the number of tokens, at least one.

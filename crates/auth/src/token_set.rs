@@ -37,10 +37,14 @@ impl TokenSet {
     /// # Errors
     /// Fails if the file cannot be read, is empty or too large, or contains an invalid token.
     pub fn from_file(path: &Path) -> Result<Self, TokenError> {
-        read_lines(path).and_then(|content| Self::parse_file(path, &content))
+        read_lines(path).and_then(|content| Self::from_content(path, &content))
     }
 
-    fn parse_file(path: &Path, content: &[u8]) -> Result<Self, TokenError> {
+    /// Reads the tokens from the content of such a file. Error messages name the path.
+    ///
+    /// # Errors
+    /// Fails if the content is empty or too large, or contains an invalid token.
+    pub fn from_content(path: &Path, content: &[u8]) -> Result<Self, TokenError> {
         let mut tokens = parse_lines(path, content, parse_token)?;
         let newest = tokens.remove(0);
         Ok(Self { newest, older: tokens, is_required: true })
@@ -49,6 +53,11 @@ impl TokenSet {
     /// Returns the newest token, which clients use.
     pub fn newest(&self) -> &ClientToken {
         &self.newest
+    }
+
+    /// Returns the number of tokens, at least one.
+    pub fn count(&self) -> usize {
+        1 + self.older.len()
     }
 
     /// Whether clients must authenticate.
@@ -78,7 +87,7 @@ pub(crate) fn check_line_breaks(bytes: &[u8]) -> Result<(), TokenFault> {
     Ok(())
 }
 
-pub(crate) fn read_lines(path: &Path) -> Result<Vec<u8>, TokenError> {
+fn read_lines(path: &Path) -> Result<Vec<u8>, TokenError> {
     read_bounded(path).map_err(|error| TokenError::FileUnreadable {
         path: path.to_owned(),
         reason: error.to_string(),
@@ -102,7 +111,8 @@ pub(crate) fn parse_lines<T>(
     let lines = content.split(|byte| *byte == b'\n').enumerate();
     lines
         .map(|(index, line)| {
-            parse(line).map_err(|fault| TokenError::FileLine {
+            let token = if line.starts_with(b"#") { Err(TokenFault::Comment) } else { parse(line) };
+            token.map_err(|fault| TokenError::FileLine {
                 path: path.to_owned(),
                 line: index + 1,
                 fault,
@@ -127,7 +137,7 @@ mod tests {
     const SECOND: &str = "second-token-of-the-file";
 
     fn parse(content: impl AsRef<[u8]>) -> Result<TokenSet, TokenError> {
-        TokenSet::parse_file(Path::new("tokens"), content.as_ref())
+        TokenSet::from_content(Path::new("tokens"), content.as_ref())
     }
 
     fn token(text: &str) -> ClientToken {
@@ -182,6 +192,11 @@ mod tests {
                 format!("{FIRST}\nshort\n"),
                 "token file tokens: line 2: the token has 5 bytes, fewer than 16; use a longer \
                  one, such as 32 random bytes in hex",
+            ),
+            (
+                format!("{FIRST}\n# changed by the operator\n"),
+                "token file tokens: line 2: the line begins with #, but token files have no \
+                 comments; remove it",
             ),
             (
                 format!("{FIRST}\r\n"),

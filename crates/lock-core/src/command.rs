@@ -109,10 +109,16 @@ pub enum Command<'a> {
 /// Why a request was refused. The state did not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusedReason {
-    /// Too many keys, or too many waiters for a key.
+    /// Too many keys or requests.
     Capacity,
     /// The number, order or size of keys or the lease is invalid.
     Malformed,
+    /// The request needs more memory than [`LockTable::set_memory_left`] allows.
+    ///
+    /// [`LockTable::set_memory_left`]: crate::LockTable::set_memory_left
+    Memory,
+    /// Too many waiters for one of the keys.
+    Waiters,
 }
 
 /// An effect of a command. An event with an owner answers that request.
@@ -158,6 +164,16 @@ pub enum Event {
 pub trait EventSink {
     /// Handles one event.
     fn event(&mut self, event: Event);
+
+    /// For statistics: a waiter is granted after this time. Unlike events, times differ between
+    /// replicas.
+    fn waited(&mut self, _nanoseconds: u64) {}
+
+    /// For statistics: a grant ends after this time, for whichever reason.
+    fn held(&mut self, _nanoseconds: u64) {}
+
+    /// For statistics: [`Command::Reclaim`] has found its grant.
+    fn reclaimed(&mut self) {}
 }
 
 impl<F: FnMut(Event)> EventSink for F {

@@ -5,6 +5,7 @@ use crate::history::Change;
 use crate::limits::SET_KEY_COUNT_MAX;
 use crate::node::{NIL, Node, QUEUE, State};
 use crate::table::{LockTable, are_well_formed, arrival_hash};
+use crate::time::Instant;
 
 impl LockTable {
     pub(crate) fn release(
@@ -51,6 +52,7 @@ impl LockTable {
         };
         if let Some(grant) = found {
             self.history.change(Change::Reclaimed, token);
+            events.reclaimed();
             self.end_grant(grant, events);
         }
     }
@@ -90,6 +92,24 @@ impl LockTable {
         while let Some(waiter) = self.sessions.first_dropping(&self.nodes, session) {
             self.drop_waiter(waiter, events);
         }
+    }
+
+    /// Drops at most `count_max` of the session's waiters, and returns whether there may be more.
+    /// For a table that is not replicated. The newest go first, because removing one can only grant
+    /// requests that came after it.
+    pub fn drop_newest_waiters(
+        &mut self,
+        session: SessionId,
+        count_max: usize,
+        now: Instant,
+        events: &mut impl EventSink,
+    ) -> bool {
+        self.advance_clock(now);
+        for _ in 0..count_max {
+            let Some(waiter) = self.sessions.newest(&self.nodes, session) else { return false };
+            self.drop_waiter(waiter, events);
+        }
+        true
     }
 
     /// Drops all waiters in an order that the timers already keep.
@@ -138,7 +158,9 @@ impl LockTable {
 
     fn end_grant(&mut self, grant: u32, events: &mut impl EventSink) {
         self.export_before_change(grant);
-        assert!(self.nodes.get(grant).state == State::Holding);
+        let node = self.nodes.get(grant);
+        assert!(node.state == State::Holding);
+        events.held(node.held_nanoseconds(self.clock));
         self.timers.stop(&mut self.nodes, grant);
         self.owners.remove(&mut self.nodes, grant);
         self.holding_count -= 1;
@@ -209,6 +231,7 @@ impl LockTable {
         let request = self.nodes.request_of(link);
         if self.nodes.get(request).state == State::Waiting && self.is_grantable(request) {
             self.export_before_change(request);
+            events.waited(self.nodes.get(request).waited_nanoseconds(self.clock));
             self.stop_waiting(request);
             self.grant(request, events);
         }

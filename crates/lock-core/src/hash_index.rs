@@ -7,6 +7,7 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
+use core::mem::size_of_val;
 
 use crate::node::NIL;
 
@@ -68,9 +69,8 @@ impl HashIndex {
     /// Adds a value that is not in the table.
     pub(crate) fn insert(&mut self, hash: u32, value: u32) {
         assert!(value != NIL);
-        // At most three quarters full, so that probe sequences stay short.
-        if (self.count + 1) * 4 > self.slots.len() * 3 {
-            self.grow();
+        if self.room() == 0 {
+            assert!(self.make_room(1, &mut { usize::MAX }) > 0, "out of memory");
         }
         self.count += 1;
         self.place(Slot { hash, value });
@@ -110,15 +110,37 @@ impl HashIndex {
         self.slots[at] = slot;
     }
 
-    fn grow(&mut self) {
+    /// Returns how many more values fit. Allocates at most `bytes_left` if those are fewer than
+    /// `count`.
+    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
+        while self.room() < count && self.grow(bytes_left) {}
+        self.room()
+    }
+
+    /// At most three quarters of the slots are used, so that probe sequences stay short.
+    fn room(&self) -> usize {
+        self.slots.len() / 4 * 3 - self.count
+    }
+
+    /// Doubles the number of slots. Returns `false` if there is not enough memory for a second
+    /// table, in which the entries are sorted.
+    fn grow(&mut self, bytes_left: &mut usize) -> bool {
+        let old_bytes = size_of_val(&self.slots[..]);
+        let mut slots = Vec::new();
+        let capacity = 2 * self.slots.len();
+        if 2 * old_bytes > *bytes_left || slots.try_reserve_exact(capacity).is_err() {
+            return false;
+        }
+        slots.resize(capacity, EMPTY);
         self.capacity_bits += 1;
         assert!(self.capacity_bits < u32::BITS);
-        let old = core::mem::replace(&mut self.slots, vec![EMPTY; 1 << self.capacity_bits]);
-        for slot in old {
+        for slot in core::mem::replace(&mut self.slots, slots) {
             if slot.value != NIL {
                 self.place(slot);
             }
         }
+        *bytes_left -= old_bytes;
+        true
     }
 }
 

@@ -51,8 +51,12 @@ impl History {
                 self.answer(5, owner);
                 self.fold(0, arrival);
             }
-            Event::Refused { owner, reason: RefusedReason::Capacity } => self.answer(6, owner),
             Event::Refused { owner, reason: RefusedReason::Malformed } => self.answer(7, owner),
+            // One kind, as for replicas of earlier versions. Both get the same reply.
+            Event::Refused {
+                owner,
+                reason: RefusedReason::Capacity | RefusedReason::Memory | RefusedReason::Waiters,
+            } => self.answer(6, owner),
             Event::Released { owner } => self.answer(8, owner),
             Event::TimedOut { owner, key_count } => {
                 self.answer(9 + ((key_count as u64) << 8), owner);

@@ -7,6 +7,7 @@ use siphasher::sip::SipHasher13;
 use crate::hash_index::HashIndex;
 use crate::limits::KEY_SIZE_BYTES_MAX;
 use crate::node::NIL;
+use crate::room::make_room;
 
 /// Key bytes are stored in slots; slot sizes are multiples of this.
 const SIZE_STEP_BYTES: usize = 16;
@@ -45,6 +46,11 @@ impl Entry {
 struct SizeClass {
     bytes: Vec<u8>,
     free: u32,
+    free_count: u32,
+}
+
+impl SizeClass {
+    const EMPTY: Self = Self { bytes: Vec::new(), free: NIL, free_count: 0 };
 }
 
 #[derive(Debug)]
@@ -63,12 +69,37 @@ impl Keys {
             index: HashIndex::new(),
             entries: Vec::new(),
             free: NIL,
-            size_classes: [const { SizeClass { bytes: Vec::new(), free: NIL } }; SIZE_CLASS_COUNT],
+            size_classes: [SizeClass::EMPTY; SIZE_CLASS_COUNT],
         }
     }
 
     pub(crate) const fn count(&self) -> usize {
         self.index.count()
+    }
+
+    /// Returns how many more keys fit, whatever their size. Allocates at most `bytes_left` if those
+    /// are fewer than `count`.
+    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
+        let free_count = self.entries.len() - self.count();
+        let more = count.saturating_sub(free_count);
+        let mut room = free_count + make_room(&mut self.entries, more, bytes_left);
+        room = room.min(self.index.make_room(count, bytes_left));
+        for (class, step) in self.size_classes.iter_mut().zip((1..).map(|n| n * SIZE_STEP_BYTES)) {
+            let free_count = class.free_count as usize;
+            let more = count.saturating_sub(free_count);
+            let bytes = make_room(&mut class.bytes, more * step, bytes_left);
+            room = room.min(free_count + bytes / step);
+        }
+        room
+    }
+
+    /// Returns an upper bound of the size of all keys, each with a byte for its length.
+    pub(crate) fn encoded_size_max(&self) -> usize {
+        let steps = (1..).map(|n| n * SIZE_STEP_BYTES);
+        let sizes = self.size_classes.iter().zip(steps).map(|(class, step)| {
+            (class.bytes.len() / step - class.free_count as usize) * (1 + step)
+        });
+        sizes.sum()
     }
 
     pub(crate) fn hash(&self, key: &[u8]) -> u32 {
@@ -110,6 +141,7 @@ impl Keys {
         let start = entry.slot as usize * step;
         class.bytes[start..start + 4].copy_from_slice(&class.free.to_ne_bytes());
         class.free = entry.slot;
+        class.free_count += 1;
         let unused = &mut self.entries[index as usize];
         unused.first = self.free;
         unused.size_and_count = 0;
@@ -148,10 +180,18 @@ impl Keys {
         &mut entry.first
     }
 
+    /// Returns the most keys ever in use at once. Indices are below it.
+    pub(crate) fn place_count(&self) -> u32 {
+        self.entries.len() as u32
+    }
+
+    pub(crate) fn is_used(&self, index: u32) -> bool {
+        self.entries[index as usize].size() > 0
+    }
+
     /// Returns every key in use, for consistency checks.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
-        let used = |index: &u32| self.entries[*index as usize].size() > 0;
-        (0..self.entries.len() as u32).filter(used)
+        (0..self.place_count()).filter(|index| self.is_used(*index))
     }
 
     /// Panics unless every entry is either in use and found by its key, or free.
@@ -183,6 +223,7 @@ impl Keys {
             let start = class.free as usize * step;
             let mut next = [0; 4];
             next.copy_from_slice(&class.bytes[start..start + 4]);
+            class.free_count -= 1;
             core::mem::replace(&mut class.free, u32::from_ne_bytes(next))
         };
         let start = slot as usize * step;

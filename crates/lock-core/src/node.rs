@@ -8,7 +8,8 @@
 use alloc::vec::Vec;
 
 use crate::command::Owner;
-use crate::time::Instant;
+use crate::room::make_room;
+use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
 /// No node, or no key.
 pub(crate) const NIL: u32 = u32::MAX;
@@ -87,6 +88,21 @@ impl Node {
             state: State::Waiting,
         }
     }
+
+    /// The time since a grant. `now` must not be before the table's clock.
+    pub(crate) const fn held_nanoseconds(&self, now: Instant) -> u64 {
+        self.age(lease_nanoseconds(self.lease_seconds), now)
+    }
+
+    /// The time since a waiter has arrived. `now` must not be before the table's clock.
+    pub(crate) const fn waited_nanoseconds(&self, now: Instant) -> u64 {
+        self.age(self.wait_seconds as u64 * SECOND_NANOSECONDS, now)
+    }
+
+    /// The start of a timer is not stored, because it follows from its end and its length.
+    const fn age(&self, length_nanoseconds: u64, now: Instant) -> u64 {
+        now.as_nanos().wrapping_add(length_nanoseconds).wrapping_sub(self.deadline.as_nanos())
+    }
 }
 
 /// The pool of nodes. Memory is reused but never returned.
@@ -113,6 +129,14 @@ impl Nodes {
     /// Returns the most nodes ever in use at once. Indices are below it.
     pub(crate) fn slot_count(&self) -> u32 {
         self.slots.len() as u32
+    }
+
+    /// Returns how many more nodes fit. Allocates at most `bytes_left` if those are fewer than
+    /// `count`.
+    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
+        let free_count = self.slots.len() - self.count as usize;
+        let more = count.saturating_sub(free_count);
+        free_count + make_room(&mut self.slots, more, bytes_left)
     }
 
     pub(crate) fn get(&self, index: u32) -> &Node {

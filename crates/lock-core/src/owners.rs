@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 
 use crate::command::Owner;
 use crate::node::{NIL, Nodes, OWNER, State};
+use crate::room::make_room;
 
 const BUCKET_COUNT_MIN: usize = 16;
 /// Keeps the factors of the hash away from 0 if a test has no random seed.
@@ -32,6 +33,20 @@ impl Owners {
             buckets: vec![NIL; BUCKET_COUNT_MIN],
             count: 0,
         }
+    }
+
+    /// Makes buckets for this number of members at once. There must be no member yet.
+    pub(crate) fn expect(&mut self, count: usize) {
+        assert!(self.count == 0);
+        self.buckets = vec![NIL; count.max(BUCKET_COUNT_MIN)];
+    }
+
+    /// Returns how many more members can be added. Allocates at most `bytes_left` if those are
+    /// fewer than `count`.
+    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
+        let free_count = self.buckets.len().saturating_sub(self.count);
+        let more = count.saturating_sub(free_count);
+        free_count + make_room(&mut self.buckets, more, bytes_left)
     }
 
     /// Adds a new grant, or the proxy of a new waiter.

@@ -2,16 +2,21 @@
 
 use alloc::vec::Vec;
 use core::fmt;
+use core::time::Duration;
 
-use crate::command::{Event, TableLimits};
+use crate::command::{Event, RefusedReason, TableLimits};
 use crate::history::History;
 use crate::node::State;
 use crate::snapshot::{RECORD_SIZE_BYTES_MIN, Reader, Record, VERSION};
 use crate::table::{AdmitError, Admitted, LockTable};
 use crate::time::Instant;
 
-/// Why a snapshot is invalid. For every fault but `Version` the remedy is to fetch it again, from
-/// another replica if the fault repeats.
+/// The table is prepared for this many requests at most, because their number may be a lie. That
+/// takes 4 MiB.
+const EXPECTED_COUNT_MAX: usize = 1 << 20;
+
+/// Why a snapshot cannot be used. For every fault but `Memory` and `Version` the remedy is to fetch
+/// it again, from another replica if the fault repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SnapshotFault {
@@ -21,6 +26,8 @@ pub enum SnapshotFault {
     OutOfRange,
     /// Two grants have the same token, or two waiters the same arrival.
     Duplicate,
+    /// The table needs more memory than it may allocate.
+    Memory,
     /// The size does not match the number of grants and waiters.
     Size,
     /// The snapshot has a format that this version cannot read.
@@ -43,6 +50,9 @@ impl fmt::Display for SnapshotFault {
             }
             Self::Duplicate => {
                 f.write_str("lock snapshot: a token or an arrival occurs twice; fetch it again")
+            }
+            Self::Memory => {
+                f.write_str("lock snapshot: it needs more memory; raise the limit of the process")
             }
             Self::Size => {
                 f.write_str("lock snapshot: its size does not match its counts; fetch it again")
@@ -67,18 +77,6 @@ struct RecordAt<'a> {
     bytes: Reader<'a>,
 }
 
-impl RecordAt<'_> {
-    fn check_order(&self, before: u64, last: u64) -> Result<(), SnapshotFault> {
-        if self.number == 0 || self.number > last {
-            return Err(SnapshotFault::OutOfRange);
-        }
-        if self.number == before {
-            return Err(SnapshotFault::Duplicate);
-        }
-        Ok(())
-    }
-}
-
 /// Restored requests were answered before the snapshot was taken.
 fn ignore(_: Event) {}
 
@@ -98,66 +96,119 @@ impl LockTable {
         let mut reader = Reader::new(bytes);
         let header = Header::read(&mut reader)?;
         let (grants, waiters) = header.sort_records(reader)?;
+        let mut restoration = Restoration::new(header, hash_seed, now);
+        for RecordAt { mut bytes, .. } in grants.into_iter().chain(waiters) {
+            let record = Record::read(&mut bytes).ok_or(SnapshotFault::Size)?;
+            restoration.restore(&record)?;
+        }
+        restoration.finish()
+    }
+}
+
+/// A table that gets its grants by token, then its waiters by arrival.
+#[derive(Debug)]
+pub(crate) struct Restoration {
+    table: LockTable,
+    header: Header,
+}
+
+impl Restoration {
+    pub(crate) fn new(header: Header, hash_seed: [u8; 16], now: Instant) -> Self {
         // The limits may have been lowered after these requests arrived.
         let unlimited = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: u32::MAX };
-        let mut table = Self::new(hash_seed, unlimited);
+        let mut table = LockTable::new(hash_seed, unlimited);
         table.advance_clock(now);
-        for grant in grants {
-            table.restore_grant(grant, &header)?;
+        let count = header.grant_count + header.waiter_count;
+        table.owners.expect(count.min(EXPECTED_COUNT_MAX));
+        Self { table, header }
+    }
+
+    pub(crate) fn set_memory_left(&mut self, bytes: usize) {
+        self.table.set_memory_left(bytes);
+    }
+
+    /// Adds the next request and returns its index. Its lease or wait starts now.
+    pub(crate) fn restore(&mut self, record: &Record<'_>) -> Result<u32, SnapshotFault> {
+        let Self { table, header } = self;
+        if table.grant_count() < header.grant_count {
+            if record.request.wait_seconds > 0 {
+                return Err(SnapshotFault::Size);
+            }
+            check_order(record.number, table.token_last, header.token_last)?;
+            let Admitted { index, is_free } = admit(table, record)?;
+            if !is_free {
+                return Err(SnapshotFault::HeldTwice);
+            }
+            table.token_last = record.number - 1;
+            table.grant(index, &mut ignore);
+            return Ok(index);
         }
+        if record.request.wait_seconds == 0 || table.waiter_count() == header.waiter_count {
+            return Err(SnapshotFault::Size);
+        }
+        check_order(record.number, table.arrival_last, header.arrival_last)?;
         // When the tokens are used up, new requests are refused, but older ones may still wait.
         table.token_last = 0;
-        for waiter in waiters {
-            table.restore_waiter(waiter, &header)?;
+        let Admitted { index, .. } = admit(table, record)?;
+        table.arrival_last = record.number - 1;
+        table.enqueue(index, &mut ignore);
+        Ok(index)
+    }
+
+    /// Shortens the lease or the wait that was restored last.
+    pub(crate) fn set_time_left(
+        &mut self,
+        index: u32,
+        nanoseconds: u64,
+    ) -> Result<(), SnapshotFault> {
+        let LockTable { timers, nodes, clock, .. } = &mut self.table;
+        let deadline = clock.after(Duration::from_nanos(nanoseconds));
+        let is_possible = timers.shorten_last(nodes, index, deadline);
+        if is_possible { Ok(()) } else { Err(SnapshotFault::OutOfRange) }
+    }
+
+    pub(crate) fn finish(self) -> Result<LockTable, SnapshotFault> {
+        let Self { mut table, header } = self;
+        let counts = (table.grant_count(), table.waiter_count());
+        if counts != (header.grant_count, header.waiter_count) {
+            return Err(SnapshotFault::Size);
         }
         table.token_last = header.token_last;
         table.arrival_last = header.arrival_last;
         table.history = History::from_u64(header.history);
         table.limits = header.limits;
-        table.check_waiters()?;
-        Ok(table)
-    }
-
-    fn restore_grant(&mut self, at: RecordAt<'_>, header: &Header) -> Result<(), SnapshotFault> {
-        at.check_order(self.token_last, header.token_last)?;
-        let admitted = self.restore(at.bytes)?;
-        if !admitted.is_free {
-            return Err(SnapshotFault::HeldTwice);
-        }
-        self.token_last = at.number - 1;
-        self.grant(admitted.index, &mut ignore);
-        Ok(())
-    }
-
-    fn restore_waiter(&mut self, at: RecordAt<'_>, header: &Header) -> Result<(), SnapshotFault> {
-        at.check_order(self.arrival_last, header.arrival_last)?;
-        let admitted = self.restore(at.bytes)?;
-        self.arrival_last = at.number - 1;
-        self.enqueue(admitted.index, &mut ignore);
-        Ok(())
-    }
-
-    /// Adds a request to the queues of its keys.
-    fn restore(&mut self, mut bytes: Reader<'_>) -> Result<Admitted, SnapshotFault> {
-        let record = Record::read(&mut bytes).ok_or(SnapshotFault::Size)?;
-        self.admit(record.request, record.keys()).map_err(|error| match error {
-            AdmitError::Refused(_) => SnapshotFault::OutOfRange,
-            AdmitError::Busy => SnapshotFault::HeldTwice,
-        })
-    }
-
-    /// Checks that every waiter really has to wait.
-    fn check_waiters(&self) -> Result<(), SnapshotFault> {
-        let is_grantable =
-            |index: u32| self.nodes.get(index).state == State::Waiting && self.is_grantable(index);
-        if (0..self.nodes.slot_count()).any(is_grantable) {
+        let is_grantable = |index: u32| {
+            table.nodes.get(index).state == State::Waiting && table.is_grantable(index)
+        };
+        if (0..table.nodes.slot_count()).any(is_grantable) {
             return Err(SnapshotFault::GrantableWaiter);
         }
-        Ok(())
+        Ok(table)
     }
 }
 
-struct Header {
+/// Checks a token or an arrival against the one before and the newest one.
+const fn check_order(number: u64, before: u64, last: u64) -> Result<(), SnapshotFault> {
+    if number == 0 || number < before || number > last {
+        return Err(SnapshotFault::OutOfRange);
+    }
+    if number == before {
+        return Err(SnapshotFault::Duplicate);
+    }
+    Ok(())
+}
+
+/// Adds a request to the queues of its keys.
+fn admit(table: &mut LockTable, record: &Record<'_>) -> Result<Admitted, SnapshotFault> {
+    table.admit(record.request, record.keys()).map_err(|error| match error {
+        AdmitError::Refused(RefusedReason::Memory) => SnapshotFault::Memory,
+        AdmitError::Refused(_) => SnapshotFault::OutOfRange,
+        AdmitError::Busy => SnapshotFault::HeldTwice,
+    })
+}
+
+#[derive(Debug)]
+pub(crate) struct Header {
     limits: TableLimits,
     token_last: u64,
     arrival_last: u64,
@@ -167,7 +218,7 @@ struct Header {
 }
 
 impl Header {
-    fn read(reader: &mut Reader<'_>) -> Result<Self, SnapshotFault> {
+    pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, SnapshotFault> {
         let found = reader.u32().ok_or(SnapshotFault::Size)?;
         if found != VERSION {
             return Err(SnapshotFault::Version { found });

@@ -56,6 +56,16 @@ impl Sessions {
         (at != NIL).then_some(at)
     }
 
+    /// Returns the session's newest waiter.
+    pub(crate) fn newest(&self, nodes: &Nodes, session: SessionId) -> Option<u32> {
+        let first = self.first(session);
+        let mut at = nodes.last::<OWNER>(first);
+        while at != NIL && nodes.get(at).owner.session != session {
+            at = nodes.previous::<OWNER>(first, at);
+        }
+        (at != NIL).then_some(at)
+    }
+
     fn first(&self, session: SessionId) -> u32 {
         self.rings.get(session.index() as usize).copied().unwrap_or(NIL)
     }

@@ -20,6 +20,7 @@ use crate::node::{NIL, State, TIMER};
 use crate::table::{LockTable, Request};
 
 pub(crate) const VERSION: u32 = 1;
+pub(crate) const HEADER_SIZE_BYTES: usize = 44;
 /// A record with one key of one byte.
 pub(crate) const RECORD_SIZE_BYTES_MIN: usize = 29;
 /// The digest is computed over chunks of about this size.
@@ -79,7 +80,7 @@ impl LockTable {
 
     /// Visits grants by token, then waiters by arrival. Every timer ring is already sorted that
     /// way, so merging the rings is enough.
-    fn visit_in_order(&self, mut visit: impl FnMut(u32)) {
+    pub(crate) fn visit_in_order(&self, mut visit: impl FnMut(u32)) {
         let grants = (0..=u8::MAX).map(|lease| self.timers.first_holding(lease));
         self.merge(grants, &mut visit);
         let waiters = (0..=u8::MAX).map(|wait| self.timers.first_waiting(wait));

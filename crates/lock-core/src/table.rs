@@ -17,7 +17,7 @@ use crate::timers::Timers;
 /// The complete lock state: holders, FIFO queues and local deadlines.
 ///
 /// Memory grows with the number of requests. It is reused but never returned, so a steady load does
-/// not allocate.
+/// not allocate. [`LockTable::set_memory_left`] limits it.
 #[derive(Debug)]
 pub struct LockTable {
     pub(crate) limits: TableLimits,
@@ -29,6 +29,10 @@ pub struct LockTable {
     /// The latest time passed in. It never goes back.
     pub(crate) clock: Instant,
     pub(crate) holding_count: u32,
+    /// The number of keys in further requests that certainly fit into the memory of all pools.
+    pub(crate) room: usize,
+    /// How much more memory may be allocated. `None` if the table is replicated.
+    pub(crate) memory_left: Option<usize>,
     pub(crate) nodes: Nodes,
     pub(crate) keys: Keys,
     /// The proxies of waiters, by arrival number.
@@ -63,6 +67,8 @@ impl LockTable {
             history: History::new(),
             clock: Instant::from_nanos(0),
             holding_count: 0,
+            room: 0,
+            memory_left: None,
             nodes: Nodes::new(),
             keys: Keys::new(&hash_seed),
             waiters: HashIndex::new(),
@@ -117,6 +123,31 @@ impl LockTable {
     /// Returns the number of waiters; a set counts as one.
     pub fn waiter_count(&self) -> usize {
         self.waiters.count()
+    }
+
+    /// Returns the longest lease of all grants, or 0 without any.
+    pub fn longest_lease(&self) -> u8 {
+        self.timers.longest_lease()
+    }
+
+    /// Returns the number of nodes that grants and waiters take: one or more for each key.
+    pub fn node_count(&self) -> usize {
+        self.nodes.count() as usize
+    }
+
+    /// Whether an acquire would be refused or time out at once.
+    pub fn refuses(&self, wait_seconds: u8, keys: &[&[u8]]) -> bool {
+        let mut found_count = 0;
+        for key in keys {
+            if let Some(entry) = self.keys.find(self.keys.hash(key), key) {
+                found_count += 1;
+                if wait_seconds == 0 || self.check_queue(entry).is_err() {
+                    return true;
+                }
+            }
+        }
+        let node_count = if keys.len() == 1 { 1 } else { keys.len() + 1 };
+        self.check_capacity(keys.len() - found_count, node_count).is_err()
     }
 
     /// Returns the newest token, or the floor if that is higher.
@@ -184,6 +215,7 @@ impl LockTable {
             self.check_queue(entry)?;
         }
         self.check_capacity(usize::from(found.is_none()), 1)?;
+        self.take_room(1)?;
         let entry = found.unwrap_or_else(|| self.keys.insert(hash, key));
         let index = self.nodes.insert(request.node(1, entry));
         self.nodes.push_back::<QUEUE>(self.keys.grow_queue(entry), index);
@@ -206,6 +238,7 @@ impl LockTable {
             self.check_queue(*entry)?;
         }
         self.check_capacity(keys.len() - found_count, keys.len() + 1)?;
+        self.take_room(keys.len())?;
         let index = self.nodes.insert(request.node(keys.len() as u8, NIL));
         let mut link = NIL;
         for (at, key) in keys.iter().enumerate() {
@@ -223,7 +256,7 @@ impl LockTable {
         if self.keys.member_count(entry) - u32::from(is_held) < waiter_count_max {
             Ok(())
         } else {
-            Err(AdmitError::Refused(RefusedReason::Capacity))
+            Err(AdmitError::Refused(RefusedReason::Waiters))
         }
     }
 

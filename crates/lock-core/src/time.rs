@@ -3,10 +3,15 @@
 use crate::limits::LEASE_MARGIN_DIVISOR;
 use core::time::Duration;
 
+pub(crate) const SECOND_NANOSECONDS: u64 = 1_000_000_000;
+
 /// Returns how long the server keeps a lease: its length and a margin for the holder's clock.
 pub const fn lease_time(lease_seconds: u8) -> Duration {
-    let milliseconds = lease_seconds as u64 * 1_000;
-    Duration::from_millis(milliseconds + milliseconds / LEASE_MARGIN_DIVISOR)
+    Duration::from_nanos(lease_nanoseconds(lease_seconds))
+}
+
+pub(crate) const fn lease_nanoseconds(lease_seconds: u8) -> u64 {
+    lease_seconds as u64 * (SECOND_NANOSECONDS + SECOND_NANOSECONDS / LEASE_MARGIN_DIVISOR)
 }
 
 /// Nanoseconds on the caller's monotonic clock, since an origin that the caller chooses.
@@ -26,7 +31,12 @@ impl Instant {
 
     /// Returns the instant `seconds` later, saturating 584 years after the origin.
     pub const fn after_seconds(self, seconds: u8) -> Self {
-        Self(self.0.saturating_add(seconds as u64 * 1_000_000_000))
+        Self(self.0.saturating_add(seconds as u64 * SECOND_NANOSECONDS))
+    }
+
+    /// Returns the end of a lease that begins at this instant.
+    pub(crate) const fn after_lease(self, lease_seconds: u8) -> Self {
+        Self(self.0.saturating_add(lease_nanoseconds(lease_seconds)))
     }
 
     /// Returns the instant `duration` later, saturating 584 years after the origin.

@@ -7,7 +7,7 @@
 use alloc::boxed::Box;
 
 use crate::node::{NIL, Nodes, State, TIMER};
-use crate::time::{Instant, lease_time};
+use crate::time::Instant;
 
 /// Classes 0–255 are leases, 256–511 are waits.
 const CLASS_COUNT: usize = 512;
@@ -47,7 +47,7 @@ impl Timers {
         let class = class_of(nodes, index);
         let node = nodes.get_mut(index);
         node.deadline = if class < WAIT_CLASS {
-            now.after(lease_time(node.lease_seconds))
+            now.after_lease(node.lease_seconds)
         } else {
             now.after_seconds(node.wait_seconds)
         };
@@ -61,6 +61,28 @@ impl Timers {
                 self.deadline_min = deadline;
             }
         }
+    }
+
+    /// Moves the deadline of the timer that was started last to an earlier time. Returns `false` if
+    /// it would be later than now, or before that of an older timer of this length.
+    pub(crate) fn shorten_last(
+        &mut self,
+        nodes: &mut Nodes,
+        index: u32,
+        deadline: Instant,
+    ) -> bool {
+        let class = class_of(nodes, index);
+        let before = nodes.previous::<TIMER>(self.classes[class].first, index);
+        let is_sorted = before == NIL || nodes.get(before).deadline <= deadline;
+        if !is_sorted || deadline > nodes.get(index).deadline {
+            return false;
+        }
+        nodes.get_mut(index).deadline = deadline;
+        if self.classes[class].cursor == index {
+            self.set_cursor(nodes, class, index);
+        }
+        self.deadline_min = self.deadline_min.min(deadline);
+        true
     }
 
     /// Stops a request's timer. The request must still be in the state in which the timer started.
@@ -105,6 +127,11 @@ impl Timers {
         if !self.is_idle() {
             self.deadline_min = self.earliest().deadline;
         }
+    }
+
+    /// Returns the longest lease of all grants, or 0 without any.
+    pub(crate) fn longest_lease(&self) -> u8 {
+        (0..=u8::MAX).rev().find(|lease| self.first_holding(*lease) != NIL).unwrap_or(0)
     }
 
     /// Returns the oldest grant with this lease.

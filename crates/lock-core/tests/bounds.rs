@@ -110,3 +110,24 @@ fn dropping_many_waiters_takes_linear_time() {
     assert_eq!(dropped.len(), WAITER_COUNT);
     assert_eq!(table.waiter_count(), 1);
 }
+
+#[test]
+fn dropping_the_newest_waiters_of_a_session_never_grants_its_older_ones() {
+    let mut table = LockTable::new([1; 16], LIMITS);
+    let [holder, gone, next] = [1, 2, 3].map(|index| SessionId::new(index, 1));
+    acquire(&mut table, holder, &[b"a"]);
+    for (session, keys) in [(gone, &[&b"a"[..], b"b"][..]), (gone, &[b"b"]), (next, &[b"b"])] {
+        assert!(matches!(acquire(&mut table, session, keys), Event::Queued { .. }));
+    }
+    let mut drop_one = || {
+        let mut granted = Vec::new();
+        let has_more = table.drop_newest_waiters(gone, 1, NOW, &mut |event| {
+            if let Event::Granted { owner, .. } = event {
+                granted.push(owner.session);
+            }
+        });
+        (has_more, granted)
+    };
+    assert_eq!([drop_one(), drop_one()], [(true, vec![]), (true, vec![next])]);
+    assert_eq!(drop_one(), (false, vec![]));
+}

@@ -1,7 +1,9 @@
 //! Compares the table and its replicas with a naive model under random commands.
 
 use proptest::prelude::*;
-use ticketing_lock_core::{Command, Due, Event, Instant, LockTable, Owner, SessionId, TableLimits};
+use ticketing_lock_core::{
+    Command, Due, Event, Instant, Loader, LockTable, Owner, SessionId, TableLimits,
+};
 use ticketing_test_models::lock_table::Model;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
@@ -42,6 +44,10 @@ enum Op {
         session: Option<SessionId>,
         is_request_known: bool,
         grant: usize,
+    },
+    /// Saves the table with deadlines and goes on with a loaded one.
+    Reload {
+        piece_size: usize,
     },
     /// `None` means exactly the grant's keys.
     Release {
@@ -115,6 +121,7 @@ fn any_op() -> impl Strategy<Value = Op> {
         3 => any::<usize>().prop_map(|waiter| Op::TimeOut { waiter }),
         2 => limits.prop_map(|limits| Op::Configure { limits }),
         2 => Just(Op::Restore),
+        4 => (1..300_usize).prop_map(|piece_size| Op::Reload { piece_size }),
         1 => Just(Op::Clear),
         1 => prop_oneof![9 => 0..5_u64, 1 => Just(u64::MAX)].prop_map(|by| Op::RaiseFloor { by }),
         2 => Just(Op::BeginSnapshot),
@@ -200,6 +207,7 @@ impl Harness {
                 }
             }
             Op::Release { grant, token_offset, keys } => self.release(*grant, *token_offset, keys),
+            Op::Reload { piece_size } => self.reload(*piece_size),
             Op::Restore => self.restore(),
             Op::Slice { node_count_max } => self.slice(*node_count_max),
             Op::TimeOut { waiter } => {
@@ -308,6 +316,18 @@ impl Harness {
                 });
             }
         }
+    }
+
+    fn reload(&mut self, piece_size: usize) {
+        let now = self.now();
+        // What is overdue ends in another order afterwards: all of it is due at once.
+        if self.model.requests.iter().any(|request| request.deadline <= now) {
+            return;
+        }
+        let mut loader = Loader::new([6; 16], now);
+        let load = |piece: &[u8]| piece.chunks(piece_size).try_for_each(|part| loader.push(part));
+        self.single.save(now, load).expect("valid");
+        self.single = loader.finish().expect("valid");
     }
 
     fn restore(&mut self) {

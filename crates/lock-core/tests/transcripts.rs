@@ -160,11 +160,14 @@ fn write_event(text: &mut String, event: Event) {
         Event::GroupMismatch { owner } => format!("{} group mismatch", name(owner)),
         Event::NotHeld { owner } => format!("{} not held", name(owner)),
         Event::Queued { owner, arrival } => format!("{} queued as ^{arrival}", name(owner)),
-        Event::Refused { owner, reason: RefusedReason::Capacity } => {
+        Event::Refused { owner, reason: RefusedReason::Capacity | RefusedReason::Memory } => {
             format!("{} refused: capacity", name(owner))
         }
         Event::Refused { owner, reason: RefusedReason::Malformed } => {
             format!("{} refused: malformed", name(owner))
+        }
+        Event::Refused { owner, reason: RefusedReason::Waiters } => {
+            format!("{} refused: waiters", name(owner))
         }
         Event::Released { owner } => format!("{} released", name(owner)),
         Event::TimedOut { owner, key_count } => {

@@ -49,7 +49,8 @@ pub(crate) fn check(message: &Message, view: &View<'_>) -> Result<(), StepFault>
             check_member(message.from, view)?;
             [*index, *hint_index, *hint_term, *commit].into_iter().try_for_each(check_range)
         }
-        Body::Heartbeat { commit } => {
+        Body::Heartbeat { commit, unneeded } => {
+            check_range(*unneeded)?;
             // raft-rs panics on a commit index beyond the log. The leader never sends one to a
             // follower of its term, and raft-rs does not apply the commit index of an earlier term.
             if message.term >= view.term && *commit > view.last_index {
@@ -90,7 +91,7 @@ fn check_position(index: u64, term: u64, message_term: u64) -> Result<(), StepFa
     }
 }
 
-fn check_entries(
+pub(crate) fn check_entries(
     entries: &[Entry],
     previous_index: u64,
     previous_term: u64,

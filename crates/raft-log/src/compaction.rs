@@ -3,7 +3,7 @@
 use crate::id::NodeId;
 use crate::limits::{
     DROPPED_ENTRIES_MAX, ENTRY_SIZE_BYTES_MAX, LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX,
-    LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX,
+    LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX, LOG_SIZE_PER_SNAPSHOT_SIZE,
 };
 use crate::machine::StateMachine;
 use crate::node::{RaftLog, Role};
@@ -11,7 +11,7 @@ use raft::{Progress, ProgressState};
 
 /// A peer has caught up after a snapshot if it lacks at most this many entries. Even the largest
 /// ones fit into the log that is kept for every peer.
-const CAUGHT_UP_LAG_ENTRIES_MAX: u64 = 32;
+const CAUGHT_UP_LAG_ENTRIES_MAX: u64 = 8;
 const _: () =
     assert!(CAUGHT_UP_LAG_ENTRIES_MAX as usize * 2 * ENTRY_SIZE_BYTES_MAX <= LOG_SIZE_BYTES_MAX);
 
@@ -22,10 +22,13 @@ impl<M: StateMachine> RaftLog<M> {
             return;
         }
         self.update_catching_up();
-        let size_max = if self.catching_up.is_empty() {
+        let size_max = if self.snapshot_in_progress.is_some() {
+            LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX
+        } else if self.catching_up.is_empty() {
             LOG_SIZE_BYTES_MAX
         } else {
-            LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX
+            let for_snapshot = LOG_SIZE_PER_SNAPSHOT_SIZE * self.snapshot_size_bytes;
+            (LOG_SIZE_BYTES_MAX + for_snapshot).min(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX)
         };
         let snapshot_index =
             self.snapshot_in_progress.as_ref().map_or(u64::MAX, |(meta, _)| meta.index);
@@ -65,10 +68,11 @@ impl<M: StateMachine> RaftLog<M> {
         self.catching_up = catching_up;
     }
 
-    /// Returns the last index that all peers have for which the log is kept.
-    fn needed_index(&self) -> u64 {
+    /// Returns the last index that all peers have for which the log is kept. A follower keeps the
+    /// same entries as its leader, because it may have to send them as the next leader.
+    pub(crate) fn needed_index(&self) -> u64 {
         if self.role() != Role::Leader {
-            return u64::MAX;
+            return if self.unneeded == 0 { u64::MAX } else { self.unneeded };
         }
         let of = |(id, progress): (&u64, &Progress)| {
             let at = match progress.state {
@@ -80,13 +84,17 @@ impl<M: StateMachine> RaftLog<M> {
         self.raft.raft.prs().iter().filter_map(of).min().unwrap_or(u64::MAX)
     }
 
-    /// Whether the log is kept for a peer: if it is active, or a snapshot is being sent to it.
-    /// While it installs a large snapshot, a peer sends nothing for seconds, and then needs the
-    /// entries that follow. If the peer has died, sending the snapshot fails.
+    /// Whether the log is kept for a peer: if it is active, or a voter that may return, or a
+    /// snapshot is being sent to it. While it installs a large snapshot, a peer sends nothing for
+    /// seconds, and then needs the entries that follow. If the peer has died, sending the snapshot
+    /// fails.
     fn keeps_log_for(&self, id: u64) -> bool {
         let progress = self.raft.raft.prs().get(id);
+        let may_return = |id: NodeId| {
+            self.membership.is_voter(id) && self.membership.learner_in(id.slot()).is_none()
+        };
         progress.is_some_and(|progress| progress.state == ProgressState::Snapshot)
-            || NodeId::from_u64(id).is_some_and(|id| self.is_heard(id))
+            || NodeId::from_u64(id).is_some_and(|id| self.is_heard(id) || may_return(id))
     }
 }
 

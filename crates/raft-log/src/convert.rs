@@ -44,7 +44,7 @@ pub(crate) fn to_raft(message: Message) -> pb::Message {
             out.log_term = hint_term;
             out.commit = commit;
         }
-        Body::Heartbeat { commit } => {
+        Body::Heartbeat { commit, .. } => {
             out.set_msg_type(MessageType::MsgHeartbeat);
             out.commit = commit;
         }
@@ -106,7 +106,7 @@ pub(crate) fn from_raft(mut message: pb::Message, membership: &Membership) -> Op
         MessageType::MsgAppendResponse => {
             Body::Appended { index: message.index, commit: message.commit }
         }
-        MessageType::MsgHeartbeat => Body::Heartbeat { commit: message.commit },
+        MessageType::MsgHeartbeat => Body::Heartbeat { commit: message.commit, unneeded: 0 },
         MessageType::MsgHeartbeatResponse => Body::HeartbeatReply { commit: message.commit },
         MessageType::MsgSnapshot => {
             let mut snapshot = message.take_snapshot();
@@ -228,7 +228,7 @@ pub(crate) fn change_of(entry: &pb::Entry) -> Option<MembershipChange> {
     }
 }
 
-fn entry_to_raft(entry: Entry) -> pb::Entry {
+pub(crate) fn entry_to_raft(entry: Entry) -> pb::Entry {
     let mut out = pb::Entry { index: entry.index, term: entry.term, ..pb::Entry::default() };
     match entry.payload {
         Payload::Data(data) => out.data = data,
@@ -240,7 +240,7 @@ fn entry_to_raft(entry: Entry) -> pb::Entry {
     out
 }
 
-fn entry_from_raft(entry: pb::Entry) -> Option<Entry> {
+pub(crate) fn entry_from_raft(entry: pb::Entry) -> Option<Entry> {
     let payload = match entry.get_entry_type() {
         EntryType::EntryNormal => Payload::Data(entry.data),
         _ => Payload::Membership(decode_change(&entry.context)?),

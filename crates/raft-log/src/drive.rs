@@ -4,7 +4,7 @@ use crate::convert;
 use crate::id::{NodeId, ProposalId};
 use crate::machine::{Applied, StateMachine};
 use crate::membership::{Membership, MembershipChange};
-use crate::message::SnapshotMeta;
+use crate::message::{Body, SnapshotMeta};
 use crate::node::{Event, Output, RaftLog, Role};
 use raft::eraftpb::Entry;
 use raft::{INVALID_ID, ProgressState, Storage};
@@ -58,8 +58,16 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     fn send(&mut self, messages: Vec<raft::eraftpb::Message>, out: &mut Output) {
-        let convert = |message| convert::from_raft(message, &self.snapshot_membership);
-        out.messages.extend(messages.into_iter().filter_map(convert));
+        for message in messages {
+            let Some(mut message) = convert::from_raft(message, &self.snapshot_membership) else {
+                continue;
+            };
+            if let Body::Heartbeat { unneeded, .. } = &mut message.body {
+                // 0 would mean that it is unknown.
+                *unneeded = self.needed_index().clamp(1, self.applied.max(1));
+            }
+            out.messages.push(message);
+        }
     }
 
     fn install(&mut self, machine: &mut M, out: &mut Output) {
@@ -73,6 +81,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     fn set_membership(&mut self, membership: Membership, out: &mut Output) {
         self.membership = membership;
+        self.update_place();
         self.last_heard.retain(|id, _| self.membership.contains(*id));
         self.last_heartbeat_reply.retain(|id, _| self.membership.contains(*id));
         if self.membership.has_removed(self.id) && !self.removed_reported {
@@ -158,6 +167,7 @@ impl<M: StateMachine> RaftLog<M> {
         if self.role() != Role::Leader {
             return;
         }
+        self.snapshot_size_bytes = data.len();
         self.raft.mut_store().set_snapshot(Some(convert::snapshot(&meta, data)));
         self.snapshot_membership = meta.membership;
         for id in receivers {
@@ -189,7 +199,9 @@ impl<M: StateMachine> RaftLog<M> {
         let ready = self.membership.learners.iter().copied().find(|id| {
             self.is_heard(*id)
                 && self.raft.raft.prs().get(id.get()).is_some_and(|progress| {
-                    progress.state != ProgressState::Snapshot
+                    // In a short log, a node without any entry lags by little.
+                    progress.matched > 0
+                        && progress.state != ProgressState::Snapshot
                         && progress.matched + PROMOTION_LAG_ENTRIES_MAX >= last
                 })
         });

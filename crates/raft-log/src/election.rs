@@ -2,7 +2,8 @@
 //! leader closes, and again soon after a failed election.
 
 use crate::limits::{
-    CAMPAIGN_COUNT_MAX, CAMPAIGN_PAUSE_TICKS_MAX, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
+    CAMPAIGN_COUNT_MAX, CAMPAIGN_PAUSE_TICKS, CAMPAIGN_START_TICKS, CAMPAIGN_STEP_TICKS,
+    ELECTION_MARGIN_TICKS, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
 };
 use crate::random::Random;
 use crate::storage::Log;
@@ -21,11 +22,25 @@ pub(crate) struct Elections {
     random: Random,
     timeout_ticks: usize,
     campaign: Option<Campaign>,
+    /// How long a message to the farthest peer and its answer take.
+    pub(crate) round_trip_ticks: usize,
+    /// Time that has passed but not for raft-rs, in units of a tick divided by
+    /// [`ELECTION_TICKS_MIN`].
+    time_left: usize,
+    /// The place of this node among those that may succeed the leader, and their number.
+    place: (usize, usize),
 }
 
 impl Elections {
     pub(crate) fn new(seed: u64) -> Self {
-        let mut elections = Self { random: Random::new(seed), timeout_ticks: 0, campaign: None };
+        let mut elections = Self {
+            random: Random::new(seed),
+            timeout_ticks: 0,
+            campaign: None,
+            round_trip_ticks: 0,
+            time_left: 0,
+            place: (0, 1),
+        };
         elections.redraw();
         elections
     }
@@ -33,7 +48,14 @@ impl Elections {
     /// Advances raft-rs and the series of elections by one tick.
     pub(crate) fn tick(&mut self, node: &mut RawNode<Log>) {
         let elapsed = node.raft.election_elapsed;
-        node.tick();
+        let is_due = self.advance();
+        if is_due {
+            node.tick();
+        }
+        if !node.raft.promotable() && node.raft.election_elapsed > ELECTION_TICKS_MAX {
+            // A learner starts no election, so it would name a dead leader for ever.
+            node.raft.leader_id = INVALID_ID;
+        }
         if node.raft.leader_id != INVALID_ID || !node.raft.promotable() {
             self.campaign = None;
         } else if self.is_next_due() {
@@ -46,20 +68,53 @@ impl Elections {
             // The election timeout has passed. If this election fails, because a voter still
             // follows the old leader or another node campaigns too, waiting for another whole
             // timeout would double the time without a leader.
-            self.start_series();
+            let ticks_left = self.retry_pause();
+            self.start_series(ticks_left);
         }
         // A new election resets the elapsed time. As in raft-rs, it also gets a new timeout.
-        if node.raft.election_elapsed <= elapsed {
+        if node.raft.election_elapsed < elapsed + usize::from(is_due) {
             self.renew_timeout(node);
         } else {
             self.override_timeout(node);
         }
     }
 
+    /// Whether raft-rs advances by one tick. Its time passes more slowly the longer a round trip
+    /// takes, so that the shortest election timeout grows by two round trips.
+    fn advance(&mut self) -> bool {
+        let price = ELECTION_TICKS_MIN + 2 * self.round_trip_ticks;
+        self.time_left += ELECTION_TICKS_MIN;
+        let is_due = self.time_left >= price;
+        if is_due {
+            self.time_left -= price;
+        }
+        is_due
+    }
+
     /// Starts an election without waiting for the election timeout.
     pub(crate) fn start_early(&mut self, node: &mut RawNode<Log>) {
         node.raft.leader_id = INVALID_ID;
-        self.start_series();
+        self.start_series(CAMPAIGN_START_TICKS + self.head_start());
+    }
+
+    /// How much earlier the first follower starts than this one. Two that start within half a round
+    /// trip both fail.
+    fn head_start(&self) -> usize {
+        let (rank, _) = self.place;
+        rank * (CAMPAIGN_STEP_TICKS + self.round_trip_ticks)
+    }
+
+    /// Lets another candidate finish, whose term has just begun.
+    pub(crate) fn wait_for_other(&mut self) {
+        if let Some(Campaign { tries_left, .. }) = self.campaign {
+            let ticks_left = self.retry_pause();
+            self.campaign = Some(Campaign { ticks_left, tries_left });
+        }
+    }
+
+    /// Sets the place of this node among those that may succeed the leader.
+    pub(crate) fn set_place(&mut self, rank: usize, count: usize) {
+        self.place = (rank, count.max(1));
     }
 
     /// Overrides the election timeout of raft-rs, which comes from the system's random numbers,
@@ -74,14 +129,23 @@ impl Elections {
         self.override_timeout(node);
     }
 
+    /// Each follower draws from a range of its own, so that two rarely start at the same time.
     fn redraw(&mut self) {
-        self.timeout_ticks = self.random.between(ELECTION_TICKS_MIN, ELECTION_TICKS_MAX);
+        let (rank, count) = self.place;
+        let first = ELECTION_TICKS_MIN + ELECTION_MARGIN_TICKS;
+        let from = |rank| first + (ELECTION_TICKS_MAX - first) * rank / count;
+        self.timeout_ticks = self.random.between(from(rank), from(rank + 1));
     }
 
-    /// Starts a series of elections after a short random pause.
-    fn start_series(&mut self) {
-        let ticks_left = self.random.between(1, CAMPAIGN_PAUSE_TICKS_MAX);
+    /// Starts a series of elections after a pause.
+    fn start_series(&mut self, ticks_left: usize) {
         self.campaign = Some(Campaign { ticks_left, tries_left: CAMPAIGN_COUNT_MAX });
+    }
+
+    /// A pause in which an election can succeed.
+    fn retry_pause(&mut self) -> usize {
+        let pause = self.random.between(CAMPAIGN_PAUSE_TICKS / 2, CAMPAIGN_PAUSE_TICKS);
+        pause + 2 * self.round_trip_ticks + self.head_start()
     }
 
     /// Advances the series by one tick. Returns whether its next election is due.
@@ -95,9 +159,9 @@ impl Elections {
         if campaign.ticks_left > 0 {
             return false;
         }
-        campaign.tries_left -= 1;
-        campaign.ticks_left =
-            self.random.between(CAMPAIGN_PAUSE_TICKS_MAX / 2, CAMPAIGN_PAUSE_TICKS_MAX * 2);
+        let tries_left = campaign.tries_left - 1;
+        let ticks_left = self.retry_pause();
+        self.campaign = Some(Campaign { ticks_left, tries_left });
         true
     }
 }

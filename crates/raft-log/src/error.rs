@@ -117,6 +117,18 @@ impl fmt::Display for MembershipFault {
 
 impl core::error::Error for MembershipFault {}
 
+/// The parts of a saved node do not fit together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SavedFault;
+
+impl fmt::Display for SavedFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("not the state of a member")
+    }
+}
+
+impl core::error::Error for SavedFault {}
+
 /// The bytes are not a valid snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotFault;

@@ -3,8 +3,8 @@
 //! [`RaftLog`] is one node. Its inputs are ticks, messages from peers and proposals; its outputs
 //! are messages to send and entries for a [`StateMachine`] to apply. It opens no socket, reads no
 //! clock and derives its election timeouts from a seed, so tests can run whole clusters
-//! deterministically. The log is kept in memory only. A restarted process has lost it and joins
-//! with a new [`NodeId`].
+//! deterministically. The log is kept in memory only. A process that was killed has lost it and
+//! joins with a new [`NodeId`]. One that was stopped can save it and go on later ([`SavedLog`]).
 //!
 //! raft-rs panics on invalid messages, so [`RaftLog::step`] validates each message first. Encoding
 //! and decoding messages is up to the caller.
@@ -55,12 +55,15 @@ mod machine;
 mod membership;
 mod message;
 mod node;
+mod peers;
 mod random;
+mod saved;
 mod storage;
 
-pub use error::{MembershipFault, ProposeError, SnapshotFault, StepFault};
+pub use error::{MembershipFault, ProposeError, SavedFault, SnapshotFault, StepFault};
 pub use id::{NodeId, ProposalId};
 pub use machine::{Applied, StateMachine};
 pub use membership::{Membership, MembershipChange};
 pub use message::{Body, Entry, Message, Payload, SnapshotMeta, VoteKind};
 pub use node::{Event, MemberStatus, Output, RaftLog, Role, SnapshotOutcome, Status};
+pub use saved::SavedLog;

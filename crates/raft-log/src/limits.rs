@@ -14,11 +14,23 @@ pub const ELECTION_TICKS_MIN: usize = 50;
 /// lengthen the time without a leader.
 pub const ELECTION_TICKS_MAX: usize = 70;
 const _: () = assert!(HEARTBEAT_TICKS * 4 < ELECTION_TICKS_MIN);
+/// No node votes within [`ELECTION_TICKS_MIN`] after it has heard from the leader. A follower waits
+/// this much longer, because the clocks of the others may run more slowly.
+pub const ELECTION_MARGIN_TICKS: usize = 4;
 
-/// A follower starts an election within this time after the connection to its leader has closed.
-/// After a failed election it waits between half and twice this time, so that two candidates rarely
-/// collide again.
-pub const CAMPAIGN_PAUSE_TICKS_MAX: usize = 12;
+/// Longest round trip that the times follow. All times of the election timeout's kind grow by twice
+/// the round trip: a lost packet costs at least one.
+pub const ROUND_TRIP_TICKS_MAX: usize = 50;
+
+/// The first follower starts an election this long after the connection to its leader has closed.
+/// The others have noticed the same by then, and would not vote otherwise.
+pub const CAMPAIGN_START_TICKS: usize = 2;
+/// Each further follower starts this much later, and a round trip. So two rarely collide, and none
+/// waits long for one that is gone.
+pub const CAMPAIGN_STEP_TICKS: usize = 4;
+/// After a failed election a follower waits at least half of this time and two round trips longer
+/// than before the first one.
+pub const CAMPAIGN_PAUSE_TICKS: usize = 12;
 /// Elections that such a follower starts before it returns to its election timeout.
 pub const CAMPAIGN_COUNT_MAX: usize = 6;
 
@@ -40,12 +52,15 @@ const _: () = assert!(UNCOMMITTED_SIZE_BYTES_MAX >= 2 * ENTRY_SIZE_BYTES_MAX as 
 pub const ENTRY_OVERHEAD_SIZE_BYTES: usize = 128;
 /// Applied entries are kept up to this size, for peers that are slightly behind.
 pub const LOG_KEPT_SIZE_BYTES: usize = 2 << 20;
-/// Applied entries that an active peer still needs are kept up to this size. A peer that is further
-/// behind gets a snapshot.
-pub const LOG_SIZE_BYTES_MAX: usize = 64 << 20;
-/// Size limit while a peer catches up through a snapshot. The log must keep all entries from the
-/// start of the snapshot until the peer has installed it; otherwise the peer would need another
-/// snapshot.
+/// Applied entries that a peer still needs are kept up to this size. A peer that is further behind
+/// gets a snapshot.
+pub const LOG_SIZE_BYTES_MAX: usize = 16 << 20;
+/// While a peer catches up through a snapshot, the log may grow by this many times the size of the
+/// snapshot. It must keep all entries from the start of the snapshot until the peer has installed
+/// it; otherwise the peer would need another one. Entries do not come faster than a peer can
+/// receive and install a snapshot of this share of their size.
+pub const LOG_SIZE_PER_SNAPSHOT_SIZE: usize = 2;
+/// Size limit while a snapshot is being made.
 pub const LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX: usize = 512 << 20;
 const _: () = assert!(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX > LOG_SIZE_BYTES_MAX);
 /// Most entries dropped at a time, so that dropping a long log does not delay other work. It is

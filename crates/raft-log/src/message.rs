@@ -50,6 +50,8 @@ pub enum Body {
     Heartbeat {
         /// The leader's commit index, or the follower's last matching index if that is lower.
         commit: u64,
+        /// The last index that no peer needs any more. 0 if unknown.
+        unneeded: u64,
     },
     /// Follower to leader: reply to a heartbeat.
     HeartbeatReply { commit: u64 },

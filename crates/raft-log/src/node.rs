@@ -129,6 +129,10 @@ pub struct RaftLog<M: StateMachine> {
     pub(crate) last_heard: BTreeMap<NodeId, u64>,
     /// The tick at which each peer last answered a heartbeat.
     pub(crate) last_heartbeat_reply: BTreeMap<NodeId, u64>,
+    /// The last index that no peer needs any more, as the leader has told.
+    pub(crate) unneeded: u64,
+    /// The size of the last snapshot that was sent.
+    pub(crate) snapshot_size_bytes: usize,
     pub(crate) elections: Elections,
     /// The node that last transferred leadership to this one. It probably shuts down.
     previous_leader: Option<NodeId>,
@@ -158,7 +162,13 @@ impl<M: StateMachine> RaftLog<M> {
         Self::new(id, log, Membership::default(), 0, seed)
     }
 
-    fn new(id: NodeId, log: Log, membership: Membership, applied: u64, seed: u64) -> Self {
+    pub(crate) fn new(
+        id: NodeId,
+        log: Log,
+        membership: Membership,
+        applied: u64,
+        seed: u64,
+    ) -> Self {
         let config = raft::Config {
             id: id.get(),
             election_tick: ELECTION_TICKS_MIN,
@@ -191,6 +201,8 @@ impl<M: StateMachine> RaftLog<M> {
             tick_count: 0,
             last_heard: BTreeMap::new(),
             last_heartbeat_reply: BTreeMap::new(),
+            unneeded: 0,
+            snapshot_size_bytes: 0,
             elections: Elections::new(seed ^ id.get().rotate_left(32)),
             previous_leader: None,
             last_proposal: 0,
@@ -246,8 +258,11 @@ impl<M: StateMachine> RaftLog<M> {
             }
             self.previous_leader = Some(message.from);
         }
-        if self.membership.contains(message.from) {
-            self.last_heard.insert(message.from, self.tick_count);
+        self.heard(message.from);
+        if let Body::Heartbeat { unneeded, .. } = message.body
+            && message.term >= self.term()
+        {
+            self.unneeded = unneeded;
         }
         if matches!(message.body, Body::HeartbeatReply { .. })
             && self.is_repeated_reply(message.from)
@@ -525,8 +540,11 @@ impl<M: StateMachine> RaftLog<M> {
         if now.2 != Role::Leader || now.0 != self.reported.0 {
             self.open_proposals.clear();
         }
+        if now.0 > self.reported.0 && now.2 == Role::Follower {
+            self.elections.wait_for_other();
+        }
         self.reported = now;
-        self.elections.renew_timeout(&mut self.raft);
+        self.update_place();
         out.events.push(Event::Leadership { term: now.0, leader: now.1, role: now.2 });
     }
 }

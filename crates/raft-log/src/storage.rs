@@ -37,6 +37,13 @@ impl Log {
         }
     }
 
+    /// Adds what a stopped node had in its log, and its votes.
+    pub(crate) fn with_entries(mut self, entries: Vec<Entry>, hard_state: HardState) -> Self {
+        self.append(entries);
+        self.initial.hard_state = hard_state;
+        self
+    }
+
     /// Appends entries. Existing entries with the same or a higher index are dropped.
     pub(crate) fn append(&mut self, entries: Vec<Entry>) {
         let Some(first) = entries.first() else { return };
@@ -68,6 +75,16 @@ impl Log {
         self.size_bytes = 0;
         self.base_index = index;
         self.base_term = term;
+    }
+
+    /// Returns the base index and its term.
+    pub(crate) fn base(&self) -> (u64, u64) {
+        (self.base_index, self.base_term)
+    }
+
+    /// Takes all entries.
+    pub(crate) fn take_entries(&mut self) -> impl Iterator<Item = Entry> + use<> {
+        std::mem::take(&mut self.entries).into_iter()
     }
 
     /// Returns the index after the base, whether or not there is an entry.

@@ -117,7 +117,8 @@ fn body() -> impl Strategy<Value = Body> {
                 commit,
             }
         ),
-        1 => number().prop_map(|commit| Body::Heartbeat { commit }),
+        1 => (number(), number())
+            .prop_map(|(commit, unneeded)| Body::Heartbeat { commit, unneeded }),
         1 => number().prop_map(|commit| Body::HeartbeatReply { commit }),
         2 => (number(), number(), membership(), any::<bool>()).prop_map(
             |(index, term, membership, is_good)| Body::Snapshot {

@@ -23,6 +23,21 @@ impl Clock {
     }
 }
 
+/// The time since the machine was started. Unlike [`Clock`], this counts the time for which it was
+/// suspended.
+pub fn boot_time() -> Duration {
+    #[cfg(target_os = "linux")]
+    const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+    // On other systems this one counts suspension.
+    #[cfg(not(target_os = "linux"))]
+    const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the pointer is to a live timespec that the call fills.
+    let result = unsafe { libc::clock_gettime(CLOCK, &raw mut time) };
+    assert_eq!(result, 0, "every supported system has this clock");
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 /// Milliseconds since the Unix epoch, or 0 if the system clock is set before it.
 #[expect(clippy::disallowed_methods, reason = "this is clock.rs")]
 pub fn unix_milliseconds() -> u64 {

@@ -1,5 +1,6 @@
 //! `ticketing-server cluster`: creates and shows cluster identities.
 
+use crate::calendar::date_and_time;
 use crate::clock::unix_milliseconds;
 use crate::config::{Settings, parse_slots};
 use crate::output::print;
@@ -67,11 +68,11 @@ fn show(settings: &Settings) -> Result<String, Box<dyn std::error::Error>> {
             "TICKETING_CLUSTER_ID: not set; `ticketing-server cluster new` creates one".into()
         );
     };
-    let window_end = config.id.created_unix_seconds() + u64::from(config.id.window_seconds());
     let mut text = format!(
-        "fingerprint={}\nslot={}\nbegins_until_unix={window_end}\n",
+        "fingerprint={}\nslot={}\nbegins_until={}\n",
         hex(&config.fingerprint()),
         config.slot,
+        date_and_time(config.window_end_unix_seconds()),
     );
     for (slot, address) in config.slots.iter().enumerate() {
         text += &format!("slot {slot} clients={} peers={}\n", address.client, address.peer);

@@ -21,21 +21,36 @@
 //! # }
 //! ```
 
+mod admin_client;
+mod admin_place;
+mod calendar;
+mod check_command;
 pub mod clock;
 mod cluster;
 mod cluster_command;
 pub mod config;
+mod durable;
 pub mod engine;
+mod life_file;
 pub mod limits;
+mod lock_lines;
+mod locks_command;
 mod log;
+mod member_file;
+mod memory;
 pub mod net;
 mod output;
 mod peer;
 mod program;
+mod release_command;
+mod service_manager;
+mod signals;
+mod start_delay;
 mod state;
 mod status_command;
 mod system;
 
+pub use memory::{CountingAllocator, MemorySize};
 pub use program::{definition, main};
 pub use state::StateError;
 pub use system::{is_signal_ignored, raise_file_limit};

@@ -21,19 +21,38 @@ pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 /// Largest value of `TICKETING_THREADS`.
 pub const THREAD_COUNT_MAX: u32 = 256;
 
-/// Most unauthenticated connections. A new one displaces the oldest, so silent connections cannot
-/// keep others from authenticating.
-pub const UNAUTHENTICATED_COUNT_MAX: usize = 1_024;
-/// Connections that the kernel queues until they are accepted.
-pub const LISTEN_BACKLOG: i32 = 1_024;
+/// Most unauthenticated connections. A new one displaces another one of the address that has most
+/// of them. At 20,000 silent connections per second each still has 0.4 s, which is longer than a
+/// round trip.
+pub const UNAUTHENTICATED_COUNT_MAX: usize = 8_192;
+/// Most places of unauthenticated connections. There are fewer if the server has little memory.
+pub const UNAUTHENTICATED_PLACE_COUNT_MAX: usize = 16_384;
+/// Memory that a place stands for. A silent connection takes one.
+pub const PLACE_SIZE_BYTES: usize = 2 * 1024;
+/// Places that an unauthenticated connection takes from its first signature on, for its TLS state.
+pub const TLS_PLACE_COUNT: usize = 8;
+/// Most bytes that a client may send for its TLS handshake, and again until it has authenticated.
+/// The first message of a client has at most 2 KB, also with post-quantum keys.
+pub const STRANGER_INPUT_SIZE_BYTES_MAX: u64 = 8 * 1024;
+/// Connections that the kernel queues until they are accepted. The kernel has a limit of its own.
+pub const LISTEN_BACKLOG: i32 = 4_096;
+/// Connections accepted before other tasks run. Each costs about 30 µs.
+pub const ACCEPT_COUNT_PER_TURN_MAX: usize = 16;
+/// Most threads for TLS handshakes: half of the available processors, but no more than this.
+pub const BACKGROUND_THREAD_COUNT_MAX: usize = 8;
+/// How much lower the priority of these threads is, as for `nice`. An I/O thread gets ten times
+/// their share of a processor, and interrupts them at once.
+pub const BACKGROUND_NICENESS: i32 = 10;
 /// File descriptors reserved for everything except client connections: listeners, epoll, standard
-/// streams, state files, and the peer port of a cluster node.
-pub const DESCRIPTOR_RESERVE_COUNT: u64 = 160;
+/// streams, state files, the peer port of a cluster node, and HTTP connections.
+pub const DESCRIPTOR_RESERVE_COUNT: u64 = 160 + HTTP_CONNECTION_COUNT_MAX as u64;
 
-/// Time limit for a client's whole handshake, TLS included. Protocol, "Connection".
+/// How long the server waits for a client during its whole handshake, TLS included. Protocol,
+/// "Connection".
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(5);
-/// Time limit from the first byte of a frame to its last. Protocol, "What ends a connection".
-pub const FRAME_TIME_MAX: Duration = Duration::from_secs(3);
+/// Time limit from the first byte of a frame to its last. A network that fails for a few seconds
+/// must not cost a client its places in line. Protocol, "What ends a connection".
+pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
 /// How long a client may leave replies unread. Protocol, "What ends a connection".
 pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 /// How long a connection that the server ends stays open after the last reply. Closing it at once
@@ -45,20 +64,51 @@ pub const LINGER_COUNT_MAX: usize = 256;
 pub const LINGER_SIZE_BYTES_MAX: usize = 1024 * 1024;
 /// Time limit from a stop signal to the flush of the log.
 pub const SHUTDOWN_TIME_MAX: Duration = Duration::from_secs(4);
+/// How long a stopping single server waits for clients that make no progress, first until they have
+/// read their replies, then until they have closed. The next start has to wait for it.
+pub const STOP_PATIENCE: Duration = Duration::from_millis(50);
+/// How long it waits for clients to read their replies while others make progress.
+pub const STOP_READ_TIME_MAX: Duration = Duration::from_millis(500);
 /// Most log bytes that wait to be written. Lines beyond them are dropped and counted. The write in
 /// progress may hold as many again.
 pub const LOG_SIZE_BYTES_MAX: usize = 128 * 1024;
 /// Time limit for writing the rest of the log when the process ends. Its reader may be blocked.
 pub const LOG_FLUSH_TIME_MAX: Duration = Duration::from_millis(750);
+/// How long requests wait for a write to the state directory. Then those that need it are refused.
+pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Time that a delayed start gets to finish after a signal to stop. Then the process exits.
+pub const STOPPED_START_TIME_MAX: Duration = Duration::from_secs(3);
 /// Pause before a failed write to the state directory is repeated.
 pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Interval at which the server checks that the disk has space for the locks that are held.
+pub const DISK_SPACE_PAUSE: Duration = Duration::from_secs(1);
+/// That space grows in steps of this size. One is enough for 10,000 locks.
+pub const DISK_SPACE_STEP_SIZE_BYTES: u64 = 1024 * 1024;
+/// Interval at which the server checks that the files in its state directory were not removed.
+pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
 /// Pause after a failed accept, usually for lack of file descriptors. It keeps the CPU load low.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after a failed accept if an unauthenticated connection was aborted to free its descriptor.
 pub const ACCEPT_PAUSE_AFTER_ABORT: Duration = Duration::from_millis(1);
 
+/// Interval at which the files of tokens and certificates are checked. A change counts after the
+/// second check that finds it.
+pub const CREDENTIAL_CHECK_PAUSE: Duration = Duration::from_secs(20);
+/// If reading these files takes longer, their disk is reported.
+pub const CREDENTIAL_READ_TIME_MAX: Duration = Duration::from_secs(10);
+/// Largest file of this kind. The authorities of a whole system take a fourth of it.
+pub const CREDENTIAL_FILE_SIZE_BYTES_MAX: u64 = 1024 * 1024;
+/// The end of a certificate is announced this many days before.
+pub const CERTIFICATE_NOTICE_DAYS: [u64; 4] = [30, 7, 1, 0];
+
 /// Shortest interval between two warnings that remote peers can trigger at will.
 pub const WARNING_PAUSE: Duration = Duration::from_secs(10);
+/// Shortest interval between two log lines about refusals of the same kind. If all kinds happen all
+/// the time, the log grows by 5 MB a day.
+pub const REFUSAL_LOG_PAUSE: Duration = Duration::from_secs(60);
+/// Interval at which new refusals are looked for.
+pub const REFUSAL_LOOK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Idle time before the kernel probes whether the client's host still exists.
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
@@ -70,22 +120,61 @@ pub const KEEPALIVE_PROBE_COUNT: u32 = 3;
 pub const PEER_SILENCE_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Size of the read buffer. It holds a few hundred requests, so that one connection's input delays
-/// other connections and deadlines by milliseconds at most.
+/// other connections and deadlines by less than a millisecond.
 pub const READ_SIZE_BYTES: usize = 16 * 1024;
+/// The same while memory is short: the replies may stay unread, and then take memory too.
+pub const READ_SIZE_BYTES_MIN: usize = 2 * 1024;
+/// Most bytes that all connections together read before those with more input wait in line. That
+/// takes 50 ms.
+pub const FIRST_READS_SIZE_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// The share of a connection is at least this: a few dozen requests.
+pub const FIRST_READ_SIZE_BYTES_MIN: usize = 1024;
 /// Reads per poll of a connection before other tasks run. The second read usually finds nothing.
 pub const READS_PER_POLL_MAX: usize = 2;
-/// The server stops reading from a connection with this many unwritten reply bytes.
-pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 64 * 1024;
+/// The server stops reading from a connection with this many unwritten reply bytes, and with any
+/// while memory is short.
+pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
+/// Largest kernel buffers of a client's socket, one for each direction. They hold the requests of a
+/// round trip even if that takes long. The kernel takes twice this.
+pub const SOCKET_BUFFER_SIZE_BYTES_MAX: usize = 256 * 1024;
+/// The same if the server has little memory.
+pub const SOCKET_BUFFER_SIZE_BYTES_MIN: usize = 32 * 1024;
 /// Largest plaintext of one TLS record. The client can only read complete records.
 pub const TLS_RECORD_SIZE_BYTES_MAX: usize = 16 * 1024;
+/// From this size on, the part of a TLS record that has arrived takes more memory than an idle
+/// connection has.
+pub const TLS_RECORD_PART_SIZE_BYTES_MIN: u64 = 4 * 1024;
 /// Most empty buffers kept for reuse by sessions.
 pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
 /// Larger buffers are freed instead of kept.
 pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
 /// Most expired deadlines handled while the engine's lock is held once.
 pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
+/// Most waiters of an ended connection that leave their queues while the engine's lock is held
+/// once. With the largest sets of keys that takes 2 ms.
+pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 /// Longest sleep of the timer task. No deadline is shorter, so a new one never has to wake it.
 pub const TIMER_SLEEP_MAX: Duration = Duration::from_secs(1);
+
+/// Smallest value of `TICKETING_MEMORY_LIMIT`.
+pub const MEMORY_LIMIT_SIZE_BYTES_MIN: usize = 32_000_000;
+/// The server may allocate this much even if other processes have used up the memory that they
+/// share. Less if its limit is low.
+pub const MEMORY_ALWAYS_SIZE_BYTES: usize = 16_000_000;
+/// The locks leave this fraction of the memory to connections.
+pub const MEMORY_RESERVE_DIVISOR: usize = 4;
+/// The locks leave no more than this.
+pub const MEMORY_RESERVE_SIZE_BYTES_MAX: usize = 256_000_000;
+/// Unauthenticated connections take at most this fraction of what the locks leave to connections.
+pub const STRANGERS_RESERVE_DIVISOR: usize = 4;
+/// Kernel memory of an open connection without its buffers.
+pub const CONNECTION_KERNEL_SIZE_BYTES: usize = 4 * 1024;
+/// Interval at which the server asks the system how much memory is left.
+pub const MEMORY_PAUSE: Duration = Duration::from_secs(1);
+/// The same while memory is scarce.
+pub const MEMORY_PAUSE_MIN: Duration = Duration::from_millis(100);
+/// Pause after connections were ended to free memory, until they have freed it.
+pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 
 /// If deadlines are handled this late, each connection is read once more before a reply is written
 /// to it: clients may have disconnected meanwhile. Under full load the delay is below 1 ms.
@@ -100,7 +189,9 @@ const _: () = {
         KEEPALIVE_IDLE.as_secs() + KEEPALIVE_PROBE_COUNT as u64 * KEEPALIVE_INTERVAL.as_secs() < 30
     );
     assert!(PEER_SILENCE_TIME_MAX.as_secs() + KEEPALIVE_INTERVAL.as_secs() < 30);
-    // A stop signal ends the process within 5 s.
+    // Changed files are noticed within a minute.
+    assert!(2 * CREDENTIAL_CHECK_PAUSE.as_secs() + CREDENTIAL_READ_TIME_MAX.as_secs() < 60);
+    // A stop signal ends the process within 5 s, unless a node has to save its state.
     assert!(SHUTDOWN_TIME_MAX.as_millis() + LOG_FLUSH_TIME_MAX.as_millis() < 5_000);
     // A leader without a successor still has a second for its clients.
     let hand_over = HAND_OVER_TIME_MAX.as_millis() + 2 * REDIRECT_TIME.as_millis();
@@ -120,13 +211,32 @@ const _: () = {
     assert!(table::SET_KEY_COUNT_MAX == codec::SET_KEY_COUNT_MAX);
     assert!(READ_SIZE_BYTES > REQUEST_SIZE_BYTES_MAX);
     assert!(POOLED_BUFFER_SIZE_BYTES_MAX > REQUEST_SIZE_BYTES_MAX);
+    // Every waiting request may be granted after the last one was admitted.
+    assert!(TOKEN_MARGIN > IN_FLIGHT_TOTAL_COUNT_MAX);
+    assert!(TOKEN_BLOCK_SIZE > 4 * TOKEN_MARGIN);
 };
 
-/// Number of tokens reserved per write to the state directory. Enough for hours at full load, so
-/// writes are rare and a restart skips few tokens.
-pub const TOKEN_BLOCK_SIZE: u64 = 1 << 36;
+/// Tokens for each millisecond of the clock. No server grants that many locks in a millisecond, so
+/// tokens that start at the clock stay behind it.
+pub const TOKENS_PER_MILLISECOND: u64 = 1 << 20;
+/// Number of tokens reserved per write to the state directory. At full load that is one write a
+/// minute. After a crash, the next start waits until the clock has passed the block, 64 ms.
+pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
 /// Tokens at the end of a block that are reserved for requests already waiting. No more can wait.
-pub const TOKEN_MARGIN: u64 = 1 << 32;
+pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
+/// Tokens stay below this, because databases store them as signed numbers. The clock gets there in
+/// the year 2248.
+pub const TOKEN_LIMIT: u64 = 1 << 63;
+/// Milliseconds from 1970 to 2025. A clock before that is wrong: this program was written later.
+pub const UNIX_MILLISECONDS_MIN: u64 = 1_735_689_600_000;
+/// How long a lease counts as used after it may have been granted for the last time. The longest
+/// one is recorded in the state directory, so this bounds the number of writes.
+pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
+/// Pause between two checks whether a shorter lease can be recorded.
+pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
+/// How long requests wait until a majority of the nodes has recorded a longer lease: the time for a
+/// disk, and for the way there and back. Then they are refused.
+pub const LEASE_CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
@@ -134,8 +244,23 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
 /// The node stops reading from clients while this many bytes of operations are pending.
 pub const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
-/// Number of log entries between two checksums that the leader sends to its followers.
-pub const COMPARE_EVERY_ENTRIES: u64 = 256;
+/// Number of log entries between two checksums that the nodes compare.
+pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
+/// Most requests that a node remembers because they may hold a lock without a client. More than it
+/// can have in flight when it loses leadership.
+pub const ORPHAN_COUNT_MAX: usize = 65_536;
+/// After this time without a leader, a node checks whether a majority is missing. Elections take
+/// less.
+pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
+/// Memory that a further key takes at most, with the longest name and a share of what grows.
+pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
+/// A cluster admits so many keys whatever memory its nodes report. A node keeps the memory of locks
+/// that have ended, so it may report none although it has no locks.
+pub const KEY_COUNT_ALWAYS: usize = 256;
+/// Memory that a lock takes in a snapshot while that is being made.
+pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
+/// Interval at which a member reports to the others.
+pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
 /// Requests encoded into a snapshot per tick, so that serving continues. A million take 0.6 s.
 pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 
@@ -145,13 +270,100 @@ pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
 pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit for one round of bootstrapping a cluster.
 pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
+/// Most tokens that are granted in one life of an identity. The next one continues above them, even
+/// if the clocks were set back. A million locks per second take four years to use them up.
+pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
+/// A member ends without a leader for this long if a majority of the slots has new processes.
+pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
+/// Interval at which a node checks that it still owns its state directory.
+pub const DIRECTORY_CHECK_PAUSE: Duration = Duration::from_secs(5);
+/// A node sends nothing to its peers if its last successful check is older than this.
+pub const DIRECTORY_CHECK_TIME_MAX: Duration = Duration::from_secs(20);
+/// How long a process waits before it takes part in a further life, if its state directory was last
+/// used by another run of a machine. The process there may still be granting locks.
+pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
+const _: () = assert!(
+    OTHER_MACHINE_TIME.as_secs()
+        > DIRECTORY_CHECK_TIME_MAX.as_secs() + DIRECTORY_CHECK_PAUSE.as_secs()
+);
 /// Interval at which a process asks the leader for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
+/// Earlier processes that a node names when it goes on after an orderly stop. A peer that has
+/// missed as many of them no longer recognises the node, which then joins again.
+pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
+/// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
+/// that is not committed.
+pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;
+/// Time limit for saving the state of a stopped node. It comes after [`SHUTDOWN_TIME_MAX`], because
+/// clients that read nothing can use that up, and must not cost the node its locks.
+pub const SAVE_TIME_MAX: Duration = Duration::from_secs(10);
 /// Time limit for a planned stop to find a successor.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
 /// Interval at which a planned stop checks whether leadership has been handed over.
 pub const HAND_OVER_PAUSE: Duration = Duration::from_millis(5);
 /// How long a stopping node still redirects requests before it closes its connections.
 pub const REDIRECT_TIME: Duration = Duration::from_millis(250);
-/// Time limit for writing a status to the admin socket.
+/// How long `ticketing-server check` waits for the first bytes of the process at an address.
+pub const HELLO_WAIT_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Most connections to the admin socket. Further ones wait.
+pub const ADMIN_CONNECTION_COUNT_MAX: usize = 16;
+/// Longest request over the admin socket: a key, a token and their names.
+pub const ADMIN_REQUEST_SIZE_BYTES_MAX: u64 = 256;
+/// Time limit for such a request. Then the answer is the status.
+pub const ADMIN_REQUEST_TIME_MAX: Duration = Duration::from_millis(500);
+/// Time limit for writing a part of the answer.
 pub const ADMIN_WRITE_TIME_MAX: Duration = Duration::from_secs(1);
+/// Most clients whose addresses are remembered although they have left or belong to other nodes.
+/// That takes 1 MB.
+pub const FORMER_CLIENT_COUNT_MAX: usize = 16_384;
+/// A leader has reported each of its clients to the other nodes within this time.
+pub const CLIENT_REPORT_TIME_MAX: Duration = Duration::from_secs(120);
+/// Keys or waiters that are read for an operator at a time. That takes 0.14 ms.
+pub const ADMIN_STEP_COUNT_PER_TURN: u32 = 256;
+/// Pause before more of them are read, so that a long list takes little from clients.
+pub const ADMIN_TURN_PAUSE: Duration = Duration::from_millis(1);
+/// How long an operator's release waits for a majority of the nodes.
+pub const ADMIN_RELEASE_TIME_MAX: Duration = Duration::from_secs(3);
+/// Interval at which it looks whether they have confirmed it.
+pub const ADMIN_POLL_PAUSE: Duration = Duration::from_millis(5);
+
+/// A follower is not ready if it is further behind than this many log entries.
+pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;
+/// A server is not alive if its I/O threads take longer to say how it is.
+pub const LIVENESS_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// Most HTTP connections. Each carries one request, so this is enough for many scrapers and pages.
+pub const HTTP_CONNECTION_COUNT_MAX: usize = 32;
+/// Pause after each new HTTP connection. Timers round it up to the next millisecond. So a flood
+/// takes little processor time, also under a container's quota, and never much of it in one piece.
+pub const HTTP_ACCEPT_PAUSE: Duration = Duration::from_micros(100);
+/// HTTP connections that may wait to be accepted. The last one waits for one or two seconds.
+pub const HTTP_BACKLOG: i32 = 1_024;
+/// The kernel's buffer for the request of each of them.
+pub const HTTP_RECEIVE_SIZE_BYTES: usize = 2 * 1024;
+/// Largest head of an HTTP request. Browsers also send the cookies of other ports of the host.
+pub const HTTP_HEAD_SIZE_BYTES_MAX: usize = 16 * 1024;
+/// Time limit for an HTTP request and its response.
+pub const HTTP_TIME_MAX: Duration = Duration::from_secs(10);
+/// Interval at which the server looks whether a peer has received all of its response.
+pub const HTTP_CLOSE_PAUSE: Duration = Duration::from_millis(100);
+/// Shortest time between two readings of the status for HTTP requests, however many there are.
+pub const HTTP_OBSERVATION_PAUSE: Duration = Duration::from_millis(10);
+
+/// Time between two samples of the live page.
+pub const PAGE_SAMPLE_PAUSE: Duration = Duration::from_secs(1);
+/// Samples that the page shows.
+pub const PAGE_SAMPLE_COUNT_MAX: usize = 120;
+/// Events that it shows.
+pub const PAGE_EVENT_COUNT_MAX: usize = 20;
+/// Refusals or expiries with a shorter time between them are one event.
+pub const PAGE_EVENT_MERGE_TIME: Duration = Duration::from_secs(60);
+/// Longest lines that it shows, and oldest holders.
+pub const PAGE_KEY_COUNT_MAX: usize = 10;
+/// Pause between two searches for those keys, however many pages are open.
+pub const PAGE_SEARCH_PAUSE: Duration = Duration::from_millis(200);
+/// Pages that wait for a search. More of them would take the connections that probes need.
+pub const PAGE_WAITING_COUNT_MAX: usize = 4;
+/// The result of a search is not shown after this time.
+pub const PAGE_KEYS_AGE_MAX: Duration = Duration::from_secs(5);

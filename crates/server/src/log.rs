@@ -7,10 +7,19 @@ use crate::limits::LOG_SIZE_BYTES_MAX;
 use std::io::{self, Write};
 use std::mem;
 use std::os::fd::AsFd;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 use tracing_subscriber::fmt::MakeWriter;
+
+/// A process has one log.
+static DROPPED_LINE_COUNT: AtomicU64 = AtomicU64::new(0);
+
+/// The number of lines that were dropped since the start.
+pub(crate) fn dropped_line_count() -> u64 {
+    DROPPED_LINE_COUNT.load(Ordering::Relaxed)
+}
 
 #[derive(Clone)]
 pub(crate) struct Log(Arc<Queue>);
@@ -70,6 +79,7 @@ impl Log {
             state.is_writing = false;
             if !is_written {
                 state.waiting.missing_before += batch.total_count();
+                DROPPED_LINE_COUNT.fetch_add(batch.line_count, Ordering::Relaxed);
             }
             self.0.changed.notify_all();
         }
@@ -115,6 +125,7 @@ impl Batch {
     fn push(&mut self, line: &[u8]) {
         if self.missing_after > 0 || self.text.len() + line.len() > LOG_SIZE_BYTES_MAX {
             self.missing_after += 1;
+            DROPPED_LINE_COUNT.fetch_add(1, Ordering::Relaxed);
         } else {
             self.append(line);
         }

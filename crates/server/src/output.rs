@@ -7,8 +7,25 @@ use std::io::{self, Write};
 /// # Errors
 /// If it cannot be written, for example to a full disk or a closed pipe.
 pub(crate) fn print(text: &str) -> Result<(), String> {
+    write(text).map_err(|error| explain(&error))
+}
+
+/// Prints a list, of which a reader such as `head` may take only the beginning.
+///
+/// # Errors
+/// If it cannot be written for another reason.
+pub(crate) fn print_list(text: &str) -> Result<(), String> {
+    match write(text) {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(explain(&error)),
+        _ => Ok(()),
+    }
+}
+
+fn explain(error: &io::Error) -> String {
+    format!("cannot write to standard output: {error}; check where it goes, then try again")
+}
+
+fn write(text: &str) -> io::Result<()> {
     let mut stdout = io::stdout().lock();
-    stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush()).map_err(|error| {
-        format!("cannot write to standard output: {error}; check where it goes, then try again")
-    })
+    stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush())
 }

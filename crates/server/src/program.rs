@@ -1,23 +1,29 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
-use crate::config::{self, Settings};
+use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::log::Log;
-use crate::net::{End, Server, runtime};
-use crate::{cluster_command, status_command};
-use crate::{is_signal_ignored, raise_file_limit};
+use crate::memory;
+use crate::net::{End, Server, StartError, runtime};
+use crate::raise_file_limit;
+use crate::service_manager;
+use crate::signals::{self, Signals};
+use crate::start_delay::report_delay;
+use crate::system::{ConnectionLimits, save_memory};
+use crate::{check_command, cluster_command, locks_command, release_command, status_command};
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::future::poll_fn;
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
-use std::task::Poll;
 use std::thread;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tracing::info;
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+/// Exit code if the settings are wrong, as in `sysexits.h`. A supervisor need not try again.
+const EXIT_SETTINGS: u8 = 78;
 /// Exit code of a node whose slot was taken over by another process.
 const EXIT_REMOVED: u8 = 3;
 /// Exit code of a node whose state differs from the leader's.
@@ -34,8 +40,15 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Check whether a server would start with these settings, and print all faults. It changes
+    /// nothing, and a running server may go on.
+    Check,
     /// Create or show the identity of a cluster.
     Cluster(cluster_command::Arguments),
+    /// Show who holds which keys of a running server, and who waits.
+    Locks(locks_command::Arguments),
+    /// Free a key of a running server whose holder does not release it. The holder is not told.
+    Release(release_command::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
     Status(status_command::Arguments),
 }
@@ -47,22 +60,38 @@ pub fn definition() -> clap::Command {
 
 /// The whole program.
 pub fn main() -> ExitCode {
-    let arguments = config::read(std::env::args_os(), std::env::vars_os());
-    let result =
-        arguments.map_err(Into::into).and_then(|arguments: Arguments| match arguments.command {
-            Some(Command::Cluster(command)) => cluster_command::run(&command, &arguments.settings),
-            Some(Command::Status(command)) => status_command::run(&command, &arguments.settings),
-            None => run(&arguments.settings),
-        });
+    let Reading { arguments, faults } = config::read(std::env::args_os(), std::env::vars_os());
+    let result = match arguments {
+        Some(Arguments { command: Some(Command::Check), settings }) => {
+            check_command::run(&settings, &faults)
+        }
+        Some(Arguments { command, settings }) if faults.is_empty() => match command {
+            Some(Command::Cluster(command)) => cluster_command::run(&command, &settings),
+            Some(Command::Locks(command)) => locks_command::run(&command, &settings),
+            Some(Command::Release(command)) => release_command::run(&command, &settings),
+            Some(Command::Status(command)) => status_command::run(&command, &settings),
+            Some(Command::Check) | None => run(&settings),
+        },
+        _ => {
+            faults.iter().for_each(|fault| report(fault));
+            return ExitCode::from(EXIT_SETTINGS);
+        }
+    };
     result.unwrap_or_else(|error| {
-        // The exit code reports the failure even if this cannot be written.
-        let _ = writeln!(io::stderr(), "ticketing-server: {error}");
+        report(&error);
         ExitCode::FAILURE
     })
 }
 
+fn report(error: &dyn Display) {
+    // The exit code reports the failure even if this cannot be written.
+    let _ = writeln!(io::stderr(), "ticketing-server: {error}");
+}
+
 /// Runs the server. Errors before the log has started are returned.
 fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    signals::ignore_early_reloads();
+    save_memory();
     let log = Log::start().map_err(|error| {
         format!("cannot start the log: {error}; raise the limits of processes and open files")
     })?;
@@ -73,7 +102,10 @@ fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
     stop_on_panic(log.clone());
     let code = start(settings).unwrap_or_else(|error| {
         log.append(&format!("ticketing-server: {error}\n"));
-        ExitCode::FAILURE
+        match error.downcast_ref() {
+            Some(StartError::Config(_)) => ExitCode::from(EXIT_SETTINGS),
+            _ => ExitCode::FAILURE,
+        }
     });
     log.flush(LOG_FLUSH_TIME_MAX);
     Ok(code)
@@ -82,41 +114,59 @@ fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
 fn start(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
     raise_file_limit(settings.max_connections);
     let threads = settings.thread_count();
+    log_limits(settings, threads);
+    memory::set_limit(settings.memory_limit);
     let runtime = runtime(threads).map_err(|error| {
         format!(
             "cannot start {threads} I/O threads: {error}; lower TICKETING_THREADS, or raise the \
              limits of processes and open files"
         )
     })?;
-    runtime.block_on(serve(settings))
+    let code = runtime.block_on(serve(settings));
+    // Dropping it would wait for the lookup of a peer's name, which may hang.
+    runtime.shutdown_background();
+    code
+}
+
+/// Logs what is in force, which may differ from the settings that the operator has in mind.
+fn log_limits(settings: &Settings, threads: usize) {
+    info!(
+        version = env!("CARGO_PKG_VERSION"),
+        threads,
+        connections = ConnectionLimits::new(settings.max_connections).authenticated,
+        keys = settings.max_keys,
+        waiters_per_key = settings.max_waiters_per_key,
+        in_flight = settings.max_in_flight,
+        "ticketing-server starts with these limits"
+    );
 }
 
 async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    // Before the start line: a program that reads it may send a signal at once.
-    let mut signals = stop_signals().map_err(|error| {
-        format!("cannot handle signals: {error}; raise the limit of open files")
-    })?;
-    let stop = poll_fn(move |context| {
-        let is_there = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
-        if is_there { Poll::Ready(()) } else { Poll::Pending }
+    let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
+    let signals = Signals::listen().map_err(fault)?;
+    let mut stop = signals.listen_for_stops().map_err(fault)?;
+    let early_stop = signals.listen_for_stops().map_err(fault)?;
+    let server = report_delay(early_stop, || Server::bind(settings))?;
+    let Signals { mut reload } = signals;
+    let read_again = server.reload();
+    tokio::spawn(async move {
+        loop {
+            signals::any(&mut reload).await;
+            read_again();
+        }
     });
-    let server = Server::bind(settings)?;
     print_start_line(&server)?;
-    let end = server.serve(stop).await;
-    Ok(match end {
+    service_manager::notify_ready();
+    tokio::spawn(service_manager::keep_alive(server.counters()));
+    let stop = async move {
+        signals::any(&mut stop).await;
+        service_manager::notify_stopping();
+    };
+    Ok(match server.serve(stop).await {
         End::Diverged => ExitCode::from(EXIT_DIVERGED),
         End::Removed => ExitCode::from(EXIT_REMOVED),
         End::Stopped => ExitCode::SUCCESS,
     })
-}
-
-/// SIGHUP stops the server too, unless it was started with the signal ignored (`nohup`).
-fn stop_signals() -> io::Result<Vec<Signal>> {
-    let mut kinds = vec![SignalKind::terminate(), SignalKind::interrupt()];
-    if !is_signal_ignored(SignalKind::hangup().as_raw_value()) {
-        kinds.push(SignalKind::hangup());
-    }
-    kinds.into_iter().map(signal).collect()
 }
 
 /// Prints the start line. Writing blocks if standard output is not read, so it has its own thread.

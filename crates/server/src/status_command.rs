@@ -1,21 +1,15 @@
 //! `ticketing-server status`: shows the state of a running server.
 
+use crate::admin_client::AdminSocket;
 use crate::clock::Clock;
 use crate::config::Settings;
 use crate::output::print;
-use std::io::{self, Read};
-use std::os::unix::net::UnixStream;
-use std::path::Path;
 use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
 
 /// Interval between two requests while waiting for readiness.
 const POLL: Duration = Duration::from_millis(50);
-/// Time limit for the server's answer.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
-/// Larger than any status.
-const STATUS_SIZE_BYTES_MAX: u64 = 64 * 1024;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -29,37 +23,19 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let Some(path) = &settings.admin_socket else {
-        return Err(
-            "TICKETING_ADMIN_SOCKET: not set; use the path that is set for the server".into()
-        );
-    };
+    let socket = AdminSocket::of(settings)?;
     let clock = Clock::start();
     let seconds = arguments.wait_ready.unwrap_or(0);
     loop {
-        let status = ask(path);
+        let status = socket.status();
         let is_ready = status.as_ref().is_ok_and(|text| text.contains("\nready true\n"));
         let is_over = clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000;
         if !is_ready && !is_over {
             sleep(POLL);
             continue;
         }
-        let text = status.map_err(|error| {
-            let path = path.display();
-            format!(
-                "TICKETING_ADMIN_SOCKET: {path}: {error}; check that a server with this path is \
-                 running"
-            )
-        })?;
+        let text = status.map_err(|error| socket.explain(&error))?;
         print(&text)?;
         return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
-}
-
-fn ask(path: &Path) -> io::Result<String> {
-    let stream = UnixStream::connect(path)?;
-    stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
-    let mut text = String::new();
-    stream.take(STATUS_SIZE_BYTES_MAX).read_to_string(&mut text)?;
-    Ok(text)
 }

@@ -1,10 +1,20 @@
 //! Resource limits and signal settings of the operating system.
 
 use crate::limits::{DESCRIPTOR_RESERVE_COUNT, LINGER_COUNT_MAX, UNAUTHENTICATED_COUNT_MAX};
+use std::ffi::CString;
+use std::fs::File;
 use std::io;
 use std::mem::MaybeUninit;
+#[cfg(target_os = "linux")]
+use std::os::fd::AsRawFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 use std::ptr;
 use tracing::warn;
+
+/// Blocks from this size on are mapped on their own. This is the allocator's initial value.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+const LARGE_BLOCK_SIZE_BYTES: libc::c_int = 128 * 1024;
 
 /// Most connections of each kind. Within the limit on open files, they leave descriptors for
 /// everything else, above all for the links of a cluster.
@@ -43,12 +53,13 @@ fn needed(max_connections: u32) -> u64 {
 /// Raises the limit on open files to what `max_connections` needs, or logs that it is too low.
 pub fn raise_file_limit(max_connections: u32) {
     let needed = needed(max_connections);
+    let authenticated = |limit| ConnectionLimits::within(limit, max_connections).authenticated;
     match raise_to(needed) {
-        Ok(limit) if limit >= needed => {}
+        Ok(limit) if authenticated(limit) == max_connections => {}
         Ok(limit) => warn!(
             limit,
             needed,
-            connections = ConnectionLimits::within(limit, max_connections).authenticated,
+            connections = authenticated(limit),
             "TICKETING_MAX_CONNECTIONS needs more open files than the system allows, so fewer \
              connections are accepted; raise the hard limit (ulimit -Hn, LimitNOFILE=), or lower \
              the setting"
@@ -93,6 +104,73 @@ fn file_limit() -> io::Result<libc::rlimit> {
     }
 }
 
+/// Checks that this process may write to a file or directory.
+///
+/// # Errors
+/// If it may not, or if there is none.
+pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
+    let path = CString::new(path.as_os_str().as_bytes())?;
+    // SAFETY: the path is live and ends with a zero.
+    match unsafe { libc::access(path.as_ptr(), libc::W_OK) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+/// Allocates disk space for the first bytes of a file. Does nothing on a file system that cannot.
+///
+/// # Errors
+/// If there is not enough space.
+#[cfg(target_os = "linux")]
+pub(crate) fn allocate(file: &File, size_bytes: u64) -> io::Result<()> {
+    let size = libc::off_t::try_from(size_bytes).map_err(io::Error::other)?;
+    loop {
+        // SAFETY: the descriptor is open, and all arguments are numbers.
+        if unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, size) } == 0 {
+            return Ok(());
+        }
+        let error = io::Error::last_os_error();
+        match error.kind() {
+            io::ErrorKind::Interrupted => {}
+            io::ErrorKind::Unsupported => return Ok(()),
+            _ => return Err(error),
+        }
+    }
+}
+
+/// Other systems allocate space only when they write.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
+    Ok(())
+}
+
+/// Whether this process has a controlling terminal, which sends SIGHUP when it closes.
+pub(crate) fn has_terminal() -> bool {
+    File::open("/dev/tty").is_ok()
+}
+
+/// Makes the allocator use little memory. By default, glibc keeps freed blocks of up to 32 MB, and
+/// reserves 64 MB of address space for each thread, which `ulimit -v` counts. Call this before the
+/// first thread is started.
+pub(crate) fn save_memory() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    // SAFETY: only changes parameters of the allocator.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, LARGE_BLOCK_SIZE_BYTES);
+        libc::mallopt(libc::M_ARENA_MAX, 1);
+    }
+}
+
+/// Gives freed memory back, which the system otherwise counts as used. By itself, glibc does that
+/// only at the end of its heap.
+pub(crate) fn return_freed_memory() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    // SAFETY: gives back only pages without allocated blocks.
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// Whether this process was started with the signal ignored, as `nohup` does for SIGHUP.
 pub fn is_signal_ignored(signal: i32) -> bool {
     let mut action = MaybeUninit::<libc::sigaction>::uninit();
@@ -100,6 +178,12 @@ pub fn is_signal_ignored(signal: i32) -> bool {
     let result = unsafe { libc::sigaction(signal, ptr::null(), action.as_mut_ptr()) };
     // SAFETY: filled by the call that succeeded.
     result == 0 && unsafe { action.assume_init() }.sa_sigaction == libc::SIG_IGN
+}
+
+/// Ignores a signal until it is handled.
+pub(crate) fn ignore_signal(signal: i32) {
+    // SAFETY: sets no handler.
+    unsafe { libc::signal(signal, libc::SIG_IGN) };
 }
 
 #[cfg(test)]

@@ -43,8 +43,8 @@ error_codes! {
     BadKey = 1, "ARSG", "a key breaks the key rule";
     /// The lease is out of range.
     BadLease = 2, "AS", "lease out of range";
-    /// The node is joining the cluster, or is no longer a member.
-    NotActive = 3, "ARSG", "this node is joining the cluster, or is no longer a member";
+    /// The server or node does not serve yet, or no longer.
+    NotActive = 3, "ARSG", "this server or node does not serve yet, or no longer";
     /// No leader is known, or there is no majority.
     NoLeader = 4, "ARSG", "no leader known, or no majority";
     /// The number of keys is outside 2–16, or they are not strictly ascending.

@@ -5,17 +5,17 @@ const assert = require("node:assert/strict");
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
 const { writeFileSync } = require("node:fs");
-const { createServer } = require("node:net");
 const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
 const { after, before, test } = require("node:test");
 const { chromium } = require("playwright-core");
+const { chromiumOptions } = require("../../../test-servers/node/chromium.cjs");
+const { freePorts } = require("../../../test-servers/node/ports.cjs");
 const { DOCS, VERSION, directory, run, scripts, standIns } = require("./handbook.cjs");
 
 const PHONE = { width: 400, height: 800 };
 const CLUSTER_START_MS = 20_000;
 const TEST_MS = 60_000;
-const PEER_PORT_OFFSET = 1000;
 
 /** A page with only the form, without the handbook's theme. */
 const html = `<!doctype html><html lang="en"><title>Deployment</title>
@@ -26,8 +26,7 @@ ${scripts.map((path) => `<script src="${path}"></script>`).join("\n")}`;
 
 let browser;
 before(async () => {
-  const executablePath = process.env.CHROMIUM ?? run("which", ["chromium"]).trim();
-  browser = await chromium.launch({ executablePath, chromiumSandbox: process.getuid() !== 0 });
+  browser = await chromium.launch(chromiumOptions());
 });
 after(() => browser.close());
 
@@ -46,24 +45,6 @@ const open = async (t, options = {}, prepare = () => {}) => {
 
 const answer = (page, name) => page.getByRole("radio", { name: new RegExp(`^${name}`) });
 const textOf = (page, title) => page.getByRole("region", { name: title, includeHidden: true }).textContent();
-
-/** Three free ports whose peer ports are free, too. */
-const freePorts = async () => {
-  const isFree = async (port) => {
-    const server = createServer().listen(port, "127.0.0.1");
-    const [isListening] = await Promise.race([
-      once(server, "listening").then(() => [true]),
-      once(server, "error").then(() => [false]),
-    ]);
-    server.close();
-    return isListening;
-  };
-  const found = [];
-  for (let port = 20_000 + (process.pid % 10_000); found.length < 3; port += 1) {
-    if ((await isFree(port)) && (await isFree(port + PEER_PORT_OFFSET))) found.push(port);
-  }
-  return found;
-};
 
 test("three shells with the page's text are a cluster that grants locks", { timeout: TEST_MS }, async (t) => {
   const page = await open(t);

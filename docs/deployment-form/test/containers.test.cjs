@@ -2,7 +2,7 @@
 "use strict";
 
 const assert = require("node:assert/strict");
-const { readFileSync, statSync, writeFileSync } = require("node:fs");
+const { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const Ajv = require("ajv");
@@ -15,15 +15,19 @@ const isName = (key, value) => ["$schema", "id"].includes(key) && typeof value =
 const composeSchema = JSON.parse(schemaText, (key, value) => (isName(key, value) ? undefined : value));
 const isCompose = new Ajv({ strict: false, validateFormats: false }).compile(composeSchema);
 
-/** All users may read the file, because the container's user must. But only its owner can enter the directory. */
-const assertForContainer = (path) => {
-  assert.equal(statSync(path).mode & 0o004, 0o004, path);
-  assert.equal(statSync(join(path, "..")).mode & 0o077, 0, path);
+/**
+ * All users may read the secrets, because the container's user must. But only their owner can enter the directory around
+ * them.
+ */
+const assertForContainer = (directory) => {
+  assert.equal(statSync(directory).mode & 0o005, 0o005, directory);
+  readdirSync(directory).forEach((name) => assert.equal(statSync(join(directory, name)).mode & 0o004, 0o004, name));
+  assert.equal(statSync(join(directory, "..")).mode & 0o077, 0, directory);
 };
 
-/** The settings with paths outside of the container. */
-const outside = (settings, mounts) =>
-  Object.fromEntries(Object.entries(settings).map(([name, value]) => [name, mounts[value] ?? value]));
+/** The settings with the secrets' paths outside of the container. */
+const outside = (settings, secrets) =>
+  Object.fromEntries(Object.entries(settings).map(([name, value]) => [name, value.replace(/^\/run\/secrets(?=\/)/, secrets)]));
 
 test("a container is given all that its settings name", (t) => {
   const { env, home } = standIns(t, { docker: `printf '%s\\n' "$@"` });
@@ -33,14 +37,12 @@ test("a container is given all that its settings name", (t) => {
 
   assert.equal(written.at(-1), `ticketing-server:${VERSION}`);
   assert.deepEqual(values("--publish"), ["7000:7000", "8000:8000"]);
-  const volumes = values("--volume").map((volume) => volume.split(":").slice(0, 2).reverse());
-  assert.deepEqual(volumes.pop(), ["/var/lib/ticketing", "ticketing-state-2"]);
-  const mounts = Object.fromEntries(volumes);
-  Object.values(mounts).forEach(assertForContainer);
-  assert.equal(mounts["/run/secrets/token"], join(home, "ticketing-server/token"));
+  const secrets = join(home, "ticketing-server/secrets");
+  assert.deepEqual(values("--volume"), [`${secrets}:/run/secrets:ro`, "ticketing-state-2:/var/lib/ticketing"]);
+  assertForContainer(secrets);
 
   const settings = Object.fromEntries(values("--env").map((setting) => setting.split(/=(.*)/).slice(0, 2)));
-  const shown = understood(outside(settings, mounts));
+  const shown = understood(outside(settings, secrets));
   assert.match(shown, new RegExp(`^fingerprint=${plan.secrets.fingerprints[3]}\nslot=1\n`));
   assert.match(shown, /^slot 1 clients=b\.example:7000 peers=b\.example:8000$/m);
 });
@@ -52,20 +54,22 @@ const composed = (t, text) => {
   const project = join(home, "ticketing-server");
   const file = yaml.parse(readFileSync(join(project, "compose.yaml"), "utf8"), { merge: true });
   assert.ok(isCompose(file), JSON.stringify(isCompose.errors));
-  const secrets = Object.entries(file.secrets).map(([name, { file: path }]) => [`/run/secrets/${name}`, join(project, path)]);
-  const mounts = Object.fromEntries(secrets);
-  Object.values(mounts).forEach(assertForContainer);
-  const states = Object.values(file.services).flatMap(({ volumes }) => volumes.map((volume) => volume.split(":")[0]));
+  const secrets = join(project, "secrets");
+  assertForContainer(secrets);
+  const states = Object.values(file.services).map(({ volumes: [first, second] }) => {
+    assert.equal(first, "./secrets:/run/secrets:ro");
+    return second.split(":")[0];
+  });
   assert.deepEqual(states, Object.keys(file.volumes));
-  return Object.entries(file.services).map(([name, service]) => ({ name, service, mounts }));
+  return Object.entries(file.services).map(([name, service]) => ({ name, service, secrets }));
 };
 
 test("Compose tries a cluster on one machine", (t) => {
   const { parts, plan } = results("compose", 3);
   assert.equal(parts.length, 1);
   const services = composed(t, parts[0].text);
-  services.forEach(({ name, service, mounts }, slot) => {
-    const shown = understood(outside(service.environment, mounts));
+  services.forEach(({ name, service, secrets }, slot) => {
+    const shown = understood(outside(service.environment, secrets));
     assert.match(shown, new RegExp(`^fingerprint=${plan.secrets.fingerprints[3]}\nslot=${slot}\n`));
     assert.match(shown, new RegExp(`^slot ${slot} clients=127.0.0.1:${5225 + slot} peers=${name}:${6225 + slot}$`, "m"));
     assert.deepEqual(service.ports, [`127.0.0.1:${5225 + slot}:${5225 + slot}`]);
@@ -96,11 +100,12 @@ test("Kubernetes and the server understand the manifest", (t) => {
     const { spec } = objects.find(({ kind }) => kind === "StatefulSet");
     const [{ env, image }] = spec.template.spec.containers;
     assert.equal(image, plan.image);
-    const mounts = { "/run/secrets/ticketing/peer-token": join(directory(t), "peer-token") };
-    writeFileSync(mounts["/run/secrets/ticketing/peer-token"], objects[0].stringData["peer-token"]);
+    const secrets = directory(t);
+    mkdirSync(join(secrets, "ticketing"));
+    writeFileSync(join(secrets, "ticketing/peer-token"), objects[0].stringData["peer-token"]);
     for (let pod = 0; pod < spec.replicas; pod += 1) {
       const settings = Object.fromEntries(env.map(({ name, value }) => [name, value ?? String(pod)]));
-      const shown = understood(outside(settings, mounts));
+      const shown = understood(outside(settings, secrets));
       assert.match(shown, new RegExp(`^fingerprint=${plan.secrets.fingerprints[count]}\nslot=${pod}\n`));
       assert.match(
         shown,

@@ -56,10 +56,22 @@ test("systemd's server gets settings that it understands", (t) => {
 
 test("systemd understands the page's unit", (t) => {
   const file = join(directory(t), "ticketing-server.service");
-  writeFileSync(file, unit.replace("/usr/bin/ticketing-server", join(PROGRAMS, "ticketing-server")));
+  writeFileSync(file, unit.replaceAll("/usr/bin/ticketing-server", join(PROGRAMS, "ticketing-server")));
   // It also succeeds if it ignores a line, but then prints a warning.
   const { status, stderr } = spawnSync("systemd-analyze", ["verify", file], { encoding: "utf8" });
   assert.deepEqual({ status, stderr }, { status: 0, stderr: "" });
+});
+
+test("a renewed certificate is copied and read", (t) => {
+  const { env } = standIns(t, { systemctl: 'echo "$@"' });
+  const [settings, lineage] = [directory(t), directory(t)];
+  for (const name of ["fullchain.pem", "privkey.pem"]) writeFileSync(join(lineage, name), `new ${name}`);
+  const [, hook] = /^```sh\n(#!\/bin\/sh\n[^]*?)^```/m.exec(page);
+  const text = hook.replaceAll("/etc/ticketing", settings).replaceAll("-g ticketing", `-g ${process.getgid()}`);
+  assert.equal(run("sh", ["-c", text], { env: { ...env, RENEWED_LINEAGE: lineage } }), "reload ticketing-server\n");
+  assert.equal(readFileSync(join(settings, "cert.pem"), "utf8"), "new fullchain.pem");
+  assert.equal(readFileSync(join(settings, "key.pem"), "utf8"), "new privkey.pem");
+  assert.equal(statSync(join(settings, "key.pem")).mode & 0o777, 0o640);
 });
 
 test("the page's commands make what the unit needs", (t) => {

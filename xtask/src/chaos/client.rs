@@ -63,6 +63,16 @@ impl Connection {
         Ok(Self { stream, nonce, request_id: 0, buffer, slot_count, announced_leader: None })
     }
 
+    pub(crate) fn into_stream(self) -> TcpStream {
+        self.stream
+    }
+
+    /// Closes the connection. Returns the key and the token of the release that withdraws its last
+    /// request.
+    pub(crate) fn into_withdrawal(self) -> (String, u64) {
+        (String::from_utf8_lossy(&Withdrawal::key(&self.nonce)).into_owned(), self.request_id)
+    }
+
     pub(crate) fn set_answer_time_max(&self, time_max: Duration) -> io::Result<()> {
         self.stream.set_read_timeout(Some(time_max))
     }
@@ -74,6 +84,24 @@ impl Connection {
             encode_acquire(&mut buffer, id, wait, lease, key.as_bytes()).map_err(invalid)?;
         self.stream.write_all(frame)?;
         self.answer(id)
+    }
+
+    /// Sends many acquires at once. Returns how many were granted.
+    pub(crate) fn acquire_all(&mut self, keys: &[String], lease: u8) -> io::Result<u64> {
+        let mut frames = Vec::new();
+        for key in keys {
+            let (id, mut buffer) = (self.next_id(), [0; REQUEST_SIZE_BYTES_MAX]);
+            let frame = encode_acquire(&mut buffer, id, 0, lease, key.as_bytes());
+            frames.extend_from_slice(frame.map_err(invalid)?);
+        }
+        self.stream.write_all(&frames)?;
+        let (mut answered_count, mut granted_count) = (0, 0);
+        while answered_count < keys.len() {
+            let reply = self.reply()?;
+            answered_count += usize::from(reply.request_id().is_some());
+            granted_count += u64::from(matches!(reply, Reply::Granted { .. }));
+        }
+        Ok(granted_count)
     }
 
     /// Withdraws a request that was never sent. A node that knows withdrawals confirms it.

@@ -1,13 +1,16 @@
 //! A cluster of real processes, and the faults that can be caused.
 
+use super::client::{Answer, Connection};
+use super::distance::start_proxy;
 use super::network::Network;
 use super::status::Status;
+use std::io;
 use std::net::SocketAddr;
 use std::ops::Deref;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
-use ticketing_test_servers::{Process, Slot, free_slots, wait_until};
+use ticketing_test_servers::{Process, Slot, free_address, free_slots, wait_until};
 
 /// Time limit from the start of all processes to the first leader.
 const START_TIME_MAX: Duration = Duration::from_secs(20);
@@ -15,10 +18,18 @@ const START_TIME_MAX: Duration = Duration::from_secs(20);
 const AGREEMENT_TIME_MAX: Duration = Duration::from_secs(15);
 /// Time limit for a process to exit after SIGTERM.
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
+/// Time limit for the cluster to serve a request.
+const SERVICE_TIME_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) struct Cluster {
     nodes: ticketing_test_servers::Cluster,
     network: Option<Network>,
+    /// Where the nodes listen for their peers, if these connect to a proxy.
+    behind_proxies: Vec<SocketAddr>,
+    /// The memory limit of each slot's process, if they have one.
+    memory: Vec<String>,
+    /// The shell script that starts each slot's process, if they have one.
+    scripts: Vec<String>,
     /// If set, every slot has a state directory, which is kept when its process ends.
     has_state: bool,
 }
@@ -49,6 +60,17 @@ impl Cluster {
         Self::make(server, slots.collect(), &[], Some(network))
     }
 
+    /// Like [`Self::new`], with three nodes that are far from each other.
+    pub(crate) fn far_apart(server: &Path, round_trip: Duration) -> Result<Self, String> {
+        let mut cluster = Self::new(server, 3)?;
+        for slot in &cluster.nodes.identity.slots {
+            let node = free_address(slot.peers.ip()).map_err(|error| error.to_string())?;
+            start_proxy(slot.peers, node, round_trip / 2)?;
+            cluster.behind_proxies.push(node);
+        }
+        Ok(cluster)
+    }
+
     fn make(
         server: &Path,
         slots: Vec<Slot>,
@@ -56,7 +78,14 @@ impl Cluster {
         network: Option<Network>,
     ) -> Result<Self, String> {
         let nodes = ticketing_test_servers::Cluster::new(server, slots, other)?;
-        Ok(Self { nodes, network, has_state: false })
+        Ok(Self {
+            nodes,
+            network,
+            behind_proxies: Vec::new(),
+            memory: Vec::new(),
+            scripts: Vec::new(),
+            has_state: false,
+        })
     }
 
     /// Gives every slot a state directory.
@@ -64,15 +93,33 @@ impl Cluster {
         self.has_state = true;
     }
 
+    /// Limits the memory of each slot's process.
+    pub(crate) fn limit_memory(&mut self, sizes: &[&str]) {
+        self.memory = sizes.iter().map(|size| (*size).to_owned()).collect();
+    }
+
+    /// Starts each slot's process through a shell script, whose first argument is the server.
+    pub(crate) fn start_through(&mut self, scripts: Vec<String>) {
+        self.scripts = scripts;
+    }
+
     /// Starts further processes with this program.
     pub(crate) fn use_server(&mut self, server: &Path) {
         self.nodes.server = server.to_owned();
     }
 
-    /// Starts all processes and waits for a leader.
+    /// Starts all processes and waits until they are ready. Returns the slot of the leader.
     pub(crate) fn start_all(&mut self) -> Result<usize, String> {
         for slot in 0..self.slot_count() {
             self.start(slot)?;
+        }
+        self.settled_leader()
+    }
+
+    /// Waits until the cluster can lose any node, and returns the slot of the leader.
+    pub(crate) fn settled_leader(&self) -> Result<usize, String> {
+        for slot in 0..self.slot_count() {
+            self.wait_ready(slot, START_TIME_MAX)?;
         }
         self.leader(START_TIME_MAX)
     }
@@ -85,16 +132,67 @@ impl Cluster {
 
     /// Starts a process in the slot's place with other settings. It is not part of the cluster.
     pub(crate) fn spawn(&self, slot: usize, other: &[(&str, &str)]) -> Result<Process, String> {
-        let command = match &self.network {
-            Some(network) => network.command(slot, &self.nodes.server),
-            None => Command::new(&self.nodes.server),
+        let command = match (&self.network, self.scripts.get(slot)) {
+            (Some(network), _) => network.command(slot, &self.nodes.server),
+            (None, Some(script)) => {
+                let mut command = Command::new("sh");
+                command.args(["-c", script]).arg(&self.nodes.server);
+                command
+            }
+            (None, None) => Command::new(&self.nodes.server),
         };
-        let peers = self.nodes.identity.slots[slot].peers.to_string();
-        let state = self.nodes.path(&format!("{slot}.state")).display().to_string();
+        let peers = self.behind_proxies.get(slot).copied();
+        let peers = peers.unwrap_or(self.nodes.identity.slots[slot].peers).to_string();
+        let state = self.directory(slot).display().to_string();
         let mut settings = vec![("TICKETING_PEER_LISTEN", peers.as_str())];
+        settings
+            .extend(self.memory.get(slot).map(|size| ("TICKETING_MEMORY_LIMIT", size.as_str())));
         settings.extend(self.has_state.then_some(("TICKETING_STATE_DIR", state.as_str())));
         settings.extend(other);
         self.nodes.spawn(slot, command, &settings)
+    }
+
+    fn directory(&self, slot: usize) -> PathBuf {
+        self.nodes.path(&format!("{slot}.state"))
+    }
+
+    /// Connects to the leader, also if the machine stands still for a moment.
+    pub(crate) fn connect(&self) -> Result<Connection, String> {
+        until_served(|| {
+            let connection = Connection::open(&self.identity, self.leader(START_TIME_MAX)?);
+            let connection = connection.map_err(|error| error.to_string())?;
+            connection.set_answer_time_max(SERVICE_TIME_MAX).map_err(|error| error.to_string())?;
+            Ok(connection)
+        })
+    }
+
+    /// Sends a request until a leader decides it.
+    pub(crate) fn ask(
+        &self,
+        request: impl Fn(&mut Connection) -> io::Result<Answer>,
+    ) -> Result<Answer, String> {
+        until_served(|| match request(&mut self.connect()?).map_err(|error| error.to_string())? {
+            open @ (Answer::Indeterminate | Answer::Moved(_)) => Err(format!("{open:?}")),
+            answer => Ok(answer),
+        })
+    }
+
+    /// Tries to acquire the key until it is granted. Returns the token.
+    pub(crate) fn acquire(&self, key: &str, lease_seconds: u8) -> Result<u64, String> {
+        until_served(|| match self.ask(|leader| leader.acquire(key, 0, lease_seconds))? {
+            Answer::Granted(token) => Ok(token),
+            other => Err(format!("key {key}: {other:?}")),
+        })
+    }
+
+    /// Fails if a process has ended by itself.
+    pub(crate) fn check_running(&mut self) -> Result<(), String> {
+        for slot in 0..self.slot_count() {
+            if let Some(status) = self.nodes.nodes[slot].as_mut().and_then(Process::exit_status) {
+                return Err(format!("slot {slot} ended with {status}:\n{}", self.log(slot)));
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn status(&self, slot: usize) -> Result<Status, String> {
@@ -133,6 +231,17 @@ impl Cluster {
         self.nodes.take(slot).map(drop)
     }
 
+    /// Kills these processes, removes the state directories of the `lost` slots, and only then
+    /// starts new processes.
+    pub(crate) fn crash(&mut self, slots: &[usize], lost: &[usize]) -> Result<(), String> {
+        slots.iter().try_for_each(|slot| self.kill(*slot))?;
+        for slot in lost {
+            std::fs::remove_dir_all(self.directory(*slot))
+                .map_err(|error| format!("the state directory of slot {slot}: {error}"))?;
+        }
+        slots.iter().try_for_each(|slot| self.start(*slot))
+    }
+
     /// Sends `TERM`, waits for the process and returns its exit code.
     pub(crate) fn terminate(&mut self, slot: usize) -> Result<Option<i32>, String> {
         self.nodes.take(slot)?.stop(STOP_TIME_MAX).map(|status| status.code())
@@ -142,6 +251,15 @@ impl Cluster {
     pub(crate) fn set_connected(&self, slot: usize, is_connected: bool) -> Result<(), String> {
         self.network.as_ref().ok_or("not in namespaces")?.set_connected(slot, is_connected)
     }
+}
+
+fn until_served<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+    let mut result = Err(String::new());
+    wait_until(SERVICE_TIME_MAX, || {
+        result = attempt();
+        result.is_ok()
+    });
+    result.map_err(|error| format!("not served within {SERVICE_TIME_MAX:?}: {error}"))
 }
 
 impl Deref for Cluster {

@@ -22,6 +22,8 @@ pub(super) fn server(current: &Path) -> Result<PathBuf, String> {
     let manifest = source.join("Cargo.toml");
     let mut options = vec!["build", "--quiet", "--locked", "--package", "ticketing-server"];
     options.extend(profile.ends_with("release").then_some("--release"));
+    // That version optimises all dependencies in development too, which takes minutes.
+    options.extend(["--config", "profile.dev.package.'*'.opt-level=0"]);
     let paths = [manifest.display().to_string(), target.display().to_string()];
     options.extend(["--manifest-path", &paths[0], "--target-dir", &paths[1]]);
     run_cargo(&options)?;

@@ -9,14 +9,12 @@ use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
-use ticketing_test_servers::Identity;
+use ticketing_test_servers::{Identity, wait_until};
 
 const WORKER_COUNT: usize = 8;
-/// Number of keys that half of the clients share. The others use a new key each time: if a grant is
-/// lost, its key stays held until the lease ends, so only new keys show when the cluster works
-/// again.
+/// Number of busy keys, which half of the clients share. The others use a free key each time.
 const KEY_COUNT: usize = 4;
-const LEASE_SECONDS: u8 = 2;
+pub(crate) const LEASE_SECONDS: u8 = 2;
 const WAIT_SECONDS: u8 = 2;
 /// Time for which each lock is held.
 const HOLD: Duration = Duration::from_micros(500);
@@ -24,6 +22,8 @@ const HOLD: Duration = Duration::from_micros(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// Time limit for a release. After it, the lease ends.
 const RELEASE_TIME_MAX: Duration = Duration::from_secs(5);
+/// Time limit for the next grant. It is longer than every gap that is allowed.
+const GRANT_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// The time in which a client relied on a lock.
 #[derive(Clone, Copy, Debug)]
@@ -38,10 +38,21 @@ struct Held {
 struct Observations {
     held: BTreeMap<String, Vec<Held>>,
     grants: Vec<Instant>,
+    busy_grants: [Vec<Instant>; KEY_COUNT],
     indeterminate: usize,
     lost: usize,
     failures: Vec<String>,
     broken: Option<String>,
+}
+
+impl Observations {
+    fn note_grant(&mut self, busy_key: Option<usize>) {
+        let at = now();
+        self.grants.push(at);
+        if let Some(key) = busy_key {
+            self.busy_grants[key].push(at);
+        }
+    }
 }
 
 struct Shared {
@@ -96,18 +107,43 @@ impl Workload {
         self.seen().failures.clone()
     }
 
-    /// Returns the longest time without a grant since `from`.
+    pub(crate) fn wait_for_grant(&self) -> Result<(), String> {
+        let before = self.grant_count();
+        let is_granted = wait_until(GRANT_TIME_MAX, || self.grant_count() > before);
+        if is_granted { Ok(()) } else { Err(format!("no grant within {GRANT_TIME_MAX:?}")) }
+    }
+
+    /// Returns the longest time without a grant since `from`. Waits for the end of the current one.
     pub(crate) fn longest_gap(&self, from: Instant) -> Duration {
-        let seen = self.seen();
-        let mut times: Vec<_> = seen.grants.iter().copied().filter(|at| *at >= from).collect();
-        times.sort_unstable();
+        self.longest_gap_of(from, |seen| &seen.grants)
+    }
+
+    /// The same for the busy key that had to wait longest.
+    pub(crate) fn longest_busy_gap(&self, from: Instant) -> Duration {
+        let gaps =
+            (0..KEY_COUNT).map(|key| self.longest_gap_of(from, |seen| &seen.busy_grants[key]));
+        gaps.max().unwrap_or_default()
+    }
+
+    fn longest_gap_of(
+        &self,
+        from: Instant,
+        grants: impl Fn(&Observations) -> &[Instant],
+    ) -> Duration {
+        let before = grants(&self.seen()).len();
+        wait_until(GRANT_TIME_MAX, || grants(&self.seen()).len() > before);
+        let (seen, end) = (self.seen(), now());
+        // The clients wait for this lock, which would count as a gap.
+        let first = grants(&seen).partition_point(|at| *at < from);
+        let times = grants(&seen)[first..].to_vec();
+        drop(seen);
         let mut longest = Duration::ZERO;
         let mut last = from;
         for at in times {
             longest = longest.max(at - last);
             last = at;
         }
-        longest.max(now() - last)
+        longest.max(end - last)
     }
 
     /// Ends the load and checks everything that was observed.
@@ -163,11 +199,9 @@ fn work(cluster: &Identity, shared: &Shared, worker: usize) {
     let mut turn = worker;
     while !shared.stop.load(Ordering::Relaxed) {
         turn += 1;
-        let name = if worker.is_multiple_of(2) {
-            format!("shared-{}", turn % KEY_COUNT)
-        } else {
-            format!("own-{worker}-{turn}")
-        };
+        let busy = worker.is_multiple_of(2).then_some(turn % KEY_COUNT);
+        let name =
+            busy.map_or_else(|| format!("own-{worker}-{turn}"), |key| format!("shared-{key}"));
         let Some(connected) = connect(&mut connections, cluster, slot) else {
             slot = next_slot(cluster, shared, slot);
             continue;
@@ -180,7 +214,7 @@ fn work(cluster: &Identity, shared: &Shared, worker: usize) {
                 let from = now();
                 let valid_before = sent + Duration::from_secs(LEASE_SECONDS.into());
                 shared.leader.store(slot as u8, Ordering::Relaxed);
-                record(shared, |seen| seen.grants.push(from));
+                record(shared, |seen| seen.note_grant(busy));
                 sleep(HOLD);
                 let until = now().min(valid_before);
                 if from < until {
@@ -203,20 +237,35 @@ fn work(cluster: &Identity, shared: &Shared, worker: usize) {
                     seen.indeterminate += 1;
                     seen.failures.push(format!("slot {slot}: I after {:.0?}", now() - sent));
                 });
-                slot = next_slot(cluster, shared, slot);
+                slot = give_up(&mut connections, cluster, shared, slot, busy.is_some());
             }
             Ok(other) => {
                 record(shared, |seen| seen.broken = Some(format!("an acquire answered {other:?}")));
             }
             Err(error) => {
-                connections.remove(&slot);
                 record(shared, |seen| {
                     seen.lost += 1;
                     seen.failures.push(format!("slot {slot}: {error} after {:.0?}", now() - sent));
                 });
-                slot = next_slot(cluster, shared, slot);
+                slot = give_up(&mut connections, cluster, shared, slot, busy.is_some());
             }
         }
+    }
+}
+
+/// Ends a connection whose last acquire may have been granted. If others need the key, withdraws
+/// the acquire like every official client. Returns the slot that is probably the leader.
+fn give_up(
+    connections: &mut BTreeMap<usize, Connection>,
+    cluster: &Identity,
+    shared: &Shared,
+    slot: usize,
+    is_busy: bool,
+) -> usize {
+    let next = next_slot(cluster, shared, slot);
+    match connections.remove(&slot).map(Connection::into_withdrawal) {
+        Some((key, id)) if is_busy => release(connections, cluster, shared, next, &key, id),
+        _ => next,
     }
 }
 

@@ -115,6 +115,15 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("docs/src/errors.md", &["\"{{go_module}}=$REPOSITORY/clients/go\" && go mod tidy &&"]),
+    (
+        "packaging/helm/ticketing/Chart.yaml",
+        &[
+            "\nversion: \"{{version}}\"\nappVersion: \"{{version}}\"\n",
+            "\nhome: \"{{repository}}\"\n",
+            "\n  handbook: \"{{files}}/docs/src/kubernetes.md\"\n",
+        ],
+    ),
+    ("packaging/monitoring/alerts.yml", &["runbook_url: {{files}}/docs/src/runbooks.md#"]),
 ];
 
 /// Templates for both manifests of vcpkg.

@@ -50,7 +50,7 @@ pub(crate) fn run() -> TaskResult {
 }
 
 /// Returns every text file that git tracks or would add.
-fn sources() -> Result<Vec<Source>, String> {
+pub(crate) fn sources() -> Result<Vec<Source>, String> {
     let listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
     let listing = output("git", &listing).ok_or("tidy needs git and a git work tree")?;
     let listing = String::from_utf8(listing).map_err(|error| format!("git ls-files: {error}"))?;

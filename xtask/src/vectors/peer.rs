@@ -80,7 +80,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
     dialer.extend(0x1122_3344_5566_7788_u64.to_be_bytes());
     dialer.extend([0xf0; 32]);
     dialer.extend([0x0d; 32]);
-    let mut acceptor = b"TCKNODE\0\0\x02\x00\x01".to_vec();
+    let mut acceptor = b"TCKNODE\0\0\x03\x00\x01".to_vec();
     acceptor.extend(0x8877_6655_4433_2211_u64.to_be_bytes());
     acceptor.extend([0x0a; 32]);
     vec![
@@ -118,7 +118,42 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             lists.list(10, &[1, 1, 3, 0, 0]).number(11, 5).frame(9)
         }),
         ("peer-020-snapshot-chunk", Payload(b"state".to_vec()).frame(10)),
+        ("peer-021-report", {
+            let orphan = new().fixed(1, 9).number(2, 300).fixed(3, 7);
+            let report = new().number(1, 512).fixed(2, u64::MAX).message(3, orphan);
+            let report = report.fixed(4, 3).fixed(5, u64::MAX).number(6, 300);
+            new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+        }),
+        ("peer-022-heartbeat-unneeded", raft(8, new().number(1, 300).number(2, 299))),
+        ("peer-023-status-goes-on", {
+            new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).frame(8)
+        }),
+        ("peer-024-status-begins-again", new().number(6, 1).fixed(7, 6).frame(8)),
+        ("peer-025-commit-again", {
+            new().fixed(1, 5).bytes(2, &incarnations).fixed(3, 7).number(4, 250).frame(2)
+        }),
+        ("peer-026-report-clients", report_clients()),
+        ("peer-027-status-knows-leases", {
+            new().number(6, 1).fixed(7, 6).fixed(9, 8).number(10, 30).frame(8)
+        }),
+        ("peer-028-report-leases", report_leases()),
     ]
+}
+
+fn report_leases() -> Vec<u8> {
+    let new = Payload::default;
+    let limit = |seconds| new().number(1, 9).number(2, 300).number(3, seconds).fixed(4, 8);
+    let report = new().message(8, limit(250)).message(9, limit(30));
+    new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+}
+
+fn report_clients() -> Vec<u8> {
+    let new = Payload::default;
+    let mapped = [&[0; 10][..], &[0xff, 0xff, 192, 0, 2, 1]].concat();
+    let one = new().fixed(1, 9).bytes(2, &mapped).number(3, 5_000);
+    let two = new().fixed(1, 9).bytes(2, &[9; 16]).number(3, 1);
+    let report = new().message(7, one).message(7, two);
+    new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
 }
 
 pub(super) fn to_json() -> String {

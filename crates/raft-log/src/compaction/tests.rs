@@ -1,13 +1,16 @@
 //! Tests of the log that a leader keeps while a peer catches up through a snapshot.
 
 use crate::limits::{
-    ELECTION_TICKS_MAX, ENTRY_SIZE_BYTES_MAX, HEARD_TICKS_MAX, LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX,
-    LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX,
+    ELECTION_TICKS_MAX, ENTRY_SIZE_BYTES_MAX, HEARD_TICKS_MAX, LOG_KEPT_SIZE_BYTES,
+    LOG_SIZE_BYTES_MAX, LOG_SIZE_PER_SNAPSHOT_SIZE,
 };
 use crate::machine::{Applied, StateMachine};
 use crate::{Body, Event, Message, NodeId, Output, RaftLog, Role, SnapshotFault, SnapshotOutcome};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// A large snapshot.
+static STATE: [u8; 2 * LOG_SIZE_BYTES_MAX] = [0; 2 * LOG_SIZE_BYTES_MAX];
 
 /// A machine without state. The test decides when its snapshot is complete.
 #[derive(Default)]
@@ -28,7 +31,7 @@ impl StateMachine for Slow {
     fn continue_snapshot(&mut self) -> Option<Bytes> {
         let is_done = self.is_making && self.may_finish;
         self.is_making &= !is_done;
-        is_done.then(Bytes::new)
+        is_done.then(|| Bytes::from_static(&STATE))
     }
 
     fn decode(&self, _: &[u8]) -> Result<(), SnapshotFault> {
@@ -283,9 +286,10 @@ fn a_peer_that_answers_many_heartbeats_at_once_gets_the_entries_once() {
 fn the_log_kept_for_a_snapshot_is_limited_and_dropped_if_sending_fails() {
     let (mut cluster, new) = Cluster::with_snapshot_sent();
     cluster.busy.insert(new);
-    cluster.propose(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX / ENTRY_SIZE_BYTES_MAX + 20);
-    assert!(cluster.log_size_bytes() <= LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX);
-    assert!(cluster.log_size_bytes() > LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX / 2);
+    let size_max = LOG_SIZE_BYTES_MAX + LOG_SIZE_PER_SNAPSHOT_SIZE * STATE.len();
+    cluster.propose(size_max / ENTRY_SIZE_BYTES_MAX + 20);
+    assert!(cluster.log_size_bytes() <= size_max);
+    assert!(cluster.log_size_bytes() > size_max / 2);
     cluster.tick_all(2 * HEARD_TICKS_MAX);
     cluster.report(new, SnapshotOutcome::Failed);
     assert!(cluster.log_size_bytes() <= LOG_KEPT_SIZE_BYTES, "{}", cluster.log_size_bytes());
@@ -309,4 +313,37 @@ fn a_learner_is_not_sent_a_snapshot_that_does_not_contain_it() {
     assert!(cluster.is_voter(first) && cluster.is_voter(second), "{:?}", cluster.leader().status());
     let has_installed = |event: &Event| matches!(event, Event::SnapshotInstalled { .. });
     assert_eq!(cluster.out.events.iter().filter(|event| has_installed(event)).count(), 2);
+}
+
+#[test]
+fn the_next_leader_has_the_entries_that_another_node_lacks() {
+    let mut cluster = Cluster::new(3);
+    let (heir, slow) = (id(1, 1), id(1, 2));
+    cluster.tick_all(20);
+    cluster.busy.insert(slow);
+    cluster.propose(2 * LOG_KEPT_SIZE_BYTES / ENTRY_SIZE_BYTES_MAX);
+    cluster.tick_all(2 * HEARD_TICKS_MAX);
+    cluster.propose(LOG_KEPT_SIZE_BYTES / ENTRY_SIZE_BYTES_MAX);
+    let size = |cluster: &Cluster| cluster.nodes[&heir].0.raft.store().size_bytes();
+    assert!(size(&cluster) > 2 * LOG_KEPT_SIZE_BYTES, "{}", size(&cluster));
+    cluster.nodes.remove(&leader_id());
+    cluster.waiting.clear();
+    cluster.busy.clear();
+    for node in [heir, slow] {
+        cluster.call(node, |log, machine, out| log.link_closed(leader_id(), machine, out));
+    }
+    cluster.tick_all(100);
+    let status = cluster.nodes[&heir].0.status();
+    assert_eq!((status.role, status.committed), (Role::Leader, status.last), "{status:?}");
+    assert_eq!(cluster.nodes[&slow].0.applied(), status.last);
+    assert_eq!(cluster.snapshot_count, 0);
+}
+
+#[test]
+fn a_node_without_entries_does_not_become_a_voter() {
+    let mut cluster = Cluster::new(3);
+    let new = cluster.replace(2);
+    // It answers, but the snapshot for it is never complete.
+    cluster.tick_all(2 * HEARD_TICKS_MAX);
+    assert!(!cluster.leader().membership().is_voter(new), "{:?}", cluster.leader().status());
 }

@@ -1,11 +1,14 @@
 //! A simulated cluster: processes, faults and the properties that must hold.
 
+mod promotions;
+mod stops;
+
 use crate::machine::{TestMachine, chain};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use ticketing_raft_log::{
-    Body, Event, MembershipChange, Message, NodeId, Output, ProposalId, RaftLog, Role,
+    Body, Event, MembershipChange, Message, NodeId, Output, ProposalId, RaftLog, Role, SavedLog,
     SnapshotOutcome, StepFault,
 };
 use ticketing_test_models::network::{LinkState, World};
@@ -13,10 +16,10 @@ use ticketing_test_models::network::{LinkState, World};
 const TICK_MICROSECONDS: u64 = 10_000;
 const SETTLE_MICROSECONDS: u64 = 15_000_000;
 
-struct Process {
+pub(crate) struct Process {
     incarnation: u64,
     /// `None` until the leader has added the process.
-    log: Option<RaftLog<TestMachine>>,
+    pub(crate) log: Option<RaftLog<TestMachine>>,
     machine: TestMachine,
     out: Output,
     tick_every: u64,
@@ -30,7 +33,7 @@ struct Process {
     role: Role,
 }
 
-enum SimEvent {
+pub(crate) enum SimEvent {
     Tick { slot: u8, incarnation: u64 },
     Deliver { epoch: u64, message: Box<Message> },
     LinkClosed { slot: u8, incarnation: u64, peer: NodeId },
@@ -39,11 +42,12 @@ enum SimEvent {
     Fault,
     Resume { slot: u8, incarnation: u64 },
     SnapshotSent { slot: u8, incarnation: u64, peer: NodeId, outcome: SnapshotOutcome },
+    Return { slot: u8, saved: Box<(SavedLog, TestMachine)> },
 }
 
 pub(crate) struct Cluster {
-    world: World<SimEvent>,
-    slots: Vec<Option<Process>>,
+    pub(crate) world: World<SimEvent>,
+    pub(crate) slots: Vec<Option<Process>>,
     incarnations: u64,
     seed: u64,
     next_value: u64,
@@ -54,6 +58,7 @@ pub(crate) struct Cluster {
     acknowledged: BTreeSet<u64>,
     leaders: BTreeMap<u64, NodeId>,
     ids: BTreeSet<NodeId>,
+    promotions: promotions::Promotions,
     trace: u64,
     faulting: bool,
     /// Whether entries are proposed continuously.
@@ -74,6 +79,7 @@ impl Cluster {
             acknowledged: BTreeSet::new(),
             leaders: BTreeMap::new(),
             ids: BTreeSet::new(),
+            promotions: promotions::Promotions::default(),
             trace: 0,
             faulting: false,
             busy: true,
@@ -111,11 +117,11 @@ impl Cluster {
         }
     }
 
-    fn live(&mut self, slot: u8) -> &mut Process {
+    pub(crate) fn live(&mut self, slot: u8) -> &mut Process {
         self.slots[usize::from(slot)].as_mut().expect("lives")
     }
 
-    fn leader(&self) -> Option<u8> {
+    pub(crate) fn leader(&self) -> Option<u8> {
         let leading = self.slots.iter().flatten().filter_map(|process| process.log.as_ref());
         leading
             .filter(|log| log.role() == Role::Leader)
@@ -134,7 +140,7 @@ impl Cluster {
         self.faulting = false;
     }
 
-    fn run(&mut self, duration: u64) {
+    pub(crate) fn run(&mut self, duration: u64) {
         let end = self.world.now + duration;
         while let Some(event) = self.world.next(end) {
             self.handle(event);
@@ -171,6 +177,7 @@ impl Cluster {
                     log.snapshot_sent(peer, outcome, machine, out);
                 });
             }
+            SimEvent::Return { slot, saved } => self.go_on(slot, *saved),
         }
     }
 
@@ -328,6 +335,7 @@ impl Cluster {
     }
 
     fn transmit(&mut self, slot: u8, incarnation: u64, message: Message) {
+        self.promotions.check(&message);
         let to = message.to.slot();
         let snapshot_to = matches!(message.body, Body::Snapshot { .. }).then_some(message.to);
         let up = self.world.is_up(slot, to);
@@ -365,7 +373,7 @@ impl Cluster {
         let count = self.slots.len() as u8;
         let slot = self.world.random.below(u64::from(count)) as u8;
         let other = (slot + 1 + self.world.random.below(u64::from(count) - 1) as u8) % count;
-        match self.world.random.below(6) {
+        match self.world.random.below(8) {
             0 => self.world.set_link(slot, other, LinkState::Silent),
             1 => {
                 for peer in (0..count).filter(|peer| *peer != slot) {
@@ -376,6 +384,8 @@ impl Cluster {
             2 => self.pause(slot),
             3 if self.may_crash(slot) => self.crash(slot, true),
             4 => self.close_link(slot, other),
+            5 => self.stop(slot),
+            6 => (0..count).for_each(|slot| self.stop(slot)),
             _ => self.heal(),
         }
     }
@@ -432,21 +442,26 @@ impl Cluster {
     fn crash(&mut self, slot: u8, notice: bool) {
         let dead = self.slots[usize::from(slot)].take();
         let id = dead.and_then(|process| process.log).map(|log| log.id());
+        self.disconnect(slot, id.filter(|_| notice));
+        let process = self.process(slot);
+        self.slots[usize::from(slot)] = Some(process);
+    }
+
+    /// Closes the connections of a process that has ended. Its peers notice it if `id` is given.
+    fn disconnect(&mut self, slot: u8, id: Option<NodeId>) {
         for peer in (0..self.slots.len() as u8).filter(|peer| *peer != slot) {
             let up = self.world.is_up(slot, peer);
             let (state, back) = (self.state(slot, peer), self.state(peer, slot));
             self.world.set_link(slot, peer, state);
             self.world.set_link(peer, slot, back);
-            if let (true, true, Some(id)) = (notice, up, id) {
+            if let (true, Some(id)) = (up, id) {
                 let incarnation = self.slots[usize::from(peer)].as_ref().map(|p| p.incarnation);
                 if let Some(incarnation) = incarnation {
                     let event = SimEvent::LinkClosed { slot: peer, incarnation, peer: id };
-                    self.world.after(200, event);
+                    self.world.after(200 + self.world.distance, event);
                 }
             }
         }
-        let process = self.process(slot);
-        self.slots[usize::from(slot)] = Some(process);
     }
 
     fn state(&self, from: u8, to: u8) -> LinkState {

@@ -2,6 +2,7 @@
 //! and clock skew. `SEED=n` runs one seed, `COUNT=n` runs the first n.
 
 mod cluster;
+mod distance;
 mod machine;
 
 use cluster::Cluster;

@@ -14,6 +14,7 @@ mod kind {
     pub(super) const ACQUIRE: u8 = 1;
     pub(super) const CLEAR_WAITERS: u8 = 2;
     pub(super) const CLOSE_SESSION: u8 = 3;
+    /// Not written any more.
     pub(super) const COMPARE: u8 = 4;
     pub(super) const CONFIGURE: u8 = 5;
     pub(super) const EXPIRE: u8 = 6;
@@ -114,13 +115,6 @@ impl Batch {
         self.bytes.extend_from_slice(&version.to_be_bytes());
     }
 
-    /// Appends the leader's checksum at an earlier log index.
-    pub(crate) fn push_comparison(&mut self, comparison: Comparison) {
-        self.bytes.push(kind::COMPARE);
-        self.u64(comparison.index);
-        self.u64(comparison.history);
-    }
-
     fn u64(&mut self, value: u64) {
         self.bytes.extend_from_slice(&value.to_be_bytes());
     }
@@ -139,18 +133,12 @@ impl Batch {
     }
 }
 
-/// A checksum over the effects of all entries up to a log index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Comparison {
-    pub(crate) index: u64,
-    pub(crate) history: u64,
-}
-
 /// One operation, borrowed from its entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation<'a> {
     Command(Command<'a>),
-    Compare(Comparison),
+    /// A checksum of a leader of an earlier version. It has no effect.
+    Compare,
     /// All members know this version of the protocol.
     UseVersion(u16),
 }
@@ -186,8 +174,8 @@ impl<'a> Operations<'a> {
                 Command::CloseSession { session: SessionId::from_u64(self.u64()?) }
             }
             kind::COMPARE => {
-                let comparison = Comparison { index: self.u64()?, history: self.u64()? };
-                return Some(Operation::Compare(comparison));
+                self.take(2 * size_of::<u64>())?;
+                return Some(Operation::Compare);
             }
             kind::CONFIGURE => {
                 let key_count_max = u32::from_be_bytes(self.array()?);
@@ -281,8 +269,7 @@ mod tests {
             batch.push(command, VERSION_WITHDRAWALS);
         }
         batch.push_version(2);
-        batch.push_comparison(Comparison { index: 4, history: 5 });
-        batch.into_bytes()
+        [batch.into_bytes(), vec![kind::COMPARE], vec![4; 16]].concat()
     }
 
     #[test]
@@ -293,8 +280,7 @@ mod tests {
             assert_eq!(operations.next(), Some(Operation::Command(command)));
         }
         assert_eq!(operations.next(), Some(Operation::UseVersion(2)));
-        let comparison = Comparison { index: 4, history: 5 };
-        assert_eq!(operations.next(), Some(Operation::Compare(comparison)));
+        assert_eq!(operations.next(), Some(Operation::Compare));
         assert_eq!(operations.next(), None);
     }
 

@@ -9,23 +9,33 @@
 //! A process that promised a round may have missed its commit. The others may then have formed a
 //! cluster and lost its state. So the process refuses a round of another coordinator in which a
 //! majority of the slots has other processes than in the first round that it promised.
+//!
+//! If all nodes have crashed, the same rounds begin the next life of the identity. A majority of
+//! the state directories must be left. They show which tokens may have been granted, and the next
+//! life grants nothing until every lease of the last one is over.
+
+mod reasons;
 
 use crate::limits::{
-    BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, PEER_STATUS_TIME_MAX, STATUS_PAUSE,
+    BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
+    STATUS_PAUSE,
 };
-use crate::peer::message::{PeerMessage, PeerStatus};
-use std::fmt;
+use crate::peer::message::{Beginning, FreshStatus, LifeRecord, PeerMessage, PeerStatus};
 use std::time::Duration;
 use ticketing_lock_core::Instant;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::NodeId;
 
 /// The slot whose process coordinates the bootstrap.
 const COORDINATOR_SLOT: u8 = 0;
 /// The generation of every slot's first process.
 const FIRST_GENERATION: u32 = 1;
+/// When a process begins again whose directory has saved locks that it cannot use.
+pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 /// The identity of this process and its permission to bootstrap.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(test, derive(Hash))]
 pub(crate) struct BootstrapSettings {
     pub(crate) slot: u8,
     pub(crate) slot_count: u8,
@@ -35,88 +45,41 @@ pub(crate) struct BootstrapSettings {
     pub(crate) bootstrap_until: Instant,
     /// Whether the state directory shows that this slot was a member of the cluster before.
     pub(crate) was_member: bool,
+    /// Whether there is a state directory. It remembers the membership.
+    pub(crate) has_directory: bool,
+    /// What the state directory of a node that was a member remembers.
+    pub(crate) record: Option<LifeRecord>,
+    /// From when on this process may begin the next life of the identity.
+    pub(crate) again_from: Instant,
+    /// Unix time at instant 0.
+    pub(crate) unix_milliseconds_at_zero: u64,
+}
+
+impl BootstrapSettings {
+    /// The wall clock as a token. No server grants 2^20 locks in a millisecond.
+    pub(crate) const fn clock_floor(&self, now: Instant) -> u64 {
+        (self.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000) << 20
+    }
 }
 
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
     /// Start the log as a founding member.
-    Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId> },
+    Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },
     /// Start the log as a learner that the leader has admitted.
-    Join { group: u64, node: NodeId },
+    Join { group: u64, node: NodeId, token_floor: u64 },
     /// Exit: another process has taken over the slot.
     Removed,
     /// Send the message to the slot.
     Send(u8, PeerMessage),
 }
 
-/// Why a process is not a member yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum WaitReason {
-    /// There are members, and they have not admitted this process yet.
-    Admission,
-    /// All nodes are connected and the bootstrap is under way.
-    Bootstrapping,
-    /// No reachable process has cluster state, and some process must not bootstrap.
-    CannotBootstrap,
-    /// No reachable process has cluster state, and the processes that this one promised to
-    /// bootstrap with are gone. They may have bootstrapped without it.
-    MaybeBootstrapped,
-    /// This node cannot connect to these slots.
-    NoLink(Vec<u8>),
-    /// These slots have not sent their status.
-    NoStatus(Vec<u8>),
-    /// No reachable process has cluster state, and this slot was a member before.
-    WasMember,
-}
-
-impl fmt::Display for WaitReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const NEW_IDENTITY: &str =
-            "this identity is over; create a new one with `ticketing-server cluster new`";
-        match self {
-            Self::Admission => write!(
-                f,
-                "not a member yet: asking the members for admission; if a majority of the nodes \
-                 lost their state, {NEW_IDENTITY}"
-            ),
-            Self::Bootstrapping => {
-                f.write_str("all nodes are connected; bootstrapping the cluster")
-            }
-            Self::CannotBootstrap => write!(
-                f,
-                "no node has cluster state, and a node may not bootstrap the cluster: its \
-                 bootstrap window is over, its slot was a member before, or it may have missed \
-                 the bootstrap; {NEW_IDENTITY}"
-            ),
-            Self::MaybeBootstrapped => write!(
-                f,
-                "no node has cluster state, and the processes that this one was about to \
-                 bootstrap with are gone and may have bootstrapped without it; {NEW_IDENTITY}"
-            ),
-            Self::NoLink(slots) => write!(
-                f,
-                "cannot connect to slots {slots:?}; the log says why (compare \
-                 TICKETING_CLUSTER_SLOTS on all nodes)"
-            ),
-            Self::NoStatus(slots) => write!(
-                f,
-                "waiting for slots {slots:?}, which have not connected; if they are running, \
-                 their logs say why, or another process uses this slot's address"
-            ),
-            Self::WasMember => write!(
-                f,
-                "no node has cluster state, and TICKETING_STATE_DIR shows that this slot was a \
-                 member before; {NEW_IDENTITY}"
-            ),
-        }
-    }
-}
-
 /// The process that this node trusts for a slot: the one that it reaches at the slot's configured
 /// address or, without such a link, the latest one that connected. Messages from any other process
 /// that claims the slot are ignored.
 #[derive(Clone, Copy, Debug)]
+#[cfg_attr(test, derive(Hash))]
 struct Peer {
     incarnation: u64,
     is_linked: bool,
@@ -131,22 +94,40 @@ pub(crate) struct MemberState {
 }
 
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone, Hash))]
 enum Phase {
     Fresh,
-    Member { group: u64, node: NodeId, founders: Option<Vec<u64>> },
+    Member { group: u64, node: NodeId, founders: Option<Founders> },
     Removed,
 }
 
+/// The processes, by slot, that bootstrap a cluster together, and how it begins.
+#[derive(Clone, Debug)]
+#[cfg_attr(test, derive(Hash))]
+struct Founders {
+    incarnations: Vec<u64>,
+    beginning: Beginning,
+}
+
+impl Founders {
+    fn commit(&self, round: u64) -> PeerMessage {
+        let Self { incarnations, beginning } = self.clone();
+        PeerMessage::Commit { round, incarnations, beginning }
+    }
+}
+
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone, Hash))]
 struct Round {
     number: u64,
     promised: Vec<bool>,
-    incarnations: Vec<u64>,
+    founders: Founders,
     until: Instant,
 }
 
 /// The bootstrap and membership of this process.
 #[derive(Debug)]
+#[cfg_attr(test, derive(Clone, Hash))]
 pub(crate) struct Bootstrap {
     settings: BootstrapSettings,
     phase: Phase,
@@ -179,6 +160,11 @@ impl Bootstrap {
         }
     }
 
+    /// Notes that this process goes on as a member that was stopped.
+    pub(crate) fn go_on(&mut self, group: u64, node: NodeId) {
+        self.become_member(group, node, None);
+    }
+
     /// The group and this process's node id, once it is a member.
     pub(crate) fn member(&self) -> Option<(u64, NodeId)> {
         match self.phase {
@@ -198,33 +184,6 @@ impl Bootstrap {
         peer.filter(|peer| peer.is_linked).map(|peer| peer.incarnation)
     }
 
-    /// Why this process is not a member yet.
-    pub(crate) fn waiting(&self, now: Instant) -> WaitReason {
-        let others = self.others();
-        let absent: Vec<_> =
-            others.clone().filter(|slot| self.status(*slot, now).is_none()).collect();
-        let unlinked: Vec<_> = others.clone().filter(|slot| !self.is_linked(*slot)).collect();
-        if let Some(slot) = self.member_to_ask(now) {
-            if self.is_linked(slot) {
-                WaitReason::Admission
-            } else {
-                WaitReason::NoLink(vec![slot])
-            }
-        } else if !absent.is_empty() {
-            WaitReason::NoStatus(absent)
-        } else if !unlinked.is_empty() {
-            WaitReason::NoLink(unlinked)
-        } else if self.may_bootstrap(now) && self.all_can_bootstrap(now) {
-            WaitReason::Bootstrapping
-        } else if self.settings.was_member {
-            WaitReason::WasMember
-        } else if self.may_have_missed_bootstrap {
-            WaitReason::MaybeBootstrapped
-        } else {
-            WaitReason::CannotBootstrap
-        }
-    }
-
     /// Sends the periodic messages of a process that is not a member, and starts bootstrap rounds.
     pub(crate) fn tick(&mut self, now: Instant, actions: &mut Vec<Action>) {
         if !matches!(self.phase, Phase::Fresh) {
@@ -232,7 +191,7 @@ impl Bootstrap {
         }
         if now >= self.next_status {
             self.next_status = later(now, STATUS_PAUSE);
-            let status = PeerStatus::Fresh { may_bootstrap: self.may_bootstrap(now) };
+            let status = PeerStatus::Fresh(self.own_status(now));
             for slot in self.others() {
                 actions.push(Action::Send(slot, PeerMessage::Status(status)));
             }
@@ -295,17 +254,19 @@ impl Bootstrap {
             return;
         }
         match message {
-            PeerMessage::Admitted { group, node } => {
-                if self.accepts_admission(*group, *node, own.is_learner) {
-                    self.become_member(*group, *node, None);
-                    actions.push(Action::Join { group: *group, node: *node });
+            &PeerMessage::Admitted { group, node, token_floor } => {
+                if self.accepts_admission(group, node, own.is_learner) {
+                    self.become_member(group, node, None);
+                    actions.push(Action::Join { group, node, token_floor });
                 }
             }
-            PeerMessage::Commit { round, incarnations } => {
-                self.receive_commit(slot, *round, incarnations, now, actions);
+            PeerMessage::Commit { round, incarnations, beginning } => {
+                let (incarnations, beginning) = (incarnations.clone(), *beginning);
+                let founders = Founders { incarnations, beginning };
+                self.receive_commit(slot, *round, founders, now, actions);
             }
-            PeerMessage::Prepare { round, incarnations } => {
-                self.receive_prepare(slot, *round, incarnations, now, actions);
+            PeerMessage::Prepare { round, incarnations, beginning } => {
+                self.receive_prepare(slot, *round, incarnations, *beginning, now, actions);
             }
             PeerMessage::Promise { round } => {
                 self.receive_promise(slot, incarnation, *round, now, actions);
@@ -319,7 +280,10 @@ impl Bootstrap {
             PeerMessage::Status(status) => {
                 self.receive_status(slot, *status, own.leader_slot, now, actions);
             }
-            PeerMessage::Join | PeerMessage::Raft { .. } => {}
+            PeerMessage::GoesOn { .. }
+            | PeerMessage::Join
+            | PeerMessage::Raft { .. }
+            | PeerMessage::Report(_) => {}
         }
     }
 
@@ -348,8 +312,7 @@ impl Bootstrap {
         let Some(peer) = &mut self.peers[usize::from(slot)] else { return };
         peer.status = Some((status, now));
         let incarnation = peer.incarnation;
-        let (Phase::Member { group, node, founders }, PeerStatus::Fresh { .. }) =
-            (&self.phase, status)
+        let (Phase::Member { group, node, founders }, PeerStatus::Fresh(_)) = (&self.phase, status)
         else {
             return;
         };
@@ -357,17 +320,14 @@ impl Bootstrap {
         actions.push(Action::Send(slot, PeerMessage::Status(own)));
         // The coordinator may have crashed before it sent every commit, so all founders repeat it.
         if let Some(founders) = founders
-            && founders.get(usize::from(slot)) == Some(&incarnation)
+            && founders.incarnations.get(usize::from(slot)) == Some(&incarnation)
         {
-            let commit = PeerMessage::Commit { round: *group, incarnations: founders.clone() };
-            actions.push(Action::Send(slot, commit));
+            actions.push(Action::Send(slot, founders.commit(*group)));
         }
     }
 
     fn start_round(&mut self, now: Instant, actions: &mut Vec<Action>) {
-        if !self.may_bootstrap(now) || !self.all_can_bootstrap(now) {
-            return;
-        }
+        let Some(beginning) = self.beginning(now) else { return };
         self.round_count += 1;
         let number = self.settings.incarnation.wrapping_add(self.round_count << 32);
         let mut incarnations: Vec<_> =
@@ -378,9 +338,11 @@ impl Bootstrap {
         let until = later(now, BOOTSTRAP_ROUND_TIME_MAX);
         for slot in self.others() {
             let incarnations = incarnations.clone();
-            actions.push(Action::Send(slot, PeerMessage::Prepare { round: number, incarnations }));
+            let prepare = PeerMessage::Prepare { round: number, incarnations, beginning };
+            actions.push(Action::Send(slot, prepare));
         }
-        self.round = Some(Round { number, promised, incarnations, until });
+        let founders = Founders { incarnations, beginning };
+        self.round = Some(Round { number, promised, founders, until });
     }
 
     fn receive_prepare(
@@ -388,18 +350,28 @@ impl Bootstrap {
         slot: u8,
         round: u64,
         incarnations: &[u64],
+        beginning: Beginning,
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
+        let is_first = beginning.old_lease_seconds == 0;
         let may = slot == COORDINATOR_SLOT
             // Without a link the promise could not be sent.
             && self.is_linked(slot)
             && matches!(self.phase, Phase::Fresh)
             && self.names_this_process(incarnations)
-            && self.may_bootstrap(now);
-        if !may {
+            && if is_first { self.may_bootstrap(now) } else { now >= self.settings.again_from };
+        // The next life waits for all that may have happened in the meantime.
+        if !may || is_first && self.may_have_missed(incarnations) {
             return;
         }
+        self.promise = Some((round, later(now, BOOTSTRAP_ROUND_TIME_MAX)));
+        actions.push(Action::Send(slot, PeerMessage::Promise { round }));
+    }
+
+    /// Whether the processes of an earlier round may have bootstrapped the cluster without this one
+    /// and lost its state.
+    fn may_have_missed(&mut self, incarnations: &[u64]) -> bool {
         let coordinator = usize::from(COORDINATOR_SLOT);
         let first = match &mut self.first_round {
             Some(first) if first[coordinator] != incarnations[coordinator] => first,
@@ -407,12 +379,8 @@ impl Bootstrap {
             first => first.insert(incarnations.to_vec()),
         };
         let gone_count = first.iter().zip(incarnations).filter(|(one, other)| one != other).count();
-        if gone_count > incarnations.len() / 2 {
-            self.may_have_missed_bootstrap = true;
-            return;
-        }
-        self.promise = Some((round, later(now, BOOTSTRAP_ROUND_TIME_MAX)));
-        actions.push(Action::Send(slot, PeerMessage::Promise { round }));
+        self.may_have_missed_bootstrap |= gone_count > incarnations.len() / 2;
+        self.may_have_missed_bootstrap
     }
 
     /// Whether a round was proposed to this process, not to an earlier one of its slot.
@@ -432,30 +400,33 @@ impl Bootstrap {
     ) {
         let Some(round) = &mut self.round else { return };
         let at = usize::from(slot);
-        if round.number != number || now >= round.until || incarnation != round.incarnations[at] {
+        let named = round.founders.incarnations[at];
+        if round.number != number || now >= round.until || incarnation != named {
             return;
         }
         round.promised[at] = true;
         if !round.promised.iter().all(|promised| *promised) || !matches!(self.phase, Phase::Fresh) {
             return;
         }
-        let Some(Round { number, incarnations, .. }) = self.round.take() else { return };
+        let founders = round.founders.clone();
         for slot in self.others() {
-            let incarnations = incarnations.clone();
-            actions.push(Action::Send(slot, PeerMessage::Commit { round: number, incarnations }));
+            actions.push(Action::Send(slot, founders.commit(number)));
         }
-        self.start_cluster(number, incarnations, actions);
+        if self.may_take_part(number, founders.beginning, now) {
+            self.start_cluster(number, founders, actions);
+        }
     }
 
     fn receive_commit(
         &mut self,
         slot: u8,
         round: u64,
-        incarnations: &[u64],
+        founders: Founders,
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        if !matches!(self.phase, Phase::Fresh) || !self.names_this_process(incarnations) {
+        let is_named = self.names_this_process(&founders.incarnations);
+        if !matches!(self.phase, Phase::Fresh) || !is_named {
             return;
         }
         let may = match self.promise {
@@ -464,20 +435,33 @@ impl Bootstrap {
             Some((_, until)) => slot != COORDINATOR_SLOT && now >= until,
             None => slot != COORDINATOR_SLOT,
         };
-        if may {
-            self.start_cluster(round, incarnations.to_vec(), actions);
+        if may && self.may_take_part(round, founders.beginning, now) {
+            self.start_cluster(round, founders, actions);
         }
     }
 
-    fn start_cluster(&mut self, group: u64, founders: Vec<u64>, actions: &mut Vec<Action>) {
+    /// A process without a record takes part in a further life only after a majority has begun it.
+    /// The real directory of its slot may come back, and must not find a majority that knows
+    /// nothing of this life. The other founders repeat the commit until then.
+    fn may_take_part(&self, round: u64, beginning: Beginning, now: Instant) -> bool {
+        let statuses = self.others().filter_map(|slot| self.status(slot, now));
+        let members = statuses
+            .filter(|status| matches!(status, PeerStatus::Member { group, .. } if *group == round));
+        beginning.old_lease_seconds == 0
+            || self.settings.record.is_some()
+            || members.count() > self.peers.len() / 2
+    }
+
+    fn start_cluster(&mut self, group: u64, founders: Founders, actions: &mut Vec<Action>) {
         let id = |slot| NodeId::new(FIRST_GENERATION, slot).expect("a slot of a cluster");
         let node = id(self.settings.slot);
         let voters = (0..self.settings.slot_count).map(id).collect();
+        let beginning = founders.beginning;
         self.become_member(group, node, Some(founders));
-        actions.push(Action::Bootstrap { group, node, voters });
+        actions.push(Action::Bootstrap { group, node, voters, beginning });
     }
 
-    fn become_member(&mut self, group: u64, node: NodeId, founders: Option<Vec<u64>>) {
+    fn become_member(&mut self, group: u64, node: NodeId, founders: Option<Founders>) {
         self.phase = Phase::Member { group, node, founders };
         self.round = None;
         self.promise = None;
@@ -501,9 +485,54 @@ impl Bootstrap {
             && !self.may_have_missed_bootstrap
     }
 
-    fn all_can_bootstrap(&self, now: Instant) -> bool {
-        let would = PeerStatus::Fresh { may_bootstrap: true };
-        self.others().all(|slot| self.is_linked(slot) && self.status(slot, now) == Some(would))
+    fn own_status(&self, now: Instant) -> FreshStatus {
+        FreshStatus {
+            may_bootstrap: self.may_bootstrap(now),
+            may_begin_again: now >= self.settings.again_from,
+            record: self.settings.record,
+        }
+    }
+
+    /// The status of another slot, if its process is linked and not a member.
+    pub(super) fn fresh_status(&self, slot: u8, now: Instant) -> Option<FreshStatus> {
+        match self.status(slot, now).filter(|_| self.is_linked(slot))? {
+            PeerStatus::Fresh(status) => Some(status),
+            PeerStatus::Member { .. } => None,
+        }
+    }
+
+    /// How the cluster can begin, if this process and all others are ready for it.
+    fn beginning(&self, now: Instant) -> Option<Beginning> {
+        let others = self.others().map(|slot| self.fresh_status(slot, now));
+        let all: Vec<_> = [Some(self.own_status(now))].into_iter().chain(others).collect();
+        let all: Vec<_> = all.into_iter().collect::<Option<_>>()?;
+        let clock_floor = self.settings.clock_floor(now);
+        if all.iter().all(|status| status.may_bootstrap) {
+            return Some(Beginning { token_floor: clock_floor, old_lease_seconds: 0 });
+        }
+        let records: Vec<_> = all.iter().filter_map(|status| status.record).collect();
+        let is_ready = all.iter().all(|status| status.may_begin_again);
+        let floor = records.iter().map(|record| record.token_floor).max();
+        let floor = floor.filter(|_| is_ready && records.len() > all.len() / 2)?;
+        let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
+        let old_lease_seconds = longest_lease(&records).unwrap_or(LEASE_SECONDS_MAX);
+        Some(Beginning { token_floor, old_lease_seconds })
+    }
+
+    /// Whether a process that is not a member may begin again, as far as it has said.
+    pub(crate) fn may_begin_again(&self, slot: u8, now: Instant) -> bool {
+        self.fresh_status(slot, now).is_some_and(|status| status.may_begin_again)
+    }
+
+    /// Whether the cluster of this member has lost its locks for ever and can begin again without
+    /// them. So many other slots have new processes that no majority can decide any more.
+    pub(crate) fn is_life_over(&self, now: Instant) -> bool {
+        let majority = usize::from(self.settings.slot_count / 2 + 1);
+        let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
+        let fresh: Vec<_> = others.filter(|status| status.may_begin_again).collect();
+        let directories = fresh.iter().filter(|status| status.record.is_some()).count();
+        fresh.len() >= majority
+            && directories + usize::from(self.settings.has_directory) >= majority
     }
 
     fn is_linked(&self, slot: u8) -> bool {
@@ -520,6 +549,16 @@ impl Bootstrap {
         let own = self.settings.slot;
         (0..self.settings.slot_count).filter(move |slot| *slot != own)
     }
+}
+
+/// The longest lease that may still run, from a majority of the directories. `None` if one of them
+/// does not know its leases, or has missed a process that joined.
+fn longest_lease(records: &[LifeRecord]) -> Option<u8> {
+    let first = records.first().map(|record| record.leases.joined).filter(|joined| *joined > 0);
+    let is_known = records.iter().all(|record| Some(record.leases.joined) == first);
+    let longest = records.iter().map(|record| record.leases.seconds_max).max();
+    // 0 stands for the first life.
+    longest.filter(|_| is_known).map(|seconds| seconds.max(1))
 }
 
 pub(crate) fn later(now: Instant, duration: Duration) -> Instant {

@@ -1,26 +1,19 @@
 //! The cluster-specific calls of the engine.
 
-use super::bootstrap::WaitReason;
 use super::replicated::{Exit, PeerViolation, Replicated};
+use super::saved::SavedNode;
+use super::status::NodeStatus;
 use crate::engine::Engine;
+use crate::engine::locks::Inspect;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
-use ticketing_lock_core::Instant;
-use ticketing_raft_log::{Message, NodeId, SnapshotOutcome, Status};
+use ticketing_lock_core::{Instant, LockTable};
+use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
-/// A snapshot of a node's state for its operator.
-#[derive(Clone, Debug)]
-pub(crate) struct NodeStatus {
-    /// `None` until the process is a member.
-    pub(crate) log: Option<Status>,
-    /// Why the process is not a member yet.
-    pub(crate) waiting: Option<WaitReason>,
-    /// Locks held. A key set counts as one.
-    pub(crate) grant_count: usize,
-    /// Requests waiting in queues.
-    pub(crate) waiter_count: usize,
-    /// Covers the whole history. Equal on all nodes at the same applied index.
-    pub(crate) checksum: u64,
+impl Inspect for Replicated {
+    fn table(&self) -> &LockTable {
+        &self.replica.table
+    }
 }
 
 impl Engine<Replicated> {
@@ -67,7 +60,7 @@ impl Engine<Replicated> {
     }
 
     pub(crate) fn has_snapshots(&self) -> bool {
-        self.locks.has_snapshots()
+        !self.locks.snapshots.is_empty()
     }
 
     /// Takes the snapshots to be sent, each with its group.
@@ -85,9 +78,20 @@ impl Engine<Replicated> {
         self.locks.bootstrap.member()
     }
 
-    /// Whether the process has become a member since the last call.
-    pub(crate) fn take_has_joined(&mut self) -> bool {
-        self.locks.take_has_joined()
+    /// Returns a floor for tokens if the state directory has to record it, and the membership,
+    /// before the next message is sent.
+    pub(crate) fn take_floor_to_record(&mut self, now: Instant) -> Option<u64> {
+        self.locks.take_has_joined().then(|| self.locks.token_floor(now))
+    }
+
+    /// Ends this process, because another one uses its state directory.
+    pub(crate) fn lose_directory(&mut self) {
+        self.locks.exit = Some(Exit::Removed);
+    }
+
+    /// Notes whether the state directory can be written.
+    pub(crate) fn set_disk_failing(&mut self, is_failing: bool) {
+        self.locks.is_disk_failing = is_failing;
     }
 
     /// Starts to hand leadership over, for a planned stop.
@@ -100,11 +104,38 @@ impl Engine<Replicated> {
         self.locks.is_handed_over(now)
     }
 
+    /// Ends the membership of this process and returns the state from which the next one goes on.
+    pub(crate) fn save(&mut self, now: Instant) -> Option<SavedNode> {
+        self.locks.save(now)
+    }
+
     pub(crate) fn status(&self, now: Instant) -> NodeStatus {
         let log = self.locks.log.as_ref().map(|log| log.status());
         let waiting = log.is_none().then(|| self.locks.waiting(now));
         let table = &self.locks.replica.table;
-        let (grant_count, waiter_count) = (table.grant_count(), table.waiter_count());
-        NodeStatus { log, waiting, grant_count, waiter_count, checksum: table.history() }
+        // The time until old leases are over is itself a lock.
+        let own_count = usize::from(self.locks.replica.has_old_leases);
+        let differing = log.as_ref().map(|log| self.locks.checksums.differing(log.id).collect());
+        let in_flight_count = self.locks.leadership.as_ref().map_or(0, |own| own.in_flight.len());
+        NodeStatus {
+            slot: self.locks.settings.bootstrap.slot,
+            slot_count: self.locks.settings.bootstrap.slot_count,
+            log,
+            silent: self.locks.log.iter().flat_map(|log| log.silent_voters()).collect(),
+            waiting,
+            no_leader: self.locks.no_leader(now),
+            missing: self.locks.missing(now),
+            old_lease_time_left: self.locks.old_lease_time_left(now),
+            is_disk_failing: self.locks.is_disk_failing,
+            key_count: table.key_count() - own_count,
+            grant_count: table.grant_count() - own_count,
+            waiter_count: table.waiter_count(),
+            checksum: table.history(),
+            differing: differing.unwrap_or_default(),
+            followed: self.locks.replica.followed,
+            commits: self.locks.commits,
+            pending_count: self.locks.pending.len() + in_flight_count,
+            leader_change_count: self.locks.leader_change_count,
+        }
     }
 }

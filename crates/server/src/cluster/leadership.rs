@@ -1,17 +1,18 @@
 //! What a node has only while it leads: requests without a reply, entries without a majority.
 
+use super::lease_quorum::LeaseQuorum;
 use crate::engine::sessions::Sessions;
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
-use ticketing_lock_core::{Owner, SessionId};
+use ticketing_lock_core::{Instant, Owner, SessionId};
 use ticketing_raft_log::{NodeId, ProposalId};
 use ticketing_wire_codec::Reply;
 
 /// Created when a term of this node begins, and dropped when it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Leadership {
-    /// Entries that are proposed and not applied yet.
-    pub(super) in_flight: VecDeque<(ProposalId, Bytes)>,
+    /// Entries that are proposed and not applied yet, and when they were proposed.
+    pub(super) in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
     /// Every unanswered request, by session and request id. Each one gets exactly one reply.
     pub(super) unanswered: BTreeMap<(SessionId, u64), Unanswered>,
     /// Whether an entry that this leader proposed in its term is applied. The first one removes
@@ -23,6 +24,10 @@ pub(crate) struct Leadership {
     pub(super) admissions: BTreeMap<ProposalId, (u8, u64)>,
     /// Processes admitted in this term, by incarnation.
     pub(super) admitted: BTreeMap<u64, NodeId>,
+    /// Those of them whose node ids wait for the state directories.
+    pub(super) untold: BTreeMap<u64, NodeId>,
+    /// The leases that the state directories allow. `None` until the first demand.
+    pub(super) leases: Option<LeaseQuorum>,
 }
 
 /// The unanswered requests that share one id. There is more than one only if a client reuses an id

@@ -1,16 +1,19 @@
 //! The state machine behind the log: the lock table that every node computes.
 
-use super::batch::{Comparison, Operation, Operations};
+use super::batch::{Operation, Operations};
+use super::lease_record::{NO_TOKEN, first_promise};
+use super::lives::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
+use super::orphans::Orphans;
+use super::replicated::NodeSettings;
 use super::versions::VERSION_FIRST;
+use crate::engine::counters::{Counters, Counting};
+use crate::engine::promise::Promise;
 use crate::engine::replies::Cause;
-use crate::limits::{COMPARE_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
+use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
+use crate::peer::message::Checksum;
 use bytes::Bytes;
-use std::collections::VecDeque;
-use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId, TableLimits};
+use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId};
 use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
-
-/// How many checksums are kept. The leader's arrive for comparison some entries later.
-const COMPARISONS_KEPT: usize = 64;
 
 /// The result of an applied entry that this node proposed.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +34,8 @@ pub(crate) enum Effect {
 
 /// A decoded snapshot.
 pub(crate) struct Image {
-    table: LockTable,
-    version: u16,
+    pub(super) table: LockTable,
+    pub(super) version: u16,
 }
 
 /// The replicated state of one node.
@@ -43,17 +46,24 @@ pub(crate) struct Replica {
     pub(crate) now: Instant,
     /// Results for the driver to route, in order.
     pub(crate) answers: Vec<Answer>,
-    /// The log index at which the leader's checksum differed. The state is wrong from then on and
-    /// must not be used.
-    pub(crate) diverged_at: Option<u64>,
-    pub(crate) expired_count: u64,
+    /// Checksums of the state for the driver to report, in order.
+    pub(crate) checksums: Vec<Checksum>,
+    /// The events of entries that this node has proposed, and of all others.
+    pub(crate) led: Counters,
+    pub(crate) followed: Counters,
+    /// Whether leases of the identity's last life may still run.
+    pub(crate) has_old_leases: bool,
     /// The version of the protocol that all members know.
     pub(crate) version: u16,
     /// Connections that were named by a withdrawal on another one. Those of this node must end
     /// before the driver reads from them again.
     pub(crate) named_sessions: Vec<SessionId>,
-    /// The node's latest checksums.
-    comparisons: VecDeque<Comparison>,
+    /// Requests of this node that may hold a lock without a client.
+    pub(crate) orphans: Orphans,
+    /// What the state directory has recorded about leases.
+    pub(crate) promise: Promise,
+    /// Keys of the acquires that this node has admitted in its term and not applied yet.
+    pub(crate) undecided_key_count: usize,
     hash_seed: [u8; 16],
     snapshot: Vec<u8>,
     /// Every grant and every withdrawal, so that tests can compare them with the replies.
@@ -62,26 +72,26 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(hash_seed: [u8; 16], limits: TableLimits) -> Self {
+    pub(crate) fn new(settings: &NodeSettings) -> Self {
+        let hash_seed = settings.hash_seed;
         Self {
-            table: LockTable::new(hash_seed, limits),
+            table: LockTable::new(hash_seed, settings.table),
             now: Instant::from_nanos(0),
             answers: Vec::new(),
-            diverged_at: None,
-            expired_count: 0,
+            checksums: Vec::new(),
+            led: Counters::default(),
+            followed: Counters::default(),
+            has_old_leases: false,
             version: VERSION_FIRST,
             named_sessions: Vec::new(),
-            comparisons: VecDeque::new(),
+            orphans: Orphans::default(),
+            promise: first_promise(settings.bootstrap.has_directory),
+            undecided_key_count: 0,
             hash_seed,
             snapshot: Vec::new(),
             #[cfg(test)]
             effects: Vec::new(),
         }
-    }
-
-    /// The latest checksum, which a leader sends to its followers.
-    pub(crate) fn comparison(&self) -> Option<Comparison> {
-        self.comparisons.back().copied()
     }
 
     fn command(&mut self, command: Command<'_>, entry: &Applied<'_>) {
@@ -94,27 +104,47 @@ impl Replica {
         {
             self.named_sessions.push(target.session);
         }
+        self.orphans.applied(&command);
+        if let Command::Acquire { wait_seconds, lease_seconds, keys, .. } = command {
+            self.undecided_key_count = self.undecided_key_count.saturating_sub(keys.len());
+            self.note_lease(wait_seconds, lease_seconds);
+        }
+        let may_end = self.has_old_leases && matches!(command, Command::Expire { .. });
+        let may_begin = matches!(command, Command::Acquire { owner: OLD_LEASES_OWNER, .. });
         let cause = Cause::of(&command);
         let is_own = entry.proposal.is_some();
-        let Self { table, answers, expired_count, .. } = self;
-        table.apply(command, self.now, &mut |event| {
+        let Self { table, answers, led, followed, .. } = self;
+        let mut answer = |event| {
             #[cfg(test)]
             if let Event::Granted { owner, .. } = event {
                 self.effects.push(Effect::Granted { term: entry.term, index: entry.index, owner });
             }
-            if let Event::Expired { .. } = event {
-                *expired_count += 1;
-            } else if is_own {
+            if is_own && !matches!(event, Event::Expired { .. }) {
                 answers.push(Answer::Event(cause, event));
             }
-        });
+        };
+        if may_begin || may_end {
+            // This lock belongs to no client, so it is not counted.
+            table.apply(command, self.now, &mut answer);
+            self.note_old_leases();
+        } else {
+            let counters = if is_own { led } else { followed };
+            table.apply(command, self.now, &mut Counting(counters, answer));
+        }
     }
 
-    fn compare(&mut self, theirs: Comparison) {
-        let ours = self.comparisons.iter().find(|ours| ours.index == theirs.index);
-        if ours.is_some_and(|ours| ours.history != theirs.history) {
-            self.diverged_at = Some(theirs.index);
+    /// The next leader may have to grant the same lease, and must not have to wait for its disk.
+    fn note_lease(&mut self, wait_seconds: u8, lease_seconds: u8) {
+        if self.promise.is_limited() {
+            self.promise.note_use(wait_seconds, lease_seconds, self.now);
+            if !self.promise.covers(lease_seconds, NO_TOKEN) {
+                self.promise.want(lease_seconds);
+            }
         }
+    }
+
+    fn note_old_leases(&mut self) {
+        self.has_old_leases = self.table.refuses(0, &[OLD_LEASES_KEY]);
     }
 }
 
@@ -126,16 +156,12 @@ impl StateMachine for Replica {
         while let Some(operation) = operations.next() {
             match operation {
                 Operation::Command(command) => self.command(command, &entry),
-                Operation::Compare(theirs) => self.compare(theirs),
+                Operation::Compare => {}
                 Operation::UseVersion(version) => self.version = self.version.max(version),
             }
         }
-        if entry.index.is_multiple_of(COMPARE_EVERY_ENTRIES) {
-            if self.comparisons.len() == COMPARISONS_KEPT {
-                self.comparisons.pop_front();
-            }
-            let history = self.table.history();
-            self.comparisons.push_back(Comparison { index: entry.index, history });
+        if entry.index.is_multiple_of(CHECKSUM_EVERY_ENTRIES) {
+            self.checksums.push(Checksum { index: entry.index, history: self.table.history() });
         }
         if let Some(proposal) = entry.proposal {
             self.answers.push(Answer::Done(proposal));
@@ -168,67 +194,7 @@ impl StateMachine for Replica {
     fn install(&mut self, image: Image) {
         self.table = image.table;
         self.version = image.version;
-        self.comparisons.clear();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cluster::batch::Batch;
-    use ticketing_lock_core::Owner;
-
-    fn replica() -> Replica {
-        Replica::new([1; 16], TableLimits { key_count_max: 1_000, waiters_per_key_max: 10 })
-    }
-
-    fn apply(replica: &mut Replica, index: u64, batch: Batch) {
-        let data = batch.into_bytes();
-        replica.apply(Applied { index, term: 1, proposal: None, data: &data });
-    }
-
-    fn grant(index: u64) -> Batch {
-        let owner = Owner { session: SessionId::new(0, 0), request_id: index };
-        let mut batch = Batch::new();
-        let (key, wait_seconds, lease_seconds) = (index.to_be_bytes(), 0, 30);
-        let keys: &[&[u8]] = &[&key];
-        batch.push(Command::Acquire { owner, wait_seconds, lease_seconds, keys }, VERSION_FIRST);
-        batch
-    }
-
-    #[test]
-    fn a_diverged_replica_is_detected_at_the_next_comparison() {
-        let (mut leader, mut same, mut other) = (replica(), replica(), replica());
-        for index in 1..=COMPARE_EVERY_ENTRIES {
-            for replica in [&mut leader, &mut same, &mut other] {
-                apply(replica, index, grant(index));
-            }
-            // Simulates a bit flip in memory.
-            if index == 3 {
-                other.table.apply(
-                    Command::Expire { token: 1, key: &1_u64.to_be_bytes() },
-                    other.now,
-                    &mut |_| {},
-                );
-            }
-        }
-        let comparison = leader.comparison().expect("due");
-        assert_eq!(comparison.index, COMPARE_EVERY_ENTRIES);
-        for replica in [&mut leader, &mut same, &mut other] {
-            let mut batch = Batch::new();
-            batch.push_comparison(comparison);
-            apply(replica, COMPARE_EVERY_ENTRIES + 1, batch);
-        }
-        assert_eq!((leader.diverged_at, same.diverged_at), (None, None));
-        assert_eq!(other.diverged_at, Some(COMPARE_EVERY_ENTRIES));
-    }
-
-    #[test]
-    fn a_comparison_without_a_local_checksum_is_ignored() {
-        let mut replica = replica();
-        let mut batch = Batch::new();
-        batch.push_comparison(Comparison { index: COMPARE_EVERY_ENTRIES, history: 1 });
-        apply(&mut replica, COMPARE_EVERY_ENTRIES + 1, batch);
-        assert_eq!(replica.diverged_at, None);
+        self.note_old_leases();
+        self.checksums.clear();
     }
 }

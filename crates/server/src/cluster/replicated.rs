@@ -5,11 +5,20 @@
 //! collected per slot; the shell sends them.
 
 use super::batch::Batch;
-use super::bootstrap::{Action, Bootstrap, BootstrapSettings, MemberState, WaitReason, later};
+use super::bootstrap::{Action, Bootstrap, BootstrapSettings, MemberState, NEVER, later};
+use super::capacity::{Capacity, acquired_key_count};
+use super::divergence::Checksums;
+use super::hand_over::HandOver;
 use super::leadership::Leadership;
+use super::lease_record::Demanded;
+use super::majority::Survey;
 use super::replica::Replica;
+use super::round_trips::RoundTrips;
+use super::speakers::Speakers;
 use super::versions::{VERSION_FIRST, Versions};
+use super::waiting::WaitReason;
 use crate::engine::command::with_command;
+use crate::engine::histogram::Histogram;
 use crate::engine::locks::{Admission, Locks};
 use crate::engine::replies::Current;
 use crate::engine::sessions::Sessions;
@@ -17,13 +26,13 @@ use crate::engine::{Counters, EndReason};
 use crate::limits::{BATCH_SIZE_BYTES, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::convert::encode;
 use crate::peer::hello::PeerProcess;
-use crate::peer::message::PeerMessage;
+use crate::peer::message::{Beginning, Orphan, PeerMessage};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use ticketing_lock_core::limits::SESSION_INDEX_BITS;
 use ticketing_lock_core::{Command, Due, Instant, Owner, SessionId, TableLimits};
 use ticketing_raft_log::limits::TICK_MILLISECONDS;
-use ticketing_raft_log::{Message, NodeId, Output, RaftLog, Role};
+use ticketing_raft_log::{Message, NodeId, Output, RaftLog, Role, StepFault};
 use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Slot, Token};
 
 const TICK: Duration = Duration::from_millis(TICK_MILLISECONDS);
@@ -36,35 +45,17 @@ pub(crate) struct NodeSettings {
     pub(crate) hash_seed: [u8; 16],
     /// Seeds the random election timeouts.
     pub(crate) seed: u64,
-    /// Unix time at instant 0. The token floor is derived from it.
-    pub(crate) unix_milliseconds_at_zero: u64,
 }
 
 /// Why the process has to exit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Exit {
-    /// The node's state differs from the leader's at this log index.
+    /// A majority of the nodes agrees on another state at this log index.
     Diverged(u64),
+    /// A majority has lost the locks, and the identity can begin again without this member.
+    Over,
     /// Another process has taken over the slot.
     Removed,
-}
-
-/// The progress of a planned stop.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HandOver {
-    /// No stop was requested.
-    Inactive,
-    /// The node stops but does not lead. If it becomes leader after all, it hands leadership on,
-    /// but only once: nodes that all stop would pass it around for ever.
-    Following,
-    /// No request is admitted any more. Entries that were proposed are awaited.
-    Draining,
-    /// The removal of all waiters is proposed.
-    Clearing,
-    /// The leadership transfer is under way.
-    Transferring,
-    /// The node no longer leads, or no successor took over in time.
-    Done,
 }
 
 /// The locks of a cluster node, and everything that the node does for its cluster.
@@ -72,6 +63,7 @@ pub(crate) struct Replicated {
     pub(crate) settings: NodeSettings,
     pub(crate) bootstrap: Bootstrap,
     pub(super) versions: Versions,
+    pub(super) speakers: Speakers,
     pub(super) log: Option<RaftLog<Replica>>,
     pub(super) replica: Replica,
     pub(super) out: Output,
@@ -85,18 +77,32 @@ pub(crate) struct Replicated {
     pub(super) has_stalled: bool,
     pub(super) leader_slot: Option<u8>,
     pub(super) hand_over: HandOver,
-    hand_over_until: Instant,
+    pub(super) hand_over_until: Instant,
     /// Waiters that a planned stop has removed. They are redirected once the next leader is known.
     pub(super) moved_waiters: BTreeMap<SessionId, Vec<RequestId>>,
     /// Frames to be sent, by slot.
     outgoing: Vec<Vec<u8>>,
     pub(super) snapshots: Vec<(u64, Message)>,
     pub(super) exit: Option<Exit>,
-    /// Whether the process has become a member since the last call of `take_has_joined`.
+    /// Whether the state directory cannot be written, so that this node may soon be silent.
+    pub(super) is_disk_failing: bool,
+    /// Whether the state directory has to record the membership before the next message.
     pub(super) has_joined: bool,
-    pub(super) compared_at: u64,
-    pub(super) counters: Counters,
+    pub(super) beginning: Beginning,
+    /// The processes that had joined the cluster, as the state directory has recorded them.
+    pub(super) recorded_joined: u64,
+    pub(super) demanded: Demanded,
+    /// Since when the cluster has lost its locks for ever, as far as this member knows.
+    pub(super) over_since: Option<Instant>,
+    pub(super) checksums: Checksums,
+    pub(super) round_trips: RoundTrips,
+    pub(super) survey: Survey,
+    pub(super) capacity: Capacity,
+    /// How long this node's entries took until a majority had them.
+    pub(super) commits: Histogram,
+    pub(super) leader_change_count: u64,
     next_tick: Instant,
+    pub(super) next_report: Instant,
 }
 
 impl Replicated {
@@ -104,8 +110,9 @@ impl Replicated {
         Self {
             bootstrap: Bootstrap::new(settings.bootstrap, now),
             versions: Versions::new(settings.bootstrap.slot_count),
+            speakers: Speakers::default(),
             log: None,
-            replica: Replica::new(settings.hash_seed, settings.table),
+            replica: Replica::new(&settings),
             out: Output::default(),
             group: 0,
             pending: VecDeque::new(),
@@ -119,10 +126,20 @@ impl Replicated {
             outgoing: vec![Vec::new(); usize::from(settings.bootstrap.slot_count)],
             snapshots: Vec::new(),
             exit: None,
+            is_disk_failing: false,
             has_joined: false,
-            compared_at: 0,
-            counters: Counters::default(),
+            beginning: Beginning::default(),
+            recorded_joined: 0,
+            demanded: Demanded::default(),
+            over_since: None,
+            checksums: Checksums::default(),
+            round_trips: RoundTrips::new(settings.bootstrap.slot_count),
+            survey: Survey::new(settings.bootstrap.slot_count, now),
+            capacity: Capacity::new(settings.bootstrap.slot_count),
+            commits: Histogram::default(),
+            leader_change_count: 0,
             next_tick: now,
+            next_report: now,
             settings,
         }
     }
@@ -159,36 +176,21 @@ impl Replicated {
         Reply::Moved { request_id, leader: leader_slot.and_then(Slot::new) }
     }
 
-    /// Starts to hand leadership over, for a planned stop.
-    pub(crate) fn begin_hand_over(&mut self, sessions: &mut Sessions, now: Instant) {
-        if self.hand_over == HandOver::Inactive {
-            let is_needed = self.is_leader();
-            self.hand_over = if is_needed { HandOver::Draining } else { HandOver::Following };
-            self.hand_over_until = later(now, crate::limits::HAND_OVER_TIME_MAX);
-            self.drive(sessions, now);
-        }
-    }
-
-    /// Whether a planned stop can proceed: this node does not lead, and the waiters that it removed
-    /// were redirected or the time for that is over.
-    pub(crate) fn is_handed_over(&self, now: Instant) -> bool {
-        let is_told = self.moved_waiters.is_empty() || now >= self.hand_over_until;
-        matches!(self.hand_over, HandOver::Following | HandOver::Done) && is_told
-    }
-
     fn apply_actions(&mut self, sessions: &mut Sessions, actions: Vec<Action>, now: Instant) {
         for action in actions {
             match action {
-                Action::Bootstrap { group, node, voters } => {
+                Action::Bootstrap { group, node, voters, beginning } => {
+                    self.beginning = beginning;
                     self.group = group;
                     self.has_joined = true;
                     self.log = Some(RaftLog::bootstrap(node, &voters, self.settings.seed));
                 }
-                Action::Join { group, node } => {
+                Action::Join { group, node, token_floor } => {
+                    self.beginning.token_floor = token_floor;
                     self.group = group;
                     self.has_joined = true;
                     self.log = Some(RaftLog::join(node, self.settings.seed));
-                    self.replica = Replica::new(self.settings.hash_seed, self.settings.table);
+                    self.replica = Replica::new(&self.settings);
                 }
                 Action::Removed => self.exit = Some(Exit::Removed),
                 Action::Send(slot, message) => self.send(slot, message),
@@ -233,17 +235,24 @@ impl Replicated {
         now: Instant,
     ) -> Result<(), PeerViolation> {
         self.replica.now = now;
+        self.survey.receive(slot, &message, now);
         match message {
             PeerMessage::Raft { group, message } => {
-                if group == self.group && message.from.slot() == slot {
+                if self.listens_to(slot, incarnation, group, message.from) {
                     self.note_version(slot, incarnation, message.from);
                     self.step(message)?;
                 }
                 self.drive(sessions, now);
             }
+            PeerMessage::GoesOn { earlier, .. } => {
+                self.note_earlier_processes(incarnation, earlier);
+            }
             PeerMessage::Join => {
-                self.admit_joiner(slot, incarnation);
+                self.admit_joiner(slot, incarnation, now);
                 self.drive(sessions, now);
+            }
+            PeerMessage::Report(report) => {
+                self.receive_report(sessions, slot, incarnation, &report, now)
             }
             other => {
                 let is_learner = self.log.as_ref().is_some_and(|log| log.role() == Role::Learner);
@@ -261,8 +270,14 @@ impl Replicated {
         let from = message.from;
         match log.step(message, &mut self.replica, &mut self.out) {
             Ok(()) => Ok(()),
-            Err(ticketing_raft_log::StepFault::SenderRemoved) => {
+            Err(StepFault::SenderRemoved) => {
                 self.send(from.slot(), PeerMessage::Removed { node: from });
+                Ok(())
+            }
+            // The leader knows that this member had more entries, so this process goes on from a
+            // state that is no longer current.
+            Err(StepFault::Commit) if self.speakers.goes_on() => {
+                self.exit = Some(Exit::Removed);
                 Ok(())
             }
             Err(fault) if fault.is_violation() => Err(PeerViolation(fault)),
@@ -271,7 +286,7 @@ impl Replicated {
     }
 
     /// Proposes the admission of a process that asks for its slot.
-    fn admit_joiner(&mut self, slot: u8, incarnation: u64) {
+    fn admit_joiner(&mut self, slot: u8, incarnation: u64, now: Instant) {
         let knows_version = self.knows_version(slot, incarnation);
         let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else { return };
         // Only the linked process can be told its node id. Until an own entry is applied, this node
@@ -279,6 +294,8 @@ impl Replicated {
         if self.bootstrap.linked_to(slot) != Some(incarnation)
             || !leadership.has_applied_own_entry
             || !knows_version
+            // An older version would not wait for the old leases.
+            || self.replica.has_old_leases && !self.bootstrap.may_begin_again(slot, now)
         {
             return;
         }
@@ -303,10 +320,16 @@ impl Replicated {
     }
 
     /// Tells a process its node id. No other process of the slot may learn it: two with one id
-    /// could vote twice. Without a link to the process nothing is sent, and it asks again.
+    /// could vote twice. The message waits until the state directories know of the process. Without
+    /// a link to it, nothing is sent, and it asks again.
     pub(super) fn send_admitted(&mut self, slot: u8, incarnation: u64, node: NodeId) {
-        if self.bootstrap.linked_to(slot) == Some(incarnation) {
-            self.send(slot, PeerMessage::Admitted { group: self.group, node });
+        let is_linked = self.bootstrap.linked_to(slot) == Some(incarnation);
+        if is_linked && self.has_recorded_joined() {
+            let token_floor = self.token_floor(self.replica.now);
+            self.send(slot, PeerMessage::Admitted { group: self.group, node, token_floor });
+        } else if let (true, Some(leadership)) = (is_linked, &mut self.leadership) {
+            // It asks no more if an earlier leader has admitted it too.
+            leadership.untold.insert(incarnation, node);
         }
     }
 
@@ -330,20 +353,30 @@ impl Replicated {
         std::mem::take(&mut self.outgoing[usize::from(slot)])
     }
 
+    pub(super) fn discard_frames(&mut self) {
+        self.outgoing.iter_mut().for_each(Vec::clear);
+    }
+
     /// Notes that the link to a slot leads to this process, or is closed.
     pub(crate) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
         self.outgoing[usize::from(slot)] = Vec::new();
+        self.capacity.forget(slot);
         self.bootstrap.set_link(slot, process.map(|process| process.incarnation));
         self.versions.set_link(slot, process);
+        self.name_earlier_processes(slot);
     }
 
     /// Why this process is not a member yet.
     pub(crate) fn waiting(&self, now: Instant) -> WaitReason {
-        self.bootstrap.waiting(now)
-    }
-
-    pub(crate) fn has_snapshots(&self) -> bool {
-        !self.snapshots.is_empty()
+        match self.bootstrap.waiting(now) {
+            _ if self.settings.bootstrap.again_from == NEVER && self.survey.is_leaderless(now) => {
+                WaitReason::SavedStateUnused
+            }
+            WaitReason::Admission if self.survey.is_leaderless(now) => {
+                WaitReason::NoLeader(self.outlook(now))
+            }
+            reason => reason,
+        }
     }
 
     /// The size of the frames that wait to be sent to a slot.
@@ -361,7 +394,7 @@ impl Replicated {
         self.exit
     }
 
-    /// Whether the process has become a member since the last call.
+    /// Whether the state directory has to record the membership before the next message is sent.
     pub(crate) fn take_has_joined(&mut self) -> bool {
         std::mem::take(&mut self.has_joined)
     }
@@ -377,41 +410,13 @@ impl Replicated {
         if let Some(log) = &mut self.log {
             log.tick(&mut self.replica, &mut self.out);
         }
+        self.remove_stale_learner();
         self.agree_on_version();
+        self.report_regularly(sessions, now);
+        self.give_up_if_over(now);
         let mut actions = Vec::new();
         self.bootstrap.tick(now, &mut actions);
         self.apply_actions(sessions, actions, now);
-    }
-
-    /// Takes the next step of a planned stop, if it is due. Returns whether it did.
-    pub(super) fn continue_hand_over(&mut self, now: Instant) -> bool {
-        let Some(log) = &mut self.log else { return false };
-        let is_over = now >= self.hand_over_until || self.leadership.is_none();
-        let is_applied = self.leadership.as_ref().is_none_or(|leader| leader.in_flight.is_empty());
-        let is_quiet = self.pending.is_empty() && is_applied;
-        match self.hand_over {
-            HandOver::Inactive | HandOver::Following | HandOver::Done => return false,
-            _ if is_over => {
-                self.hand_over = HandOver::Done;
-                self.has_stalled = true;
-                return false;
-            }
-            HandOver::Draining if is_quiet => {
-                self.hand_over = HandOver::Clearing;
-                self.enqueue(Command::ClearWaiters);
-            }
-            HandOver::Clearing if is_quiet => {
-                self.hand_over = HandOver::Transferring;
-                log.hand_over(&mut self.replica, &mut self.out);
-            }
-            // The chosen successor has crashed or does not respond; try another one.
-            HandOver::Transferring if !log.is_handing_over() => {
-                log.hand_over(&mut self.replica, &mut self.out);
-                return log.is_handing_over();
-            }
-            HandOver::Draining | HandOver::Clearing | HandOver::Transferring => return false,
-        }
-        true
     }
 
     fn may_propose_due(&self) -> bool {
@@ -441,7 +446,7 @@ impl Replicated {
 
 /// A message that no correct peer sends. It ends the link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct PeerViolation(pub(crate) ticketing_raft_log::StepFault);
+pub(crate) struct PeerViolation(pub(crate) StepFault);
 
 impl Locks for Replicated {
     fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
@@ -454,6 +459,7 @@ impl Locks for Replicated {
             Role::Leader if self.is_leader() && self.hand_over == HandOver::Done => {
                 refused(ErrorCode::NotActive)
             }
+            Role::Leader if self.replica.has_old_leases => refused(ErrorCode::NotActive),
             Role::Leader if self.is_leader() => None,
             Role::Learner => refused(ErrorCode::NotActive),
             _ if self.leader_slot.is_some() => Some(self.moved(request_id)),
@@ -461,13 +467,23 @@ impl Locks for Replicated {
         }
     }
 
-    fn admit(&mut self, _operation: &Operation<'_>) -> Admission {
+    fn set_memory_left(&mut self, bytes: usize) {
+        self.capacity.own_bytes = bytes;
+    }
+
+    fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let is_full = self.pending_size_bytes >= PENDING_SIZE_BYTES_MAX;
         if is_full || self.hand_over != HandOver::Inactive || !self.is_up_to_date() {
             self.has_stalled = true;
             return Admission::Later;
         }
-        Admission::Now
+        if !self.fits_everywhere(operation) {
+            return Admission::Busy;
+        }
+        match *operation {
+            Operation::Acquire { lease_seconds, .. } => self.admit_lease(lease_seconds),
+            Operation::Release { .. } => Admission::Now,
+        }
     }
 
     fn execute(
@@ -481,7 +497,9 @@ impl Locks for Replicated {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
         let unanswered =
             leadership.unanswered.entry((owner.session, owner.request_id)).or_default();
-        if let Operation::Acquire { .. } = operation {
+        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation {
+            self.replica.promise.note_use(wait_seconds, lease_seconds, now);
+            self.replica.undecided_key_count += acquired_key_count(&operation);
             unanswered.acquires += 1;
             sessions.begin_waiting(owner.session);
         } else {
@@ -501,7 +519,7 @@ impl Locks for Replicated {
         self.leadership.as_ref().is_some_and(|leadership| leadership.is_undecided(session))
     }
 
-    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, _now: Instant) {
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, _: Instant) -> bool {
         sessions.end_all_waiting(session);
         let may_wait =
             self.leadership.as_mut().is_some_and(|leadership| leadership.remove_session(session));
@@ -514,13 +532,11 @@ impl Locks for Replicated {
         if may_wait {
             self.enqueue(Command::CloseSession { session });
         }
+        false
     }
 
-    fn reclaim(&mut self, _: &mut Sessions, owner: Owner, token: Token, _now: Instant) {
-        self.counters.reclaimed += 1;
-        if self.is_leader() {
-            self.enqueue(Command::Reclaim { owner, token: token.get() });
-        }
+    fn reclaim(&mut self, _: &mut Sessions, owner: Owner, token: Option<Token>, _now: Instant) {
+        self.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
     }
 
     /// The first version takes a number above 2^20 in the low half of a session id for an error.
@@ -550,6 +566,6 @@ impl Locks for Replicated {
     }
 
     fn counters(&self) -> Counters {
-        Counters { expired: self.replica.expired_count, ..self.counters }
+        self.replica.led
     }
 }

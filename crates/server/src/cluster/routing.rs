@@ -1,18 +1,19 @@
 //! Handles the output of the log: replies to sessions, changes of leadership, messages to peers.
 
 use super::batch::{Batch, Operation as Entry, Operations};
+use super::hand_over::HandOver;
 use super::leadership::Leadership;
+use super::lives::OLD_LEASES_OWNER;
 use super::replica::Answer;
-use super::replicated::{Exit, HandOver, Replicated};
-use crate::engine::EndReason;
+use super::replicated::{Exit, Replicated};
 use crate::engine::replies::{Cause, reply, request_id};
 use crate::engine::sessions::Sessions;
+use crate::engine::{BusyLimit, EndReason};
 use crate::limits::{ENTRIES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
-use crate::peer::message::PeerMessage;
+use crate::peer::message::{Orphan, PeerMessage};
 use bytes::Bytes;
 use ticketing_lock_core::{Command, Event, Instant, Owner, SessionId};
 use ticketing_raft_log::{Body, Event as LogEvent, MembershipChange, ProposalId, RaftLog, Role};
-use ticketing_wire_codec::limits::TOKEN_MIN;
 use ticketing_wire_codec::{Reply, RequestId, Slot};
 
 impl Replicated {
@@ -28,9 +29,8 @@ impl Replicated {
                 break;
             }
         }
-        if let Some(index) = self.replica.diverged_at {
-            self.exit = Some(Exit::Diverged(index));
-        }
+        self.report_checksums();
+        self.review_leases(sessions, now);
         let may_go_on = self.pending_size_bytes < PENDING_SIZE_BYTES_MAX / 2
             && self.is_up_to_date()
             && matches!(self.hand_over, HandOver::Inactive | HandOver::Following | HandOver::Done);
@@ -48,17 +48,11 @@ impl Replicated {
         if leadership.in_flight.len() >= ENTRIES_IN_FLIGHT_MAX {
             return false;
         }
-        let Some(mut batch) = self.pending.pop_front() else { return false };
-        if let Some(comparison) = self.replica.comparison()
-            && comparison.index > self.compared_at
-        {
-            self.compared_at = comparison.index;
-            batch.push_comparison(comparison);
-        }
+        let Some(batch) = self.pending.pop_front() else { return false };
         let data = Bytes::from(batch.into_bytes());
         let proposed = log.propose(data.clone(), &mut self.replica, &mut self.out);
         match proposed {
-            Ok(proposal) => leadership.in_flight.push_back((proposal, data)),
+            Ok(proposal) => leadership.in_flight.push_back((proposal, data, self.replica.now)),
             Err(_) => self.pending.push_front(Batch::from_bytes(data.into())),
         }
         self.pending_size_bytes = self.pending.iter().map(Batch::size_bytes).sum();
@@ -82,7 +76,10 @@ impl Replicated {
     fn entry_applied(&mut self, proposal: ProposalId) {
         // Entries of an earlier term may still be applied after it.
         let Some(leadership) = &mut self.leadership else { return };
-        while leadership.in_flight.front().is_some_and(|(id, _)| *id <= proposal) {
+        while let Some((id, _, proposed_at)) = leadership.in_flight.front()
+            && *id <= proposal
+        {
+            self.commits.record(proposed_at.until(self.replica.now).as_nanos() as u64);
             leadership.in_flight.pop_front();
         }
         leadership.has_applied_own_entry = true;
@@ -99,12 +96,20 @@ impl Replicated {
                     sessions.wake_if_stalled(owner.session);
                 }
             }
+            Event::Refused { owner, reason } if sessions.is_open(owner.session) => {
+                if let Some(limit) = BusyLimit::of(reason) {
+                    sessions.busy.note(limit, owner.session);
+                }
+            }
             Event::WaiterDropped { owner } if cause == Cause::ClearWaiters => {
                 self.waiter_dropped(sessions, owner);
             }
             _ => {}
         }
         let Some((owner, reply)) = reply(cause, event) else { return };
+        if owner == OLD_LEASES_OWNER {
+            return;
+        }
         let is_grant = matches!(event, Event::Granted { .. });
         let is_answered = self.leadership.as_mut().is_some_and(|leadership| {
             if matches!(event, Event::Withdrawn { .. })
@@ -115,13 +120,9 @@ impl Replicated {
                 leadership.answer_acquire(sessions, owner, reply)
             }
         });
-        if let Event::Granted { token, .. } = event {
-            self.counters.granted += 1;
-            if !is_answered {
-                // No request waits for the grant any more.
-                self.counters.reclaimed += 1;
-                self.enqueue(Command::Reclaim { owner, token });
-            }
+        if !is_answered && let Event::Granted { token, .. } = event {
+            // No request waits for the grant any more.
+            self.abandon(Orphan { owner, token });
         }
     }
 
@@ -166,6 +167,7 @@ impl Replicated {
                 LogEvent::Removed => self.exit = Some(Exit::Removed),
                 // Some entries were skipped, and a withdrawal may have named any connection.
                 LogEvent::SnapshotInstalled { .. } => {
+                    self.has_joined = true;
                     for session in sessions.ids() {
                         self.end_session(sessions, session, EndReason::Behind, now);
                     }
@@ -190,10 +192,12 @@ impl Replicated {
             self.become_leader(now);
         }
         if has_changed {
+            self.next_report = now;
             for session in sessions.ids() {
                 sessions.post(session, self.leader_reply());
             }
             if leader_slot.is_some() {
+                self.leader_change_count += 1;
                 for (session, request_ids) in std::mem::take(&mut self.moved_waiters) {
                     self.answer_moved(sessions, session, request_ids);
                 }
@@ -203,14 +207,15 @@ impl Replicated {
 
     fn become_leader(&mut self, now: Instant) {
         self.leadership = Some(Leadership::default());
+        self.replica.undecided_key_count = 0;
         if self.hand_over == HandOver::Following {
             self.hand_over = HandOver::Draining;
         }
         // These come before any request of the term.
         self.enqueue(Command::ClearWaiters);
         self.enqueue(Command::Configure { limits: self.settings.table });
-        let milliseconds = self.settings.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000;
-        self.enqueue(Command::RaiseTokenFloor { floor: (milliseconds << 20).max(TOKEN_MIN) });
+        self.begin_life(now);
+        self.end_own_orphans();
         self.replica.table.rearm_due();
     }
 
@@ -225,6 +230,15 @@ impl Replicated {
                     leadership.answer_acquire(sessions, owner, reply);
                 } else {
                     leadership.answer_release(sessions, owner, reply);
+                }
+            });
+        }
+        // The connections of these acquires have ended, so no client learns who has the lock.
+        for (_, entry, _) in &leadership.in_flight {
+            each_owner(entry, |owner, is_acquire| {
+                let id = (owner.session, owner.request_id);
+                if is_acquire && !leadership.unanswered.contains_key(&id) {
+                    self.replica.orphans.add(Orphan { owner, token: 0 });
                 }
             });
         }

@@ -13,6 +13,8 @@ use ticketing_raft_log::NodeId;
 pub(crate) const VERSION_FIRST: u16 = 1;
 /// From this version on, acquires can be withdrawn.
 pub(crate) const VERSION_WITHDRAWALS: u16 = 2;
+/// From this version on, a majority of the state directories records a lease before it is granted.
+pub(crate) const VERSION_LEASE_QUORUM: u16 = 3;
 
 /// What this node knows about the versions of others.
 #[derive(Debug)]

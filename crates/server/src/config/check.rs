@@ -1,12 +1,11 @@
 //! Checks that go beyond parsing single settings.
 
 use super::{LogFilter, Settings};
-use clap::CommandFactory;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, Command, CommandFactory};
 use std::ffi::OsString;
 use std::fmt;
 use std::net::SocketAddr;
-use ticketing_auth::{TokenError, TokenSet};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 /// The prefix of all variables.
@@ -35,8 +34,6 @@ pub enum ConfigError {
     Cluster(super::ClusterError),
     /// Listening beyond loopback requires a token: guarantee `loopback-without-token`.
     OpenWithoutToken(SocketAddr),
-    /// The token or its file is invalid.
-    Token(TokenError),
     /// No setting has this name.
     UnknownVariable(String),
     /// An invalid value, with the parser's explanation.
@@ -60,7 +57,6 @@ impl fmt::Display for ConfigError {
                  host could acquire locks; set TICKETING_TOKEN_FILE (or TICKETING_TOKEN), or \
                  listen on 127.0.0.1 or [::1]"
             ),
-            Self::Token(error) => error.fmt(f),
             Self::UnknownVariable(name) if is_service_link(name) => write!(
                 f,
                 "{name}: no such setting; if Kubernetes set it for a Service of this name, add \
@@ -79,33 +75,35 @@ impl fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
+impl From<super::ClusterError> for ConfigError {
+    fn from(error: super::ClusterError) -> Self {
+        Self::Cluster(error)
+    }
+}
+
 /// Whether Kubernetes sets this variable in pods next to a Service called `ticketing`.
 fn is_service_link(name: &str) -> bool {
     let rest = name.strip_prefix(PREFIX).unwrap_or_default();
     rest == "PORT" || rest.starts_with("PORT_") || rest.starts_with("SERVICE_")
 }
 
-/// Checks that every `TICKETING_*` variable is a setting, so that a misspelt name is not ignored.
-///
-/// # Errors
-/// If one is unknown or not valid UTF-8.
-pub(super) fn check_environment(variables: &[(OsString, OsString)]) -> Result<(), ConfigError> {
+/// Finds `TICKETING_*` variables that are no settings or not valid UTF-8. So a misspelt name is not
+/// ignored.
+pub(super) fn check_environment(variables: &[(OsString, OsString)]) -> Vec<ConfigError> {
     let command = Settings::command();
     let mut known: Vec<_> = command.get_arguments().filter_map(|arg| arg.get_env()).collect();
     known.extend(CLIENT_VARIABLES.iter().chain(&CLIENT_TLS_VARIABLES).map(std::ffi::OsStr::new));
     let is_ours = |name: &OsString| name.to_string_lossy().starts_with(PREFIX);
     let mut ours: Vec<_> = variables.iter().filter(|(name, _)| is_ours(name)).collect();
     ours.sort();
-    for (name, value) in ours {
+    let fault = |(name, value): &(OsString, OsString)| {
         let text = name.to_string_lossy().into_owned();
         if !known.contains(&name.as_os_str()) {
-            return Err(ConfigError::UnknownVariable(text));
+            return Some(ConfigError::UnknownVariable(text));
         }
-        if value.to_str().is_none() {
-            return Err(ConfigError::VariableNotText(text));
-        }
-    }
-    Ok(())
+        value.to_str().is_none().then_some(ConfigError::VariableNotText(text))
+    };
+    ours.into_iter().filter_map(fault).collect()
 }
 
 /// Checks that the environment does not make clients expect TLS from a server without a
@@ -126,21 +124,15 @@ pub(super) fn check_client_tls(variables: &[(OsString, OsString)]) -> Result<(),
 }
 
 impl Settings {
-    /// The tokens that clients may prove.
+    /// Checks that only processes of this host can connect if there is no token.
     ///
     /// # Errors
-    /// If a token or its file is invalid, or if a token is required and missing.
-    pub fn tokens(&self) -> Result<TokenSet, ConfigError> {
-        let tokens = match (&self.token, &self.token_file) {
-            (Some(token), _) => TokenSet::from_value("TICKETING_TOKEN", token.reveal()),
-            (None, Some(path)) => TokenSet::from_file(path),
-            (None, None) => Ok(TokenSet::none()),
-        }
-        .map_err(ConfigError::Token)?;
-        let open = self.listen.iter().find(|address| !is_loopback(**address));
-        match open {
-            Some(address) if !tokens.is_required() => Err(ConfigError::OpenWithoutToken(*address)),
-            _ => Ok(tokens),
+    /// If other hosts could acquire locks.
+    pub(crate) fn check_openness(&self) -> Result<(), ConfigError> {
+        let has_token = self.token.is_some() || self.token_file.is_some();
+        match self.listen.iter().find(|address| !is_loopback(**address)) {
+            Some(address) if !has_token => Err(ConfigError::OpenWithoutToken(*address)),
+            _ => Ok(()),
         }
     }
 }
@@ -161,18 +153,23 @@ pub(super) fn explain(error: &clap::Error) -> String {
     };
     let command = Settings::command();
     for flag in flags(ContextKind::InvalidArg).iter().chain(flags(ContextKind::PriorArg)) {
-        // The parser writes the flag with its value: `--max-keys <COUNT>`.
-        let long = flag.trim_start_matches("--").split(' ').next();
-        let argument = command.get_arguments().find(|argument| argument.get_long() == long);
-        if let Some(variable) = argument.and_then(|argument| argument.get_env()) {
-            text.push_str(&format!(
-                "--{} can also be set with the variable {}.\n",
-                long.unwrap_or_default(),
-                variable.display()
-            ));
+        let setting = setting_of(&command, flag);
+        if let Some((long, variable)) = setting.and_then(|arg| arg.get_long().zip(arg.get_env())) {
+            let variable = variable.display();
+            text.push_str(&format!("--{long} can also be set with the variable {variable}.\n"));
         }
     }
     text.trim_end().to_owned()
+}
+
+/// The setting that the parser means. It writes the flag with its value: `--max-keys <COUNT>`.
+/// The value tells a setting from a flag of a command that has the same name.
+pub(super) fn setting_of<'a>(command: &'a Command, flag: &str) -> Option<&'a Arg> {
+    let mut words = flag.trim_start_matches("--").split(' ');
+    let (long, value) = (words.next(), words.next().map(|value| value.trim_matches(['<', '>'])));
+    let setting = command.get_arguments().find(|argument| argument.get_long() == long)?;
+    let names = setting.get_value_names().unwrap_or_default();
+    value.is_none_or(|value| names.iter().any(|name| name == value)).then_some(setting)
 }
 
 fn is_loopback(address: SocketAddr) -> bool {
@@ -209,6 +206,7 @@ pub(super) fn parse_log_filter(text: &str) -> Result<LogFilter, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::read;
     use clap::Parser;
     use tracing::Level;
 
@@ -221,7 +219,7 @@ mod tests {
         pairs.iter().map(|(name, value)| (name.into(), value.into())).collect()
     }
 
-    fn environment(pairs: &[(&str, &str)]) -> Result<(), ConfigError> {
+    fn environment(pairs: &[(&str, &str)]) -> Vec<ConfigError> {
         check_environment(&variables(pairs))
     }
 
@@ -229,7 +227,7 @@ mod tests {
     fn the_default_is_loopback_without_authentication() {
         let settings = parse(&[]).expect("no settings");
         assert_eq!(settings.listen, ["127.0.0.1:5225".parse().expect("an address")]);
-        assert!(!settings.tokens().expect("loopback").is_required());
+        assert_eq!(settings.check_openness(), Ok(()));
         assert!(settings.max_in_flight >= 16_512);
     }
 
@@ -248,22 +246,23 @@ mod tests {
     #[test]
     fn unknown_variables_are_refused_by_name() {
         let fine = [("PATH", "/bin"), ("TICKETING_LISTEN", ""), ("TICKETING_FENCING_TOKEN", "1")];
-        assert_eq!(environment(&fine), Ok(()));
-        let error = environment(&[("TICKETING_MAX_KEY", "5")]).expect_err("misspelt");
-        assert_eq!(error, ConfigError::UnknownVariable("TICKETING_MAX_KEY".into()));
-        assert!(error.to_string().starts_with("TICKETING_MAX_KEY: no such setting; "));
+        assert_eq!(environment(&fine), []);
+        let errors = environment(&[("TICKETING_MAX_KEY", "5")]);
+        assert_eq!(errors, [ConfigError::UnknownVariable("TICKETING_MAX_KEY".into())]);
+        assert!(errors[0].to_string().starts_with("TICKETING_MAX_KEY: no such setting; "));
         for link in ["TICKETING_PORT", "TICKETING_PORT_5225_TCP", "TICKETING_SERVICE_HOST"] {
-            let error = environment(&[(link, "10.0.0.1")]).expect_err("none of ours");
-            assert!(error.to_string().contains("enableServiceLinks: false"), "{error}");
+            let errors = environment(&[(link, "10.0.0.1")]);
+            let remedy = "enableServiceLinks: false";
+            assert!(errors[0].to_string().contains(remedy), "{errors:?}");
         }
     }
 
     #[test]
     fn client_variables_are_accepted_unless_they_expect_tls() {
-        let read = |arguments: &[&str], pairs: &[(&str, &str)]| {
+        let faults = |arguments: &[&str], pairs: &[(&str, &str)]| {
             let arguments = [&["ticketing-server"], arguments].concat();
-            Settings::read(arguments.iter().map(OsString::from), variables(pairs).into_iter())
-                .map(|_| ())
+            let arguments = arguments.iter().map(OsString::from);
+            read::<Settings>(arguments, variables(pairs).into_iter()).faults
         };
         let harmless = [
             ("TICKETING_ADDRESSES", "a:1"),
@@ -272,17 +271,17 @@ mod tests {
             ("TICKETING_TLS", "off"),
             ("TICKETING_VALID_BEFORE", "7"),
         ];
-        assert_eq!(read(&[], &harmless), Ok(()));
+        assert_eq!(faults(&[], &harmless), []);
         for (name, value) in [
             ("TICKETING_TLS", "system"),
             ("TICKETING_TLS", "on"),
             ("TICKETING_TLS_CA", "ca.pem"),
             ("TICKETING_TLS_SERVER_NAME", "lock.example"),
         ] {
-            let refused = read(&[], &[(name, value)]);
-            assert_eq!(refused, Err(ConfigError::ClientTls(name)));
+            let refused = faults(&[], &[(name, value)]);
+            assert_eq!(refused, [ConfigError::ClientTls(name)]);
             let tls = ["--tls-cert", "cert.pem", "--tls-key", "key.pem"];
-            assert_eq!(read(&tls, &[(name, value)]), Ok(()));
+            assert_eq!(faults(&tls, &[(name, value)]), []);
         }
     }
 
@@ -308,12 +307,14 @@ mod tests {
     fn a_non_loopback_address_requires_a_token() {
         for open in ["0.0.0.0:1", "[::]:1", "192.0.2.1:5225", "127.0.0.1:1,[2001:db8::1]:1"] {
             let settings = parse(&["--listen", open]).expect("addresses");
-            assert!(matches!(settings.tokens(), Err(ConfigError::OpenWithoutToken(_))), "{open}");
+            let refused = settings.check_openness();
+            assert!(matches!(refused, Err(ConfigError::OpenWithoutToken(_))), "{open}");
             let settings = parse(&["--listen", open, "--token", "0123456789abcdef"]);
-            assert!(settings.expect("addresses").tokens().expect("a token").is_required());
+            assert_eq!(settings.expect("addresses").check_openness(), Ok(()));
         }
         for loopback in ["127.0.0.1:1,[::1]:1", "127.9.9.9:1", "[::ffff:127.0.0.1]:1"] {
-            assert!(parse(&["--listen", loopback]).expect("addresses").tokens().is_ok());
+            let settings = parse(&["--listen", loopback]).expect("addresses");
+            assert_eq!(settings.check_openness(), Ok(()));
         }
     }
 
@@ -325,8 +326,6 @@ mod tests {
         assert!(error.contains("--tls-key"), "{error}");
         let error = parse(&["--token", "t", "--token-file", "f"]).expect_err("both");
         assert!(error.contains("--token-file"), "{error}");
-        let short = parse(&["--token", "short"]).expect("parsed").tokens().expect_err("too short");
-        assert!(short.to_string().starts_with("TICKETING_TOKEN: "), "{short}");
     }
 
     #[test]

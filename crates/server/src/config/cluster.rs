@@ -1,14 +1,9 @@
 //! The settings of a cluster node.
 
 use super::Settings;
-use crate::state::create_directory;
-use base16ct::lower::encode_string as hex;
 use std::fmt;
-use std::fs::{self, File};
-use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use ticketing_auth::{ClusterId, PeerTokens, TokenError};
+use ticketing_auth::ClusterId;
 
 /// The default peer port is the client port plus this.
 const PEER_PORT_OFFSET: u16 = 1_000;
@@ -22,8 +17,6 @@ pub struct ClusterConfig {
     pub slot: u8,
     /// The addresses of all nodes, by slot.
     pub slots: Vec<SlotAddress>,
-    /// The tokens that nodes prove to each other.
-    pub tokens: PeerTokens,
     /// The address to listen on for other nodes.
     pub peer_listen: SocketAddr,
 }
@@ -60,8 +53,6 @@ pub enum ClusterError {
     SlotCount(usize),
     /// Two slots have the same address.
     SlotTwice(String),
-    /// The peer token or its file is invalid.
-    Token(TokenError),
 }
 
 impl fmt::Display for ClusterError {
@@ -104,7 +95,6 @@ impl fmt::Display for ClusterError {
                 "TICKETING_CLUSTER_SLOTS: {address} is listed twice; give every slot its own \
                  address"
             ),
-            Self::Token(error) => error.fmt(f),
         }
     }
 }
@@ -115,6 +105,11 @@ impl ClusterConfig {
     /// The number of nodes.
     pub fn slot_count(&self) -> u8 {
         self.slots.len() as u8
+    }
+
+    /// The end of the window in which the cluster can be started for the first time.
+    pub fn window_end_unix_seconds(&self) -> u64 {
+        self.id.created_unix_seconds() + u64::from(self.id.window_seconds())
     }
 
     /// The fingerprint of the cluster's identity. It is part of every proof.
@@ -129,36 +124,35 @@ impl ClusterConfig {
 }
 
 impl Settings {
+    /// The settings that a cluster node still needs, none for a single server.
+    pub(crate) fn missing_for_cluster(&self) -> impl Iterator<Item = &'static str> {
+        let has_token = self.peer_token.is_some() || self.peer_token_file.is_some();
+        let needed = [
+            ("TICKETING_CLUSTER_ID", self.cluster_id.is_some()),
+            ("TICKETING_CLUSTER_SLOTS", !self.cluster_slots.is_empty()),
+            ("TICKETING_SLOT", self.slot.is_some()),
+            ("TICKETING_PEER_TOKEN_FILE", has_token),
+        ];
+        let is_node = needed.iter().any(|(_, is_set)| *is_set)
+            || self.peer_tls_cert.is_some()
+            || self.peer_listen.is_some();
+        let missing = needed.into_iter().filter(move |(_, is_set)| is_node && !is_set);
+        missing.map(|(name, _)| name)
+    }
+
     /// The cluster configuration. `None` for a single server.
     ///
     /// # Errors
     /// If settings are missing or invalid.
     pub fn cluster(&self) -> Result<Option<ClusterConfig>, ClusterError> {
-        let is_named = self.cluster_id.is_some()
-            || self.slot.is_some()
-            || !self.cluster_slots.is_empty()
-            || self.peer_token.is_some()
-            || self.peer_token_file.is_some()
-            || self.peer_tls_cert.is_some()
-            || self.peer_listen.is_some();
-        if !is_named {
-            return Ok(None);
+        if let Some(name) = self.missing_for_cluster().next() {
+            return Err(ClusterError::Missing(name));
         }
-        let id = self.cluster_id.ok_or(ClusterError::Missing("TICKETING_CLUSTER_ID"))?;
-        if self.cluster_slots.is_empty() {
-            return Err(ClusterError::Missing("TICKETING_CLUSTER_SLOTS"));
-        }
+        let (Some(id), Some(slot)) = (self.cluster_id, self.slot) else { return Ok(None) };
         let slots = parse_slots(&self.cluster_slots)?;
-        let slot = self.slot.ok_or(ClusterError::Missing("TICKETING_SLOT"))?;
         if usize::from(slot) >= slots.len() {
             return Err(ClusterError::SlotNumber { slot, slot_count: slots.len() });
         }
-        let tokens = match (&self.peer_token, &self.peer_token_file) {
-            (Some(token), _) => PeerTokens::from_value("TICKETING_PEER_TOKEN", token.reveal()),
-            (None, Some(path)) => PeerTokens::from_file(path),
-            (None, None) => return Err(ClusterError::Missing("TICKETING_PEER_TOKEN_FILE")),
-        }
-        .map_err(ClusterError::Token)?;
         let peer_listen = match self.peer_listen {
             Some(address) => address,
             None => listen_address(&slots[usize::from(slot)].peer)?,
@@ -168,7 +162,7 @@ impl Settings {
         if let Some((name, address)) = all.find(|(_, address)| address.port() == 0) {
             return Err(ClusterError::PortZero(name, address));
         }
-        Ok(Some(ClusterConfig { id, slot, slots, tokens, peer_listen }))
+        Ok(Some(ClusterConfig { id, slot, slots, peer_listen }))
     }
 }
 
@@ -227,38 +221,6 @@ fn listen_address(peer: &str) -> Result<SocketAddr, ClusterError> {
         Ok(IpAddr::V4(_)) | Err(_) => Ipv4Addr::UNSPECIFIED.into(),
     };
     Ok(SocketAddr::new(address, port))
-}
-
-/// A file in the state directory that shows that this slot was a member of a cluster. The node then
-/// never bootstraps that cluster again, even within the bootstrap window.
-#[derive(Clone, Debug)]
-pub(crate) struct MembershipMarker {
-    directory: PathBuf,
-    file: PathBuf,
-}
-
-impl MembershipMarker {
-    /// The marker of one cluster. Creates the directory and checks that it can be written: a node
-    /// that failed only after its admission would be lost for the cluster.
-    pub(crate) fn open(directory: &Path, fingerprint: &[u8; 32]) -> io::Result<Self> {
-        create_directory(directory)?;
-        let name = format!("member-{}", hex(fingerprint));
-        let probe = directory.join(format!("{name}.probe"));
-        File::create(&probe)?.sync_all()?;
-        let _ = fs::remove_file(&probe);
-        Ok(Self { directory: directory.to_owned(), file: directory.join(name) })
-    }
-
-    /// Whether the marker exists.
-    pub(crate) fn is_set(&self) -> io::Result<bool> {
-        self.file.try_exists()
-    }
-
-    /// Creates the marker durably.
-    pub(crate) fn set(&self) -> io::Result<()> {
-        File::create(&self.file)?.sync_all()?;
-        File::open(&self.directory)?.sync_all()
-    }
 }
 
 #[cfg(test)]
@@ -333,22 +295,5 @@ mod tests {
         }
         let twice = slots(&["a:1", "a:1", "c:1"]);
         assert_eq!(twice, Err(ClusterError::SlotTwice("a:1".into())));
-    }
-
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn an_unwritable_directory_is_refused() {
-        assert!(MembershipMarker::open(Path::new("/proc"), &[7; 32]).is_err());
-    }
-
-    #[test]
-    fn a_marker_persists() {
-        let root = tempfile::tempdir().expect("a directory");
-        let marker = MembershipMarker::open(&root.path().join("state"), &[7; 32]).expect("made");
-        assert!(!marker.is_set().expect("readable"));
-        marker.set().expect("written");
-        assert!(marker.is_set().expect("readable"));
-        let other = MembershipMarker::open(&root.path().join("state"), &[8; 32]).expect("made");
-        assert!(!other.is_set().expect("readable"));
     }
 }

@@ -2,22 +2,22 @@
 
 mod check;
 mod cluster;
+mod reading;
 mod secret;
 
 use crate::limits::{
     CONNECTION_COUNT_DEFAULT, CONNECTION_COUNT_MAX, IN_FLIGHT_COUNT_DEFAULT, KEY_COUNT_DEFAULT,
     THREAD_COUNT_MAX, WAITERS_PER_KEY_DEFAULT,
 };
-use clap::builder::RangedI64ValueParser;
-use clap::{Parser, value_parser};
-use std::ffi::OsString;
+use crate::memory::MemorySize;
+use clap::Parser;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use tracing_subscriber::filter::Targets;
 
 pub use check::ConfigError;
-pub(crate) use cluster::MembershipMarker;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
+pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;
 
@@ -111,14 +111,24 @@ pub struct Settings {
     #[arg(long, env = "TICKETING_PEER_TLS_CA", value_name = "PATH", requires = "peer_tls_cert")]
     pub peer_tls_ca: Option<PathBuf>,
 
-    /// Directory for state that survives a crash. After a crash, a single server waits for all old
-    /// leases to end, and a cluster node knows that it was a member.
+    /// Directory for state that survives the process. A server keeps its locks over an orderly
+    /// restart, and so does a cluster if all its nodes are stopped. After a crash, a single server
+    /// waits for old leases to end.
     #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH")]
     pub state_dir: Option<PathBuf>,
 
-    /// Unix socket for `ticketing-server status`.
+    /// Unix socket for the commands `status`, `locks` and `release`. Without this setting, it is in
+    /// a directory that only the server's user can open, and the commands find it by the port.
     #[arg(long, env = "TICKETING_ADMIN_SOCKET", value_name = "PATH", global = true)]
     pub admin_socket: Option<PathBuf>,
+
+    /// Address for metrics, probes and the live page over HTTP, as IP:PORT. They need no token and
+    /// change nothing. Names of keys are shown only on loopback.
+    #[arg(
+        long, env = "TICKETING_HTTP_LISTEN", value_name = "ADDRESS",
+        value_parser = check::parse_address
+    )]
+    pub http_listen: Option<SocketAddr>,
 
     /// Maximum number of authenticated connections.
     #[arg(
@@ -148,6 +158,12 @@ pub struct Settings {
     )]
     pub max_in_flight: u32,
 
+    /// Memory that the server may use, as a number of bytes or with a unit (400M, 2Gi). The default
+    /// follows from the limits of control groups, from `ulimit` and from the machine's memory.
+    /// Requests that need more are refused as busy.
+    #[arg(long, env = "TICKETING_MEMORY_LIMIT", value_name = "SIZE")]
+    pub memory_limit: Option<MemorySize>,
+
     /// Number of I/O threads. The default is one less than the available processors (at least one).
     #[arg(
         long, env = "TICKETING_THREADS", value_name = "COUNT",
@@ -176,44 +192,14 @@ impl LogFilter {
 }
 
 /// Parses a count. Zero is refused, because it never means "no limit".
-fn count(max: u32) -> RangedI64ValueParser<u32> {
-    value_parser!(u32).range(1..=i64::from(max))
-}
-
-/// Reads the settings of a program that contains [`Settings`]. Handles `--help` and `--version`.
-///
-/// # Errors
-/// If a setting is invalid. The message names it and says what to do.
-pub fn read<P: Parser>(
-    arguments: impl Iterator<Item = OsString>,
-    variables: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<P, ConfigError> {
-    let variables: Vec<_> = variables.collect();
-    check::check_environment(&variables)?;
-    let explain = |error: clap::Error| match error.exit_code() {
-        0 => error.exit(),
-        _ => ConfigError::Value(check::explain(&error)),
-    };
-    let mut matches = P::command().try_get_matches_from(arguments).map_err(explain)?;
-    let is_server = matches.subcommand_name().is_none();
-    if is_server && !matches.contains_id("tls_cert") {
-        check::check_client_tls(&variables)?;
+fn count(max: u32) -> impl Fn(&str) -> Result<u32, String> + Clone {
+    move |text| {
+        let count = text.parse().ok().filter(|count| (1..=max).contains(count));
+        count.ok_or_else(|| format!("write a number from 1 to {max}, without a unit"))
     }
-    P::from_arg_matches_mut(&mut matches).map_err(explain)
 }
 
 impl Settings {
-    /// Reads the settings. Prints and exits for `--help` and `--version`.
-    ///
-    /// # Errors
-    /// If a setting is invalid. The message names it and says what to do.
-    pub fn read(
-        arguments: impl Iterator<Item = OsString>,
-        variables: impl Iterator<Item = (OsString, OsString)>,
-    ) -> Result<Self, ConfigError> {
-        read(arguments, variables)
-    }
-
     /// The configured number of I/O threads, or the default for the available processors.
     pub fn thread_count(&self) -> usize {
         let available = || std::thread::available_parallelism().map_or(1, usize::from);

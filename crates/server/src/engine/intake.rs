@@ -1,6 +1,7 @@
 //! Decodes a connection's input and executes the requests. The checks follow the order in the
 //! protocol: values, role, capacity.
 
+use super::busy::BusyLimit;
 use super::locks::{Admission, Locks};
 use super::replies::Current;
 use super::{EndReason, Engine, Turn};
@@ -124,17 +125,25 @@ impl<L: Locks> Engine<L> {
             }
         };
         if let Some(reply) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.note(&operation);
             current.reply(reply);
             return true;
         }
         let is_acquire = matches!(operation, Operation::Acquire { .. });
         if is_acquire && !self.sessions.may_wait(current.session, self.in_flight_count_max) {
+            self.sessions.busy.note(BusyLimit::Requests, current.session);
             current.reply(Reply::Busy { request_id });
             return true;
         }
         match self.locks.admit(&operation) {
+            Admission::Busy => {
+                self.sessions.busy.note(BusyLimit::Memory, current.session);
+                current.reply(Reply::Busy { request_id });
+                return true;
+            }
             Admission::Later => return false,
             Admission::Never(code) => {
+                self.sessions.unavailable.note(&operation);
                 current.reply(Reply::Refused { request_id, code });
                 return true;
             }

@@ -1,37 +1,29 @@
 //! The locks of a single server: requests take effect at once.
 
 use super::command::{with_command, withdrawn_by};
-use super::locks::{Admission, Locks};
+use super::counters::Counting;
+use super::locks::{Admission, Inspect, Locks};
+use super::promise::{Durability, Persisted, Promise};
 use super::replies::{Cause, Current, Replies};
 use super::sessions::Sessions;
 use super::{Counters, EndReason, EngineSettings};
-use crate::limits::{DUE_COUNT_PER_TURN_MAX, TOKEN_BLOCK_SIZE, TOKEN_MARGIN};
+use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX};
 use std::time::Duration;
-use ticketing_lock_core::{Command, Instant, LockTable, Owner, SessionId, lease_time};
+use ticketing_lock_core::{Command, Instant, LockTable, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 
-/// Limits recorded in the state directory. They hold for a successor after a crash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Persisted {
-    /// The longest lease that may be granted.
-    pub lease_seconds_max: u8,
-    /// The largest token that may be granted.
-    pub token_ceiling: u64,
-}
-
-/// Whether the state directory can be written.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Durability {
-    /// Writing fails. Requests that exceed the recorded limits are answered `NotActive`.
-    Failing,
-    /// These limits are recorded. Requests that exceed them wait.
-    Written(Persisted),
-}
-
-impl Persisted {
-    /// The limits without a state directory.
-    pub const UNLIMITED: Self = Self { lease_seconds_max: u8::MAX, token_ceiling: u64::MAX };
+/// What a stopped server leaves to its successor.
+#[derive(Debug)]
+pub struct FinalState {
+    /// The longest lease lately, and the last token.
+    pub persisted: Persisted,
+    /// How long the leases of this server's own predecessor may still run.
+    pub lease_time_left: Duration,
+    /// All grants. There are no waiters any more.
+    pub table: LockTable,
+    /// When it stopped, on the clock of the table.
+    pub stopped_at: Instant,
 }
 
 /// The lock table of a single server and the limits for its grants.
@@ -41,71 +33,57 @@ pub struct Local {
     counters: Counters,
     token_last: u64,
     active_from: Instant,
-    persisted: Persisted,
-    is_writing_failing: bool,
-    /// The longest lease that was requested.
-    lease_seconds_wanted: u8,
-    /// An upper bound for the end of every granted lease.
-    lease_end_max: Instant,
+    promise: Promise,
+    is_stopped: bool,
 }
 
 impl Local {
-    pub(crate) fn new(settings: &EngineSettings) -> Self {
-        let mut table = LockTable::new(settings.hash_seed, settings.table);
+    /// Continues with the grants in `table`.
+    pub(crate) fn new(settings: &EngineSettings, mut table: LockTable) -> Self {
         // Lower numbers in a release are the request ids of withdrawals.
-        let floor = settings.token_floor.max(TOKEN_MIN);
+        let floor = settings.token_floor.max(TOKEN_MIN).max(table.token_last());
         let now = Instant::from_nanos(0);
-        table.apply(Command::RaiseTokenFloor { floor }, now, &mut |_| {});
+        for command in
+            [Command::Configure { limits: settings.table }, Command::RaiseTokenFloor { floor }]
+        {
+            table.apply(command, now, &mut |_| {});
+        }
         Self {
             table,
             counters: Counters::default(),
             token_last: floor,
             active_from: settings.active_from,
-            persisted: settings.persisted,
-            is_writing_failing: false,
-            lease_seconds_wanted: 0,
-            lease_end_max: now,
+            promise: Promise::new(settings.persisted, settings.active_from),
+            is_stopped: false,
         }
     }
 
     pub(crate) fn wanted(&self) -> Option<Persisted> {
-        let Persisted { lease_seconds_max, token_ceiling } = self.persisted;
-        let is_token_short = self.token_last >= token_ceiling.saturating_sub(TOKEN_BLOCK_SIZE / 2);
-        let is_limited = self.persisted != Persisted::UNLIMITED;
-        (is_limited && (is_token_short || self.lease_seconds_wanted > lease_seconds_max)).then(
-            || Persisted {
-                lease_seconds_max: self.lease_seconds_wanted.max(lease_seconds_max),
-                token_ceiling: self.token_last.saturating_add(TOKEN_BLOCK_SIZE),
-            },
-        )
+        self.promise.wanted(self.token_last)
     }
 
     pub(crate) fn set_durability(&mut self, durability: Durability) {
-        self.is_writing_failing = durability == Durability::Failing;
-        if let Durability::Written(persisted) = durability {
-            self.persisted = persisted;
-        }
+        self.promise.set_durability(durability);
     }
 
-    pub(crate) fn final_state(&self, now: Instant) -> (Persisted, Duration) {
-        let Persisted { lease_seconds_max, .. } = self.persisted;
-        let promise = Persisted { lease_seconds_max, token_ceiling: self.token_last };
-        // Without a deadline no lease of this run is left. The predecessor's leases may still run.
-        let own = self.table.next_deadline().map_or(Duration::ZERO, |_| {
-            now.until(self.lease_end_max).min(lease_time(self.lease_seconds_wanted))
-        });
-        (promise, own.max(self.time_to_active(now)))
+    pub(crate) fn lease_limit(&self) -> Option<u8> {
+        self.promise.lease_limit(self.token_last)
+    }
+
+    /// Takes the grants out. Nothing can be granted or released afterwards.
+    pub(crate) fn take_final_state(&mut self, now: Instant) -> FinalState {
+        assert!(self.is_stopped, "the table must not change any more");
+        let empty = LockTable::new([0; 16], self.table.limits());
+        FinalState {
+            persisted: self.promise.last(self.token_last),
+            lease_time_left: self.time_to_active(now),
+            table: std::mem::replace(&mut self.table, empty),
+            stopped_at: now,
+        }
     }
 
     pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
         now.until(self.active_from)
-    }
-
-    fn note_lease(&mut self, wait_seconds: u8, lease_seconds: u8, now: Instant) {
-        self.lease_seconds_wanted = self.lease_seconds_wanted.max(lease_seconds);
-        let granted_at_latest = now.after_seconds(wait_seconds);
-        self.lease_end_max =
-            self.lease_end_max.max(granted_at_latest.after(lease_time(lease_seconds)));
     }
 
     #[inline]
@@ -118,30 +96,48 @@ impl Local {
     ) {
         let Self { table, counters, token_last, .. } = self;
         let cause = Cause::of(&command);
-        let mut replies = Replies { sessions, counters, token_last, current, cause };
+        let mut replies = Counting(counters, Replies { sessions, token_last, current, cause });
         table.apply(command, now, &mut replies);
+    }
+
+    /// Whether a request gets its answer at once and no grant.
+    fn refuses(&self, operation: &Operation<'_>) -> bool {
+        let mut is_refused = false;
+        let owner = Owner { session: SessionId::from_u64(0), request_id: 0 };
+        with_command(owner, *operation, |command| {
+            if let Command::Acquire { wait_seconds, keys, .. } = command {
+                is_refused = self.table.refuses(wait_seconds, keys);
+            }
+        });
+        is_refused
+    }
+}
+
+impl Inspect for Local {
+    fn table(&self) -> &LockTable {
+        &self.table
     }
 }
 
 impl Locks for Local {
     fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply> {
         let code = ErrorCode::NotActive;
-        (now < self.active_from).then_some(Reply::Refused { request_id, code })
+        let is_active = now >= self.active_from && !self.is_stopped;
+        (!is_active).then_some(Reply::Refused { request_id, code })
+    }
+
+    #[inline]
+    fn set_memory_left(&mut self, bytes: usize) {
+        self.table.set_memory_left(bytes);
     }
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
-        let is_token_left =
-            self.token_last < self.persisted.token_ceiling.saturating_sub(TOKEN_MARGIN);
-        if lease_seconds <= self.persisted.lease_seconds_max && is_token_left {
-            return Admission::Now;
-        }
-        // Ask for the longer lease even if this request is refused, so that later ones succeed.
-        self.lease_seconds_wanted = self.lease_seconds_wanted.max(lease_seconds);
-        if self.is_writing_failing {
-            Admission::Never(ErrorCode::NotActive)
+        // Only a grant needs the disk.
+        if self.promise.covers(lease_seconds, self.token_last) || self.refuses(operation) {
+            Admission::Now
         } else {
-            Admission::Later
+            self.promise.want(lease_seconds)
         }
     }
 
@@ -154,9 +150,6 @@ impl Locks for Local {
         operation: Operation<'_>,
         now: Instant,
     ) {
-        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation {
-            self.note_lease(wait_seconds, lease_seconds, now);
-        }
         if let Some(target) = withdrawn_by(&operation) {
             if target.session != owner.session && sessions.is_open(target.session) {
                 self.drop_waiters(sessions, target.session, now);
@@ -165,15 +158,33 @@ impl Locks for Local {
             let command = Command::Withdraw { owner, target };
             return self.apply(sessions, Some(current), command, now);
         }
+        let before = (self.token_last, sessions.in_flight_count());
         with_command(owner, operation, |command| self.apply(sessions, Some(current), command, now));
+        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
+            && self.promise.is_limited()
+            && before != (self.token_last, sessions.in_flight_count())
+        {
+            self.promise.note_use(wait_seconds, lease_seconds, now);
+        }
     }
 
-    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) {
-        self.apply(sessions, None, Command::CloseSession { session }, now);
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool {
+        let Self { table, counters, token_last, .. } = self;
+        let cause = Cause::Other;
+        let mut replies =
+            Counting(counters, Replies { sessions, token_last, current: None, cause });
+        table.drop_newest_waiters(session, LEAVING_COUNT_PER_TURN_MAX, now, &mut replies)
     }
 
-    fn reclaim(&mut self, sessions: &mut Sessions, owner: Owner, token: Token, now: Instant) {
-        self.counters.reclaimed += 1;
+    fn reclaim(
+        &mut self,
+        sessions: &mut Sessions,
+        owner: Owner,
+        token: Option<Token>,
+        now: Instant,
+    ) {
+        // A single server knows the result of every request.
+        let Some(token) = token else { return };
         let command = Command::Reclaim { owner, token: token.get() };
         self.apply(sessions, None, command, now);
     }
@@ -181,12 +192,23 @@ impl Locks for Local {
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
         let Self { table, counters, token_last, .. } = self;
         let cause = Cause::Other;
-        let mut replies = Replies { sessions, counters, token_last, current: None, cause };
+        let mut replies =
+            Counting(counters, Replies { sessions, token_last, current: None, cause });
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut replies);
+        self.promise.review(|| self.table.longest_lease(), now);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
         self.table.next_deadline()
+    }
+
+    fn stop(&mut self, sessions: &mut Sessions, now: Instant) {
+        self.is_stopped = true;
+        self.apply(sessions, None, Command::ClearWaiters, now);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped
     }
 
     fn counters(&self) -> Counters {

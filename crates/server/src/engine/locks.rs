@@ -3,12 +3,14 @@
 use super::Counters;
 use super::replies::Current;
 use super::sessions::Sessions;
-use ticketing_lock_core::{Instant, Owner, SessionId};
+use ticketing_lock_core::{Instant, LockTable, Owner, SessionId};
 use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 
 /// Whether a request may be executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
+    /// Refused for lack of memory.
+    Busy,
     /// Not yet. Its session reads nothing until it is woken.
     Later,
     /// Never. The request is refused.
@@ -16,11 +18,19 @@ pub(crate) enum Admission {
     Now,
 }
 
+/// Access to the lock table for operators.
+pub(crate) trait Inspect {
+    fn table(&self) -> &LockTable;
+}
+
 /// The locks behind an engine: local ones take effect at once, replicated ones after a majority has
 /// recorded them.
 pub(crate) trait Locks {
     /// The reply to every request while this server or node does not serve.
     fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply>;
+
+    /// Notes how much more memory the locks may take.
+    fn set_memory_left(&mut self, _bytes: usize) {}
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 
@@ -40,11 +50,19 @@ pub(crate) trait Locks {
         false
     }
 
-    /// Removes the session's waiters from their queues.
-    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant);
+    /// Removes the session's waiters from their queues. Returns whether there may be more, because
+    /// a single server removes a bounded number at a time.
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool;
 
-    /// Ends a grant whose reply could not be delivered.
-    fn reclaim(&mut self, sessions: &mut Sessions, owner: Owner, token: Token, now: Instant);
+    /// Ends a grant whose reply could not be delivered. Without a token, the request may have been
+    /// granted, and the reply that says so could not be delivered.
+    fn reclaim(
+        &mut self,
+        sessions: &mut Sessions,
+        owner: Owner,
+        token: Option<Token>,
+        now: Instant,
+    );
 
     /// Turns random bits into those that distinguish a new session from others with its index.
     fn distinction(&self, random: u64) -> u64 {
@@ -60,6 +78,14 @@ pub(crate) trait Locks {
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant);
 
     fn next_deadline(&self) -> Option<Instant>;
+
+    /// Answers all waiters and grants nothing more.
+    fn stop(&mut self, _sessions: &mut Sessions, _now: Instant) {}
+
+    /// Whether every request is refused because the server stops.
+    fn is_stopped(&self) -> bool {
+        false
+    }
 
     /// The counters, except those of sessions.
     fn counters(&self) -> Counters;

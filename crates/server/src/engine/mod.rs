@@ -4,13 +4,19 @@
 //! It gets back reply bytes, the sessions whose connections have to be polled, and the next
 //! deadline.
 
+mod busy;
+pub(crate) mod clients;
 pub(crate) mod command;
-mod counters;
+pub(crate) mod counters;
 mod deadlines;
+pub(crate) mod histogram;
 mod intake;
 pub(crate) mod local;
 pub(crate) mod locks;
+mod operator;
 mod outgoing;
+pub(crate) mod promise;
+mod relief;
 pub(crate) mod replies;
 pub(crate) mod sessions;
 #[cfg(test)]
@@ -22,12 +28,14 @@ use locks::Locks;
 use sessions::Sessions;
 use std::fmt;
 use std::time::Duration;
-use ticketing_lock_core::{Instant, Owner, SessionId, TableLimits};
+use ticketing_lock_core::{Instant, LockTable, Owner, SessionId, TableLimits};
 use ticketing_wire_codec::RequestFault;
 
+pub use busy::{BusyCount, BusyCounts, BusyLimit};
 pub use counters::Counters;
-pub use local::{Durability, Persisted};
+pub use local::FinalState;
 pub use outgoing::Outgoing;
+pub use promise::{Durability, Persisted};
 
 /// The configuration of an engine.
 #[derive(Clone, Copy, Debug)]
@@ -72,8 +80,14 @@ pub enum EndReason {
     Fault(RequestFault),
     /// A request was not completed in time.
     FrameTime,
+    /// The server needs the memory of the replies that the client has not read, or of a request
+    /// that it has not completed. The rest of the replies is not written.
+    Memory,
     /// The server is stopping.
     Shutdown,
+    /// The server is stopping, and the client does not read its replies. The rest of them is not
+    /// written.
+    ShutdownTime,
     /// The client has withdrawn a request of this connection over another one. The rest of the
     /// replies is not written.
     Withdrawn,
@@ -82,7 +96,7 @@ pub enum EndReason {
 impl EndReason {
     /// Whether the replies that are left are written before the connection ends.
     pub(crate) const fn flushes(self) -> bool {
-        !matches!(self, Self::DrainTime | Self::Withdrawn)
+        !matches!(self, Self::DrainTime | Self::Memory | Self::ShutdownTime | Self::Withdrawn)
     }
 }
 
@@ -103,7 +117,14 @@ impl fmt::Display for EndReason {
                 )
             }
             Self::Behind => f.write_str("this node has caught up with the cluster; connect again"),
+            Self::Memory => f.write_str(
+                "memory is short, and the client has not read its replies or not completed a \
+                 request; check whether it is blocked, or raise the server's memory limit",
+            ),
             Self::Shutdown => f.write_str("the server is stopping"),
+            Self::ShutdownTime => {
+                f.write_str("the server is stopping, and the client does not read its replies")
+            }
             Self::Withdrawn => f.write_str("the client has replaced this connection"),
         }
     }
@@ -126,13 +147,20 @@ pub struct Engine<L = Local> {
     pub(crate) locks: L,
     connection_count_max: usize,
     in_flight_count_max: u32,
+    /// When sessions may be ended again to free memory.
+    relieved_until: Instant,
 }
 
 impl Engine {
     /// An engine with local locks.
     pub fn new(settings: &EngineSettings) -> Self {
+        Self::continuing(settings, LockTable::new(settings.hash_seed, settings.table))
+    }
+
+    /// An engine that goes on with the grants of a stopped one.
+    pub fn continuing(settings: &EngineSettings, table: LockTable) -> Self {
         let EngineSettings { connection_count_max, in_flight_count_max, .. } = *settings;
-        Self::over(Local::new(settings), connection_count_max, in_flight_count_max)
+        Self::over(Local::new(settings, table), connection_count_max, in_flight_count_max)
     }
 
     /// The limits to record in the state directory next, if the current ones no longer suffice.
@@ -151,9 +179,18 @@ impl Engine {
         self.locks.time_to_active(now)
     }
 
-    /// What a successor has to know: the limits of this run, and how long its leases may still run.
-    pub fn final_state(&self, now: Instant) -> (Persisted, Duration) {
-        self.locks.final_state(now)
+    /// While the state directory cannot be written: the longest lease that is still granted, or 0
+    /// if none is.
+    pub fn lease_limit(&self) -> Option<u8> {
+        self.locks.lease_limit()
+    }
+
+    /// Takes the grants out for a successor.
+    ///
+    /// # Panics
+    /// If [`Self::shut_down`] was not called before.
+    pub fn take_final_state(&mut self, now: Instant) -> FinalState {
+        self.locks.take_final_state(now)
     }
 }
 
@@ -162,7 +199,8 @@ impl<L: Locks> Engine<L> {
     pub(crate) fn over(locks: L, connection_count_max: u32, in_flight_count_max: u32) -> Self {
         let sessions = Sessions::new();
         let connection_count_max = connection_count_max as usize;
-        Self { sessions, locks, connection_count_max, in_flight_count_max }
+        let relieved_until = Instant::from_nanos(0);
+        Self { sessions, locks, connection_count_max, in_flight_count_max, relieved_until }
     }
 
     /// Reserves a session for a new connection, whose hello contains its id. `random` distinguishes
@@ -198,7 +236,18 @@ impl<L: Locks> Engine<L> {
     ) -> Turn {
         self.sessions.fetch(session, out);
         let turn = match self.sessions.get(session).ending {
-            Some(reason) => Turn::End(reason),
+            Some(reason) => {
+                if self.sessions.waiting_count(session) > 0
+                    && self.locks.drop_waiters(&mut self.sessions, session, now)
+                {
+                    self.sessions.wake(session.index());
+                }
+                if reason == EndReason::Shutdown && self.locks.is_stopped() {
+                    // What has arrived is refused, so that the client knows that it can ask again.
+                    let _ = self.process_input(session, input, now, out);
+                }
+                Turn::End(reason)
+            }
             None => self.process_input(session, input, now, out),
         };
         self.locks.finish_turn(&mut self.sessions, now);
@@ -211,15 +260,23 @@ impl<L: Locks> Engine<L> {
         self.sessions.set_backlog(session, backlog, now);
     }
 
+    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
+    /// more. Then other sessions should have their turns before the next call.
+    pub fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
+        let has_more = self.locks.drop_waiters(&mut self.sessions, session, now);
+        self.locks.finish_turn(&mut self.sessions, now);
+        has_more
+    }
+
     /// Closes the session. In the same step its waiters leave their queues, and every grant that
     /// the socket has not taken completely passes to the next waiter.
     pub fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
-        self.locks.drop_waiters(&mut self.sessions, session, now);
+        while self.locks.drop_waiters(&mut self.sessions, session, now) {}
         let unfetched = self.sessions.close(session);
-        let unfetched_grants = outgoing::undelivered_grants(&unfetched, 0);
-        let grants: Vec<_> = outgoing.undelivered_grants().chain(unfetched_grants).collect();
+        let undelivered = outgoing.undelivered().chain(outgoing::undelivered(&unfetched, 0));
+        let undelivered: Vec<_> = undelivered.collect();
         // The lock table finds the newest grants first.
-        for (request_id, token) in grants.into_iter().rev() {
+        for (request_id, token) in undelivered.into_iter().rev() {
             let owner = Owner { session, request_id: request_id.get() };
             self.locks.reclaim(&mut self.sessions, owner, token, now);
         }
@@ -230,8 +287,11 @@ impl<L: Locks> Engine<L> {
     /// Handles a bounded number of expired deadlines. If more are left, the next deadline is due.
     pub fn handle_timeouts(&mut self, now: Instant) {
         self.locks.handle_timeouts(&mut self.sessions, now);
-        for _ in 0..DUE_COUNT_PER_TURN_MAX {
-            let Some((session, reason)) = self.sessions.pop_overdue(now) else { break };
+        let mut count = 0;
+        while count < DUE_COUNT_PER_TURN_MAX
+            && let Some((session, reason)) = self.sessions.pop_overdue(now)
+        {
+            count += 1 + self.sessions.waiting_count(session);
             self.end(session, reason, now);
         }
         self.locks.finish_turn(&mut self.sessions, now);
@@ -249,12 +309,22 @@ impl<L: Locks> Engine<L> {
         self.locks.next_deadline().into_iter().chain(self.sessions.next_deadline()).min()
     }
 
-    /// Ends every session. No new one can be opened.
+    /// Ends every session after its replies. A single server answers all waiters. No new session
+    /// can be opened.
     pub fn shut_down(&mut self, now: Instant) {
         self.connection_count_max = 0;
+        self.locks.stop(&mut self.sessions, now);
         for session in self.sessions.ids() {
             self.end(session, EndReason::Shutdown, now);
         }
+    }
+
+    /// Ends the sessions whose clients have not read all replies yet. The rest is not written.
+    /// Returns their number.
+    pub fn abandon_unread(&mut self) -> usize {
+        let unread = self.sessions.unread();
+        unread.iter().for_each(|session| self.sessions.end(*session, EndReason::ShutdownTime));
+        unread.len()
     }
 
     /// The indexes of the sessions whose connections have to be polled. Each is returned once until
@@ -268,11 +338,14 @@ impl<L: Locks> Engine<L> {
         Counters {
             in_flight: self.sessions.in_flight_count(),
             sessions: self.sessions.open_count(),
+            busy: self.sessions.busy,
+            unavailable: self.sessions.unavailable,
             ..self.locks.counters()
         }
     }
 
-    /// Drops the session's waiters, and wakes its connection to write the replies and close.
+    /// Drops the session's waiters, and wakes its connection to write the replies and close. If it
+    /// has many, the rest of them leave in the turns that follow.
     fn end(&mut self, session: SessionId, reason: EndReason, now: Instant) {
         self.locks.drop_waiters(&mut self.sessions, session, now);
         self.sessions.end(session, reason);

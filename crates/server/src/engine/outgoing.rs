@@ -51,19 +51,26 @@ impl Outgoing {
 
     /// The grants that the socket has not taken completely.
     pub fn undelivered_grants(&self) -> impl Iterator<Item = (RequestId, Token)> + '_ {
-        undelivered_grants(&self.frames, self.written)
+        self.undelivered().filter_map(|(request_id, token)| Some((request_id, token?)))
+    }
+
+    /// The requests that may hold a lock, and whose replies the socket has not taken completely.
+    pub(crate) fn undelivered(&self) -> impl Iterator<Item = (RequestId, Option<Token>)> + '_ {
+        undelivered(&self.frames, self.written)
     }
 }
 
-/// The grants whose frames end after the first `written` bytes.
-pub(crate) fn undelivered_grants(
+/// The requests that may hold a lock, and whose replies end after the first `written` bytes. The
+/// token is `None` if the reply says that the result is unknown.
+pub(crate) fn undelivered(
     bytes: &[u8],
     written: usize,
-) -> impl Iterator<Item = (RequestId, Token)> + '_ {
+) -> impl Iterator<Item = (RequestId, Option<Token>)> + '_ {
     frames(bytes).filter(move |(end, _)| *end > written).filter_map(|(_, reply)| match reply {
         Reply::Granted { request_id, token } | Reply::GrantedSet { request_id, token } => {
-            Some((request_id, token))
+            Some((request_id, Some(token)))
         }
+        Reply::Indeterminate { request_id } => Some((request_id, None)),
         _ => None,
     })
 }
@@ -118,7 +125,7 @@ mod tests {
         assert_eq!(tokens(&outgoing), [1_003]);
         outgoing.mark_written(1);
         assert!(outgoing.is_empty());
-        assert_eq!(tokens(&outgoing), []);
+        assert!(tokens(&outgoing).is_empty());
     }
 
     #[test]

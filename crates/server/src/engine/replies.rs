@@ -1,6 +1,6 @@
 //! Turns events of the lock table into replies.
 
-use super::Counters;
+use super::busy::BusyLimit;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Command, Event, EventSink, Owner, RefusedReason, SessionId};
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
@@ -25,7 +25,6 @@ pub(crate) struct Current<'a> {
 /// Receives the events of one command.
 pub(crate) struct Replies<'a, 'o> {
     pub(crate) sessions: &'a mut Sessions,
-    pub(crate) counters: &'a mut Counters,
     pub(crate) token_last: &'a mut u64,
     pub(crate) current: Option<&'a mut Current<'o>>,
     pub(crate) cause: Cause,
@@ -66,19 +65,28 @@ impl Replies<'_, '_> {
 }
 
 impl EventSink for Replies<'_, '_> {
-    #[inline]
+    // Every caller knows its event, so only one case is left.
+    #[inline(always)]
     fn event(&mut self, event: Event) {
         match event {
-            Event::Expired { .. } => self.counters.expired += 1,
             Event::Granted { owner, token, .. } => {
                 assert!(token > *self.token_last, "tokens grow with every grant");
                 *self.token_last = token;
-                self.counters.granted += 1;
                 self.leave_queue(owner.session);
             }
             Event::Queued { owner, .. } => self.sessions.begin_waiting(owner.session),
-            Event::TimedOut { owner, .. } | Event::WaiterDropped { owner } => {
+            Event::Refused { owner, reason } => {
+                if let Some(limit) = BusyLimit::of(reason) {
+                    self.sessions.busy.note(limit, owner.session);
+                }
+            }
+            Event::TimedOut { owner, .. } => self.leave_queue(owner.session),
+            Event::WaiterDropped { owner } => {
                 self.leave_queue(owner.session);
+                // The server stops. The client asks the next one.
+                if self.cause == Cause::ClearWaiters {
+                    self.reply(owner.session, refused(owner, ErrorCode::NotActive));
+                }
             }
             _ => {}
         }
@@ -89,7 +97,8 @@ impl EventSink for Replies<'_, '_> {
 }
 
 /// The reply that an event causes, and the request that it answers.
-#[inline]
+// A call would cost 2 % of a request, and the compiler's own choice changes with other code.
+#[inline(always)]
 pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
     let (owner, reply) = match event {
         Event::Expired { .. } | Event::Queued { .. } | Event::WaiterDropped { .. } => return None,
@@ -104,9 +113,10 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
         }
         Event::GroupMismatch { owner } => (owner, refused(owner, ErrorCode::GroupMismatch)),
         Event::NotHeld { owner } => (owner, Reply::NotHeld { request_id: request_id(owner) }),
-        Event::Refused { owner, reason: RefusedReason::Capacity } => {
-            (owner, Reply::Busy { request_id: request_id(owner) })
-        }
+        Event::Refused {
+            owner,
+            reason: RefusedReason::Capacity | RefusedReason::Memory | RefusedReason::Waiters,
+        } => (owner, Reply::Busy { request_id: request_id(owner) }),
         // The codec checks the same rules first.
         Event::Refused { owner, reason: RefusedReason::Malformed } => {
             (owner, refused(owner, ErrorCode::BadKey))

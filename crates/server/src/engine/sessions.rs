@@ -1,11 +1,14 @@
 //! The sessions, one per authenticated connection. An idle session takes no memory
 //! beyond its [`SessionState`].
 
+use super::busy::BusyCounts;
+use super::clients::Clients;
+use super::counters::Unavailable;
 use super::deadlines::{Deadlines, ListLink, ListLinks};
 use super::{Backlog, EndReason};
 use crate::limits::{
     DRAIN_TIME_MAX, FRAME_TIME_MAX, IN_FLIGHT_TOTAL_COUNT_MAX, POOLED_BUFFER_COUNT_MAX,
-    POOLED_BUFFER_SIZE_BYTES_MAX,
+    POOLED_BUFFER_SIZE_BYTES_MAX, UNWRITTEN_SIZE_BYTES_MAX,
 };
 use ticketing_lock_core::limits::SESSION_COUNT_MAX;
 use ticketing_lock_core::{Instant, SessionId};
@@ -28,6 +31,8 @@ pub(crate) struct SessionState {
     in_flight_count: u32,
     /// An incomplete frame, or all unprocessed input while the session is stalled.
     pub(crate) buffered: Vec<u8>,
+    /// Whether its connection has received a large part of a TLS record.
+    pub(crate) has_large_part: bool,
     /// Replies caused by other sessions or by deadlines.
     outbox: Vec<u8>,
     frame: ListLink,
@@ -45,6 +50,10 @@ pub(crate) struct Sessions {
     frames: Deadlines,
     drains: Deadlines,
     buffers: Vec<Vec<u8>>,
+    /// The acquires that were refused for lack of capacity.
+    pub(crate) busy: BusyCounts,
+    pub(crate) unavailable: Unavailable,
+    pub(crate) clients: Clients,
 }
 
 #[derive(Debug, Default)]
@@ -76,6 +85,9 @@ impl Sessions {
             frames: Deadlines::new(FRAME_TIME_MAX),
             drains: Deadlines::new(DRAIN_TIME_MAX),
             buffers: Vec::new(),
+            busy: BusyCounts::default(),
+            unavailable: Unavailable::default(),
+            clients: Clients::default(),
         }
     }
 
@@ -92,6 +104,11 @@ impl Sessions {
     pub(crate) fn may_wait(&mut self, session: SessionId, count_max: u32) -> bool {
         self.in_flight_count < IN_FLIGHT_TOTAL_COUNT_MAX
             && self.get(session).in_flight_count < count_max
+    }
+
+    /// Waiting requests of the session.
+    pub(crate) fn waiting_count(&mut self, session: SessionId) -> usize {
+        self.get(session).in_flight_count as usize
     }
 
     pub(crate) fn begin_waiting(&mut self, session: SessionId) {
@@ -300,9 +317,28 @@ impl Sessions {
         self.woken.drain(..)
     }
 
+    /// The open sessions with the sizes of the replies that wait for them. Those that the socket
+    /// has not taken, and a large part of a TLS record, count as [`UNWRITTEN_SIZE_BYTES_MAX`] each.
+    pub(crate) fn unread_sizes(&self) -> impl Iterator<Item = (usize, SessionId)> + '_ {
+        let unread = |state: &SessionState| {
+            let large = usize::from(state.drain.is_armed()) + usize::from(state.has_large_part);
+            let session = state.id.filter(|_| state.is_open && state.ending.is_none())?;
+            Some((state.outbox.len() + large * UNWRITTEN_SIZE_BYTES_MAX, session))
+        };
+        self.states.0.iter().filter_map(unread)
+    }
+
     /// All open sessions.
     pub(crate) fn ids(&self) -> Vec<SessionId> {
         self.states.0.iter().filter(|state| state.is_open).filter_map(|state| state.id).collect()
+    }
+
+    /// The sessions whose replies are still being written to the socket.
+    pub(crate) fn unread(&self) -> Vec<SessionId> {
+        let is_unread = |state: &&SessionState| {
+            state.drain.is_armed() && state.ending.is_none_or(EndReason::flushes)
+        };
+        self.states.0.iter().filter(is_unread).filter_map(|state| state.id).collect()
     }
 
     fn id(&self, index: u32) -> SessionId {

@@ -4,9 +4,10 @@
 use super::shared::{Scratch, Shared, with_scratch};
 use super::transport::Transport;
 use crate::engine::{Backlog, EndReason, Outgoing, Turn};
-use crate::limits::{READS_PER_POLL_MAX, UNWRITTEN_SIZE_BYTES_MAX};
-use std::future::Future;
-use std::pin::Pin;
+use crate::limits::{READ_SIZE_BYTES_MIN, READS_PER_POLL_MAX, UNWRITTEN_SIZE_BYTES_MAX};
+use crate::memory;
+use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use ticketing_lock_core::SessionId;
@@ -20,19 +21,18 @@ pub(crate) struct Session {
     outgoing: Outgoing,
 }
 
-/// Serves a connection until it ends.
+/// The connection of a client that has authenticated.
 pub(crate) struct Connection {
-    /// `None` once the future has completed.
-    serving: Option<Serving>,
-}
-
-struct Serving {
     transport: Transport,
     session: Session,
     turn: Turn,
     /// Whether replies were left unwritten, so that the drain deadline runs.
     is_behind: bool,
+    /// Whether the engine knows of a large part of a TLS record.
+    has_large_part: bool,
     is_waker_set: bool,
+    /// Whether the next turn is one for which the connection has waited in line.
+    has_waited: bool,
     /// The number of delays after which the socket was read.
     delay_count: u32,
 }
@@ -56,9 +56,9 @@ impl Session {
         self.id
     }
 
-    /// Opens the session. Returns `false` at the limit.
-    pub(crate) fn open(&mut self) -> bool {
-        self.is_open = self.shared.open(self.id);
+    /// Opens the session of the client at this address. Returns `false` at the limit.
+    pub(crate) fn open(&mut self, peer: SocketAddr) -> bool {
+        self.is_open = self.shared.open(self.id, peer);
         self.is_open
     }
 }
@@ -73,47 +73,62 @@ impl Drop for Session {
     }
 }
 
-impl Connection {
-    pub(crate) fn new(transport: Transport, session: Session) -> Self {
-        Self {
-            serving: Some(Serving {
-                delay_count: session.shared.delay_count(),
-                transport,
-                session,
-                turn: Turn::Serve,
-                is_behind: false,
-                is_waker_set: false,
-            }),
-        }
-    }
-}
-
-impl Future for Connection {
-    type Output = Ended;
-
-    fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Ended> {
-        let serving = self.serving.as_mut().expect("not polled after its end");
-        let is_flushed = match with_scratch(|scratch| serving.drive(cx, scratch)) {
-            Poll::Pending => return Poll::Pending,
-            Poll::Ready(is_flushed) => is_flushed,
-        };
-        // This ends the session. The socket may stay open for a while.
-        let Serving { transport, turn, .. } = self.serving.take().expect("it was there");
-        let reason = if let Turn::End(reason) = turn { Some(reason) } else { None };
-        Poll::Ready(Ended { reason, flushed: is_flushed.then_some(transport) })
-    }
+/// Why a connection stopped to use its thread.
+enum Stop {
+    /// It has ended.
+    End { is_flushed: bool },
+    /// There is more input than one turn takes.
+    MoreInput,
 }
 
 /// The connection cannot be used any more.
 struct Disconnected;
 
-impl Serving {
-    /// Completes when the connection ends. Returns whether all replies were written.
-    fn drive(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<bool> {
+impl Connection {
+    pub(crate) fn new(transport: Transport, session: Session) -> Self {
+        Self {
+            delay_count: session.shared.delay_count(),
+            transport,
+            session,
+            turn: Turn::Serve,
+            is_behind: false,
+            has_large_part: false,
+            is_waker_set: false,
+            has_waited: false,
+        }
+    }
+
+    /// Serves the client until the connection ends. Without the box, the future of each function
+    /// that passes the connection on would keep room for it.
+    pub(crate) async fn serve(mut self: Box<Self>) -> Ended {
+        let is_flushed = loop {
+            match poll_fn(|cx| with_scratch(|scratch| self.drive(cx, scratch))).await {
+                Stop::End { is_flushed } => break is_flushed,
+                Stop::MoreInput => self.session.shared.turns.wait().await,
+            }
+            self.has_waited = true;
+        };
+        while self.session.shared.leave_queues(self.session.id) {
+            self.session.shared.turns.wait().await;
+        }
+        // This ends the session. The socket may stay open for a while.
+        let Self { transport, turn, .. } = *self;
+        let reason = if let Turn::End(reason) = turn { Some(reason) } else { None };
+        Ended { reason, flushed: is_flushed.then_some(transport) }
+    }
+
+    /// Reads, executes and writes as long as there is something to do.
+    fn drive(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Stop> {
         if !self.is_waker_set {
             self.is_waker_set = true;
             self.session.shared.set_waker(self.session.id, cx.waker());
         }
+        let read_size = match std::mem::take(&mut self.has_waited) {
+            true => scratch.input.len(),
+            false => self.session.shared.turns.first_read_size_bytes(),
+        };
+        let is_short = memory::excess_bytes() > 0;
+        let read_size = if is_short { read_size.min(READ_SIZE_BYTES_MIN) } else { read_size };
         let mut had_turn = false;
         for _ in 0..READS_PER_POLL_MAX {
             let delay_count = self.session.shared.delay_count();
@@ -123,18 +138,22 @@ impl Serving {
                 self.delay_count = delay_count;
             }
             let could_read = self.may_read(&scratch.out);
-            let Ok(input_size) = self.read(cx, scratch) else {
+            let Ok(input_size) = self.read(cx, scratch, read_size) else {
                 self.peer_closed(cx, &mut scratch.out);
-                return Poll::Ready(false);
+                return Poll::Ready(Stop::End { is_flushed: false });
             };
+            self.report_part();
             if input_size > 0 || !had_turn {
                 had_turn = true;
                 self.turn = self.session.shared.turn(self.session.id, input_size, scratch);
                 if matches!(self.turn, Turn::End(reason) if !reason.flushes()) {
                     self.session.outgoing.push(&scratch.out);
                     scratch.out.clear();
-                    return Poll::Ready(false);
+                    return Poll::Ready(Stop::End { is_flushed: false });
                 }
+            }
+            if input_size == read_size {
+                break;
             }
             // Read all input before writing. A grant for a client that has disconnected has to pass
             // to the next waiter and must not be written to the socket.
@@ -142,24 +161,22 @@ impl Serving {
                 continue;
             }
             if self.write(cx, &mut scratch.out).is_err() {
-                return Poll::Ready(false);
+                return Poll::Ready(Stop::End { is_flushed: false });
             }
             if self.is_over() {
-                return Poll::Ready(true);
+                return Poll::Ready(Stop::End { is_flushed: true });
             }
             if could_read || !self.may_read(&[]) {
                 return Poll::Pending;
             }
         }
         if self.write(cx, &mut scratch.out).is_err() {
-            return Poll::Ready(false);
+            return Poll::Ready(Stop::End { is_flushed: false });
         }
         if self.is_over() {
-            return Poll::Ready(true);
+            return Poll::Ready(Stop::End { is_flushed: true });
         }
-        // Let other tasks run, then continue.
-        cx.waker().wake_by_ref();
-        Poll::Pending
+        Poll::Ready(Stop::MoreInput)
     }
 
     /// Whether the server ends the connection and has written all replies.
@@ -180,18 +197,25 @@ impl Serving {
 
     fn may_read(&self, out: &[u8]) -> bool {
         let unwritten_size = self.session.outgoing.unwritten().len() + out.len();
-        self.turn == Turn::Serve && unwritten_size < UNWRITTEN_SIZE_BYTES_MAX
+        let is_allowed =
+            || unwritten_size < UNWRITTEN_SIZE_BYTES_MAX && memory::excess_bytes() == 0;
+        self.turn == Turn::Serve && (unwritten_size == 0 || is_allowed())
     }
 
     /// Returns the size of the input, 0 if there is none or none may be read now.
-    fn read(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Result<usize, Disconnected> {
+    fn read(
+        &mut self,
+        cx: &mut Context<'_>,
+        scratch: &mut Scratch,
+        size_max: usize,
+    ) -> Result<usize, Disconnected> {
         if !self.may_read(&scratch.out) {
             return match self.transport.socket().poll_hang_up(cx) {
                 Poll::Ready(()) => Err(Disconnected),
                 Poll::Pending => Ok(0),
             };
         }
-        match self.transport.poll_read(cx, &mut scratch.input) {
+        match self.transport.poll_read(cx, &mut scratch.input[..size_max]) {
             Poll::Ready(Ok(size)) if size > 0 => Ok(size),
             Poll::Ready(_) => Err(Disconnected),
             Poll::Pending => Ok(0),
@@ -234,6 +258,14 @@ impl Serving {
         }
         self.report_backlog(has_moved);
         Ok(())
+    }
+
+    fn report_part(&mut self) {
+        let has_large_part = self.transport.has_large_part();
+        if has_large_part != self.has_large_part {
+            self.has_large_part = has_large_part;
+            self.session.shared.set_large_part(self.session.id, has_large_part);
+        }
     }
 
     fn report_backlog(&mut self, has_moved: bool) {

@@ -1,9 +1,12 @@
 //! One type for both engines. It is matched once per turn, not once per request.
 
 use crate::cluster::replicated::Replicated;
-use crate::engine::{Backlog, Counters, Durability, Engine, Outgoing, Persisted, Turn};
+use crate::engine::clients::Clients;
+use crate::engine::{Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn};
+use std::net::SocketAddr;
 use std::time::Duration;
-use ticketing_lock_core::{Instant, SessionId};
+use ticketing_lock_core::{Instant, LockTable, SessionId};
+use ticketing_wire_codec::Token;
 
 pub(crate) enum Engines {
     Cluster(Box<Engine<Replicated>>),
@@ -42,8 +45,30 @@ impl Engines {
         either!(self, engine => engine.turn(session, input, now, out))
     }
 
+    #[inline]
+    pub(crate) fn set_memory_left(&mut self, bytes: usize) {
+        either!(self, engine => engine.set_memory_left(bytes));
+    }
+
+    pub(crate) fn relieve(&mut self, excess_bytes: usize, now: Instant) {
+        either!(self, engine => engine.relieve(excess_bytes, now));
+    }
+
     pub(crate) fn set_backlog(&mut self, session: SessionId, backlog: Backlog, now: Instant) {
         either!(self, engine => engine.set_backlog(session, backlog, now));
+    }
+
+    pub(crate) fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
+        either!(self, engine => engine.leave_queues(session, now))
+    }
+
+    pub(crate) fn set_large_part(
+        &mut self,
+        session: SessionId,
+        has_large_part: bool,
+        now: Instant,
+    ) {
+        either!(self, engine => engine.set_large_part(session, has_large_part, now));
     }
 
     pub(crate) fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
@@ -66,12 +91,40 @@ impl Engines {
         either!(self, engine => engine.shut_down(now));
     }
 
+    pub(crate) fn abandon_unread(&mut self) -> usize {
+        either!(self, engine => engine.abandon_unread())
+    }
+
     pub(crate) fn drain_woken(&mut self) -> std::vec::Drain<'_, u32> {
         either!(self, engine => engine.drain_woken())
     }
 
+    pub(crate) fn table(&self) -> &LockTable {
+        either!(self, engine => engine.table())
+    }
+
+    pub(crate) fn clients(&self) -> &Clients {
+        either!(self, engine => engine.clients())
+    }
+
+    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, now: Instant) {
+        either!(self, engine => engine.note_client(session, address, now));
+    }
+
+    pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {
+        either!(self, engine => engine.free(key, token, now))
+    }
+
     pub(crate) fn counters(&self) -> Counters {
         either!(self, engine => engine.counters())
+    }
+
+    /// Whether the state directory has to record something.
+    pub(crate) fn wants_disk(&self) -> bool {
+        match self {
+            Self::Cluster(engine) => engine.locks.leases_to_record().is_some(),
+            Self::Single(engine) => engine.wanted().is_some(),
+        }
     }
 
     /// The limits that a single server has to record next.
@@ -91,16 +144,25 @@ impl Engines {
     }
 
     pub(crate) fn set_durability(&mut self, durability: Durability) {
-        if let Self::Single(engine) = self {
-            engine.set_durability(durability);
+        match self {
+            Self::Cluster(engine) => engine.set_lease_durability(durability),
+            Self::Single(engine) => engine.set_durability(durability),
         }
     }
 
-    /// What the successor of a single server has to know.
-    pub(crate) fn final_state(&self, now: Instant) -> (Persisted, Duration) {
+    /// While the state directory cannot be written: the longest lease that is granted.
+    pub(crate) fn lease_limit(&self) -> Option<u8> {
         match self {
-            Self::Cluster(_) => (Persisted::UNLIMITED, Duration::ZERO),
-            Self::Single(engine) => engine.final_state(now),
+            Self::Cluster(engine) => engine.recorded_lease_limit(),
+            Self::Single(engine) => engine.lease_limit(),
+        }
+    }
+
+    /// Takes the grants of a stopped single server out.
+    pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
+        match self {
+            Self::Cluster(_) => None,
+            Self::Single(engine) => Some(engine.take_final_state(now)),
         }
     }
 

@@ -11,11 +11,18 @@ use tokio::sync::Semaphore;
 #[derive(Debug)]
 pub(crate) struct Lingering {
     places: Semaphore,
+    count_max: usize,
 }
 
 impl Lingering {
     pub(crate) fn new(count_max: usize) -> Self {
-        Self { places: Semaphore::new(count_max) }
+        Self { places: Semaphore::new(count_max), count_max }
+    }
+
+    /// Completes when all of these sockets are closed. Later connections are closed at once.
+    pub(crate) async fn end(&self) {
+        let _all = self.places.acquire_many(self.count_max as u32).await;
+        self.places.close();
     }
 
     /// Closes a connection gracefully, or at once if the limit is reached.

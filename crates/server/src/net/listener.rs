@@ -1,7 +1,9 @@
 //! Listening sockets.
 
-use crate::limits::{ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, LISTEN_BACKLOG};
-use socket2::{Domain, Protocol, Socket, Type};
+use crate::limits::{
+    ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, LISTEN_BACKLOG,
+};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::fmt;
 use std::io;
 use std::net::SocketAddr;
@@ -33,6 +35,11 @@ impl fmt::Display for ListenError {
 impl std::error::Error for ListenError {}
 
 impl ListenError {
+    /// Whether another process uses the address.
+    pub(crate) fn is_in_use(&self) -> bool {
+        self.error.kind() == io::ErrorKind::AddrInUse
+    }
+
     /// Names another setting than `TICKETING_LISTEN` as the source of the address.
     pub(crate) fn for_setting(self, setting: &'static str) -> Self {
         Self { setting, ..self }
@@ -47,7 +54,29 @@ pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
     try_bind(address).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
 }
 
+/// Checks that the address could be bound. Connections are not accepted in the meantime.
+///
+/// # Errors
+/// If it cannot. The message says what to do.
+pub(crate) fn check(address: SocketAddr) -> Result<(), ListenError> {
+    let bound = bound_socket(address);
+    bound.map(drop).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
+}
+
+/// Whether a server cannot listen on both addresses.
+pub(crate) fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
+    let is_same_port = one.port() == other.port() && one.port() != 0;
+    let includes = one.ip().is_unspecified() || other.ip().is_unspecified();
+    is_same_port && one.is_ipv4() == other.is_ipv4() && (includes || one.ip() == other.ip())
+}
+
 fn try_bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = bound_socket(address)?;
+    socket.listen(LISTEN_BACKLOG)?;
+    TcpListener::from_std(socket.into())
+}
+
+fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
     if address.is_ipv6() {
         // The default differs between systems. This allows `0.0.0.0` and `[::]` side by side.
@@ -57,23 +86,35 @@ fn try_bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
-    socket.listen(LISTEN_BACKLOG)?;
-    TcpListener::from_std(socket.into())
+    Ok(socket)
+}
+
+/// Limits the kernel's buffers of all connections that are accepted from now on. Otherwise a client
+/// that sends without reading could make them grow to many megabytes.
+pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
+    let socket = SockRef::from(listener);
+    // Without these limits the server works too.
+    let _ = socket.set_recv_buffer_size(size_bytes);
+    let _ = socket.set_send_buffer_size(size_bytes);
 }
 
 /// Accepts connections for ever. If it fails, `free_descriptor` may close another connection and
 /// returns whether it did.
 pub(crate) async fn accept(
     listener: TcpListener,
-    take: impl Fn(TcpStream),
+    take: impl Fn(TcpStream, SocketAddr),
     free_descriptor: impl Fn() -> bool,
 ) {
     let mut is_failing = false;
-    loop {
+    for count in 1_usize.. {
+        if count.is_multiple_of(ACCEPT_COUNT_PER_TURN_MAX) {
+            // Clients that are connected come first, however many connections arrive.
+            tokio::task::yield_now().await;
+        }
         match listener.accept().await {
-            Ok((stream, _)) => {
+            Ok((stream, address)) => {
                 is_failing = false;
-                take(stream);
+                take(stream, address);
             }
             // The peer closed the connection before it was accepted.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}

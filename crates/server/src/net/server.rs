@@ -1,28 +1,43 @@
 //! The server from start to stop.
 
 use super::admin::{Admin, AdminError};
+use super::background::Background;
 use super::connection::{Connection, Ended};
+use super::credentials::{
+    ClientCredentials, CredentialError, Files, PACE, PeerCredentials, Reload,
+};
 use super::disk::Disk;
 use super::engines::Engines;
 use super::handshake::{ClientAcceptor, Refusal};
-use super::linger::Lingering;
+use super::http::{self, Http};
+use super::linger::{self, Lingering};
 use super::listener::{self, ListenError};
-use super::peers::{PeerTls, Peers};
+use super::outcomes::{self, Outcome};
+use super::peers::ownership::Ownership;
+use super::peers::{Peers, member};
+use super::runtime::start_lookup_thread;
 use super::shared::Shared;
-use super::tls::{self, TlsError};
-use super::unauthenticated::UnauthenticatedConnections;
-use super::warning_limit::WarningLimit;
-use crate::clock::{Clock, unique_unix_millisecond, unix_milliseconds};
+use super::single::{report_active, single_server};
+use super::stop::{StopLimits, end_sessions};
+use super::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
+use crate::clock::{Clock, unix_milliseconds};
 use crate::cluster::bootstrap::{BootstrapSettings, later};
-use crate::cluster::replicated::{Exit, NodeSettings, Replicated};
-use crate::config::{ClusterConfig, ConfigError, MembershipMarker, Settings};
-use crate::engine::{Counters, Engine, EngineSettings, Persisted};
-use crate::limits::{HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, REDIRECT_TIME, SHUTDOWN_TIME_MAX};
-use crate::state::{Predecessor, StateDir, StateError};
+use crate::cluster::replicated::{Exit, NodeSettings};
+use crate::config::{ClusterConfig, ConfigError, Settings};
+use crate::engine::{Counters, EndReason, Engine, EngineSettings, Persisted};
+use crate::life_file::LifeFile;
+use crate::limits::{
+    HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, HANDSHAKE_TIME_MAX, LINGER_TIME_MAX, REDIRECT_TIME,
+    SHUTDOWN_TIME_MAX, STOP_PATIENCE,
+};
+use crate::member_file::{MemberFile, Past};
+use crate::memory;
+use crate::state::{ClockError, StateError};
 use crate::system::ConnectionLimits;
 use base16ct::lower::encode_string as hex;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,16 +56,20 @@ use tracing::{debug, error, info, warn};
 pub enum StartError {
     /// The admin socket cannot be used.
     Admin(AdminError),
+    /// The system clock is wrong.
+    Clock(ClockError),
     /// The settings are invalid.
     Config(ConfigError),
+    /// A token or a certificate cannot be used.
+    Credentials(CredentialError),
     /// An address cannot be used.
     Listen(ListenError),
     /// The operating system provides no random bytes.
     Random,
     /// The state directory cannot be used.
     State(StateError),
-    /// The certificate or its key cannot be used.
-    Tls(TlsError),
+    /// The system refuses another thread.
+    Thread(io::Error),
 }
 
 /// A server that is listening but does not accept connections yet.
@@ -60,9 +79,10 @@ pub struct Server {
     disk: Option<Disk>,
     cluster: Option<ClusterNode>,
     admin: Option<Admin>,
+    http: Option<Http>,
+    reload: Reload,
     listeners: Vec<TcpListener>,
     addresses: Vec<SocketAddr>,
-    has_tls: bool,
 }
 
 /// The additional parts of a cluster node.
@@ -75,7 +95,7 @@ struct ClusterNode {
 /// Why a server ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The node's state differed from the leader's.
+    /// A majority of the nodes agreed on another state than this node's.
     Diverged,
     /// Another process took over the node's slot.
     Removed,
@@ -90,35 +110,39 @@ impl Server {
     /// # Errors
     /// If a setting cannot be used. The message names it and says what to do.
     pub fn bind(settings: &Settings) -> Result<Self, StartError> {
-        let tokens = settings.tokens().map_err(StartError::Config)?;
-        let tls = match (&settings.tls_cert, &settings.tls_key) {
-            (Some(cert), Some(key)) => Some(tls::acceptor(cert, key).map_err(StartError::Tls)?),
-            _ => None,
-        };
+        settings.check_openness().map_err(StartError::Config)?;
+        let mut files = Files::default();
+        let credentials =
+            ClientCredentials::read(settings, &mut files).map_err(StartError::Credentials)?;
         let listeners = settings
             .listen
             .iter()
             .map(|address| listener::bind(*address))
             .collect::<Result<Vec<_>, _>>()
             .map_err(StartError::Listen)?;
+        for listener in &listeners {
+            listener::limit_buffers(listener, memory::socket_buffer_size_bytes());
+        }
         let addresses = listeners.iter().filter_map(|socket| socket.local_addr().ok()).collect();
+        let http = settings.http_listen.map(http::bind).transpose().map_err(StartError::Listen)?;
         let admin = match &settings.admin_socket {
             Some(path) => Some(Admin::bind(path).map_err(StartError::Admin)?),
-            None => None,
+            None => Admin::bind_default(settings),
         };
+        let threads =
+            Background::for_tls("tls", credentials.tls().is_some()).map_err(StartError::Thread)?;
         let clock = Clock::start();
         let limits = ConnectionLimits::new(settings.max_connections);
-        let unauthenticated = Arc::new(UnauthenticatedConnections::new(limits.unauthenticated));
-        let has_tls = tls.is_some();
-        let config =
-            settings.cluster().map_err(|error| StartError::Config(ConfigError::Cluster(error)))?;
+        let unauthenticated =
+            UnauthenticatedConnections::new(limits.unauthenticated, HANDSHAKE_TIME_MAX);
+        let config = settings.cluster().map_err(|error| StartError::Config(error.into()))?;
         let (shared, disk, cluster) = match config {
             None => {
                 let (shared, disk) = single_server(settings, clock)?;
                 (shared, disk, None)
             }
             Some(config) => {
-                let (shared, node) = cluster_node(settings, config, clock)?;
+                let (shared, node) = cluster_node(settings, config, &mut files, clock)?;
                 (shared, None, Some(node))
             }
         };
@@ -131,15 +155,31 @@ impl Server {
         };
         let acceptor = Arc::new(ClientAcceptor {
             shared,
-            tokens,
-            tls,
+            credentials,
+            threads,
             random: SystemRandom::new(),
-            lingering: Arc::new(Lingering::new(limits.lingering)),
-            limit_warning: WarningLimit::default(),
+            lingering: Lingering::new(limits.lingering),
             mode,
             fingerprint,
         });
-        Ok(Self { acceptor, unauthenticated, disk, cluster, admin, listeners, addresses, has_tls })
+        let reload = Reload::start(files).map_err(StartError::Thread)?;
+        let http = http.map(|listener| Http::start(listener, &acceptor.shared, reload.status()));
+        let http = http.transpose().map_err(StartError::Thread)?;
+        if let Some(ClusterNode { peers, .. }) = &cluster {
+            // The last step that can fail, because it uses up the state of a stopped member.
+            peers.record_membership().map_err(StartError::State)?;
+        }
+        Ok(Self {
+            acceptor,
+            unauthenticated,
+            disk,
+            cluster,
+            admin,
+            http,
+            reload,
+            listeners,
+            addresses,
+        })
     }
 
     /// The addresses that the server listens on. Port 0 is replaced by the actual port.
@@ -153,35 +193,56 @@ impl Server {
         move || shared.counters()
     }
 
+    /// Returns a function that has the files of tokens and certificates read again. New connections
+    /// use what is read, and open ones stay.
+    pub fn reload(&self) -> impl Fn() + Send + use<> {
+        self.reload.request()
+    }
+
     /// Serves until `stop` completes, then closes every connection after its replies. That takes at
     /// most [`SHUTDOWN_TIME_MAX`].
     pub async fn serve(self, stop: impl Future<Output = ()>) -> End {
-        let Self { acceptor, unauthenticated, disk, cluster, admin, listeners, .. } = self;
+        let Self { acceptor, unauthenticated, disk, cluster, admin, reload, listeners, .. } = self;
         let shared = Arc::clone(&acceptor.shared);
-        // Every connection holds a sender, so the channel closes when all connections have.
-        let (open, mut all_closed) = mpsc::channel::<()>(1);
+        // Every session holds a sender, so the channel closes when all sessions have ended.
+        let (open, all_ended) = mpsc::channel::<()>(1);
         let mut workers = JoinSet::new();
         for listener in listeners {
             let (acceptor, unauthenticated, open) =
                 (Arc::clone(&acceptor), Arc::clone(&unauthenticated), open.clone());
             let connections = Arc::clone(&unauthenticated);
-            let take = move |stream| {
-                let (acceptor, open) = (Arc::clone(&acceptor), open.clone());
-                connections.spawn(|permit| async move {
-                    accept_client(&acceptor, stream, open).await;
-                    drop(permit);
-                });
+            let take = move |stream, peer: SocketAddr| {
+                let place = connections.enter_if(peer.into(), memory::admits_connection);
+                let Some(place) = place else {
+                    let is_short = memory::excess_bytes() > 0;
+                    let refusal = if is_short { Refusal::Memory } else { Refusal::Displaced };
+                    return acceptor.note(peer, &refusal);
+                };
+                tokio::spawn(accept_client(
+                    Arc::clone(&acceptor),
+                    stream,
+                    peer,
+                    place,
+                    open.clone(),
+                ));
             };
-            workers.spawn(listener::accept(listener, take, move || unauthenticated.abort_oldest()));
+            workers.spawn(listener::accept(listener, take, move || unauthenticated.displace_one()));
         }
+        workers.spawn(outcomes::log_refusals(Arc::clone(&shared)));
         drop(open);
         workers.spawn(run_timers(Arc::clone(&shared)));
+        workers.spawn(report_active(Arc::clone(&shared)));
+        workers.spawn(memory::watch());
         if let Some(admin) = admin {
-            workers.spawn(admin.serve(Arc::clone(&shared)));
+            workers.spawn(admin.serve(Arc::clone(&shared), reload.status()));
         }
+        workers.spawn(reload.run(PACE));
         if let Some(disk) = disk.clone() {
+            workers.spawn(disk.clone().keep_space(Arc::clone(&shared)));
             workers.spawn(disk.persist_wanted(Arc::clone(&shared)));
         }
+        let patience = if cluster.is_some() { SHUTDOWN_TIME_MAX } else { STOP_PATIENCE };
+        let peers = cluster.as_ref().map(|node| Arc::clone(&node.peers));
         let (end, begun) = match cluster {
             None => {
                 stop.await;
@@ -195,18 +256,13 @@ impl Server {
         let Counters { sessions, in_flight, granted, expired, reclaimed, .. } = shared.counters();
         info!(sessions, in_flight, granted, expired, reclaimed, "stopping");
         // New connections are refused first, then the open ones are closed.
+        drop(self.http);
         workers.shutdown().await;
-        unauthenticated.abort_all();
-        shared.shut_down();
-        let until = begun + SHUTDOWN_TIME_MAX;
-        if time::timeout_at(until, all_closed.recv()).await.is_err() {
-            warn!(
-                sessions = shared.counters().sessions,
-                "stopped before clients had read all replies"
-            );
-        }
-        if let Some(disk) = disk {
-            disk.write_clean_stop(&shared).await;
+        unauthenticated.displace_all();
+        let limits = StopLimits { until: begun + SHUTDOWN_TIME_MAX, patience };
+        end_sessions(&shared, all_ended, &acceptor.lingering, disk, limits).await;
+        if let Some(peers) = peers {
+            peers.save_member().await;
         }
         end
     }
@@ -224,8 +280,19 @@ async fn serve_in_cluster(
         exit = peers.wait_for_exit() => {
             let end = match exit {
                 Exit::Diverged(index) => {
-                    error!(index, "this node's state differs from the leader's; stopping");
+                    error!(
+                        index,
+                        "a majority of the nodes has another state than this one, so its memory or \
+                         its program is defective; stopping"
+                    );
                     End::Diverged
+                }
+                Exit::Over => {
+                    error!(
+                        "a majority of the nodes has lost the locks; stopping, so that the cluster \
+                         can begin again when this node is started"
+                    );
+                    End::Removed
                 }
                 Exit::Removed => {
                     error!("another process has taken over this node's slot; stopping");
@@ -257,73 +324,58 @@ async fn serve_in_cluster(
     (End::Stopped, begun)
 }
 
-/// The engine of a single server, and its state directory if one is configured.
-fn single_server(
-    settings: &Settings,
-    clock: Clock,
-) -> Result<(Arc<Shared>, Option<Disk>), StartError> {
-    let (disk, predecessor) = open_state(settings)?;
-    let mut engine_settings = engine_settings(settings, clock.now())?;
-    if let Some(predecessor) = predecessor {
-        continue_after(&mut engine_settings, &predecessor);
-    }
-    let engine = Engines::Single(Box::new(Engine::new(&engine_settings)));
-    Ok((Arc::new(Shared::new(engine, clock)), disk))
-}
-
 /// The engine of a cluster node, and its listener for peers.
 fn cluster_node(
     settings: &Settings,
     config: ClusterConfig,
+    files: &mut Files,
     clock: Clock,
 ) -> Result<(Arc<Shared>, ClusterNode), StartError> {
-    let tls = match (&settings.peer_tls_cert, &settings.peer_tls_key, &settings.peer_tls_ca) {
-        (Some(cert), Some(key), Some(authority)) => {
-            Some(PeerTls::new(cert, key, authority).map_err(StartError::Tls)?)
-        }
-        _ => None,
-    };
+    let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
+    start_lookup_thread();
     let listener = listener::bind(config.peer_listen)
         .map_err(|error| StartError::Listen(error.for_setting("TICKETING_PEER_LISTEN")))?;
-    let marker = match &settings.state_dir {
-        Some(directory) => Some(
-            MembershipMarker::open(directory, &config.fingerprint())
-                .map_err(|error| StartError::State(StateError::Io(directory.clone(), error)))?,
-        ),
-        None => None,
-    };
-    let was_member = match (&marker, &settings.state_dir) {
-        (Some(marker), Some(directory)) => marker
-            .is_set()
-            .map_err(|error| StartError::State(StateError::Io(directory.clone(), error)))?,
-        _ => false,
-    };
+    let directory = settings.state_dir.as_ref();
+    let file = directory.map(|path| MemberFile::open(path, &config.fingerprint()));
+    let file = file.transpose().map_err(StartError::State)?;
     let mut random = [0; 32];
     SystemRandom::new().fill(&mut random).map_err(|_| StartError::Random)?;
     let [incarnation, seed, hash_low, hash_high] = std::array::from_fn(|at| {
         u64::from_be_bytes(random[8 * at..8 * at + 8].try_into().expect("8"))
     });
     let now = clock.now();
+    let hash_seed = (u128::from(hash_high) << 64 | u128::from(hash_low)).to_be_bytes();
+    let past = file.as_ref().map_or(Ok(Past::Fresh), |file| file.read(hash_seed, now));
+    let past = past.map_err(StartError::State)?;
+    let life = match (directory, &file) {
+        (Some(path), Some(file)) => Some(
+            LifeFile::open(path, &file.lock, &config.fingerprint(), config.slot, incarnation)
+                .map_err(StartError::State)?,
+        ),
+        _ => None,
+    };
+    let (life, last_life) = life.map_or((None, None), |(life, last)| (Some(life), last));
     let bootstrap = BootstrapSettings {
         slot: config.slot,
         slot_count: config.slot_count(),
         incarnation,
         bootstrap_until: bootstrap_until(&config, now),
-        was_member,
+        was_member: !matches!(past, Past::Fresh),
+        has_directory: directory.is_some(),
+        record: last_life.map(|last| last.record),
+        again_from: member::again_from(last_life, now),
+        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
     };
     let EngineSettings { connection_count_max, in_flight_count_max, table, .. } =
         engine_settings(settings, now)?;
-    let node_settings = NodeSettings {
-        bootstrap,
-        table,
-        hash_seed: (u128::from(hash_high) << 64 | u128::from(hash_low)).to_be_bytes(),
-        seed,
-        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
-    };
-    let locks = Replicated::new(node_settings, now);
+    let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
+    let locks = member::locks(node_settings, past, now);
     let engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
-    let peers = Peers::new(Arc::clone(&shared), config.clone(), incarnation, tls, marker);
+    let ownership = life.map(Ownership::new);
+    let peers =
+        Peers::new(Arc::clone(&shared), config.clone(), incarnation, credentials, file, ownership)
+            .map_err(StartError::Thread)?;
     Ok((shared, ClusterNode { config, listener, peers }))
 }
 
@@ -333,8 +385,8 @@ fn bootstrap_until(config: &ClusterConfig, now: Instant) -> Instant {
     if !config.id.may_bootstrap(unix_seconds) {
         return now;
     }
-    let window_end = config.id.created_unix_seconds() + u64::from(config.id.window_seconds());
-    later(now, Duration::from_secs(window_end.saturating_sub(unix_seconds)))
+    let seconds_left = config.window_end_unix_seconds().saturating_sub(unix_seconds);
+    later(now, Duration::from_secs(seconds_left))
 }
 
 impl fmt::Display for Server {
@@ -347,17 +399,21 @@ impl fmt::Display for Server {
             f,
             "ticketing-server listening on {} mode={mode} auth={} tls={}",
             addresses.join(","),
-            on_off(self.acceptor.tokens.is_required()),
-            on_off(self.has_tls)
+            on_off(self.acceptor.credentials.tokens().is_required()),
+            on_off(self.acceptor.credentials.tls().is_some())
         )?;
+        if let Some(http) = &self.http {
+            write!(f, " http={}", http.address)?;
+        }
         match &self.cluster {
             None => Ok(()),
-            Some(ClusterNode { config, .. }) => write!(
+            Some(ClusterNode { config, peers, .. }) => write!(
                 f,
-                " slot={} slots={} peers={} fingerprint={}",
+                " slot={} slots={} peers={} state={} fingerprint={}",
                 config.slot,
                 config.slot_count(),
                 config.peer_listen,
+                on_off(peers.has_directory()),
                 hex(&config.fingerprint())
             ),
         }
@@ -368,20 +424,27 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Admin(error) => error.fmt(f),
+            Self::Clock(error) => error.fmt(f),
             Self::Config(error) => error.fmt(f),
+            Self::Credentials(error) => error.fmt(f),
             Self::Listen(error) => error.fmt(f),
             Self::Random => f.write_str(
                 "the operating system provides no random bytes; check that getrandom(2) is allowed",
             ),
             Self::State(error) => error.fmt(f),
-            Self::Tls(error) => error.fmt(f),
+            Self::Thread(error) => {
+                write!(f, "cannot start a thread: {error}; raise the limit of processes")
+            }
         }
     }
 }
 
 impl std::error::Error for StartError {}
 
-fn engine_settings(settings: &Settings, now: Instant) -> Result<EngineSettings, StartError> {
+pub(super) fn engine_settings(
+    settings: &Settings,
+    now: Instant,
+) -> Result<EngineSettings, StartError> {
     let mut hash_seed = [0; 16];
     SystemRandom::new().fill(&mut hash_seed).map_err(|_| StartError::Random)?;
     Ok(EngineSettings {
@@ -392,64 +455,69 @@ fn engine_settings(settings: &Settings, now: Instant) -> Result<EngineSettings, 
             waiters_per_key_max: settings.max_waiters_per_key,
         },
         hash_seed,
-        // Above all tokens of the previous run, since no server grants 2^20 locks per millisecond.
-        token_floor: unique_unix_millisecond() << 20,
+        token_floor: 0,
         persisted: Persisted::UNLIMITED,
         active_from: now,
     })
 }
 
-/// Opens the state directory, if one is configured, and returns what the previous run left there.
-fn open_state(settings: &Settings) -> Result<(Option<Disk>, Option<Predecessor>), StartError> {
-    let Some(path) = &settings.state_dir else { return Ok((None, None)) };
-    let (mut state, predecessor) = StateDir::open(path).map_err(StartError::State)?;
-    let predecessor = predecessor.unwrap_or(Predecessor::NONE);
-    // From now on, a missing clean stop means that this run has crashed.
-    state.write(predecessor.persisted).map_err(StartError::State)?;
-    Ok((Some(Disk::new(state)), Some(predecessor)))
-}
-
-/// Delays all grants until the previous run's leases have ended, and continues above its tokens.
-fn continue_after(settings: &mut EngineSettings, predecessor: &Predecessor) {
-    let Predecessor { persisted, lease_time_left, is_clean } = *predecessor;
-    settings.token_floor = settings.token_floor.max(persisted.token_ceiling);
-    settings.persisted = persisted;
-    let wait = lease_time_left.as_nanos() as u64;
-    settings.active_from = Instant::from_nanos(settings.active_from.as_nanos() + wait);
-    if wait > 0 {
-        let seconds = lease_time_left.as_secs_f64();
-        info!(seconds, is_clean, "not active until the predecessor's leases are over");
-    }
-}
-
 /// Authenticates a connection, then serves it in a task of its own.
-async fn accept_client(acceptor: &ClientAcceptor, stream: TcpStream, open: mpsc::Sender<()>) {
-    let peer = stream.peer_addr().ok();
-    match acceptor.accept(stream).await {
+async fn accept_client(
+    acceptor: Arc<ClientAcceptor>,
+    stream: TcpStream,
+    peer: SocketAddr,
+    (mut place, mut displaced): (Place, Displaced),
+    open: mpsc::Sender<()>,
+) {
+    let accepted = tokio::select! {
+        accepted = acceptor.accept(stream, peer, &mut place) => accepted,
+        _ = &mut displaced => Err(Refusal::Displaced),
+    };
+    match accepted {
         Ok((transport, session)) => {
             // A new task frees the memory of the handshake.
-            let connection = Connection::new(transport, session);
-            tokio::spawn(serve(connection, peer, Arc::clone(&acceptor.lingering), open));
+            let connection = Box::new(Connection::new(transport, session));
+            tokio::spawn(serve(connection, peer, acceptor, open));
         }
-        Err(refusal @ Refusal::TooMany) if acceptor.limit_warning.allows(acceptor.shared.now()) => {
-            warn!(?peer, %refusal, "connection refused");
+        Err(refusal) => {
+            acceptor.note(peer, &refusal);
+            if let Refusal::Proof(mut transport) = refusal {
+                let close = Box::pin(linger::close(transport.stream()));
+                tokio::select! {
+                    _ = time::timeout(LINGER_TIME_MAX, close) => {}
+                    _ = displaced => {}
+                }
+            }
         }
-        Err(refusal) => debug!(?peer, %refusal, "connection refused"),
     }
 }
 
 async fn serve(
-    connection: Connection,
-    peer: Option<SocketAddr>,
-    lingering: Arc<Lingering>,
-    _open: mpsc::Sender<()>,
+    connection: Box<Connection>,
+    peer: SocketAddr,
+    acceptor: Arc<ClientAcceptor>,
+    open: mpsc::Sender<()>,
 ) {
-    let Ended { reason, flushed } = connection.await;
+    let Ended { reason, flushed } = connection.serve().await;
+    drop(open);
     if let Some(reason) = reason {
-        debug!(?peer, %reason, "connection ended");
+        debug!(%peer, %reason, "connection ended");
+        let outcome = match reason {
+            EndReason::DrainTime => Some(Outcome::EndedDrainTime),
+            EndReason::Fault(_) => Some(Outcome::EndedViolation),
+            EndReason::FrameTime => Some(Outcome::EndedFrameTime),
+            EndReason::Memory => Some(Outcome::EndedMemory),
+            EndReason::Behind
+            | EndReason::Shutdown
+            | EndReason::ShutdownTime
+            | EndReason::Withdrawn => None,
+        };
+        if let Some(outcome) = outcome {
+            acceptor.shared.outcomes.refuse(outcome, Some(peer), &reason);
+        }
     }
     if let Some(mut transport) = flushed {
-        Box::pin(lingering.linger(transport.stream())).await;
+        Box::pin(acceptor.lingering.linger(transport.stream())).await;
     }
 }
 

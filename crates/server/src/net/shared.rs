@@ -1,32 +1,47 @@
 //! The engine behind its lock, and the wakers of the tasks that use it.
 
 use super::engines::Engines;
-use crate::clock::Clock;
+use super::link_faults::LinkFaults;
+use super::outcomes::Outcomes;
+use super::turns::Turns;
+use crate::clock::{Clock, unix_milliseconds};
 use crate::cluster::replicated::Replicated;
-use crate::engine::{Backlog, Counters, Durability, Engine, Outgoing, Persisted, Turn};
+use crate::engine::clients::Clients;
+use crate::engine::{Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn};
 use crate::limits::{
     PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
 };
+use crate::memory;
 use std::cell::RefCell;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 use std::time::Duration;
-use ticketing_lock_core::{Instant, SessionId};
+use ticketing_lock_core::{Instant, LockTable, SessionId};
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
+use ticketing_wire_codec::Token;
 
 /// The engine, shared by all tasks.
 pub(crate) struct Shared {
     state: Mutex<State>,
     clock: Clock,
+    pub(crate) start_unix_milliseconds: u64,
     /// How often deadlines were handled late by [`SOCKET_DELAY_TIME_MIN`] or more.
     delay_count: AtomicU32,
+    pub(crate) turns: Turns,
+    pub(crate) outcomes: Outcomes,
+    pub(crate) link_faults: LinkFaults,
     /// Notified when the engine needs other limits in the state directory.
     pub(crate) disk: tokio::sync::Notify,
+    /// Whether the state directory has too little space for the locks that are held.
+    pub(crate) is_disk_full: AtomicBool,
     /// Notified when there are frames for a peer, by slot.
     pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],
     /// Notified when there are snapshots to send.
     pub(crate) snapshots_ready: tokio::sync::Notify,
+    /// Notified when a cluster node has to exit.
+    pub(crate) exit: tokio::sync::Notify,
 }
 
 struct State {
@@ -65,15 +80,21 @@ pub(crate) fn with_scratch<T>(use_them: impl FnOnce(&mut Scratch) -> T) -> T {
 impl Shared {
     pub(crate) fn new(engine: Engines, clock: Clock) -> Self {
         let due_at = clock.now();
-        let state =
-            State { engine, session_wakers: Vec::new(), due_at, timeouts_handled_at: due_at };
+        let session_wakers = Vec::new();
+        let state = State { engine, session_wakers, due_at, timeouts_handled_at: due_at };
         Self {
             state: Mutex::new(state),
             clock,
+            start_unix_milliseconds: unix_milliseconds(),
             delay_count: AtomicU32::new(0),
+            turns: Turns::new(),
+            outcomes: Outcomes::default(),
+            link_faults: LinkFaults::default(),
             disk: tokio::sync::Notify::new(),
+            is_disk_full: AtomicBool::new(false),
             peers: Default::default(),
             snapshots_ready: tokio::sync::Notify::new(),
+            exit: tokio::sync::Notify::new(),
         }
     }
 
@@ -96,14 +117,35 @@ impl Shared {
         self.lock().engine.cancel(session);
     }
 
-    /// Opens a reserved session. Returns `false` at the limit.
-    pub(crate) fn open(&self, session: SessionId) -> bool {
+    /// Opens a reserved session of the client at this address. Returns `false` at the limit.
+    pub(crate) fn open(&self, session: SessionId, peer: SocketAddr) -> bool {
         let mut state = self.lock();
         let index = session.index() as usize;
         if state.session_wakers.len() <= index {
             state.session_wakers.resize(index + 1, None);
         }
-        state.engine.open(session)
+        state.engine.note_client(session, peer, self.clock.now());
+        let is_open = state.engine.open(session);
+        if is_open {
+            self.turns.note_opened();
+        }
+        is_open
+    }
+
+    /// The address of a session's client, if it is still known.
+    pub(crate) fn peer(&self, session: SessionId) -> Option<SocketAddr> {
+        self.lock().engine.clients().address(session)
+    }
+
+    /// Reads the locks, and the addresses of their clients. All requests wait until it is done.
+    pub(crate) fn read_locks<T>(&self, read: impl FnOnce(&LockTable, &Clients, Instant) -> T) -> T {
+        let state = self.lock();
+        read(state.engine.table(), state.engine.clients(), self.clock.now())
+    }
+
+    /// Ends the grant that holds this key with this token. Returns its session, if there is one.
+    pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<SessionId> {
+        self.change(|state, now| state.engine.free(key, token, now))
     }
 
     /// Sets the waker of the session's connection task.
@@ -124,9 +166,14 @@ impl Shared {
         let now = self.clock.now();
         // Under full load the timer task may run late, so every turn handles expired deadlines too.
         self.handle_due(&mut state, now);
+        state.engine.set_memory_left(memory::left_for_locks_bytes());
         let turn = state.engine.turn(session, &input[..input_size], now, out);
+        let excess_bytes = memory::excess_bytes();
+        if excess_bytes > 0 {
+            state.engine.relieve(excess_bytes, now);
+        }
         state.collect(wakers);
-        let wants_disk = turn == Turn::Stall || state.engine.wanted().is_some();
+        let wants_disk = turn == Turn::Stall || state.engine.wants_disk();
         self.notify_peers(&mut state);
         drop(state);
         if wants_disk {
@@ -143,7 +190,21 @@ impl Shared {
         state.engine.set_backlog(session, backlog, now);
     }
 
+    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
+    /// more.
+    pub(crate) fn leave_queues(&self, session: SessionId) -> bool {
+        self.change(|state, now| state.engine.leave_queues(session, now))
+    }
+
+    /// Notes whether a large part of a TLS record takes memory.
+    pub(crate) fn set_large_part(&self, session: SessionId, has_large_part: bool) {
+        let mut state = self.lock();
+        let now = self.clock.now();
+        state.engine.set_large_part(session, has_large_part, now);
+    }
+
     pub(crate) fn close(&self, session: SessionId, outgoing: &Outgoing) {
+        self.turns.note_closed();
         self.change(|state, now| {
             state.session_wakers[session.index() as usize] = None;
             state.engine.close(session, outgoing, now);
@@ -152,10 +213,14 @@ impl Shared {
 
     /// Handles expired deadlines and returns the time until the next one.
     pub(crate) fn handle_timeouts(&self) -> Duration {
-        self.change(|state, now| {
+        let (sleep, wants_disk) = self.change(|state, now| {
             self.handle_due(state, now);
-            now.until(state.due_at)
-        })
+            (now.until(state.due_at), state.engine.wants_disk())
+        });
+        if wants_disk {
+            self.disk.notify_one();
+        }
+        sleep
     }
 
     /// Connections see the new count before a grant that follows from a deadline, because they
@@ -172,6 +237,11 @@ impl Shared {
         self.change(|state, now| state.engine.shut_down(now));
     }
 
+    /// Ends the sessions whose clients do not read, after [`Self::shut_down`]. Returns how many.
+    pub(crate) fn abandon_unread(&self) -> usize {
+        self.change(|state, _| state.engine.abandon_unread())
+    }
+
     pub(crate) fn wanted(&self) -> Option<Persisted> {
         self.lock().engine.wanted()
     }
@@ -180,10 +250,9 @@ impl Shared {
         self.change(|state, _| state.engine.set_durability(durability));
     }
 
-    /// What a successor has to know. Called when this run grants nothing more.
-    pub(crate) fn final_state(&self) -> (Persisted, Duration) {
-        let state = self.lock();
-        state.engine.final_state(self.clock.now())
+    /// Takes the grants out for a successor. `None` on a cluster node.
+    pub(crate) fn take_final_state(&self) -> Option<FinalState> {
+        self.change(|state, now| state.engine.take_final_state(now))
     }
 
     pub(crate) fn counters(&self) -> Counters {
@@ -196,12 +265,20 @@ impl Shared {
         state.engine.time_to_active(self.clock.now())
     }
 
+    /// While the state directory cannot be written: the longest lease that is granted.
+    pub(crate) fn lease_limit(&self) -> Option<u8> {
+        self.lock().engine.lease_limit()
+    }
+
     /// Calls the engine of a cluster node. `None` on a single server.
     pub(crate) fn cluster<T>(
         &self,
         change: impl FnOnce(&mut Engine<Replicated>, Instant) -> T,
     ) -> Option<T> {
-        self.change(|state, now| state.engine.cluster().map(|engine| change(engine, now)))
+        self.change(|state, now| {
+            state.engine.set_memory_left(memory::left_for_locks_bytes());
+            state.engine.cluster().map(|engine| change(engine, now))
+        })
     }
 
     #[inline]
@@ -214,6 +291,9 @@ impl Shared {
             }
             if engine.has_snapshots() {
                 self.snapshots_ready.notify_one();
+            }
+            if engine.exit().is_some() {
+                self.exit.notify_one();
             }
         }
     }
@@ -292,7 +372,7 @@ mod tests {
         let engine = Engine::new(&EngineSettings {
             connection_count_max: 2,
             in_flight_count_max: 1,
-            table: TableLimits { key_count_max: 10_000, waiters_per_key_max: 1 },
+            table: TableLimits { key_count_max: 100_000, waiters_per_key_max: 1 },
             hash_seed: [7; 16],
             token_floor: 1,
             persisted: Persisted::UNLIMITED,
@@ -343,13 +423,14 @@ mod tests {
     #[test]
     fn a_backlog_of_timeouts_is_not_a_process_pause() {
         let mut state = begun();
-        let frames: Vec<u8> = (2..20 * DUE_COUNT_PER_TURN_MAX as u64).flat_map(acquire).collect();
+        let frames: Vec<u8> = (2..60 * DUE_COUNT_PER_TURN_MAX as u64).flat_map(acquire).collect();
         turn(&mut state, &frames);
         state.engine.drain_woken();
-        for milliseconds in (1_200..3_000).step_by(400) {
+        let frame = FRAME_TIME_MAX.as_millis() as u64;
+        for milliseconds in (1_200..frame).step_by(400) {
             assert!(!is_woken_at(&mut state, milliseconds));
         }
         assert!(state.due_at < after(1_201), "leases are still due");
-        assert!(is_woken_at(&mut state, 3_000));
+        assert!(is_woken_at(&mut state, frame));
     }
 }

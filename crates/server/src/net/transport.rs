@@ -1,7 +1,7 @@
 //! A client's byte stream, plain or over TLS.
 
 use super::socket::Socket;
-use crate::limits::TLS_RECORD_SIZE_BYTES_MAX;
+use crate::limits::{TLS_RECORD_PART_SIZE_BYTES_MIN, TLS_RECORD_SIZE_BYTES_MAX};
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -19,11 +19,14 @@ pub(crate) struct Tls {
     stream: TlsStream<Socket>,
     /// Plaintext size of the record that the socket has not taken completely, 0 if there is none.
     record_size_bytes: usize,
+    /// What the socket had received when the last complete record was read.
+    complete_bytes: u64,
 }
 
 impl Transport {
     pub(crate) fn tls(stream: TlsStream<Socket>) -> Self {
-        Self::Tls(Box::new(Tls { stream, record_size_bytes: 0 }))
+        let complete_bytes = stream.get_ref().0.received_bytes();
+        Self::Tls(Box::new(Tls { stream, record_size_bytes: 0, complete_bytes }))
     }
 
     /// Returns the size of the input, 0 at its end.
@@ -34,7 +37,17 @@ impl Transport {
     ) -> Poll<io::Result<usize>> {
         let mut buffer = ReadBuf::new(buffer);
         ready!(self.stream().poll_read(cx, &mut buffer))?;
+        if let Self::Tls(tls) = self {
+            tls.complete_bytes = tls.stream.get_ref().0.received_bytes();
+        }
         Poll::Ready(Ok(buffer.filled().len()))
+    }
+
+    /// Whether a large part of a TLS record has arrived, which takes memory until the rest arrives.
+    pub(crate) fn has_large_part(&self) -> bool {
+        let Self::Tls(tls) = self else { return false };
+        let size = tls.stream.get_ref().0.received_bytes() - tls.complete_bytes;
+        size >= TLS_RECORD_PART_SIZE_BYTES_MIN
     }
 
     /// Writes `bytes`, which must start with those that the previous call did not report. The

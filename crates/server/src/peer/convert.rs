@@ -5,9 +5,16 @@ use super::limits::{
     ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
-use super::message::{PeerMessage, PeerStatus};
+use super::message::{
+    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, MemberReport, Orphan,
+    PeerMessage, PeerStatus,
+};
 use super::scan;
 use super::wire::{self, kind};
+use crate::limits::EARLIER_PROCESS_COUNT_MAX;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Owner, SessionId};
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 use ticketing_raft_log::{
     Body, Entry, Membership, MembershipChange, Message, NodeId, Payload, SnapshotMeta, VoteKind,
@@ -46,15 +53,21 @@ pub(crate) fn encode_frame(frame_kind: u8, payload: &impl prost::Message, out: &
 /// connection; see [`snapshot_head`].
 pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
     match message {
-        PeerMessage::Admitted { group, node } => {
-            encode_frame(kind::ADMITTED, &wire::Admitted { group, node: node.get() }, out);
+        PeerMessage::Admitted { group, node, token_floor } => {
+            let admitted = wire::Admitted { group, node: node.get(), token_floor };
+            encode_frame(kind::ADMITTED, &admitted, out);
         }
-        PeerMessage::Commit { round, incarnations } => {
-            encode_frame(kind::COMMIT, &wire::BootstrapRound { round, incarnations }, out);
+        PeerMessage::Commit { round, incarnations, beginning } => {
+            encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, beginning), out);
+        }
+        PeerMessage::GoesOn { group, node, earlier } => {
+            let node = node.get();
+            let status = wire::Status { group, node, earlier, ..wire::Status::default() };
+            encode_frame(kind::STATUS, &status, out);
         }
         PeerMessage::Join => encode_frame(kind::JOIN, &wire::Empty {}, out),
-        PeerMessage::Prepare { round, incarnations } => {
-            encode_frame(kind::PREPARE, &wire::BootstrapRound { round, incarnations }, out);
+        PeerMessage::Prepare { round, incarnations, beginning } => {
+            encode_frame(kind::PREPARE, &round_to_wire(round, incarnations, beginning), out);
         }
         PeerMessage::Promise { round } => {
             encode_frame(kind::PROMISE, &wire::Promise { round }, out);
@@ -67,6 +80,7 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
         PeerMessage::Removed { node } => {
             encode_frame(kind::REMOVED, &wire::Removed { node: node.get() }, out);
         }
+        PeerMessage::Report(report) => encode_frame(kind::STATUS, &report_to_wire(&report), out),
         PeerMessage::Status(status) => encode_frame(kind::STATUS, &status_to_wire(status), out),
     }
 }
@@ -75,20 +89,20 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
 pub(crate) fn decode(frame_kind: u8, payload: bytes::Bytes) -> Result<PeerMessage, PeerFault> {
     Ok(match frame_kind {
         kind::ADMITTED => {
-            let wire::Admitted { group, node } = read(payload)?;
-            PeerMessage::Admitted { group, node: node_id(node)? }
+            let wire::Admitted { group, node, token_floor } = read(payload)?;
+            PeerMessage::Admitted { group, node: node_id(node)?, token_floor }
         }
         kind::COMMIT => {
-            let wire::BootstrapRound { round, incarnations } = bootstrap_round(payload)?;
-            PeerMessage::Commit { round, incarnations }
+            let (round, incarnations, beginning) = bootstrap_round(payload)?;
+            PeerMessage::Commit { round, incarnations, beginning }
         }
         kind::JOIN => {
             let wire::Empty {} = read(payload)?;
             PeerMessage::Join
         }
         kind::PREPARE => {
-            let wire::BootstrapRound { round, incarnations } = bootstrap_round(payload)?;
-            PeerMessage::Prepare { round, incarnations }
+            let (round, incarnations, beginning) = bootstrap_round(payload)?;
+            PeerMessage::Prepare { round, incarnations, beginning }
         }
         kind::PROMISE => PeerMessage::Promise { round: read::<wire::Promise>(payload)?.round },
         kind::RAFT => {
@@ -101,7 +115,7 @@ pub(crate) fn decode(frame_kind: u8, payload: bytes::Bytes) -> Result<PeerMessag
         kind::REMOVED => {
             PeerMessage::Removed { node: node_id(read::<wire::Removed>(payload)?.node)? }
         }
-        kind::STATUS => PeerMessage::Status(status_from_wire(&read(payload)?)?),
+        kind::STATUS => status_from_wire(read(payload)?)?,
         _ => return Err(PeerFault::Type),
     })
 }
@@ -110,45 +124,166 @@ pub(crate) fn read<M: prost::Message + Default>(payload: bytes::Bytes) -> Result
     M::decode(payload).map_err(|_| PeerFault::Payload)
 }
 
-fn node_id(number: u64) -> Result<NodeId, PeerFault> {
+pub(crate) fn node_id(number: u64) -> Result<NodeId, PeerFault> {
     NodeId::from_u64(number).ok_or(PeerFault::Payload)
+}
+
+/// Converts a list with at most one node for each slot.
+pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
+    if list.len() > SLOT_COUNT_MAX {
+        return Err(PeerFault::Payload);
+    }
+    list.iter().map(|number| node_id(*number)).collect()
 }
 
 fn status_to_wire(status: PeerStatus) -> wire::Status {
     match status {
-        PeerStatus::Fresh { may_bootstrap } => {
-            wire::Status { may_bootstrap, ..wire::Status::default() }
+        PeerStatus::Fresh(FreshStatus { may_bootstrap, may_begin_again, record }) => {
+            let LifeRecord { token_floor, leases } = record.unwrap_or_default();
+            wire::Status {
+                may_bootstrap,
+                may_begin_again,
+                token_floor,
+                joined: leases.joined,
+                lease_seconds_max: leases.seconds_max.into(),
+                ..wire::Status::default()
+            }
         }
         PeerStatus::Member { group, node, leader_slot } => wire::Status {
-            may_bootstrap: false,
             group,
             node: node.get(),
             leader_slot: leader_slot.map(u32::from),
+            ..wire::Status::default()
         },
     }
 }
 
-fn status_from_wire(status: &wire::Status) -> Result<PeerStatus, PeerFault> {
-    if status.node == 0 {
-        return Ok(PeerStatus::Fresh { may_bootstrap: status.may_bootstrap });
+fn report_to_wire(report: &MemberReport) -> wire::Status {
+    let MemberReport { group, node, leader_slot, checksum, .. } = *report;
+    let MemberReport { question, answer, room_bytes, .. } = *report;
+    let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
+    let orphans = report.orphans.iter().map(orphan_to_wire).collect();
+    let clients = report.clients.iter().map(client_to_wire).collect();
+    let report = wire::Report {
+        index,
+        history,
+        orphans,
+        question,
+        answer,
+        room_bytes,
+        clients,
+        lease_demand: report.lease_demand.map(limit_to_wire),
+        lease_confirmation: report.lease_confirmation.map(limit_to_wire),
+    };
+    let report = Some(report);
+    wire::Status { report, ..status_to_wire(PeerStatus::Member { group, node, leader_slot }) }
+}
+
+fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
+    let wire::Status { group, node, leader_slot, earlier, report, .. } = status;
+    if node == 0 {
+        let seconds_max = lease_seconds(status.lease_seconds_max)?;
+        let leases = LeaseRecord { joined: status.joined, seconds_max };
+        let record = LifeRecord { token_floor: status.token_floor, leases };
+        let fresh = FreshStatus {
+            may_bootstrap: status.may_bootstrap,
+            may_begin_again: status.may_begin_again,
+            record: Some(record).filter(|record| record.token_floor > 0),
+        };
+        return Ok(PeerMessage::Status(PeerStatus::Fresh(fresh)));
+    }
+    let node = node_id(node)?;
+    if !earlier.is_empty() {
+        let is_taken = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
+        let goes_on = PeerMessage::GoesOn { group, node, earlier };
+        return if is_taken { Ok(goes_on) } else { Err(PeerFault::Payload) };
     }
     let slot = |slot: u32| {
         let slot = u8::try_from(slot).ok().filter(|slot| usize::from(*slot) < SLOT_COUNT_MAX);
         slot.ok_or(PeerFault::Payload)
     };
-    Ok(PeerStatus::Member {
-        group: status.group,
-        node: node_id(status.node)?,
-        leader_slot: status.leader_slot.map(slot).transpose()?,
-    })
+    let leader_slot = leader_slot.map(slot).transpose()?;
+    let Some(report) = report else {
+        return Ok(PeerMessage::Status(PeerStatus::Member { group, node, leader_slot }));
+    };
+    let wire::Report { index, history, orphans, question, answer, room_bytes, clients, .. } =
+        report;
+    Ok(PeerMessage::Report(MemberReport {
+        group,
+        node,
+        leader_slot,
+        checksum: (index > 0).then_some(Checksum { index, history }),
+        orphans: orphans.iter().map(orphan_from_wire).collect::<Result<_, _>>()?,
+        question,
+        answer,
+        room_bytes,
+        clients: clients.iter().map(client_from_wire).collect::<Result<_, _>>()?,
+        lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
+        lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
+    }))
 }
 
-fn bootstrap_round(payload: bytes::Bytes) -> Result<wire::BootstrapRound, PeerFault> {
-    let round: wire::BootstrapRound = read(payload)?;
-    if round.incarnations.len() > SLOT_COUNT_MAX {
+fn limit_to_wire(LeaseLimit { term, number, seconds, joined }: LeaseLimit) -> wire::LeaseLimit {
+    wire::LeaseLimit { term, number, seconds: seconds.into(), joined }
+}
+
+fn limit_from_wire(limit: wire::LeaseLimit) -> Result<LeaseLimit, PeerFault> {
+    let wire::LeaseLimit { term, number, seconds, joined } = limit;
+    Ok(LeaseLimit { term, number, seconds: lease_seconds(seconds)?, joined })
+}
+
+fn client_to_wire((session, address): &(SessionId, SocketAddr)) -> wire::Client {
+    let ip = match address.ip() {
+        IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+        IpAddr::V6(ip) => ip,
+    };
+    let address_bytes = bytes::Bytes::copy_from_slice(&ip.octets());
+    wire::Client { session: session.get(), address: address_bytes, port: address.port().into() }
+}
+
+fn client_from_wire(client: &wire::Client) -> Result<(SessionId, SocketAddr), PeerFault> {
+    let ip: [u8; 16] = client.address[..].try_into().map_err(|_| PeerFault::Payload)?;
+    let port = u16::try_from(client.port).map_err(|_| PeerFault::Payload)?;
+    let address = SocketAddr::new(Ipv6Addr::from(ip).to_canonical(), port);
+    Ok((SessionId::from_u64(client.session), address))
+}
+
+fn orphan_to_wire(orphan: &Orphan) -> wire::Orphan {
+    let Orphan { owner: Owner { session, request_id }, token } = *orphan;
+    wire::Orphan { session: session.get(), request_id, token }
+}
+
+fn orphan_from_wire(orphan: &wire::Orphan) -> Result<Orphan, PeerFault> {
+    let wire::Orphan { session, request_id, token } = *orphan;
+    if request_id == 0 {
         return Err(PeerFault::Payload);
     }
-    Ok(round)
+    let owner = Owner { session: SessionId::from_u64(session), request_id };
+    Ok(Orphan { owner, token })
+}
+
+fn round_to_wire(
+    round: u64,
+    incarnations: Vec<u64>,
+    Beginning { token_floor, old_lease_seconds }: Beginning,
+) -> wire::BootstrapRound {
+    let old_lease_seconds = old_lease_seconds.into();
+    wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds }
+}
+
+fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
+    let lease = u8::try_from(number).ok().filter(|lease| *lease <= LEASE_SECONDS_MAX);
+    lease.ok_or(PeerFault::Payload)
+}
+
+fn bootstrap_round(payload: bytes::Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
+    let wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds } =
+        read(payload)?;
+    let old_lease_seconds = lease_seconds(old_lease_seconds)?;
+    if incarnations.len() > SLOT_COUNT_MAX {
+        return Err(PeerFault::Payload);
+    }
+    Ok((round, incarnations, Beginning { token_floor, old_lease_seconds }))
 }
 
 fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
@@ -162,7 +297,9 @@ fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
             let refused = wire::AppendRefused { index, hint_index, hint_term, commit };
             wire::Body::AppendRefused(refused)
         }
-        Body::Heartbeat { commit } => wire::Body::Heartbeat(wire::CommitOnly { commit }),
+        Body::Heartbeat { commit, unneeded } => {
+            wire::Body::Heartbeat(wire::Heartbeat { commit, unneeded })
+        }
         Body::HeartbeatReply { commit } => wire::Body::HeartbeatReply(wire::CommitOnly { commit }),
         Body::Snapshot { .. } => return None,
         Body::TimeoutNow => wire::Body::TimeoutNow(wire::Empty {}),
@@ -195,7 +332,9 @@ fn raft_from_wire(raft: wire::Raft) -> Result<Message, PeerFault> {
             let wire::AppendRefused { index, hint_index, hint_term, commit } = refused;
             Body::AppendRefused { index, hint_index, hint_term, commit }
         }
-        wire::Body::Heartbeat(wire::CommitOnly { commit }) => Body::Heartbeat { commit },
+        wire::Body::Heartbeat(wire::Heartbeat { commit, unneeded }) => {
+            Body::Heartbeat { commit, unneeded }
+        }
         wire::Body::HeartbeatReply(wire::CommitOnly { commit }) => Body::HeartbeatReply { commit },
         wire::Body::TimeoutNow(wire::Empty {}) => Body::TimeoutNow,
         wire::Body::Vote(vote) => {
@@ -228,7 +367,7 @@ const fn vote_kind_from_wire(kind: u32) -> Result<VoteKind, PeerFault> {
     }
 }
 
-fn entry_to_wire(entry: Entry) -> wire::Entry {
+pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
     let Entry { index, term, payload } = entry;
     match payload {
         Payload::Data(data) => wire::Entry { index, term, data, change: None },
@@ -239,7 +378,7 @@ fn entry_to_wire(entry: Entry) -> wire::Entry {
     }
 }
 
-fn entry_from_wire(entry: wire::Entry) -> Result<Entry, PeerFault> {
+pub(crate) fn entry_from_wire(entry: wire::Entry) -> Result<Entry, PeerFault> {
     let payload = match entry.change {
         None => Payload::Data(entry.data),
         Some(change) if entry.data.is_empty() => Payload::Membership(change_from_wire(&change)?),
@@ -294,16 +433,10 @@ pub(crate) fn snapshot_head(
 
 /// The Raft message that a snapshot connection starts with. The state is still empty.
 pub(crate) fn snapshot_message(head: &wire::SnapshotHead) -> Result<Message, PeerFault> {
-    let ids = |list: &[u64]| {
-        if list.len() > SLOT_COUNT_MAX {
-            return Err(PeerFault::Payload);
-        }
-        list.iter().map(|number| node_id(*number)).collect::<Result<Vec<_>, _>>()
-    };
     let membership = Membership {
-        voters: ids(&head.voters)?,
-        outgoing: ids(&head.outgoing)?,
-        learners: ids(&head.learners)?,
+        voters: node_ids(&head.voters)?,
+        outgoing: node_ids(&head.outgoing)?,
+        learners: node_ids(&head.learners)?,
         generations: head.generations.clone().try_into().map_err(|_| PeerFault::Payload)?,
     };
     let meta = SnapshotMeta { index: head.index, term: head.index_term, membership };

@@ -5,7 +5,7 @@ use super::convert::{decode, decode_head, encode, encode_frame, snapshot_head};
 use super::fault::PeerFault;
 use super::hello::{AcceptorHello, DialerHello, PEER_VERSION, PeerProcess};
 use super::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
-use super::message::PeerMessage;
+use super::message::{Beginning, PeerMessage};
 use super::wire::kind;
 use crate::cluster::bootstrap::{BootstrapSettings, later};
 use crate::cluster::replicated::{NodeSettings, Replicated};
@@ -89,13 +89,16 @@ impl Node {
             incarnation: INCARNATIONS[usize::from(SLOT)],
             bootstrap_until: later(Instant::from_nanos(0), Duration::from_secs(60)),
             was_member: false,
+            has_directory: false,
+            record: None,
+            again_from: Instant::from_nanos(0),
+            unix_milliseconds_at_zero: 1_700_000_000_000,
         };
         let settings = NodeSettings {
             bootstrap,
             table: TableLimits { key_count_max: 100, waiters_per_key_max: 10 },
             hash_seed: [7; 16],
             seed: 1,
-            unix_milliseconds_at_zero: 1_700_000_000_000,
         };
         let now = Instant::from_nanos(0);
         let engine = Engine::over(Replicated::new(settings, now), 1, 1);
@@ -106,15 +109,17 @@ impl Node {
             let process = PeerProcess { incarnation, version: PEER_VERSION };
             node.engine.set_link(slot, Some(process));
         }
+        let beginning = Beginning::default();
         let first: &[PeerMessage] = match start_state % 3 {
             0 => &[],
             1 => &[
-                PeerMessage::Prepare { round: GROUP, incarnations: INCARNATIONS.into() },
-                PeerMessage::Commit { round: GROUP, incarnations: INCARNATIONS.into() },
+                PeerMessage::Prepare { round: GROUP, incarnations: INCARNATIONS.into(), beginning },
+                PeerMessage::Commit { round: GROUP, incarnations: INCARNATIONS.into(), beginning },
             ],
             _ => &[PeerMessage::Admitted {
                 group: GROUP,
                 node: NodeId::new(3, SLOT).expect("a slot of the cluster"),
+                token_floor: 0,
             }],
         };
         for message in first {

@@ -1,6 +1,6 @@
 //! Limits of the peer protocol, with their units.
 
-use crate::limits::DESCRIPTOR_RESERVE_COUNT;
+use crate::limits::{DESCRIPTOR_RESERVE_COUNT, EARLIER_PROCESS_COUNT_MAX};
 use std::time::Duration;
 use ticketing_raft_log::limits::{
     APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, ENTRY_SIZE_BYTES_MAX,
@@ -17,6 +17,18 @@ const _: () = {
 };
 /// Largest payload of all other messages. They hold a few numbers per slot.
 pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
+/// Most orphans in one report.
+pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
+// Each takes at most 34 bytes, and the rest of the report less than 100.
+const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
+/// Most clients in one report.
+pub(crate) const CLIENTS_PER_REPORT_MAX: usize = 24;
+// Each takes at most 33 bytes.
+const _: () = assert!(CLIENTS_PER_REPORT_MAX * 33 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
+/// Most reports with clients that a leader sends at a time. 16,384 clients have their turn within
+/// 45 s.
+pub(crate) const CLIENT_REPORT_COUNT: usize = 8;
+const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 32 <= SMALL_FRAME_SIZE_BYTES_MAX);
 /// Payload size of a snapshot chunk.
 pub(crate) const CHUNK_SIZE_BYTES: usize = 256 << 10;
 /// Largest snapshot that a node accepts.

@@ -9,10 +9,15 @@ use super::limits::{
     ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
-use super::message::{PeerMessage, PeerStatus};
+use super::message::{
+    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, MemberReport, Orphan,
+    PeerMessage, PeerStatus,
+};
 use super::wire::kind;
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use ticketing_lock_core::{Owner, SessionId};
 use ticketing_raft_log::{
     Body, Entry, Membership, MembershipChange, Message, NodeId, Payload, SnapshotMeta, VoteKind,
 };
@@ -40,6 +45,51 @@ fn raft(body: Body) -> PeerMessage {
     PeerMessage::Raft { group: 0x0102_0304_0506_0708, message }
 }
 
+fn begins_again(leases: LeaseRecord) -> PeerMessage {
+    let record = Some(LifeRecord { token_floor: 6, leases });
+    let fresh = FreshStatus { may_begin_again: true, record, ..FreshStatus::default() };
+    PeerMessage::Status(PeerStatus::Fresh(fresh))
+}
+
+/// A report as each member sends it, and one with clients of a leader.
+fn reports() -> (MemberReport, MemberReport) {
+    let session = SessionId::from_u64(9);
+    let report = MemberReport {
+        group: 5,
+        node: node(1, 1),
+        leader_slot: Some(2),
+        checksum: Some(Checksum { index: 512, history: u64::MAX }),
+        orphans: vec![Orphan { owner: Owner { session, request_id: 300 }, token: 7 }],
+        question: 3,
+        answer: u64::MAX,
+        room_bytes: Some(300),
+        clients: Vec::new(),
+        lease_demand: None,
+        lease_confirmation: None,
+    };
+    let addresses = [SocketAddr::from(([192, 0, 2, 1], 5_000)), SocketAddr::from(([9; 16], 1))];
+    let clients = MemberReport {
+        checksum: None,
+        orphans: Vec::new(),
+        question: 0,
+        answer: 0,
+        room_bytes: None,
+        clients: addresses.map(|address| (session, address)).into(),
+        ..report.clone()
+    };
+    (report, clients)
+}
+
+fn lease_report() -> PeerMessage {
+    let demand = LeaseLimit { term: 9, number: 300, seconds: 250, joined: 8 };
+    PeerMessage::Report(MemberReport {
+        clients: Vec::new(),
+        lease_demand: Some(demand),
+        lease_confirmation: Some(LeaseLimit { seconds: 30, ..demand }),
+        ..reports().1
+    })
+}
+
 fn messages() -> Vec<(&'static str, PeerMessage)> {
     let data = Payload::Data(Bytes::from_static(b"entry"));
     let replace = MembershipChange::Replace { old: node(1, 0), new: node(2, 0) };
@@ -48,17 +98,28 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         Entry { index: 9, term: 9, payload: Payload::Membership(replace) },
     ];
     let member = PeerStatus::Member { group: 5, node: node(1, 1), leader_slot: Some(0) };
+    let (report, clients) = reports();
+    let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
+    let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
+    let first = Beginning::default();
+    let again = Beginning { token_floor: 7, old_lease_seconds: 250 };
     let pre_vote =
         Body::Vote { kind: VoteKind::Pre, last_index: 8, last_term: 7, commit: 6, commit_term: 5 };
     let vote = Body::VoteReply { kind: VoteKind::Real, granted: true, commit: 0, commit_term: 0 };
     vec![
-        ("peer-003-admitted", PeerMessage::Admitted { group: 5, node: node(2, 0) }),
-        ("peer-004-commit", PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3] }),
+        ("peer-003-admitted", PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor: 0 }),
+        (
+            "peer-004-commit",
+            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: first },
+        ),
         ("peer-005-join", PeerMessage::Join),
-        ("peer-006-prepare", PeerMessage::Prepare { round: u64::MAX, incarnations: vec![1, 2, 3] }),
+        (
+            "peer-006-prepare",
+            PeerMessage::Prepare { round: u64::MAX, incarnations: vec![1, 2, 3], beginning: first },
+        ),
         ("peer-007-promise", PeerMessage::Promise { round: u64::MAX }),
         ("peer-008-removed", PeerMessage::Removed { node: node(1, 4) }),
-        ("peer-009-status-fresh", PeerMessage::Status(PeerStatus::Fresh { may_bootstrap: true })),
+        ("peer-009-status-fresh", PeerMessage::Status(PeerStatus::Fresh(fresh))),
         ("peer-010-status-member", PeerMessage::Status(member)),
         (
             "peer-011-append",
@@ -69,11 +130,25 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
             "peer-013-append-refused",
             raft(Body::AppendRefused { index: 9, hint_index: 4, hint_term: 2, commit: 1 }),
         ),
-        ("peer-014-heartbeat", raft(Body::Heartbeat { commit: 0 })),
+        ("peer-014-heartbeat", raft(Body::Heartbeat { commit: 0, unneeded: 0 })),
         ("peer-015-heartbeat-reply", raft(Body::HeartbeatReply { commit: 128 })),
         ("peer-016-time-out-now", raft(Body::TimeoutNow)),
         ("peer-017-pre-vote", raft(pre_vote)),
         ("peer-018-vote-reply", raft(vote)),
+        ("peer-021-report", PeerMessage::Report(report)),
+        ("peer-026-report-clients", PeerMessage::Report(clients)),
+        ("peer-028-report-leases", lease_report()),
+        ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),
+        ("peer-024-status-begins-again", begins_again(unknown)),
+        ("peer-027-status-knows-leases", begins_again(known)),
+        (
+            "peer-025-commit-again",
+            PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: again },
+        ),
+        (
+            "peer-023-status-goes-on",
+            PeerMessage::GoesOn { group: 5, node: node(1, 1), earlier: vec![1, 2, 3] },
+        ),
     ]
 }
 

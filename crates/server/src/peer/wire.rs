@@ -22,6 +22,8 @@ pub(crate) struct Admitted {
     pub(crate) group: u64,
     #[prost(uint64, tag = "2")]
     pub(crate) node: u64,
+    #[prost(fixed64, tag = "3")]
+    pub(crate) token_floor: u64,
 }
 
 /// The payload of `Commit` and `Prepare`.
@@ -31,6 +33,10 @@ pub(crate) struct BootstrapRound {
     pub(crate) round: u64,
     #[prost(fixed64, repeated, tag = "2")]
     pub(crate) incarnations: Vec<u64>,
+    #[prost(fixed64, tag = "3")]
+    pub(crate) token_floor: u64,
+    #[prost(uint32, tag = "4")]
+    pub(crate) old_lease_seconds: u32,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -45,7 +51,7 @@ pub(crate) struct Removed {
     pub(crate) node: u64,
 }
 
-/// A fresh process has node 0.
+/// A fresh process has node 0. Members that do not know reports ignore that field.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Status {
     #[prost(bool, tag = "1")]
@@ -56,6 +62,78 @@ pub(crate) struct Status {
     pub(crate) node: u64,
     #[prost(uint32, optional, tag = "4")]
     pub(crate) leader_slot: Option<u32>,
+    /// The processes from which a stopped member goes on.
+    #[prost(fixed64, repeated, tag = "5")]
+    pub(crate) earlier: Vec<u64>,
+    #[prost(bool, tag = "6")]
+    pub(crate) may_begin_again: bool,
+    /// 0 if there is none.
+    #[prost(fixed64, tag = "7")]
+    pub(crate) token_floor: u64,
+    #[prost(message, optional, tag = "8")]
+    pub(crate) report: Option<Report>,
+    /// The processes that had joined, and the longest lease of the slot. 0 if not known.
+    #[prost(fixed64, tag = "9")]
+    pub(crate) joined: u64,
+    #[prost(uint32, tag = "10")]
+    pub(crate) lease_seconds_max: u32,
+}
+
+/// What a member adds to its status for the other members.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Report {
+    /// 0 if there is no checksum.
+    #[prost(uint64, tag = "1")]
+    pub(crate) index: u64,
+    #[prost(fixed64, tag = "2")]
+    pub(crate) history: u64,
+    #[prost(message, repeated, tag = "3")]
+    pub(crate) orphans: Vec<Orphan>,
+    #[prost(fixed64, tag = "4")]
+    pub(crate) question: u64,
+    #[prost(fixed64, tag = "5")]
+    pub(crate) answer: u64,
+    #[prost(uint64, optional, tag = "6")]
+    pub(crate) room_bytes: Option<u64>,
+    #[prost(message, repeated, tag = "7")]
+    pub(crate) clients: Vec<Client>,
+    #[prost(message, optional, tag = "8")]
+    pub(crate) lease_demand: Option<LeaseLimit>,
+    #[prost(message, optional, tag = "9")]
+    pub(crate) lease_confirmation: Option<LeaseLimit>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct LeaseLimit {
+    #[prost(uint64, tag = "1")]
+    pub(crate) term: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) number: u64,
+    #[prost(uint32, tag = "3")]
+    pub(crate) seconds: u32,
+    #[prost(fixed64, tag = "4")]
+    pub(crate) joined: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Client {
+    #[prost(fixed64, tag = "1")]
+    pub(crate) session: u64,
+    /// An IPv6 address, or an IPv4 address mapped to one.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) address: Bytes,
+    #[prost(uint32, tag = "3")]
+    pub(crate) port: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct Orphan {
+    #[prost(fixed64, tag = "1")]
+    pub(crate) session: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) request_id: u64,
+    #[prost(fixed64, tag = "3")]
+    pub(crate) token: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -81,7 +159,7 @@ pub(crate) enum Body {
     #[prost(message, tag = "7")]
     AppendRefused(AppendRefused),
     #[prost(message, tag = "8")]
-    Heartbeat(CommitOnly),
+    Heartbeat(Heartbeat),
     #[prost(message, tag = "9")]
     HeartbeatReply(CommitOnly),
     #[prost(message, tag = "10")]
@@ -147,6 +225,14 @@ pub(crate) struct AppendRefused {
     pub(crate) hint_term: u64,
     #[prost(uint64, tag = "4")]
     pub(crate) commit: u64,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct Heartbeat {
+    #[prost(uint64, tag = "1")]
+    pub(crate) commit: u64,
+    #[prost(uint64, tag = "2")]
+    pub(crate) unneeded: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -1,5 +1,6 @@
 //! Tests of the server through its sockets and its command line.
 
+mod certificate;
 mod process;
 mod sockets;
 mod support;

@@ -1,6 +1,6 @@
-//! A majority of processes is restarted without state, which ends the cluster permanently.
+//! A majority of processes crashes. Without most state directories, this ends the identity.
 
-use super::{LOAD_TIME, started};
+use super::started;
 use crate::chaos::Plan;
 use crate::chaos::cluster::Cluster;
 use crate::chaos::workload::Workload;
@@ -22,10 +22,11 @@ pub(super) fn lost_majority(server: &Path, _: Plan) -> Result<String, String> {
     let (mut cluster, workload) = started(server, 3)?;
     let lost = [1, 2];
     for _ in 0..RESTART_COUNT {
-        restart(&mut cluster, &lost)?;
+        cluster.crash(&lost, &[])?;
         check_silence(&workload)?;
     }
-    for slot in lost {
+    cluster.wait_for_log(0, "a majority of the nodes is missing")?;
+    for slot in 0..3 {
         cluster.wait_for_log(slot, "this identity is over")?;
     }
     finish(&cluster, workload)
@@ -41,17 +42,23 @@ pub(super) fn lost_all_late(server: &Path, _: Plan) -> Result<String, String> {
     lose_all(&mut cluster, workload, "bootstrap window is over")
 }
 
-pub(super) fn lost_all_marked(server: &Path, _: Plan) -> Result<String, String> {
+/// The one directory that is left may have missed leases and tokens.
+pub(super) fn lost_two_directories(server: &Path, _: Plan) -> Result<String, String> {
     let mut cluster = Cluster::new(server, 3)?;
     cluster.keep_state();
     cluster.start_all()?;
     let workload = Workload::start(&cluster);
-    sleep(LOAD_TIME);
-    lose_all(&mut cluster, workload, "TICKETING_STATE_DIR shows that this slot was a member")
+    workload.wait_for_grant()?;
+    cluster.crash(&[0, 1, 2], &[0, 2])?;
+    check_silence(&workload)?;
+    for slot in 0..3 {
+        cluster.wait_for_log(slot, "only 1 of the needed 2 state directories")?;
+    }
+    finish(&cluster, workload)
 }
 
 fn lose_all(cluster: &mut Cluster, workload: Workload, text: &str) -> Result<String, String> {
-    restart(cluster, &[0, 1, 2])?;
+    cluster.crash(&[0, 1, 2], &[])?;
     check_silence(&workload)?;
     for slot in 0..3 {
         let error = "ERROR ticketing_server::net::peers: no node has cluster state";
@@ -60,12 +67,6 @@ fn lose_all(cluster: &mut Cluster, workload: Workload, text: &str) -> Result<Str
         cluster.wait_for_log(slot, "`ticketing-server cluster new`")?;
     }
     finish(cluster, workload)
-}
-
-/// Kills all processes before it starts the first one again.
-fn restart(cluster: &mut Cluster, slots: &[usize]) -> Result<(), String> {
-    slots.iter().try_for_each(|slot| cluster.kill(*slot))?;
-    slots.iter().try_for_each(|slot| cluster.start(*slot))
 }
 
 fn check_silence(workload: &Workload) -> Result<(), String> {

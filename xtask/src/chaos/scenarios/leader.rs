@@ -1,11 +1,11 @@
 //! The leader is killed, stopped or suspended.
 
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin, started};
-use crate::chaos::Plan;
 use crate::chaos::client::Answer;
 use crate::chaos::cluster::Cluster;
 use crate::chaos::probe::Probe;
 use crate::chaos::workload::Workload;
+use crate::chaos::{Plan, stall};
 use crate::clock::now;
 use std::path::Path;
 use std::thread::sleep;
@@ -15,53 +15,89 @@ use std::time::{Duration, Instant};
 const GAP_MEDIAN_MAX: Duration = Duration::from_millis(500);
 /// Longest allowed time without a grant during a planned stop.
 const PLANNED_GAP_MAX: Duration = Duration::from_millis(200);
+/// How much longer a busy key may take: its holder has to release it at the next leader first.
+const BUSY_KEY_FACTOR: u32 = 2;
+/// A client that stands still for this long may miss the time in which a stopping node redirects.
+const STALL_TIME_MIN: Duration = Duration::from_millis(100);
 /// Time limit for the resumed leader to reply to earlier requests. It is much longer than needed,
 /// because the machine may be busy.
 const AWAKE_TIME_MAX: Duration = Duration::from_secs(20);
 
 pub(super) fn kill_leader(server: &Path, plan: Plan) -> Result<String, String> {
-    let (mut cluster, workload) = started(server, 3)?;
-    let mut gaps = Vec::new();
-    for _ in 0..plan.rounds {
-        let leader = cluster.leader(REJOIN_TIME_MAX)?;
+    let limits = [GAP_MEDIAN_MAX, GAP_MAX];
+    kill_leaders(Cluster::new(server, 3)?, plan, plan.rounds, LOAD_TIME, limits)
+}
+
+/// Kills the leader in each round, after a pause. The limits are the documented ones for the median
+/// and the longest time without a grant.
+pub(crate) fn kill_leaders(
+    mut cluster: Cluster,
+    plan: Plan,
+    rounds: usize,
+    pause: Duration,
+    limits: [Duration; 2],
+) -> Result<String, String> {
+    cluster.start_all()?;
+    let workload = Workload::start(&cluster);
+    let (mut free, mut busy) = (Vec::new(), Vec::new());
+    for _ in 0..rounds {
+        sleep(pause);
+        let leader = cluster.settled_leader()?;
         let from = now();
         cluster.kill(leader)?;
-        sleep(LOAD_TIME * 2);
-        gaps.push(workload.longest_gap(from));
-        rejoin(&mut cluster, leader)?;
         sleep(LOAD_TIME);
+        free.push(workload.longest_gap(from));
+        busy.push(workload.longest_busy_gap(from));
+        rejoin(&mut cluster, leader)?;
     }
     let outcome = finish(&cluster, workload)?;
-    let figures = check_gaps(gaps, plan.limit(GAP_MEDIAN_MAX), plan.limit(GAP_MAX))?;
-    Ok(format!("{figures}; {outcome}"))
+    let check = |name, gaps, factor: u32| {
+        let [median_max, max] = limits.map(|limit| plan.limit(limit * factor));
+        let named = |text| format!("{name} keys: {text}");
+        check_gaps(gaps, median_max, max).map(named).map_err(named)
+    };
+    Ok(format!("{}; {}; {outcome}", check("free", free, 1)?, check("busy", busy, BUSY_KEY_FACTOR)?))
 }
 
 pub(super) fn planned_stop(server: &Path, plan: Plan) -> Result<String, String> {
     let (mut cluster, workload) = started(server, 3)?;
     let mut gaps = Vec::new();
-    for round in 0..plan.rounds {
-        gaps.push(in_round(round, stop_leader(&mut cluster, &workload))?);
+    let mut spare_count = if plan.stall.is_zero() { 0 } else { plan.rounds };
+    while gaps.len() < plan.rounds {
+        let (stopped, stall) = stall::longest_during(|| stop_leader(&mut cluster, &workload));
+        match in_round(gaps.len(), stopped)? {
+            (gap, None) => gaps.push(gap),
+            (_, Some(failure)) if stall >= STALL_TIME_MIN && spare_count > 0 => {
+                println!("the machine stood still for {stall:.0?}; repeating after: {failure}");
+                spare_count -= 1;
+            }
+            (_, Some(failure)) => {
+                return in_round(gaps.len(), Err(format!("a request failed: {failure}")));
+            }
+        }
     }
     let outcome = finish(&cluster, workload)?;
     let max = plan.limit(PLANNED_GAP_MAX);
     Ok(format!("{}; {outcome}", check_gaps(gaps, max, max)?))
 }
 
-fn stop_leader(cluster: &mut Cluster, workload: &Workload) -> Result<Duration, String> {
-    let leader = cluster.leader(REJOIN_TIME_MAX)?;
+/// Returns the longest time without a grant, and the first request that failed.
+fn stop_leader(
+    cluster: &mut Cluster,
+    workload: &Workload,
+) -> Result<(Duration, Option<String>), String> {
+    let leader = cluster.settled_leader()?;
     let (from, failure_count) = (now(), workload.failures().len());
     let code = cluster.terminate(leader)?;
     sleep(LOAD_TIME);
     if code != Some(0) {
         return Err(format!("exit code {code:?}"));
     }
-    if let Some(failure) = workload.failures().get(failure_count) {
-        return Err(format!("a request failed in a planned stop of slot {leader}: {failure}"));
-    }
+    let failure = workload.failures().get(failure_count).cloned();
     let gap = workload.longest_gap(from);
     rejoin(cluster, leader)?;
     sleep(LOAD_TIME);
-    Ok(gap)
+    Ok((gap, failure))
 }
 
 /// The leader is suspended, another node takes over, and the old leader is resumed.
@@ -80,9 +116,7 @@ fn suspend(cluster: &Cluster, workload: &Workload, suspension: Duration) -> Resu
     cluster.signal(leader, "STOP")?;
     let stopped = now();
     sleep(suspension);
-    let before = workload.grant_count();
-    sleep(LOAD_TIME);
-    let is_serving = workload.grant_count() > before;
+    let is_serving = workload.wait_for_grant().is_ok();
     let resumed = now();
     cluster.signal(leader, "CONT")?;
     if !is_serving {

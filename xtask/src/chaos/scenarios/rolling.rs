@@ -1,6 +1,6 @@
 //! Every node is killed and replaced, one after another.
 
-use super::{GAP_MAX, LOAD_TIME, check_gaps, finish, in_round, rejoin, started};
+use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin, started};
 use crate::chaos::Plan;
 use crate::chaos::cluster::Cluster;
 use crate::chaos::status::Status;
@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
+use ticketing_test_servers::wait_until;
 
 pub(super) fn three(server: &Path, plan: Plan) -> Result<String, String> {
     rolling(server, 3, plan)
@@ -54,6 +55,11 @@ fn replace_all(
 
 /// Returns the generation of each slot's voter. Each slot must have exactly one.
 fn voters(cluster: &Cluster) -> Result<BTreeMap<usize, u32>, String> {
+    wait_until(REJOIN_TIME_MAX, || current_voters(cluster).is_ok());
+    current_voters(cluster)
+}
+
+fn current_voters(cluster: &Cluster) -> Result<BTreeMap<usize, u32>, String> {
     let slots = 0..cluster.slot_count();
     let leader = slots.map(|slot| cluster.status(slot)).find(|status| match status {
         Ok(Status { role, .. }) => role == "leader",

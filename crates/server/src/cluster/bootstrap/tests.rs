@@ -1,6 +1,9 @@
 //! Which rounds a process promises, depending on the messages it has received.
 
 use super::*;
+use crate::cluster::waiting::WaitReason;
+
+mod model;
 
 const NOW: Instant = Instant::from_nanos(1);
 /// The process under test, in the last slot.
@@ -15,6 +18,10 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
         incarnation: OWN,
         bootstrap_until: later(NOW, Duration::from_secs(900)),
         was_member: false,
+        has_directory: false,
+        record: None,
+        again_from: NOW,
+        unix_milliseconds_at_zero: 0,
     };
     let mut bootstrap = Bootstrap::new(settings, NOW);
     link_all(&mut bootstrap, round);
@@ -24,7 +31,10 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
 fn link_all(bootstrap: &mut Bootstrap, round: &[u64]) {
     for (slot, incarnation) in (0..).zip(&round[..round.len() - 1]) {
         bootstrap.set_link(slot, Some(*incarnation));
-        let status = PeerMessage::Status(PeerStatus::Fresh { may_bootstrap: true });
+        let status = PeerMessage::Status(PeerStatus::Fresh(FreshStatus {
+            may_bootstrap: true,
+            ..FreshStatus::default()
+        }));
         bootstrap.receive(
             slot,
             *incarnation,
@@ -39,7 +49,11 @@ fn link_all(bootstrap: &mut Bootstrap, round: &[u64]) {
 /// Whether the process promises a round that the first of `incarnations` coordinates.
 fn promises_round(bootstrap: &mut Bootstrap, round: u64, incarnations: &[u64]) -> bool {
     let mut actions = Vec::new();
-    let prepare = PeerMessage::Prepare { round, incarnations: incarnations.to_vec() };
+    let prepare = PeerMessage::Prepare {
+        round,
+        incarnations: incarnations.to_vec(),
+        beginning: Beginning::default(),
+    };
     bootstrap.receive(
         COORDINATOR_SLOT,
         incarnations[0],
@@ -81,7 +95,8 @@ fn no_round_is_promised_after_a_majority_of_the_first_round_was_replaced() {
         assert_eq!(bootstrap.waiting(NOW), WaitReason::MaybeBootstrapped);
         let mut actions = Vec::new();
         bootstrap.tick(NOW, &mut actions);
-        let status = PeerStatus::Fresh { may_bootstrap: false };
+        let status =
+            PeerStatus::Fresh(FreshStatus { may_begin_again: true, ..FreshStatus::default() });
         assert!(actions.contains(&Action::Send(0, PeerMessage::Status(status))));
     }
 }
@@ -110,4 +125,21 @@ fn only_rounds_of_the_linked_coordinator_that_name_this_process_are_promised() {
     assert!(!promises_round(&mut bootstrap, 4, &round), "no link to the coordinator");
     bootstrap.set_link(COORDINATOR_SLOT, Some(10));
     assert!(promises_round(&mut bootstrap, 5, &round));
+}
+
+/// The last process with its directory may still be granting locks on another machine.
+#[test]
+fn no_further_life_begins_before_every_process_is_ready_for_it() {
+    let round = [10, 11, OWN];
+    let mut bootstrap = bootstrap(&round);
+    let ready = later(NOW, Duration::from_secs(30));
+    bootstrap.settings.again_from = ready;
+    let beginning = Beginning { token_floor: 1, old_lease_seconds: 1 };
+    let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
+    for (now, is_promised) in [(NOW, false), (ready, true)] {
+        let (mut actions, own) = (Vec::new(), MemberState::default());
+        bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
+        assert_eq!(!actions.is_empty(), is_promised);
+        assert_eq!(bootstrap.own_status(now).may_begin_again, is_promised);
+    }
 }

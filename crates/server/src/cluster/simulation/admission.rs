@@ -2,7 +2,7 @@
 
 use super::world::Simulation;
 use crate::peer::hello::{PEER_VERSION, PeerProcess};
-use crate::peer::message::{PeerMessage, PeerStatus};
+use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_raft_log::NodeId;
 use ticketing_test_models::network::LinkState;
 
@@ -105,10 +105,19 @@ fn bootstraps_despite(to: u8, slot: u8, message: &PeerMessage) {
 
 #[test]
 fn a_misconfigured_process_does_not_prevent_bootstrap() {
-    let fresh = PeerMessage::Status(PeerStatus::Fresh { may_bootstrap: true });
-    let late = PeerMessage::Status(PeerStatus::Fresh { may_bootstrap: false });
-    let prepare =
-        PeerMessage::Prepare { round: MISCONFIGURED, incarnations: vec![MISCONFIGURED; 3] };
+    let fresh = PeerMessage::Status(PeerStatus::Fresh(FreshStatus {
+        may_bootstrap: true,
+        ..FreshStatus::default()
+    }));
+    let late = PeerMessage::Status(PeerStatus::Fresh(FreshStatus {
+        may_bootstrap: false,
+        ..FreshStatus::default()
+    }));
+    let prepare = PeerMessage::Prepare {
+        round: MISCONFIGURED,
+        incarnations: vec![MISCONFIGURED; 3],
+        beginning: Beginning::default(),
+    };
     for message in [fresh, late, prepare] {
         bootstraps_despite(0, 1, &message);
         bootstraps_despite(1, 0, &message);
@@ -178,7 +187,7 @@ fn a_process_admitted_by_two_leaders_takes_the_later_id() {
         let (group, leader) = (leader.engine.locks.group, leader.incarnation);
         let node = NodeId::new(2, slot).expect("valid");
         simulation.with(slot, own, |process, now| {
-            let late = PeerMessage::Admitted { group, node };
+            let late = PeerMessage::Admitted { group, node, token_floor: 0 };
             process.engine.peer_message(first, leader, late, now).expect("from an honest peer");
         });
         assert_eq!(simulation.member_in(slot), Some(node), "seed {seed}");
@@ -186,4 +195,20 @@ fn a_process_admitted_by_two_leaders_takes_the_later_id() {
         assert_eq!(simulation.member_in(slot), NodeId::new(3, slot), "seed {seed}");
         assert!(simulation.is_voter(slot), "seed {seed}");
     }
+}
+
+/// The link may change while an admission waits for the state directories.
+#[test]
+fn a_delayed_admission_is_not_sent_to_another_process() {
+    let mut simulation = Simulation::new(0, 3);
+    simulation.run(START_MICROSECONDS);
+    let leader = simulation.leader().expect("a leader");
+    let slot = (leader + 1) % 3;
+    let node = NodeId::new(2, slot).expect("valid");
+    let locks = &mut simulation.slots[usize::from(leader)].as_mut().expect("leads").engine.locks;
+    let linked = locks.bootstrap.linked_to(slot).expect("is linked");
+    locks.send_admitted(slot, MISCONFIGURED, node);
+    assert!(locks.take_frames(slot).is_empty(), "a process is told the id of another one");
+    locks.send_admitted(slot, linked, node);
+    assert!(!locks.take_frames(slot).is_empty(), "the linked process is not told its id");
 }

@@ -23,6 +23,8 @@ const WAIT_SECONDS_MAX: u64 = 3;
 /// How late a reply may arrive, in microseconds: during faults, and while the cluster is stable.
 const LATENESS_MAX: u64 = 15_000_000;
 const LATENESS_WHEN_STABLE_MAX: u64 = 500_000;
+/// A request and its timeout each wait for an earlier entry and then for their own.
+const MESSAGES_PER_REPLY_MAX: u64 = 8;
 
 #[derive(Clone, Debug)]
 enum Activity {
@@ -133,9 +135,16 @@ impl Client {
     }
 
     /// Chooses the next action. The cluster has been without faults since `stable_since`.
-    pub(super) fn act(&mut self, now: u64, stable_since: u64, random: &mut Random) -> ClientAction {
-        let lateness_max =
-            |sent| if sent >= stable_since { LATENESS_WHEN_STABLE_MAX } else { LATENESS_MAX };
+    /// `distance` is the time that a message between nodes takes.
+    pub(super) fn act(
+        &mut self,
+        now: u64,
+        stable_since: u64,
+        distance: u64,
+        random: &mut Random,
+    ) -> ClientAction {
+        let when_stable = LATENESS_WHEN_STABLE_MAX + MESSAGES_PER_REPLY_MAX * distance;
+        let lateness_max = |sent| stable_since.saturating_sub(sent).min(LATENESS_MAX) + when_stable;
         match self.activity.clone() {
             Activity::Idle => self.acquire(now, now >= stable_since, random),
             Activity::Holding { held } if now >= held.until => {
@@ -161,7 +170,16 @@ impl Client {
                     ClientAction::Wait
                 }
             }
-            Activity::Lost { request, since, asked: None } => self.withdraw(request, since),
+            Activity::Lost { request, since, asked: None } => {
+                // After faults, all nodes may refuse it for as long as old leases run.
+                self.withdraw(request, if since >= stable_since { since } else { now })
+            }
+            // A cluster of the first version withdraws nothing, so the acquire goes on waiting.
+            Activity::Cancelling(Cancelling {
+                since,
+                withdrawal_reply: Some(Reply::NotHeld { .. }),
+                ..
+            }) if since < stable_since && now < since + LATENESS_MAX => ClientAction::Wait,
             Activity::Cancelling(Cancelling { since: sent, .. })
             | Activity::Lost { since: sent, .. }
             | Activity::Releasing { sent, .. } => {
@@ -184,9 +202,11 @@ impl Client {
         self.withdraws || !matches!(self.activity, Activity::Releasing { .. })
     }
 
-    /// Notes that the slot's process has read the client's request.
+    /// Notes that the slot's process has read the client's request, which the client may have
+    /// cancelled in the meantime.
     pub(super) fn arrived(&mut self, slot: u8, arrival: Arrival) {
-        if let Activity::Acquiring(acquiring) = &mut self.activity
+        if let Activity::Acquiring(acquiring) | Activity::Cancelling(Cancelling { acquiring, .. }) =
+            &mut self.activity
             && acquiring.slot == slot
             && acquiring.arrival == Arrival::default()
         {

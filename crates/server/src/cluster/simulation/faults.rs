@@ -1,20 +1,20 @@
-//! Injected faults, and what has to hold afterwards.
+//! Injected faults.
 
 use super::admission::MISCONFIGURED;
 use super::client::Client;
-use super::world::{Event, Simulation};
-use crate::cluster::bootstrap::WaitReason;
-use crate::cluster::replicated::HandOver;
-use crate::peer::message::{PeerMessage, PeerStatus};
-use ticketing_raft_log::{NodeId, Role, SnapshotOutcome};
+use super::event::Event;
+use super::world::{Process, Simulation};
+use crate::cluster::hand_over::HandOver;
+use crate::cluster::outlook::Outlook;
+use crate::cluster::waiting::WaitReason;
+use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
+use ticketing_raft_log::{Membership, SnapshotOutcome};
 use ticketing_test_models::network::LinkState;
 
-/// Time for the cluster to recover from all faults.
-const SETTLE_MICROSECONDS: u64 = 12_000_000;
 /// Interval at which a stopping process checks whether leadership has been handed over.
 const STOP_POLL_MICROSECONDS: u64 = 250_000;
-/// Longer than the longest wait and lease together, on any clock.
-const END_MICROSECONDS: u64 = 8_000_000;
+/// Longest time until a crashed node is started again.
+const DOWN_MICROSECONDS_MAX: u64 = 3_000_000;
 
 impl Simulation {
     /// Runs with random faults. The first one comes after `first` microseconds.
@@ -39,6 +39,15 @@ impl Simulation {
         let count = self.slots.len() as u8;
         let slot = self.world.random.below(u64::from(count)) as u8;
         let other = (slot + 1 + self.world.random.below(u64::from(count) - 1) as u8) % count;
+        if has_begun {
+            self.impostor_speaks(slot, other);
+            self.strain();
+        }
+        if self.slots[usize::from(slot)].is_none() {
+            return;
+        }
+        // A founder that is not a member yet has nothing to save, so its stop is a crash.
+        let is_founded = self.term() > 1 || self.logs().count() > self.slots.len() / 2;
         match self.world.random.below(9) {
             0 => self.cut(slot, other),
             1 => (0..count).filter(|peer| *peer != slot).for_each(|peer| {
@@ -46,19 +55,56 @@ impl Simulation {
                 self.cut(peer, slot);
             }),
             2 => self.pause(slot),
-            3 | 4 if self.may_crash(slot) => self.crash(slot),
+            3 => self.crash_if_survivable(slot),
+            4 => {
+                // Of five nodes, both may be down.
+                for slot in [slot, other] {
+                    if self.may_crash(slot) {
+                        self.crash_and_stay_down(slot);
+                    }
+                }
+            }
             5 => {
                 self.break_link(slot, other);
                 self.world.after(100_000, Event::Connect { slot });
             }
+            6 if self.has_state && is_founded => {
+                let is_whole = self.world.random.one_in(3);
+                (0..count).filter(|other| is_whole || *other == slot).for_each(|it| self.stop(it));
+            }
             6 if self.may_crash(slot) && self.stopping.is_none() => self.stop(slot),
             7 => self.misconfigured_process_speaks(slot, other),
+            8 if self.may_lose_majority() => {
+                self.endanger_directory(slot);
+                // At least a majority.
+                let survivors = self.world.random.below(u64::from(count / 2 + 1)) as u8;
+                self.crash_together(
+                    (0..count - survivors).map(|distance| (slot + distance) % count),
+                );
+            }
             _ => {}
         }
     }
 
+    /// With state directories, the cluster has to come back from a crash at any moment.
+    pub(super) fn may_lose_majority(&self) -> bool {
+        self.may_begin_again() && self.corrupted.is_empty()
+    }
+
+    pub(super) fn crash_if_survivable(&mut self, slot: u8) {
+        if self.may_crash(slot) || self.may_lose_majority() {
+            self.crash(slot);
+        }
+    }
+
+    /// Has a leader that does not stop pass its leadership on. Returns the slot of the successor.
+    pub(super) fn transfer_leadership(&mut self, leader: u8) -> Option<u8> {
+        let locks = &mut self.slots[usize::from(leader)].as_mut()?.engine.locks;
+        Some(locks.log.as_mut()?.hand_over(&mut locks.replica, &mut locks.out)?.slot())
+    }
+
     /// Drops everything in one direction for a while, then breaks the connection.
-    fn cut(&mut self, from: u8, to: u8) {
+    pub(super) fn cut(&mut self, from: u8, to: u8) {
         self.world.set_link(from, to, LinkState::Silent);
         let time = 100_000 + self.world.random.below(3_000_000);
         self.world.after(time, Event::Heal { from, to });
@@ -70,10 +116,20 @@ impl Simulation {
         let mut incarnations = vec![MISCONFIGURED; self.slots.len()];
         incarnations[usize::from(node)] = own;
         let may_bootstrap = self.world.random.one_in(2);
-        let fresh = PeerMessage::Status(PeerStatus::Fresh { may_bootstrap });
+        let fresh = PeerMessage::Status(PeerStatus::Fresh(FreshStatus {
+            may_bootstrap,
+            ..FreshStatus::default()
+        }));
         let says = match self.world.random.below(4) {
             0 => vec![fresh, PeerMessage::Join],
-            1 => vec![fresh, PeerMessage::Prepare { round: MISCONFIGURED, incarnations }],
+            1 => vec![
+                fresh,
+                PeerMessage::Prepare {
+                    round: MISCONFIGURED,
+                    incarnations,
+                    beginning: Beginning::default(),
+                },
+            ],
             _ => vec![fresh],
         };
         for message in says {
@@ -87,7 +143,10 @@ impl Simulation {
     }
 
     fn stop(&mut self, slot: u8) {
-        self.stopping = Some(slot);
+        if self.slots[usize::from(slot)].is_none() {
+            return;
+        }
+        self.stopping = self.stopping.or((!self.has_state).then_some(slot));
         let incarnation = self.begin_hand_over(slot);
         self.world.after(STOP_POLL_MICROSECONDS, Event::Stop { slot, incarnation });
     }
@@ -103,7 +162,9 @@ impl Simulation {
         let now = self.world.now;
         let Some(process) = self.process(slot, incarnation) else { return };
         let is_handed_over = process.engine.is_handed_over(process.local(now));
-        if is_handed_over && self.may_crash(slot) {
+        if is_handed_over && self.has_state {
+            self.stop_and_go_on(slot);
+        } else if is_handed_over && self.may_crash(slot) {
             self.crash(slot);
         } else {
             self.world.after(STOP_POLL_MICROSECONDS, Event::Stop { slot, incarnation });
@@ -124,34 +185,56 @@ impl Simulation {
         }
     }
 
-    /// Whether a crash of this slot leaves a majority: all other slots need an active voter. The
-    /// slot itself may be in any state, so a process can crash repeatedly while it joins.
-    fn may_crash(&self, slot: u8) -> bool {
-        if self.stopping.is_some_and(|stopping| stopping != slot) {
-            return false;
-        }
-        let logs =
-            self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref());
-        let Some(newest) = logs.max_by_key(|log| log.applied()) else {
+    /// Whether a crash of this slot leaves a majority of active voters. The slot itself may be in
+    /// any state, so a process can crash repeatedly while it joins.
+    pub(super) fn may_crash(&self, slot: u8) -> bool {
+        let count = self.slots.len() as u8;
+        if self.logs().next().is_none() {
             // During the bootstrap only one slot ever crashes.
-            return slot == (self.seed % self.slots.len() as u64) as u8;
+            return slot == (self.seed % u64::from(count)) as u8;
+        }
+        // A new process would copy the wrong value, and two nodes with it may be a majority.
+        let is_wrong = |other| {
+            self.is_corrupted(other)
+                || !self.corrupted.is_empty() && self.slots[usize::from(other)].is_none()
         };
-        let members = newest.membership();
-        let is_others = |id: &NodeId| id.slot() != slot;
-        let mut leaving = members.outgoing.iter().filter(|id| !members.is_voter(**id));
-        !leaving.any(is_others)
-            && !members.learners.iter().any(is_others)
-            && (0..).zip(&self.slots).filter(|(other, _)| *other != slot).all(|(_, process)| {
-                let log = process.as_ref().and_then(|process| process.engine.locks.log.as_ref());
-                log.is_some_and(|log| {
-                    members.is_voter(log.id()) && log.role() != Role::Learner && log.applied() > 1
-                })
-            })
+        let others = (0..count).filter(|other| *other != slot);
+        !others.clone().any(is_wrong)
+            && others.filter(|other| self.is_active_voter(*other)).count() > self.slots.len() / 2
+    }
+
+    /// Whether the slot's process counts for every majority, and is not about to lose its state. A
+    /// replacement is over only when all nodes know it: the leader may take the news with it.
+    pub(super) fn is_active_voter(&self, slot: u8) -> bool {
+        let Some(own) = self.logs().find(|log| log.id().slot() == slot) else { return false };
+        let counts = |members: &Membership| {
+            members.is_voter(own.id())
+                && (!members.is_joint() || members.outgoing.contains(&own.id()))
+                && members.learner_in(slot).is_none()
+        };
+        self.stopping != Some(slot)
+            && own.applied() > 1
+            && self.logs().all(|log| log.applied() == 0 || counts(log.membership()))
+    }
+
+    fn crash_and_stay_down(&mut self, slot: u8) {
+        let Some(dead) = self.slots[usize::from(slot)].take() else { return };
+        self.disconnect(slot, dead);
+        self.endanger_directory(slot);
+        let time = self.world.random.below(DOWN_MICROSECONDS_MAX);
+        self.world.after(time, Event::Start { slot });
     }
 
     /// Ends the slot's process, closes its connections, and starts a new one.
     pub(super) fn crash(&mut self, slot: u8) {
-        let Some(mut dead) = self.slots[usize::from(slot)].take() else { return };
+        if let Some(dead) = self.slots[usize::from(slot)].take() {
+            self.disconnect(slot, dead);
+            self.start(slot);
+        }
+    }
+
+    /// Closes the connections of a process that has ended.
+    pub(super) fn disconnect(&mut self, slot: u8, mut dead: Process) {
         self.stopping = self.stopping.filter(|stopping| *stopping != slot);
         // Snapshot transfers to this process fail.
         for event in std::mem::take(&mut dead.backlog) {
@@ -174,54 +257,13 @@ impl Simulation {
                 let (incarnation, peer_incarnation) = (process.incarnation, dead.incarnation);
                 let event =
                     Event::PeerClosed { slot: peer, incarnation, peer: slot, peer_incarnation };
-                self.world.after(200, event);
+                self.world.after(200 + self.world.distance, event);
             }
         }
         for client in dead.sessions.into_keys() {
             self.clients[client].disconnected(slot, self.world.now);
             self.record(client);
         }
-        self.start(slot);
-    }
-
-    pub(super) fn heal_and_check(&mut self) {
-        self.run(SETTLE_MICROSECONDS);
-        self.stable_since = self.world.now;
-        let before = self.granted_count();
-        self.run(8_000_000);
-        assert!(self.granted_count() > before + 3, "no grants after the faults");
-        let leader = self.leader().expect("a leader");
-        let process = self.slots[usize::from(leader)].as_ref().expect("leads");
-        let status = process.engine.locks.log.as_ref().expect("leads").status();
-        assert!(!status.is_joint, "{status:?}");
-        for process in self.slots.iter().flatten() {
-            let log = process.engine.locks.log.as_ref().expect("is a member");
-            let is_voter = |member: &ticketing_raft_log::MemberStatus| {
-                member.id == log.id() && member.is_voter
-            };
-            assert!(status.members.iter().any(is_voter), "{} in {status:?}", log.id());
-            assert!(log.applied() + 200 > status.applied, "{} lags: {status:?}", log.id());
-        }
-        self.check_end();
-    }
-
-    /// Checks the state after all clients have finished: every wait and lease has ended, and all
-    /// nodes have the same state.
-    fn check_end(&mut self) {
-        self.is_closing = true;
-        self.run(END_MICROSECONDS);
-        self.check_records();
-        let mut states = self.slots.iter().flatten().map(|process| {
-            let locks = &process.engine.locks;
-            let table = &locks.replica.table;
-            let unanswered =
-                locks.leadership.as_ref().map_or(0, |of_term| of_term.unanswered.len());
-            assert_eq!(unanswered, 0, "unanswered requests");
-            assert_eq!((table.grant_count(), table.waiter_count()), (0, 0), "locks are left");
-            (locks.log.as_ref().expect("is a member").applied(), table.digest())
-        });
-        let first = states.next().expect("lives");
-        states.for_each(|state| assert_eq!(state, first, "states differ"));
     }
 
     /// Stops the leader and this many other nodes at the same time. No request becomes
@@ -346,7 +388,8 @@ impl Simulation {
         self.check_records();
         let process = self.slots[0].as_ref().expect("lives");
         let local = process.local(self.world.now);
-        assert_eq!(process.engine.locks.waiting(local), WaitReason::Admission);
+        let over = WaitReason::NoLeader(Outlook::Over { found: 0, needed: 2 });
+        assert_eq!(process.engine.locks.waiting(local), over);
     }
 
     /// Restarts all nodes after the bootstrap window.

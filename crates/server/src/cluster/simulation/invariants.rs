@@ -1,7 +1,8 @@
 //! Invariants of all grants that clients have received, in simulated real time.
 
+use crate::cluster::lives::OLD_LEASES_OWNER;
 use std::collections::{BTreeMap, BTreeSet};
-use ticketing_lock_core::Owner;
+use ticketing_lock_core::{Owner, SessionId};
 
 /// The keys that all clients compete for.
 pub(super) const KEY_COUNT: u64 = 3;
@@ -41,6 +42,8 @@ pub(super) struct Records {
     withdrawn_at: BTreeMap<Owner, u64>,
     /// Requests that were refused, by the process that received them.
     refused: BTreeSet<(u64, Owner)>,
+    /// Sessions whose requests never wait, and have ascending ids.
+    pub(super) in_order: Vec<SessionId>,
 }
 
 impl Records {
@@ -66,6 +69,7 @@ impl Records {
 
     /// Notes that a node has applied a withdrawal. Its target must never be granted after it.
     pub(super) fn withdrawn(&mut self, index: u64, target: Owner) {
+        assert!(target != OLD_LEASES_OWNER, "the wait for old leases is withdrawn");
         let first = self.withdrawn_at.entry(target).or_insert(index);
         *first = index.min(*first);
         self.check_withdrawn(target);
@@ -109,6 +113,11 @@ impl Records {
                 all.iter().copied().filter(|held| held.keys & 1 << key != 0).collect();
             check_holders(&mut of_key);
             check_queue(&mut of_key);
+        }
+        for session in self.in_order.iter().copied() {
+            let owner = |request_id| Owner { session, request_id };
+            let indices = self.granted_at.range(owner(0)..owner(u64::MAX)).map(|(_, index)| index);
+            assert!(indices.is_sorted(), "the log has the requests of {session:?} out of order");
         }
     }
 }

@@ -2,14 +2,32 @@
 //! replays one seed, `COUNT=n` runs many; `cargo xtask sim` does both.
 
 mod admission;
+mod ambushes;
+mod capacity;
 mod client;
+mod conditions;
+mod directories;
+mod divergence;
+mod endings;
+mod event;
+mod far;
 mod faults;
+mod flood;
+mod frozen;
+mod impostors;
+mod interruptions;
 mod invariants;
+mod lives;
+mod orphans;
 mod pipelining;
 mod probes;
+mod promises;
+mod recovery;
 mod requests;
 mod sessions;
 mod severed;
+mod start;
+mod stops;
 mod withdrawals;
 mod world;
 
@@ -23,8 +41,19 @@ fn run(seed: u64) {
     let slot_count = if seed.is_multiple_of(4) { 5 } else { 3 };
     let mut simulation = Simulation::new(seed, slot_count);
     let first = if seed.is_multiple_of(2) { 2_500_000 } else { 30_000 + seed * 7_919 % 700_000 };
+    simulation.choose_conditions();
+    if seed % 5 < 2 {
+        simulation.keep_directories();
+    }
     simulation.run_with_faults(first, FAULTY_MICROSECONDS);
+    if simulation.directories.is_some() {
+        simulation.wait_for_old_leases();
+    }
     simulation.heal_and_check();
+    simulation.fill_memory();
+    if seed.is_multiple_of(7) {
+        simulation.end_identity();
+    }
 }
 
 #[test]
@@ -36,6 +65,7 @@ fn seeds_keep_every_invariant() {
 fn a_seed_replays_exactly() {
     let trace = |seed| {
         let mut simulation = Simulation::new(seed, 3);
+        simulation.choose_conditions();
         simulation.run_with_faults(2_500_000, 4_000_000);
         simulation.trace
     };

@@ -1,7 +1,8 @@
 //! Clients that pipeline many requests, reuse request ids and exceed limits. Every request gets
 //! exactly one reply, and no refused request is granted.
 
-use super::world::{Event, Simulation};
+use super::event::Event;
+use super::world::Simulation;
 use crate::engine::{Outgoing, Turn};
 use std::collections::BTreeMap;
 use ticketing_lock_core::SessionId;

@@ -1,7 +1,7 @@
 //! Replies to single requests while the leader stops or fails.
 
 use super::world::Simulation;
-use crate::cluster::replicated::HandOver;
+use crate::cluster::hand_over::HandOver;
 use crate::engine::{Outgoing, Turn};
 use ticketing_lock_core::SessionId;
 use ticketing_test_models::network::LinkState;
@@ -201,4 +201,16 @@ fn connection_churn_does_not_delay_a_planned_stop() {
         }
         assert_ne!(simulation.leader(), Some(leader), "seed {seed}");
     }
+}
+
+#[test]
+fn an_isolated_leader_answers_a_proposed_release() {
+    let mut fixture = Fixture::new(7);
+    fixture.simulation.is_closing = true;
+    // Until the simulation's clients have finished, so that the release is proposed at once.
+    fixture.simulation.run(4 * WAIT_MICROSECONDS);
+    fixture.isolate_leader();
+    assert_eq!(fixture.turn(&release(1, "a", Token::new(1).expect("not 0"))), []);
+    let replies = fixture.wait();
+    assert!(replies.contains(&Reply::Indeterminate { request_id: id(1) }), "{replies:?}");
 }

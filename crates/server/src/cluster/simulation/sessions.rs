@@ -1,9 +1,10 @@
 //! The connections between clients and processes.
 
 use super::client::ClientAction;
+use super::event::Event;
 use super::invariants::Arrival;
 use super::severed::NOTICE_MICROSECONDS_MAX;
-use super::world::{CLIENT_PAUSE, Event, Simulation};
+use super::world::{CLIENT_PAUSE, Simulation};
 use crate::engine::{Backlog, EndReason, Outgoing, Turn};
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_wire_codec::{Reply, ReplyRules, Step, decode_reply};
@@ -33,7 +34,8 @@ impl Simulation {
         if may_hang_up && self.world.random.one_in(100) {
             self.hang_up(client);
         }
-        let action = self.clients[client].act(now, self.stable_since, &mut self.world.random);
+        let (distance, random) = (self.world.distance, &mut self.world.random);
+        let action = self.clients[client].act(now, self.stable_since, distance, random);
         self.record(client);
         let ClientAction::Send(slot, bytes) = action else { return };
         let Some(session) = self.ensure_session(slot, client) else {
@@ -42,13 +44,15 @@ impl Simulation {
         };
         let process = self.slots[usize::from(slot)].as_ref().expect("has a session");
         let incarnation = process.incarnation;
+        let request = Event::Request { slot, incarnation, client, session, bytes };
+        let Some(request) = self.hold_back(slot, client, request) else { return };
         let mut delay = 50 + self.world.random.below(500);
         if self.is_faulting && self.clients[client].withdraws && self.world.random.one_in(20) {
             // The client gives the connection up, and the network delivers the request much later.
             delay = self.world.random.below(NOTICE_MICROSECONDS_MAX);
             self.sever(slot, client, delay);
         }
-        self.world.after(delay, Event::Request { slot, incarnation, client, session, bytes });
+        self.world.after(delay, request);
     }
 
     fn ensure_session(&mut self, slot: u8, client: usize) -> Option<SessionId> {

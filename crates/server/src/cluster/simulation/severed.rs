@@ -1,7 +1,8 @@
 //! Connections that the client has closed, and the server has not noticed yet. The server still
 //! executes what it receives on them.
 
-use super::world::{Event, Process, Simulation};
+use super::event::Event;
+use super::world::{Process, Simulation};
 use crate::engine::{Outgoing, Turn};
 use ticketing_lock_core::{Instant, SessionId};
 

@@ -15,7 +15,7 @@ const STEP_MICROSECONDS_MAX: u64 = 3_000_000;
 
 impl Simulation {
     /// Runs until the condition holds. Returns `false` if it does not in time.
-    fn run_until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) -> bool {
+    pub(super) fn run_until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) -> bool {
         let end = self.world.now + STEP_MICROSECONDS_MAX;
         while !holds(self) {
             if self.world.now > end {
@@ -26,14 +26,19 @@ impl Simulation {
         true
     }
 
-    fn connect_to(&mut self, slot: u8) -> SessionId {
+    pub(super) fn connect_to(&mut self, slot: u8) -> SessionId {
         let random = self.world.random.number();
         let process = self.slots[usize::from(slot)].as_mut().expect("lives");
         process.engine.connect(random).expect("there is room")
     }
 
     /// Runs one turn of a session, which must be open. Returns its replies.
-    fn turn_of(&mut self, slot: u8, session: SessionId, input: &[u8]) -> (Turn, Vec<u8>) {
+    pub(super) fn turn_of(
+        &mut self,
+        slot: u8,
+        session: SessionId,
+        input: &[u8],
+    ) -> (Turn, Vec<u8>) {
         let incarnation = self.slots[usize::from(slot)].as_ref().expect("lives").incarnation;
         let (mut turn, mut out) = (Turn::Serve, Vec::new());
         self.with(slot, incarnation, |process, now| {
@@ -42,7 +47,7 @@ impl Simulation {
         (turn, out)
     }
 
-    fn set_isolated(&mut self, slot: u8, is_isolated: bool) {
+    pub(super) fn set_isolated(&mut self, slot: u8, is_isolated: bool) {
         for peer in (0..3).filter(|peer| *peer != slot) {
             if is_isolated {
                 self.world.set_link(slot, peer, LinkState::Silent);
@@ -55,7 +60,7 @@ impl Simulation {
     }
 }
 
-fn acquire() -> Vec<u8> {
+pub(super) fn acquire() -> Vec<u8> {
     let (mut buffer, id) = ([0; REQUEST_SIZE_BYTES_MAX], RequestId::new(1).expect("not 0"));
     encode_acquire(&mut buffer, id, 0, 60, b"key").expect("valid").to_vec()
 }
@@ -75,7 +80,9 @@ fn leads_again(seed: u64) -> bool {
     let first = simulation.leader().expect("a leader");
     let unread = simulation.connect_to(first);
     simulation.set_isolated(first, true);
-    if !simulation.run_until(|simulation| simulation.leader() != Some(first)) {
+    // The first leader may step down before there is another one.
+    let is_other = |leader| leader != first;
+    if !simulation.run_until(|simulation| simulation.leader().is_some_and(is_other)) {
         return false;
     }
     let second = simulation.leader().expect("another leader");
@@ -103,6 +110,8 @@ fn leads_again(seed: u64) -> bool {
     let (turn, replies) = simulation.turn_of(first, unread, &acquire());
     assert!(turn != Turn::Serve, "seed {seed}: it is executed: {replies:?}");
     simulation.run(START_MICROSECONDS);
+    let (turn, _) = simulation.turn_of(first, unread, &[]);
+    assert!(matches!(turn, Turn::End(_)), "seed {seed}: it is executed after the stall");
     true
 }
 

@@ -1,18 +1,21 @@
 //! The simulated processes, links and clients.
 
+use super::ambushes::{LateAdmission, Stage};
 use super::client::Client;
+use super::conditions::Conditions;
+use super::event::Event;
 use super::invariants::Records;
+use super::promises::Promises;
 use super::severed::NO_CLIENT;
-use crate::cluster::bootstrap::BootstrapSettings;
-use crate::cluster::replica::Effect;
-use crate::cluster::replicated::{NodeSettings, Replicated};
+use crate::cluster::replica::{Effect, Replica};
+use crate::cluster::replicated::Replicated;
 use crate::engine::Engine;
 use crate::peer::convert::{decode, decode_head};
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
-use crate::peer::message::PeerMessage;
+use crate::peer::message::{LeaseRecord, LifeRecord, PeerMessage};
 use std::collections::BTreeMap;
-use ticketing_lock_core::{Instant, SessionId, TableLimits};
+use ticketing_lock_core::{Instant, SessionId};
 use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
 use ticketing_test_models::network::{LinkState, World};
 
@@ -21,7 +24,8 @@ const CLIENT_COUNT: usize = 6;
 pub(super) const CLIENT_PAUSE: u64 = 20_000;
 /// The bootstrap window, in microseconds.
 const WINDOW_MICROSECONDS: u64 = 900_000_000;
-const UNIX_MILLISECONDS: u64 = 1_900_000_000_000;
+/// No scenario takes this long, unless it waits for something that never happens.
+const RUN_MICROSECONDS_MAX: u64 = 1_500_000_000;
 
 /// The process in a slot.
 pub(super) struct Process {
@@ -38,6 +42,15 @@ pub(super) struct Process {
     pub(super) stalled: BTreeMap<usize, Vec<u8>>,
     /// The sessions whose clients are gone, with the same.
     pub(super) severed: BTreeMap<SessionId, Option<Vec<u8>>>,
+    /// What it has recorded about leases, and whether the disk is busy with that.
+    pub(super) leases: LeaseRecord,
+    pub(super) is_recording: bool,
+    /// The applied index and the checksum that were last compared with those of other nodes.
+    pub(super) compared: (u64, u64),
+    pub(super) stage: Option<Stage>,
+    pub(super) late_admission: Option<LateAdmission>,
+    /// Requests that the network holds back until this process leads.
+    pub(super) late_requests: Vec<Event>,
 }
 
 impl Process {
@@ -45,86 +58,6 @@ impl Process {
     pub(super) fn local(&self, now: u64) -> Instant {
         Instant::from_nanos((now - self.started_at) * 10 * self.rate)
     }
-}
-
-#[derive(Clone)]
-pub(super) enum Event {
-    Timer {
-        slot: u8,
-        incarnation: u64,
-    },
-    Client {
-        client: usize,
-    },
-    /// Request bytes on a client's connection.
-    Request {
-        slot: u8,
-        incarnation: u64,
-        client: usize,
-        session: SessionId,
-        bytes: Vec<u8>,
-    },
-    /// Reply bytes on a client's connection.
-    Replies {
-        slot: u8,
-        incarnation: u64,
-        client: usize,
-        session: SessionId,
-        bytes: Vec<u8>,
-    },
-    Frames {
-        epoch: u64,
-        from: u8,
-        incarnation: u64,
-        to: u8,
-        bytes: Vec<u8>,
-    },
-    Snapshot {
-        epoch: u64,
-        from: u8,
-        incarnation: u64,
-        group: u64,
-        message: Box<Message>,
-    },
-    SnapshotEnd {
-        slot: u8,
-        incarnation: u64,
-        to: NodeId,
-        outcome: SnapshotOutcome,
-    },
-    PeerClosed {
-        slot: u8,
-        incarnation: u64,
-        peer: u8,
-        peer_incarnation: u64,
-    },
-    Connect {
-        slot: u8,
-    },
-    Dial {
-        from: u8,
-        to: u8,
-    },
-    Fault,
-    /// The server notices that a client has closed its connection.
-    Notice {
-        slot: u8,
-        incarnation: u64,
-        session: SessionId,
-    },
-    Resume {
-        slot: u8,
-        incarnation: u64,
-    },
-    Heal {
-        from: u8,
-        to: u8,
-    },
-    /// Checks whether a stopping process can end.
-    Stop {
-        slot: u8,
-        incarnation: u64,
-    },
 }
 
 pub(super) struct Simulation {
@@ -139,16 +72,28 @@ pub(super) struct Simulation {
     pub(super) stable_since: u64,
     /// Whether the clients only finish what they have started.
     pub(super) is_closing: bool,
-    incarnations: u64,
+    pub(super) incarnations: u64,
     pub(super) arrivals: u64,
+    /// Whether nodes that are stopped go on later.
+    pub(super) has_state: bool,
+    /// The group ids of the identity's lives, in order.
+    pub(super) groups: Vec<u64>,
+    /// What the state directories have recorded. Without them, nothing survives a crash.
+    pub(super) directories: Option<Vec<Option<LifeRecord>>>,
+    /// The token floor with which each group began.
+    pub(super) token_floors: BTreeMap<u64, u64>,
     /// Replies in flight, by client.
     pub(super) replies_in_flight: Vec<u32>,
     /// The end of the bootstrap window.
-    window: u64,
+    pub(super) window: u64,
     pub(super) seed: u64,
     /// The first checksum seen at each applied index.
     histories: BTreeMap<u64, u64>,
     pub(super) records: Records,
+    pub(super) promises: Promises,
+    /// The members whose state was changed without an entry, each with its group.
+    pub(super) corrupted: Vec<(u64, NodeId)>,
+    pub(super) conditions: Conditions,
 }
 
 impl Simulation {
@@ -168,11 +113,18 @@ impl Simulation {
             is_closing: false,
             incarnations: 0,
             arrivals: 0,
+            has_state: !seed.is_multiple_of(3),
+            groups: Vec::new(),
+            directories: None,
+            token_floors: BTreeMap::new(),
             replies_in_flight: vec![0; CLIENT_COUNT],
             window,
             seed,
             histories: BTreeMap::new(),
             records: Records::default(),
+            promises: Promises::default(),
+            corrupted: Vec::new(),
+            conditions: Conditions::plain(slot_count),
         };
         for slot in 0..slot_count {
             simulation.start(slot);
@@ -183,45 +135,9 @@ impl Simulation {
         simulation
     }
 
-    pub(super) fn start(&mut self, slot: u8) {
-        self.incarnations += 1;
-        let incarnation = self.incarnations;
-        let started_at = self.world.now;
-        let window_left = self.window.saturating_sub(started_at);
-        let bootstrap = BootstrapSettings {
-            slot,
-            slot_count: self.slots.len() as u8,
-            incarnation,
-            bootstrap_until: Instant::from_nanos(window_left * 1_000),
-            was_member: false,
-        };
-        let settings = NodeSettings {
-            bootstrap,
-            table: TableLimits { key_count_max: 1_000, waiters_per_key_max: 100 },
-            hash_seed: [7; 16],
-            seed: self.seed ^ incarnation << 8,
-            unix_milliseconds_at_zero: UNIX_MILLISECONDS + started_at / 1_000,
-        };
-        let locks = Replicated::new(settings, Instant::from_nanos(0));
-        let engine = Engine::over(locks, 100, 100);
-        let rate = 90 + self.world.random.below(21);
-        self.slots[usize::from(slot)] = Some(Process {
-            incarnation,
-            engine,
-            started_at,
-            rate,
-            paused_until: 0,
-            backlog: Vec::new(),
-            sessions: BTreeMap::new(),
-            stalled: BTreeMap::new(),
-            severed: BTreeMap::new(),
-        });
-        self.world.after(1, Event::Timer { slot, incarnation });
-        self.world.after(20_000, Event::Connect { slot });
-    }
-
     pub(super) fn run(&mut self, duration: u64) {
         let end = self.world.now + duration;
+        assert!(end < RUN_MICROSECONDS_MAX, "the scenario does not end");
         while let Some(event) = self.world.next(end) {
             self.trace = self.trace.rotate_left(5) ^ self.world.now.wrapping_mul(0x9E37_79B9);
             self.handle(event);
@@ -231,6 +147,11 @@ impl Simulation {
     /// The process in a slot, if it is still the one with this incarnation.
     pub(super) fn process(&mut self, slot: u8, incarnation: u64) -> Option<&mut Process> {
         self.slots[usize::from(slot)].as_mut().filter(|process| process.incarnation == incarnation)
+    }
+
+    /// The process in a slot, unless it is paused.
+    pub(super) fn running(&self, slot: u8) -> Option<&Process> {
+        self.slots[usize::from(slot)].as_ref().filter(|_| !self.is_paused(slot))
     }
 
     /// Calls a process at its own time, then delivers its output.
@@ -296,6 +217,7 @@ impl Simulation {
             Event::Connect { slot } => self.connect_all(slot),
             Event::Dial { from, to } => self.connect(from, to),
             Event::Fault => self.fault(),
+            Event::Ambush { slot, stage } => self.ambush(slot, stage),
             Event::Notice { slot, incarnation, session } => {
                 self.notice(slot, incarnation, session);
             }
@@ -308,8 +230,13 @@ impl Simulation {
                     self.handle(event);
                 }
             }
+            Event::Recorded { slot, incarnation, leases } => {
+                self.leases_recorded(slot, incarnation, leases);
+            }
             Event::Heal { from, to } => self.heal_link(from, to),
             Event::Stop { slot, incarnation } => self.continue_stop(slot, incarnation),
+            Event::Start { slot } => self.start(slot),
+            Event::GoOn { slot, saved } => self.start_from(slot, Some(&saved)),
         }
     }
 
@@ -384,11 +311,28 @@ impl Simulation {
             rest = after;
             let payload = bytes::Bytes::copy_from_slice(payload);
             let message = decode(kind, payload).expect("a node sends valid messages");
-            self.with(to, target, |process, now| {
-                let taken = process.engine.peer_message(from, incarnation, message, now);
-                taken.expect("not a protocol violation");
-            });
+            self.promises.check_message(&message, target);
+            if matches!(message, PeerMessage::Admitted { .. }) && self.process(to, target).is_some()
+            {
+                self.deliver_admission(from, incarnation, to, message);
+            } else {
+                self.deliver(from, incarnation, (to, target), message);
+            }
         }
+    }
+
+    /// Passes a message to the process with this slot and incarnation.
+    pub(super) fn deliver(
+        &mut self,
+        from: u8,
+        incarnation: u64,
+        (to, target): (u8, u64),
+        message: PeerMessage,
+    ) {
+        self.with(to, target, |process, now| {
+            let taken = process.engine.peer_message(from, incarnation, message, now);
+            taken.expect("not a protocol violation");
+        });
     }
 
     fn snapshot(&mut self, epoch: u64, from: u8, incarnation: u64, group: u64, message: Message) {
@@ -398,10 +342,7 @@ impl Simulation {
         let outcome = match target {
             Some(target) if arrives => {
                 let message = PeerMessage::Raft { group, message };
-                self.with(to.slot(), target, |process, now| {
-                    let taken = process.engine.peer_message(from, incarnation, message, now);
-                    taken.expect("not a protocol violation");
-                });
+                self.deliver(from, incarnation, (to.slot(), target), message);
                 SnapshotOutcome::Sent
             }
             _ => SnapshotOutcome::Failed,
@@ -415,26 +356,40 @@ impl Simulation {
         let slot_count = self.slots.len() as u8;
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         let incarnation = process.incarnation;
-        let frames: Vec<_> =
-            (0..slot_count).map(|to| (to, process.engine.take_frames(to))).collect();
-        let snapshots = process.engine.take_snapshots();
-        let woken: Vec<u32> = process.engine.drain_woken().collect();
-        let clients = process.sessions.iter().map(|(client, session)| (*client, *session));
-        let severed = process.severed.keys().map(|session| (NO_CLIENT, *session));
-        let is_woken = |(_, session): &(usize, SessionId)| woken.contains(&session.index());
-        let woken: Vec<_> = clients.chain(severed).filter(is_woken).collect();
-        let is_over = process.engine.exit().is_some();
+        self.record_life(slot);
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        for to in 0..slot_count {
+            if process.engine.frames_size_bytes(to) > 0 {
+                let (from, bytes) = (slot, process.engine.take_frames(to));
+                self.world.send(slot, to, |epoch| Event::Frames {
+                    epoch,
+                    from,
+                    incarnation,
+                    to,
+                    bytes,
+                });
+            }
+        }
+        self.promises.note_admissions(&process.engine.locks);
+        let exit = process.engine.exit();
+        if process.engine.has_snapshots() {
+            let snapshots = process.engine.take_snapshots();
+            self.send_snapshots(slot, incarnation, snapshots);
+        }
+        self.wake_sessions(slot);
         self.note_effects(slot);
         self.check_history(slot);
-        for (to, bytes) in frames.into_iter().filter(|(_, bytes)| !bytes.is_empty()) {
-            self.world.send(slot, to, |epoch| Event::Frames {
-                epoch,
-                from: slot,
-                incarnation,
-                to,
-                bytes,
-            });
+        self.measure_memory(slot);
+        self.watch_stage(slot);
+        if let Some(exit) = exit {
+            self.check_exit(slot, exit);
+            // The process exits and is restarted.
+            self.crash(slot);
         }
+    }
+
+    fn send_snapshots(&mut self, slot: u8, incarnation: u64, snapshots: Vec<(u64, Message)>) {
+        assert!(!self.is_corrupted(slot), "too many faults: a snapshot copies the wrong value");
         for (group, message) in snapshots {
             let to = message.to;
             let up = self.world.is_up(slot, to.slot());
@@ -452,39 +407,60 @@ impl Simulation {
                 self.world.after(500_000, Event::SnapshotEnd { slot, incarnation, to, outcome });
             }
         }
-        for (client, session) in woken {
+    }
+
+    fn wake_sessions(&mut self, slot: u8) {
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let incarnation = process.incarnation;
+        for index in process.engine.drain_woken() {
+            let clients = process.sessions.iter().map(|(client, session)| (*client, *session));
+            let severed = process.severed.keys().map(|session| (NO_CLIENT, *session));
+            let woken = clients.chain(severed).find(|(_, session)| session.index() == index);
+            let Some((client, session)) = woken else { continue };
             let delay = 1 + self.world.random.below(50);
             let bytes = Vec::new();
             self.world.after(delay, Event::Request { slot, incarnation, client, session, bytes });
-        }
-        if is_over {
-            // Another process has taken over the slot, so this one exits and is restarted.
-            self.crash(slot);
         }
     }
 
     fn note_effects(&mut self, slot: u8) {
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         let locks = &mut process.engine.locks;
+        let life = life_base(&mut self.groups, locks.group);
         if let Some(log) = locks.log.as_ref().filter(|log| log.role() == Role::Leader) {
-            self.records.leads(log.term(), process.incarnation);
+            self.records.leads(life + log.term(), process.incarnation);
+        }
+        assert!(locks.replica.version <= locks.versions.own, "slot {slot} is too old for its log");
+        if locks.replica.effects.is_empty() {
+            return;
         }
         for effect in locks.replica.effects.drain(..) {
             match effect {
-                Effect::Granted { term, index, owner } => self.records.granted(term, index, owner),
-                Effect::Withdrawn { index, target } => self.records.withdrawn(index, target),
+                Effect::Granted { term, index, owner } => {
+                    self.records.granted(life + term, life + index, owner);
+                }
+                Effect::Withdrawn { index, target } => self.records.withdrawn(life + index, target),
             }
         }
     }
 
     fn check_history(&mut self, slot: u8) {
-        let Some(process) = self.slots[usize::from(slot)].as_ref() else { return };
-        let Some(log) = process.engine.locks.log.as_ref() else { return };
-        let index = log.applied();
-        let history = process.engine.locks.replica.table.history();
-        assert_eq!(process.engine.locks.replica.diverged_at, None);
-        if index > 0 {
-            let first = *self.histories.entry(index).or_insert(history);
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let locks = &process.engine.locks;
+        let Some(log) = &locks.log else { return };
+        let (index, history) = (log.applied(), locks.replica.table.history());
+        let is_new = std::mem::replace(&mut process.compared, (index, history)) != (index, history);
+        if is_new
+            && let Some(leadership) = &locks.leadership
+            && leadership.in_flight.is_empty()
+            && locks.pending.is_empty()
+        {
+            let open: u32 = leadership.unanswered.values().map(|counts| counts.acquires).sum();
+            assert!(locks.replica.table.waiter_count() <= open as usize, "a waiter has no client");
+        }
+        if is_new && index > 0 && !self.corrupted.contains(&(locks.group, log.id())) {
+            let life = life_base(&mut self.groups, locks.group);
+            let first = *self.histories.entry(life + index).or_insert(history);
             assert_eq!(first, history, "{} differs at index {index}", log.id());
         }
     }
@@ -520,19 +496,20 @@ impl Simulation {
         }
     }
 
+    pub(super) fn logs(&self) -> impl Iterator<Item = &RaftLog<Replica>> {
+        self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref())
+    }
+
     pub(super) fn leader(&self) -> Option<u8> {
-        let logs =
-            self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref());
-        logs.filter(|log| log.role() == Role::Leader)
+        self.logs()
+            .filter(|log| log.role() == Role::Leader)
             .max_by_key(|log| log.term())
             .map(|log| log.id().slot())
     }
 
     /// The latest term that any node knows.
     pub(super) fn term(&self) -> u64 {
-        let logs =
-            self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref());
-        logs.map(RaftLog::term).max().unwrap_or(0)
+        self.logs().map(RaftLog::term).max().unwrap_or(0)
     }
 
     pub(super) fn granted_count(&self) -> u64 {
@@ -565,18 +542,12 @@ impl Simulation {
     }
 }
 
-impl Event {
-    /// The process that handles the event.
-    fn target_process(&self) -> Option<(u8, u64)> {
-        match self {
-            Self::Timer { slot, incarnation }
-            | Self::Request { slot, incarnation, .. }
-            | Self::SnapshotEnd { slot, incarnation, .. }
-            | Self::PeerClosed { slot, incarnation, .. }
-            | Self::Notice { slot, incarnation, .. }
-            | Self::Resume { slot, incarnation }
-            | Self::Stop { slot, incarnation } => Some((*slot, *incarnation)),
-            _ => None,
-        }
-    }
+/// What is added to the terms and indices of a life, so that they grow from life to life.
+fn life_base(groups: &mut Vec<u64>, group: u64) -> u64 {
+    let known = groups.iter().position(|known| *known == group);
+    let life = known.unwrap_or_else(|| {
+        groups.push(group);
+        groups.len() - 1
+    });
+    (life as u64) << 40
 }

@@ -1,7 +1,8 @@
 //! The end of a session, and what happens to its grants and waiters.
 
 use super::*;
-use crate::limits::{DRAIN_TIME_MAX, FRAME_TIME_MAX};
+use crate::limits::{DRAIN_TIME_MAX, FRAME_TIME_MAX, LEAVING_COUNT_PER_TURN_MAX};
+use ticketing_wire_codec::ErrorCode;
 
 const FRAME: u64 = FRAME_TIME_MAX.as_nanos() as u64;
 const DRAIN: u64 = DRAIN_TIME_MAX.as_nanos() as u64;
@@ -110,6 +111,32 @@ fn a_reclaimed_grant_never_returns_to_the_closing_session() {
 }
 
 #[test]
+fn a_client_with_many_waiters_leaves_in_steps() {
+    const STEP: u64 = LEAVING_COUNT_PER_TURN_MAX as u64;
+    let mut rig = Rig::new();
+    let (one, two, three) = (rig.open(), rig.open(), rig.open());
+    let token = granted(&rig.send(one, &acquire(1, 0, 30, "k")), 1);
+    for request in 1..=4 * STEP {
+        assert_eq!(rig.send(two, &acquire(request, 60, 30, "k")), []);
+    }
+    assert_eq!(rig.send(three, &acquire(1, 60, 30, "k")), []);
+    let end = Turn::End(EndReason::Fault(RequestFault::UnknownOpcode));
+    assert_eq!(rig.turn(two, &[0]), (end, vec![]));
+    assert_eq!(rig.engine.counters().in_flight, 1 + 3 * STEP);
+    rig.woken();
+    // It may take long until the client has read its replies, so it gets turns for the rest.
+    assert_eq!(rig.turn(two, &[]), (end, vec![]));
+    assert_eq!(rig.woken(), [two.index()]);
+    assert!(rig.engine.leave_queues(two, rig.now), "the connection has ended");
+    assert_eq!(rig.engine.counters().in_flight, 1 + STEP);
+    // A lock that it gets in between goes back.
+    assert_eq!(rig.send(one, &release(2, token, "k")), [released(2)]);
+    rig.close(two);
+    assert_eq!(rig.engine.counters().in_flight, 0);
+    granted(&rig.send(three, &[]), 1);
+}
+
+#[test]
 fn a_frame_must_be_complete_within_its_time_limit() {
     let mut rig = Rig::new();
     let (slow, steady) = (rig.open(), rig.open());
@@ -127,7 +154,7 @@ fn a_frame_must_be_complete_within_its_time_limit() {
         assert_eq!(rig.send(steady, &pieces).len(), 1, "{request}");
     }
     rig.pass(FRAME / 10 - 1);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [slow.index()]);
     assert_eq!(rig.turn(slow, &[]), (Turn::End(EndReason::FrameTime), vec![]));
@@ -136,15 +163,17 @@ fn a_frame_must_be_complete_within_its_time_limit() {
 }
 
 #[test]
-fn a_complete_frame_stops_the_frame_deadline() {
+fn a_session_without_an_incomplete_frame_may_idle() {
     let mut rig = Rig::new();
     let one = rig.open();
+    rig.pass(2 * FRAME);
+    assert!(rig.woken().is_empty());
     let frame = acquire(1, 0, 30, "key");
     assert_eq!(rig.send(one, &frame[..5]), []);
     rig.pass(FRAME - 1);
     granted(&rig.send(one, &frame[5..]), 1);
     rig.pass(2 * FRAME);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
 }
 
 #[test]
@@ -157,7 +186,7 @@ fn a_session_ends_when_replies_make_no_progress_in_time() {
     rig.pass(DRAIN - 1);
     rig.engine.set_backlog(one, Backlog::Moving, rig.now);
     rig.pass(DRAIN - 1);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
     rig.engine.set_backlog(two, Backlog::Moving, rig.now);
     rig.engine.set_backlog(two, Backlog::None, rig.now);
     rig.pass(1);
@@ -165,7 +194,7 @@ fn a_session_ends_when_replies_make_no_progress_in_time() {
     assert_eq!(rig.turn(one, &[]), (Turn::End(EndReason::DrainTime), vec![]));
     rig.close(one);
     rig.pass(2 * DRAIN);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
 }
 
 #[test]
@@ -183,23 +212,28 @@ fn a_process_pause_does_not_count_against_clients() {
     assert_eq!(rig.woken(), [waiting.index()]);
     assert_eq!(rig.send(waiting, &[]), [timed_out(2)]);
     assert_eq!(rig.engine.counters().expired, 1);
-    rig.pass(FRAME - 1);
-    assert_eq!(rig.woken(), []);
+    rig.pass(DRAIN - 1);
+    assert!(rig.woken().is_empty());
+    rig.pass(1);
+    assert_eq!(rig.woken(), [stuck.index()]);
+    rig.pass(FRAME - DRAIN - 1);
+    assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [slow.index()]);
-    rig.pass(DRAIN - FRAME);
-    assert_eq!(rig.woken(), [stuck.index()]);
 }
 
 #[test]
-fn shut_down_wakes_every_session_and_drops_waiters() {
+fn shut_down_wakes_every_session_and_answers_waiters() {
     let mut rig = Rig::new();
     let (one, two) = (rig.open(), rig.open());
     granted(&rig.send(one, &acquire(1, 0, 30, "k")), 1);
     assert_eq!(rig.send(two, &acquire(1, 60, 30, "k")), []);
     rig.engine.shut_down(rig.now);
-    assert_eq!(rig.woken(), [one.index(), two.index()]);
-    assert_eq!(rig.turn(two, &[]), (Turn::End(EndReason::Shutdown), vec![]));
+    let mut woken = rig.woken();
+    woken.sort_unstable();
+    assert_eq!(woken, [one.index(), two.index()]);
+    let refused = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };
+    assert_eq!(rig.turn(two, &[]), (Turn::End(EndReason::Shutdown), vec![refused]));
     assert_eq!(rig.engine.counters().in_flight, 0);
     rig.close(two);
     assert_eq!(rig.engine.connect(0), None);

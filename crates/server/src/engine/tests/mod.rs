@@ -1,7 +1,10 @@
 //! Tests of the engine without sockets.
 
 mod bounds;
+mod counters;
 mod endings;
+mod memory;
+mod promise;
 mod requests;
 mod withdrawals;
 

@@ -38,7 +38,7 @@ fn a_session_can_hand_a_key_to_its_own_waiter() {
     let replies = rig.send(one, &release(3, token, "k"));
     assert_eq!(replies[0], released(3));
     granted(&replies[1..], 2);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
 }
 
 /// Clients conclude from the order when a lock was granted.
@@ -79,12 +79,12 @@ fn waits_end_exactly_and_leases_an_eighth_late() {
     assert_eq!(rig.send(three, &acquire(1, 60, 30, "k")), []);
     assert_eq!(rig.engine.next_deadline(), Some(rig.now.after_seconds(2)));
     rig.pass(2 * SECOND - 1);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [two.index()]);
     assert_eq!(rig.send(two, &[]), [timed_out(1)]);
     rig.pass(2 * SECOND + SECOND / 2 - 1);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
     rig.pass(1);
     assert_eq!(rig.woken(), [three.index()]);
     granted(&rig.send(three, &[]), 1);

@@ -49,7 +49,7 @@ fn a_connection_that_is_named_on_another_one_ends_first() {
     granted(&rig.send(other, &acquire(1, 0, 30, "l")), 1);
     assert_eq!(rig.send(lost, &acquire(3, 60, 30, "l")), []);
     assert_eq!(rig.send(other, &acquire(2, 60, 30, "k")), []);
-    assert_eq!(rig.woken(), []);
+    assert!(rig.woken().is_empty());
 
     assert_eq!(rig.send(new, &withdraw(1, lost, 2)), [released(1)]);
     assert_eq!(rig.engine.counters().in_flight, 0, "its waiters are gone");

@@ -4,7 +4,9 @@ use super::dial::set_socket_options;
 use super::frame::{read_frame, violation};
 use super::handshake::{self, Refusal};
 use super::{PeerStream, Peers, snapshot};
-use crate::net::{listener, unauthenticated::UnauthenticatedConnections};
+use crate::net::socket::Socket;
+use crate::net::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
+use crate::net::{listener, tls};
 use crate::peer::convert::decode;
 use crate::peer::hello::{DialerHello, Purpose};
 use crate::peer::limits::{
@@ -13,7 +15,7 @@ use crate::peer::limits::{
 };
 use std::collections::BTreeSet;
 use std::io;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ticketing_lock_core::Instant;
 use tokio::io::BufReader;
@@ -26,34 +28,44 @@ const READ_SIZE_BYTES: usize = 256 << 10;
 /// Accepts connections for ever. The number of unauthenticated ones is limited separately, so that
 /// silent connections cannot block other nodes.
 pub(super) async fn accept(peers: Arc<Peers>, listener: TcpListener) {
-    let unauthenticated = Arc::new(UnauthenticatedConnections::new(UNAUTHENTICATED_PEER_COUNT_MAX));
+    let unauthenticated =
+        UnauthenticatedConnections::new(UNAUTHENTICATED_PEER_COUNT_MAX, PEER_HANDSHAKE_TIME_MAX);
     let refusal_log = Arc::new(RefusalLog::new(peers.shared.now()));
     let connections = Arc::clone(&unauthenticated);
-    let take = move |stream: TcpStream| {
-        let (peers, refusal_log) = (Arc::clone(&peers), Arc::clone(&refusal_log));
-        connections.spawn(|permit| async move {
-            let address = stream.peer_addr().ok().map(|address| address.ip());
-            let authenticated =
-                tokio::time::timeout(PEER_HANDSHAKE_TIME_MAX, authenticate(&peers, stream)).await;
-            match authenticated {
-                Ok(Ok((stream, hello))) => {
-                    refusal_log.forget(address);
-                    // A new task, because the handshake's task may still be aborted.
-                    tokio::spawn(async move { serve(&peers, stream, hello).await });
-                }
-                Ok(Err(Refusal::Io(error))) => debug!(?address, %error, "peer handshake failed"),
-                Ok(Err(refusal)) => {
-                    let refusal = refusal.to_string();
-                    if refusal_log.should_log(address, &refusal, peers.shared.now()) {
-                        warn!(?address, "peer refused: {refusal}");
-                    }
-                }
-                Err(_) => debug!(?address, "peer handshake timed out"),
-            }
-            drop(permit);
-        });
+    let take = move |stream: TcpStream, address: SocketAddr| {
+        if let Some(place) = connections.enter(address.into()) {
+            let (peers, refusal_log) = (Arc::clone(&peers), Arc::clone(&refusal_log));
+            tokio::spawn(accept_one(peers, refusal_log, stream, address.ip(), place));
+        }
     };
-    listener::accept(listener, take, move || unauthenticated.abort_oldest()).await;
+    listener::accept(listener, take, move || unauthenticated.displace_one()).await;
+}
+
+async fn accept_one(
+    peers: Arc<Peers>,
+    refusal_log: Arc<RefusalLog>,
+    stream: TcpStream,
+    address: IpAddr,
+    (mut place, displaced): (Place, Displaced),
+) {
+    let authenticated = tokio::select! {
+        authenticated = authenticate(&peers, stream, &mut place) => authenticated,
+        _ = displaced => return debug!(%address, "peer handshake displaced by a newer one"),
+    };
+    match authenticated {
+        Ok((stream, hello)) => {
+            refusal_log.forget(address);
+            // A new task frees the memory of the handshake.
+            tokio::spawn(async move { serve(&peers, stream, hello).await });
+        }
+        Err(Refusal::Io(error)) => debug!(%address, %error, "peer handshake failed"),
+        Err(refusal) => {
+            let refusal = refusal.to_string();
+            if refusal_log.should_log(address, &refusal, peers.shared.now()) {
+                warn!(%address, "peer refused: {refusal}");
+            }
+        }
+    }
 }
 
 /// The refusals that were logged, by address. A refused node retries ten times a second, and other
@@ -62,7 +74,7 @@ struct RefusalLog(Mutex<LoggedRefusals>);
 
 struct LoggedRefusals {
     since: Instant,
-    refusals: BTreeSet<(Option<IpAddr>, String)>,
+    refusals: BTreeSet<(IpAddr, String)>,
 }
 
 impl RefusalLog {
@@ -72,7 +84,7 @@ impl RefusalLog {
 
     /// Whether a refusal should be logged: once per period, and at most
     /// [`LOGGED_REFUSAL_COUNT_MAX`] in total.
-    fn should_log(&self, address: Option<IpAddr>, refusal: &str, now: Instant) -> bool {
+    fn should_log(&self, address: IpAddr, refusal: &str, now: Instant) -> bool {
         let mut logged = self.lock();
         if logged.since.until(now) >= LOGGED_REFUSAL_TIME {
             *logged = LoggedRefusals { since: now, refusals: BTreeSet::new() };
@@ -81,7 +93,7 @@ impl RefusalLog {
             && logged.refusals.insert((address, refusal.to_owned()))
     }
 
-    fn forget(&self, address: Option<IpAddr>) {
+    fn forget(&self, address: IpAddr) {
         self.lock().refusals.retain(|(of, _)| *of != address);
     }
 
@@ -93,13 +105,19 @@ impl RefusalLog {
 async fn authenticate(
     peers: &Peers,
     stream: TcpStream,
+    place: &mut Place,
 ) -> Result<(Box<dyn PeerStream>, DialerHello), Refusal> {
     set_socket_options(&stream)?;
-    let mut stream: Box<dyn PeerStream> = match &peers.tls {
+    let mut stream: Box<dyn PeerStream> = match peers.credentials.tls() {
         None => Box::new(stream),
-        Some(tls) => Box::new(tls.accept(stream).await?),
+        Some(config) => {
+            let mut socket = Socket::new(stream)?;
+            // Certificates of peers may be large. rustls limits them, and the places are few.
+            socket.lift_allowance();
+            Box::new(tls::accept(config.server(), socket, &peers.threads, place, 1).await?)
+        }
     };
-    let hello = handshake::accept(peers, &mut *stream).await?;
+    let hello = place.wait(handshake::accept(peers, &mut *stream)).await??;
     Ok((stream, hello))
 }
 
@@ -141,12 +159,7 @@ async fn read(peers: &Peers, slot: u8, incarnation: u64, stream: Box<dyn PeerStr
             Ok(message) => message,
             Err(fault) => return violation(&fault),
         };
-        let taken = peers.shared.cluster(|engine, now| {
-            let taken = engine.peer_message(slot, incarnation, message, now);
-            peers.record_membership(engine.take_has_joined());
-            taken
-        });
-        if let Some(Err(fault)) = taken {
+        if let Some(Err(fault)) = peers.handle(slot, incarnation, message) {
             return violation(&fault.0);
         }
     }
@@ -161,7 +174,7 @@ mod tests {
     fn each_refusal_is_logged_once_per_address_and_period() {
         let start = Instant::from_nanos(1);
         let refusal_log = RefusalLog::new(start);
-        let address = |number: u8| Some(IpAddr::from([127, 0, 0, number]));
+        let address = |number: u8| IpAddr::from([127, 0, 0, number]);
         let should_log = |number, refusal| refusal_log.should_log(address(number), refusal, start);
         assert!(should_log(1, "token") && should_log(2, "token") && should_log(1, "slot"));
         // Also if the refusals alternate.

@@ -10,6 +10,7 @@ use crate::peer::limits::{
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
+use ticketing_auth::PeerTokens;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tracing::{debug, info, warn};
@@ -22,6 +23,7 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
             Ok((stream, process)) => {
                 info!(slot, "connected to peer");
                 last_refusal.clear();
+                peers.shared.link_faults.set(slot, None);
                 peers.shared.cluster(|engine, _| engine.set_link(slot, Some(process)));
                 let error = run_link(&peers, slot, stream).await;
                 debug!(slot, %error, "disconnected from peer");
@@ -35,6 +37,7 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
                 if refusal != last_refusal {
                     let address = peers.config.peer_address(slot);
                     warn!(slot, address, "cannot connect to peer: {refusal}");
+                    peers.shared.link_faults.set(slot, Some(&refusal));
                     last_refusal = refusal;
                 }
             }
@@ -50,12 +53,13 @@ pub(super) async fn open(
     slot: u8,
     purpose: Purpose,
 ) -> Result<(Box<dyn PeerStream>, PeerProcess), Refusal> {
+    let tokens = peers.credentials.tokens();
     let mut token = 0;
     loop {
-        let opened = open_with(peers, slot, purpose, token).await;
+        let opened = open_with(peers, slot, purpose, (&tokens, token)).await;
         token += 1;
         let is_refused = matches!(opened, Err(Refusal::Verdict(Verdict::Token)));
-        if !is_refused || token == peers.config.tokens.count() {
+        if !is_refused || token == tokens.count() {
             return opened;
         }
     }
@@ -66,15 +70,15 @@ async fn open_with(
     peers: &Peers,
     slot: u8,
     purpose: Purpose,
-    token: usize,
+    token: (&PeerTokens, usize),
 ) -> Result<(Box<dyn PeerStream>, PeerProcess), Refusal> {
     let attempt = async {
         let address = peers.config.peer_address(slot);
         let stream = TcpStream::connect(address).await?;
         set_socket_options(&stream)?;
-        let mut stream: Box<dyn PeerStream> = match &peers.tls {
+        let mut stream: Box<dyn PeerStream> = match peers.credentials.tls() {
             None => Box::new(stream),
-            Some(tls) => Box::new(tls.connect(address, stream).await?),
+            Some(tls) => Box::new(tls.connect(address, stream, &peers.threads).await?),
         };
         let process = handshake::dial(peers, slot, purpose, token, &mut *stream).await?;
         Ok((stream, process))
@@ -113,6 +117,9 @@ async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream
         peers.shared.peers[usize::from(slot)].notified().await;
         let frames = peers.shared.cluster(|engine, _| engine.take_frames(slot));
         let frames = frames.unwrap_or_default();
+        if peers.ownership.as_ref().is_some_and(|ownership| !ownership.is_valid()) {
+            continue;
+        }
         if frames.len() > QUEUED_SIZE_BYTES_MAX {
             return io::Error::other("the peer is too far behind");
         }

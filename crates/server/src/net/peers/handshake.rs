@@ -9,7 +9,7 @@ use crate::peer::hello::{
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
 use std::io;
-use ticketing_auth::{PEER_PROOF_SIZE_BYTES, PeerSide};
+use ticketing_auth::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The peer has closed the connection, for example because only one side uses TLS.
@@ -57,7 +57,7 @@ pub(super) async fn dial(
     peers: &Peers,
     to_slot: u8,
     purpose: Purpose,
-    token: usize,
+    (tokens, token): (&PeerTokens, usize),
     stream: &mut dyn PeerStream,
 ) -> Result<PeerProcess, Refusal> {
     let hello = DialerHello {
@@ -82,7 +82,6 @@ pub(super) async fn dial(
         return Err(Refusal::Verdict(Verdict::Slot));
     }
     let hellos = [&hello[..], &answer[..]].concat();
-    let tokens = &peers.config.tokens;
     stream.write_all(&tokens.prove(token, PeerSide::Dialer, &hellos)).await?;
     stream.flush().await?;
     let verdict = stream.read_u8().await?;
@@ -128,7 +127,7 @@ pub(super) async fn accept(
     let mut proof = [0; PEER_PROOF_SIZE_BYTES];
     stream.read_exact(&mut proof).await?;
     let hellos = [&hello[..], &answer[..]].concat();
-    let tokens = &peers.config.tokens;
+    let tokens = peers.credentials.tokens();
     let Some(token) = tokens.verify(PeerSide::Dialer, &hellos, &proof) else {
         stream.write_u8(Verdict::Token.byte()).await?;
         stream.shutdown().await?;

@@ -8,23 +8,35 @@ mod dial;
 mod frame;
 mod handshake;
 mod links;
+pub(super) mod member;
+pub(super) mod ownership;
 mod snapshot;
 mod tls;
 
+use super::background::Background;
+use super::credentials::PeerCredentials;
 use super::shared::Shared;
 use super::warning_limit::WarningLimit;
-use crate::cluster::bootstrap::WaitReason;
-use crate::cluster::engine::NodeStatus;
 use crate::cluster::replicated::Exit;
-use crate::config::{ClusterConfig, MembershipMarker};
+use crate::cluster::replicated::PeerViolation;
+use crate::cluster::slots::Slots;
+use crate::cluster::status::NodeStatus;
+use crate::cluster::waiting::WaitReason;
+use crate::config::ClusterConfig;
+use crate::member_file::MemberFile;
+use crate::peer::message::PeerMessage;
+use crate::state::StateError;
 use links::Links;
+use ownership::Ownership;
+use std::fmt::Write as _;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-use tracing::{error, info};
+use tracing::{Level, error, info, warn};
 
 pub(crate) use tls::PeerTls;
 
@@ -40,8 +52,11 @@ pub(crate) struct Peers {
     shared: Arc<Shared>,
     config: ClusterConfig,
     incarnation: u64,
-    tls: Option<PeerTls>,
-    marker: Option<MembershipMarker>,
+    credentials: PeerCredentials,
+    /// Compute the TLS handshakes, apart from those of clients.
+    threads: Background,
+    file: Option<MemberFile>,
+    ownership: Option<Arc<Ownership>>,
     links: Links,
     /// For the warning about protocol violations, which a faulty peer repeats.
     violation_warning: WarningLimit,
@@ -52,11 +67,28 @@ impl Peers {
         shared: Arc<Shared>,
         config: ClusterConfig,
         incarnation: u64,
-        tls: Option<PeerTls>,
-        marker: Option<MembershipMarker>,
-    ) -> Arc<Self> {
+        credentials: PeerCredentials,
+        file: Option<MemberFile>,
+        ownership: Option<Ownership>,
+    ) -> io::Result<Arc<Self>> {
         let (links, violation_warning) = (Links::default(), WarningLimit::default());
-        Arc::new(Self { shared, config, incarnation, tls, marker, links, violation_warning })
+        let threads = Background::for_tls("peer tls", credentials.tls().is_some())?;
+        Ok(Arc::new(Self {
+            threads,
+            shared,
+            config,
+            incarnation,
+            credentials,
+            file,
+            ownership: ownership.map(Arc::new),
+            links,
+            violation_warning,
+        }))
+    }
+
+    /// Whether the node has a state directory.
+    pub(crate) fn has_directory(&self) -> bool {
+        self.file.is_some()
     }
 
     /// Starts all tasks.
@@ -67,53 +99,86 @@ impl Peers {
         }
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
         tasks.spawn(report(Arc::clone(self)));
+        tasks.spawn(ownership::watch(Arc::clone(self)));
+        tasks.spawn(ownership::record_leases(Arc::clone(self)));
     }
 
     /// Waits until the process has to exit.
     pub(crate) async fn wait_for_exit(&self) -> Exit {
         loop {
+            self.shared.exit.notified().await;
             if let Some(Some(exit)) = self.shared.cluster(|engine, _| engine.exit()) {
                 return exit;
             }
-            tokio::time::sleep(REPORT_PAUSE).await;
         }
     }
 
-    /// Writes the membership marker before any message of the new member is sent.
-    fn record_membership(&self, has_joined: bool) {
-        if let (true, Some(marker)) = (has_joined, &self.marker)
-            && let Err(error) = marker.set()
-        {
-            error!(%error, "cannot record the membership in TICKETING_STATE_DIR; stopping");
-            // The panic hook flushes the log and ends the process.
-            panic!("a member without its marker must not take part");
+    /// Handles a message, and records a new membership before any answer can be sent.
+    fn handle(
+        &self,
+        slot: u8,
+        incarnation: u64,
+        message: PeerMessage,
+    ) -> Option<Result<(), PeerViolation>> {
+        self.shared.cluster(|engine, now| {
+            let taken = engine.peer_message(slot, incarnation, message, now);
+            if let Err(error) = self.record(engine.take_floor_to_record(now)) {
+                error!(%error, "cannot record the membership in TICKETING_STATE_DIR; stopping");
+                // The panic hook flushes the log and ends the process.
+                panic!("a member without its file must not take part");
+            }
+            taken
+        })
+    }
+
+    /// Records that this process goes on as a stopped member, if it does. From then on, the state
+    /// of that member is void.
+    ///
+    /// # Errors
+    /// If the state directory cannot be written.
+    pub(crate) fn record_membership(&self) -> Result<(), StateError> {
+        let record =
+            self.shared.cluster(|engine, now| self.record(engine.take_floor_to_record(now)));
+        record.unwrap_or(Ok(()))
+    }
+
+    fn record(&self, token_floor: Option<u64>) -> Result<(), StateError> {
+        let Some(token_floor) = token_floor else { return Ok(()) };
+        if let Some(ownership) = &self.ownership {
+            ownership.file.record(token_floor)?;
         }
+        self.file.as_ref().map_or(Ok(()), MemberFile::begin)
     }
 }
 
 /// Logs the node's state whenever it changes.
 async fn report(peers: Arc<Peers>) {
-    let mut last = String::new();
+    let mut last = (Level::INFO, String::new());
     loop {
         if let Some(status) = peers.shared.cluster(|engine, now| engine.status(now)) {
-            let line = describe(&status);
-            if line != last {
-                if matches!(
-                    status.waiting,
-                    Some(
-                        WaitReason::MaybeBootstrapped
-                            | WaitReason::CannotBootstrap
-                            | WaitReason::WasMember
-                    )
-                ) {
-                    error!("{line}");
-                } else {
-                    info!("{line}");
+            let now = (level(&status), describe(&status));
+            if last != now {
+                match now.0 {
+                    Level::ERROR => error!("{}", now.1),
+                    Level::WARN => warn!("{}", now.1),
+                    _ => info!("{}", now.1),
                 }
-                last = line;
+                last = now;
             }
         }
         tokio::time::sleep(REPORT_PAUSE).await;
+    }
+}
+
+/// How urgent the node's state is for its operator.
+fn level(status: &NodeStatus) -> Level {
+    let cannot_join = status.waiting.as_ref().is_some_and(WaitReason::is_final);
+    if cannot_join || status.no_leader.is_some() || !status.differing.is_empty() {
+        Level::ERROR
+    } else if status.missing.is_some() {
+        Level::WARN
+    } else {
+        Level::INFO
     }
 }
 
@@ -127,7 +192,23 @@ fn describe(status: &NodeStatus) -> String {
                 Role::Learner => "learner",
             };
             let leader = log.leader.map_or("none".to_owned(), |leader| leader.slot().to_string());
-            format!("{role} ({}), term {}, leader slot {leader}", log.id, log.term)
+            let mut line = format!("{role} ({}), term {}, leader slot {leader}", log.id, log.term);
+            if let Some(reason) = &status.no_leader {
+                let _ = write!(line, "; {reason}");
+            }
+            if let Some(missing) = &status.missing {
+                let _ = write!(line, "; {missing}");
+            }
+            if !status.differing.is_empty() {
+                let slots: Vec<_> = status.differing.iter().map(|node| node.slot()).collect();
+                let _ = write!(
+                    line,
+                    "; another state in {}, by a defect or by broken memory; a node stops by \
+                     itself once a majority agrees on another state than its own",
+                    Slots(&slots)
+                );
+            }
+            line
         }
         (None, Some(waiting)) => waiting.to_string(),
         (None, None) => String::new(),

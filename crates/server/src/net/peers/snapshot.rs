@@ -101,9 +101,7 @@ pub(super) async fn receive(
         assembly.add(frame_kind, &chunk).map_err(broken)?;
     }
     let message = assembly.finish();
-    let taken =
-        peers.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now));
-    match taken {
+    match peers.handle(slot, incarnation, message) {
         Some(Ok(())) => {
             stream.write_u8(TAKEN).await?;
             stream.flush().await?;
@@ -136,6 +134,7 @@ mod tests {
     use crate::cluster::replicated::{NodeSettings, Replicated};
     use crate::config::{ClusterConfig, parse_slots};
     use crate::engine::Engine;
+    use crate::net::credentials::{Current, PeerCredentials};
     use crate::net::engines::Engines;
     use crate::net::shared::Shared;
     use crate::peer::message::PeerMessage;
@@ -160,13 +159,16 @@ mod tests {
             incarnation: 6,
             bootstrap_until: now,
             was_member: false,
+            has_directory: false,
+            record: None,
+            again_from: now,
+            unix_milliseconds_at_zero: 0,
         };
         let settings = NodeSettings {
             bootstrap,
             table: TableLimits { key_count_max: 10, waiters_per_key_max: 10 },
             hash_seed: [1; 16],
             seed: 1,
-            unix_milliseconds_at_zero: 0,
         };
         let engine = Engine::over(Replicated::new(settings, now), 10, 10);
         let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
@@ -175,15 +177,17 @@ mod tests {
             id: ClusterId::new([7; 16], 1_700_000_000, 60),
             slot: 1,
             slots: parse_slots(&slots).expect("three"),
-            tokens: PeerTokens::from_value("TOKEN", "0123456789abcdef").expect("a token"),
             peer_listen: ([127, 0, 0, 1], 1).into(),
         };
-        Peers::new(shared, config, bootstrap.incarnation, None, None)
+        let tokens = PeerTokens::from_value("TOKEN", "0123456789abcdef").expect("a token");
+        let credentials = PeerCredentials::new(Current::new(tokens), None);
+        Peers::new(shared, config, bootstrap.incarnation, credentials, None, None)
+            .expect("no thread")
     }
 
     /// Delivers the leader's admission with this node id.
     fn admit(peers: &Peers, node: NodeId) {
-        let admitted = PeerMessage::Admitted { group: GROUP, node };
+        let admitted = PeerMessage::Admitted { group: GROUP, node, token_floor: 0 };
         let taken = peers.shared.cluster(|engine, now| {
             engine.peer_message(0, LEADER_INCARNATION, admitted, now).expect("from a leader");
         });

@@ -1,82 +1,83 @@
 //! TLS between nodes. Both sides present a certificate signed by the same authority.
 
-use crate::net::tls::{TlsError, chain_and_key};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
+use crate::net::background::{Background, Offloaded};
+use crate::net::credentials::{Facts, Made, ReadFile};
+use crate::net::tls::{Identity, TlsError, bad_key, certificates, key_fault, refuses_certificate};
+use rustls::pki_types::ServerName;
 use rustls::server::WebPkiClientVerifier;
-use rustls::{
-    AlertDescription, CertificateError, ClientConfig, Error, RootCertStore, ServerConfig,
-};
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use std::fmt;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use tokio::net::TcpStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 
 pub(crate) struct PeerTls {
-    acceptor: TlsAcceptor,
-    connector: TlsConnector,
+    server: Arc<ServerConfig>,
+    client: Arc<ClientConfig>,
 }
 
 impl PeerTls {
-    /// Reads this node's certificate chain and key, and the authority's certificate (all PEM).
-    pub(crate) fn new(cert: &Path, key: &Path, authority: &Path) -> Result<Self, TlsError> {
+    /// Uses this node's certificate chain and key, and the authority's certificates (all PEM).
+    pub(crate) fn new(
+        cert: &ReadFile,
+        key: &ReadFile,
+        authority: &ReadFile,
+    ) -> Result<Made<Self>, TlsError> {
         let settings = ("TICKETING_PEER_TLS_CERT", "TICKETING_PEER_TLS_KEY");
-        let (chain, private) = chain_and_key(settings, cert, key)?;
-        let bad = |reason: &dyn fmt::Display| {
+        let Identity { chain, key: private, certificate } = Identity::read(settings, cert, key)?;
+        let bad_authority = |reason: &dyn fmt::Display| {
             let remedy = "give a readable PEM file with the authority's certificate";
             TlsError::new("TICKETING_PEER_TLS_CA", authority, reason, remedy)
         };
         let mut roots = RootCertStore::empty();
-        let certificates = CertificateDer::pem_file_iter(authority)
-            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-            .map_err(|error| bad(&error))?;
-        for certificate in certificates {
-            roots.add(certificate).map_err(|error| bad(&error))?;
+        for certificate in certificates(authority, &bad_authority)? {
+            roots.add(certificate).map_err(|error| bad_authority(&error))?;
         }
         let roots = Arc::new(roots);
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
                 .build()
-                .map_err(|error| bad(&error))?;
+                .map_err(|error| bad_authority(&error))?;
+        let bad_key = |error| bad_key(settings.1, key, &key_fault(&error));
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(|error| bad(&error))?
+            .expect("the provider supports it")
             .with_client_cert_verifier(verifier)
             .with_single_cert(chain.clone(), private.clone_key())
-            .map_err(|error| bad(&error))?;
+            .map_err(bad_key)?;
         let client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(|error| bad(&error))?
+            .expect("the provider supports it")
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, private)
-            .map_err(|error| bad(&error))?;
-        Ok(Self {
-            acceptor: TlsAcceptor::from(Arc::new(server)),
-            connector: TlsConnector::from(Arc::new(client)),
-        })
+            .map_err(bad_key)?;
+        let value = Self { server: Arc::new(server), client: Arc::new(client) };
+        Ok(Made { value, facts: Facts::Certificate(certificate) })
     }
 
-    /// Starts TLS on an outgoing connection. The peer's certificate has to name its host.
+    /// The configuration for incoming connections.
+    pub(super) fn server(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.server)
+    }
+
+    /// Starts TLS on an outgoing connection. The peer's certificate has to name its host. The
+    /// threads compute the handshake, because this node signs it too.
     pub(super) async fn connect(
         &self,
         address: &str,
         stream: TcpStream,
-    ) -> io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
+        threads: &Background,
+    ) -> io::Result<TlsStream<TcpStream>> {
         let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(host.to_owned())
             .map_err(|_| io::Error::new(io::ErrorKind::InvalidInput, "no host to verify"))?;
-        self.connector.connect(name, stream).await
-    }
-
-    pub(super) async fn accept(
-        &self,
-        stream: TcpStream,
-    ) -> io::Result<tokio_rustls::server::TlsStream<TcpStream>> {
-        self.acceptor.accept(stream).await
+        let source = stream.peer_addr()?.into();
+        let connect = TlsConnector::from(Arc::clone(&self.client)).connect(name, stream);
+        Offloaded::new(connect).complete(threads, source).await
     }
 }
 
@@ -100,16 +101,7 @@ pub(super) fn certificate_fault(error: &io::Error) -> Option<String> {
         Error::NoCertificatesPresented => {
             format!("{peer} is missing (set TICKETING_PEER_TLS_CERT there too)")
         }
-        Error::AlertReceived(
-            alert @ (AlertDescription::BadCertificate
-            | AlertDescription::CertificateExpired
-            | AlertDescription::CertificateRequired
-            | AlertDescription::CertificateRevoked
-            | AlertDescription::CertificateUnknown
-            | AlertDescription::DecryptError
-            | AlertDescription::UnknownCA
-            | AlertDescription::UnsupportedCertificate),
-        ) => format!(
+        Error::AlertReceived(alert) if refuses_certificate(*alert) => format!(
             "the peer refuses this node's certificate: {alert:?} (compare TICKETING_PEER_TLS_CERT \
              with the peer's TICKETING_PEER_TLS_CA)"
         ),
@@ -120,6 +112,7 @@ pub(super) fn certificate_fault(error: &io::Error) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use rustls::AlertDescription;
 
     #[test]
     fn only_certificate_errors_are_reported_as_such() {

@@ -1,11 +1,13 @@
-//! Crashes and restarts with a state directory. No key ever has two holders.
+//! Crashes of a server with a state directory. No key ever has two holders.
 
 use super::rig::{Server, run};
-use crate::support::{Client, acquire, id, now, release};
+use crate::support::{Client, acquire, eventually, id, now, release};
+use std::fs::File;
+use std::path::Path;
 use std::time::Duration;
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
-fn grant_when_active(address: std::net::SocketAddr, key: &str) -> Token {
+pub(super) fn grant_when_active(address: std::net::SocketAddr, key: &str) -> Token {
     let mut client = Client::open(address);
     for request in 1.. {
         client.send(&acquire(request, 0, 1, key));
@@ -41,10 +43,15 @@ fn after_a_crash_nothing_is_granted_until_the_longest_lease_is_over() {
     }
     // A second crash during the wait does not shorten it.
     server.kill();
-    let server = Server::start(&["--state-dir", path]);
+    let log = directory.path().join("log");
+    let errors = File::create(&log).expect("a log");
+    let server = Server::start_logging(&["--state-dir", path], errors);
     let later = grant_when_active(server.address(), "k");
     assert!(start.elapsed() >= Duration::from_secs(3), "{:?}", start.elapsed());
     assert!(later > token);
+    eventually("the end of the wait is logged", || {
+        std::fs::read_to_string(&log).expect("there").contains(" active: ")
+    });
 }
 
 #[test]
@@ -57,7 +64,8 @@ fn status_reports_readiness_after_a_crash() {
     Client::open(server.address()).take(1, "k", 5);
     let status = run(&["status", "--admin-socket", socket], &[]);
     assert!(status.status.success(), "{}", status.errors);
-    assert!(status.output.starts_with("mode single\nready true\n"), "{}", status.output);
+    let held = "mode single\nready true\nlocks 1\nwaiters 0\n";
+    assert!(status.output.starts_with(held), "{}", status.output);
     server.kill();
 
     let server = Server::start(&["--state-dir", path, "--admin-socket", socket]);
@@ -70,28 +78,27 @@ fn status_reports_readiness_after_a_crash() {
     Client::open(server.address()).take(1, "k", 1);
 }
 
+/// An empty directory may be the place where the disk with the state is not mounted.
 #[test]
-fn after_a_clean_stop_only_held_leases_delay_grants() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().to_str().expect("text");
-    let server = Server::start(&["--state-dir", path]);
-    let mut client = Client::open(server.address());
-    let token = client.take(1, "k", 60);
-    client.send(&release(2, token, "k"));
-    assert_eq!(client.receive(), Reply::Released { request_id: id(2) });
-    server.stop();
-
-    let server = Server::start(&["--state-dir", path]);
-    let start = now();
-    let mut client = Client::open(server.address());
-    let later = client.take(1, "k", 2);
-    assert!(later > token);
-    server.stop();
-
-    let server = Server::start(&["--state-dir", path]);
-    let last = grant_when_active(server.address(), "k");
-    assert!(start.elapsed() >= Duration::from_secs(2), "{:?}", start.elapsed());
-    assert!(last > later);
+fn a_start_without_a_record_of_an_earlier_run_says_so() {
+    let home = tempfile::tempdir().expect("a directory");
+    let path = |name: &str| home.path().join(name).to_str().expect("text").to_owned();
+    let arguments = ["--state-dir", &path("disk/ticketing")];
+    let warning = format!("TICKETING_STATE_DIR: {}: no record of an earlier run", arguments[1]);
+    let check = || run(&[&arguments[..], &["--listen", "127.0.0.1:0", "check"]].concat(), &[]);
+    for is_first in [true, false] {
+        let checked = check();
+        assert!(checked.status.success(), "{}", checked.errors);
+        assert_eq!(checked.output.contains(&warning), is_first, "{}", checked.output);
+        let log = File::create(path("log")).expect("a log");
+        let server = Server::start_logging(&arguments, log);
+        Client::open(server.address()).take(1, if is_first { "a" } else { "b" }, 1);
+        server.stop();
+        let log = std::fs::read_to_string(path("log")).expect("written");
+        assert_eq!(log.contains(&warning), is_first, "{log}");
+    }
+    std::fs::remove_file(path("disk/ticketing/state")).expect("there");
+    assert!(!check().output.contains(&warning), "the loss of the file is another fault");
 }
 
 #[test]
@@ -102,6 +109,23 @@ fn a_state_directory_can_be_used_by_one_server_only() {
     let failure = run(&["--state-dir", path, "--listen", "127.0.0.1:0"], &[]);
     assert!(!failure.status.success());
     assert!(failure.errors.contains("in use by another server"), "{}", failure.errors);
+}
+
+#[test]
+fn a_crash_after_the_state_directory_was_removed_is_noticed() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("state");
+    let arguments = ["--state-dir", path.to_str().expect("text")];
+    let server = Server::start(&arguments);
+    Client::open(server.address()).take(1, "k", 250);
+    std::fs::remove_dir_all(&path).expect("the directory is ours");
+    eventually("the state is written again", || path.join("state").exists());
+    server.kill();
+    let server = Server::start(&arguments);
+    let mut client = Client::open(server.address());
+    client.send(&acquire(1, 0, 1, "k"));
+    let (request_id, code) = (id(1), ErrorCode::NotActive);
+    assert_eq!(client.receive(), Reply::Refused { request_id, code });
 }
 
 #[test]
@@ -123,41 +147,33 @@ fn leases_of_every_length_are_granted_with_a_state_directory() {
 }
 
 #[test]
-fn longer_leases_are_refused_only_while_the_disk_fails() {
+fn a_lost_or_damaged_state_file_is_no_reason_to_grant_a_held_key() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("text");
+    let (file, socket) = (directory.path().join("state"), directory.path().join("admin"));
+    let socket = socket.to_str().expect("text");
     let server = Server::start(&["--state-dir", path]);
-    let mut client = Client::open(server.address());
-    client.take(1, "short", 2);
-    // A directory at this path makes every write fail, even for root.
-    let obstacle = directory.path().join("state.new");
-    std::fs::create_dir(&obstacle).expect("the directory is ours");
-    client.send(&[acquire(2, 0, 3, "longer"), acquire(3, 0, 2, "other")].concat());
-    let (request_id, code) = (id(2), ErrorCode::NotActive);
-    assert_eq!(client.receive(), Reply::Refused { request_id, code });
-    assert!(matches!(client.receive(), Reply::Granted { .. }));
-    std::fs::remove_dir(&obstacle).expect("still there");
-    for request in 4.. {
-        client.send(&acquire(request, 0, 3, "longer"));
-        if matches!(client.receive(), Reply::Granted { .. }) {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    Client::open(server.address()).take(1, "k", 250);
     server.kill();
-    // The limit that was recorded late applies.
-    let start = now();
-    let server = Server::start(&["--state-dir", path]);
-    grant_when_active(server.address(), "longer");
-    assert!(start.elapsed() >= Duration::from_secs(2), "{:?}", start.elapsed());
+    for damage in [|file| std::fs::write(file, "junk"), |file: &Path| std::fs::remove_file(file)] {
+        damage(&file).expect("the directory is ours");
+        let server = Server::start(&["--state-dir", path, "--admin-socket", socket]);
+        let mut client = Client::open(server.address());
+        client.send(&acquire(1, 0, 1, "k"));
+        let code = ErrorCode::NotActive;
+        assert_eq!(client.receive(), Reply::Refused { request_id: id(1), code });
+        let status = run(&["status", "--admin-socket", socket], &[]).output;
+        assert!(status.contains("waiting_for the predecessor's leases, 28"), "{status}");
+        server.kill();
+    }
 }
 
 #[test]
 fn tokens_continue_above_the_predecessors_if_the_clock_goes_back() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("text");
-    // The previous server's clock was centuries ahead.
-    let ceiling = 1_u64 << 63;
+    // The previous server's clock was set to the year 2109. Its version wrote no checksum.
+    let ceiling = 1_u64 << 62;
     let state = format!(
         "ticketing-server state 1\nlease_seconds_max 1\ntoken_ceiling {ceiling}\nclean 0\n"
     );

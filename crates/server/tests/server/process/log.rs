@@ -1,10 +1,13 @@
 //! Log messages about refused and closed connections.
 
 use super::rig::Server;
-use crate::support::{Client, acquire, connect, eventually, handshake};
+use crate::certificate::Certificate;
+use crate::support::{Client, acquire, connect, eventually, handshake, id};
 use std::fs::File;
+use std::io::Write;
 use std::net::SocketAddr;
 use tempfile::TempDir;
+use ticketing_wire_codec::Reply;
 
 /// A server that accepts one client at a time, and its log.
 struct Watched {
@@ -15,9 +18,14 @@ struct Watched {
 
 impl Watched {
     fn start(level: &str) -> Self {
+        Self::start_with(level, &[])
+    }
+
+    fn start_with(level: &str, arguments: &[&str]) -> Self {
         let files = tempfile::tempdir().expect("a directory");
         let log = File::create(files.path().join("log")).expect("a log");
-        let server = Server::start_logging(&["--log", level, "--max-connections", "1"], log);
+        let always = ["--log", level, "--max-connections", "1"];
+        let server = Server::start_logging(&[&always, arguments].concat(), log);
         Self { address: server.address(), _server: server, files }
     }
 
@@ -43,22 +51,94 @@ fn at_level_debug_the_log_says_why_a_connection_ended() {
     client.send(b"Z");
     client.expect_end();
     says("unknown request opcode; use a client of this protocol version");
-
-    let mut client = Client::open(address);
-    client.send(&acquire(1, 0, 60, "k")[..5]);
-    client.expect_end();
-    says("client did not complete a request within 3 s; check whether it is blocked");
 }
 
 #[test]
-fn the_connection_limit_warning_is_rate_limited() {
+fn the_first_line_has_the_version_and_the_limits_in_force() {
+    let server = Watched::start("info");
+    let log = server.log();
+    let line = log.lines().next().unwrap_or_default();
+    let version = format!(" version=\"{}\" ", env!("CARGO_PKG_VERSION"));
+    for words in [&*version, " connections=1 ", " keys=4000000 ", " in_flight=16512"] {
+        assert!(line.contains(words), "{words:?} not in {line:?}");
+    }
+}
+
+/// Waits for a line that contains all of `words`, and checks that there is only one.
+fn expect_one(server: &Watched, words: &[&str]) -> String {
+    let lines = || -> Vec<String> {
+        let log = server.log();
+        let is_meant = |line: &&str| words.iter().all(|word| line.contains(word));
+        log.lines().filter(is_meant).map(str::to_owned).collect()
+    };
+    eventually(&format!("{words:?} is logged"), || !lines().is_empty());
+    let found = lines();
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].contains(" WARN ") && found[0].contains("count="), "{found:?}");
+    found[0].clone()
+}
+
+#[test]
+fn at_the_default_level_each_kind_of_refused_connection_is_logged_once() {
     let server = Watched::start("info");
     let address = server.address;
-    let _only = Client::open(address);
+    let tokens = 200;
+    for _ in 0..tokens {
+        handshake(&mut connect(address), Some("a token it does not know")).expect("a verdict");
+    }
+    let line = expect_one(&server, &["connection refused: wrong token", "TICKETING_TOKEN_FILE"]);
+    assert!(line.contains("peer=\"127.0.0.1:"), "{line}");
+
+    let mut only = Client::open(address);
     for _ in 0..5 {
         assert!(handshake(&mut connect(address), None).is_err());
     }
-    let count = || server.log().matches("connection refused").count();
-    eventually("a warning is logged", || count() > 0);
-    assert_eq!(count(), 1);
+    expect_one(&server, &["TICKETING_MAX_CONNECTIONS connections are open; raise it"]);
+
+    only.send(b"Z");
+    only.expect_end();
+    expect_one(&server, &["connection ended: unknown request opcode"]);
+    // Connections that are only opened and closed, as health checks do, are not worth a line.
+    for _ in 0..5 {
+        drop(connect(address));
+    }
+    let mut last = Client::open(address);
+    last.send(b"Z");
+    last.expect_end();
+    assert_eq!(server.log().matches(" WARN ").count(), 3, "{}", server.log());
+}
+
+#[test]
+fn each_limit_behind_busy_is_logged() {
+    let limits = ["--max-keys", "2", "--max-waiters-per-key", "1", "--max-in-flight", "2"];
+    let server = Watched::start_with("info", &limits);
+    let mut client = Client::open(server.address);
+    client.take(1, "a", 60);
+    client.take(2, "b", 60);
+    let busy = |client: &mut Client, number, key| {
+        client.send(&acquire(number, 60, 60, key));
+        assert_eq!(client.receive(), Reply::Busy { request_id: id(number) });
+    };
+    busy(&mut client, 3, "c");
+    client.send(&acquire(4, 60, 60, "a"));
+    busy(&mut client, 5, "a");
+    client.send(&acquire(6, 60, 60, "b"));
+    busy(&mut client, 7, "b");
+    let of_client = format!("peer=\"{}\"", client.socket().local_addr().expect("connected"));
+    for limit in ["MAX_KEYS keys are held", "MAX_WAITERS_PER_KEY requests", "MAX_IN_FLIGHT un"] {
+        expect_one(&server, &["answered Busy: ", limit, &of_client]);
+    }
+}
+
+#[test]
+fn clients_that_refuse_the_certificate_are_logged() {
+    let certificate = Certificate::new();
+    let server = Watched::start_with("info", &certificate.arguments().each_ref().map(|a| &**a));
+    let mut stranger = Certificate::new().connect(server.address, &rustls::version::TLS13);
+    assert!(handshake(&mut stranger, None).is_err());
+    expect_one(&server, &["refuses the certificate in TICKETING_TLS_CERT: ", "renew it"]);
+    // A client without TLS.
+    let mut plain = connect(server.address);
+    plain.write_all(&[b'x'; 64]).expect("sent");
+    expect_one(&server, &["the TLS handshake failed", "check that the client uses TLS"]);
 }

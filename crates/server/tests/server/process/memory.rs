@@ -1,10 +1,17 @@
 //! The memory that connections and keys take. Guarantees `bounded-input` and `small-and-fast`.
 
 use super::rig::Server;
-use crate::support::{Client, acquire, connect, many_connections, now, release};
+use crate::certificate::Certificate;
+use crate::support::{
+    Client, acquire, connect, eventually, handshake, many_connections, now, release,
+};
+use rustls::version::TLS13;
+use std::io::{Read, Write};
 use std::net::TcpStream;
-use ticketing_server::limits::HANDSHAKE_TIME_MAX;
-use ticketing_wire_codec::Reply;
+use ticketing_server::limits::{
+    HANDSHAKE_TIME_MAX, MEMORY_PAUSE, MEMORY_PAUSE_MIN, STRANGER_INPUT_SIZE_BYTES_MAX,
+};
+use ticketing_wire_codec::{Reply, ReplyRules, VERDICT_ACCEPTED};
 
 const MEGABYTE: u64 = 1_000_000;
 
@@ -27,6 +34,32 @@ fn ten_thousand_unauthenticated_connections_cost_little_memory() {
     assert!(resident < 25 * MEGABYTE, "{resident} bytes with 10,000 connections");
     friend.send(&release(2, token, "k"));
     assert!(matches!(friend.receive(), Reply::Released { .. }));
+    drop(strangers);
+    server.stop();
+}
+
+#[test]
+fn half_begun_tls_handshakes_cost_little_memory() {
+    let _many_connections = many_connections();
+    let certificate = Certificate::new();
+    let server = Server::start(&certificate.arguments().each_ref().map(String::as_str));
+    // A first message of 64 KB that never ends, in records of 16 KB.
+    let record = [&[22, 3, 1, 0x40, 0][..], &[1, 0, 0xff, 0xff], &[0; 0x4000 - 4]].concat();
+    let next = [&[22, 3, 1, 0x40, 0][..], &[0; 0x4000]].concat();
+    let hello = [&record[..], &next, &next, &next[..0x3000]].concat();
+    // The same within one record, and a record that is never complete.
+    let short = [&[22, 3, 1, 0x0f, 0xfc][..], &[1, 0, 0xff, 0xff], &[0; 0x0ff8]].concat();
+    let incomplete = &short[..0x0ff0];
+    let mut strangers: Vec<TcpStream> = Vec::new();
+    for number in 0..3_000 {
+        let mut stranger = connect(server.address());
+        stranger.set_nonblocking(true).expect("an option");
+        // The server may have closed the connection already.
+        let _ = stranger.write_all([&hello, &short, incomplete][number % 3]);
+        strangers.push(stranger);
+    }
+    let resident = server.resident_bytes();
+    assert!(resident < 40 * MEGABYTE, "{resident} bytes with 3,000 half hellos");
     drop(strangers);
     server.stop();
 }
@@ -93,4 +126,133 @@ fn memory_of_released_keys_is_reused() {
     }
     assert!(resident[3] < resident[0] + 2 * MEGABYTE, "grows with each round: {resident:?}");
     assert!(resident[0] < count * 200 + 20 * MEGABYTE, "{resident:?}");
+}
+
+/// Acquires keys until the server has no memory for more. Returns their number.
+fn fill(client: &mut Client) -> usize {
+    let mut count = 0;
+    for batch in 0.. {
+        let key = |number: u64| format!("batch-{batch}-key-{number:016}");
+        client.send(&(1..=1_000).flat_map(|n| acquire(n, 0, 250, &key(n))).collect::<Vec<_>>());
+        let is_granted = |_: &u32| matches!(client.receive(), Reply::Granted { .. });
+        let granted = (0..1_000).filter(is_granted).count();
+        count += granted;
+        if granted == 0 {
+            break;
+        }
+    }
+    count
+}
+
+/// Starts a server with a certificate, little memory and as many keys as that holds.
+fn start_full(certificate: &Certificate) -> (Server, Client) {
+    let arguments = certificate.arguments();
+    let arguments = arguments.each_ref().map(String::as_str);
+    let server = Server::start(&[&["--memory-limit", "32M"], &arguments[..]].concat());
+    let mut holder = open_tls(&server, certificate);
+    fill(&mut holder);
+    (server, holder)
+}
+
+fn open_tls(server: &Server, certificate: &Certificate) -> Client {
+    Client::over(certificate.connect(server.address(), &TLS13), None)
+}
+
+#[test]
+fn strangers_do_not_use_up_the_memory_of_a_full_server() {
+    let _many_connections = many_connections();
+    let certificate = Certificate::new();
+    let (server, mut holder) = start_full(&certificate);
+    let mut hello = Vec::new();
+    let mut recorded = certificate.connect(server.address(), &TLS13);
+    recorded.conn.write_tls(&mut hello).expect("a first message");
+    // Then a record that is never complete, as long as a stranger may send.
+    hello.extend_from_slice(&[20, 3, 3, 0, 1, 1, 23, 3, 3, 0x40, 0]);
+    hello.resize(STRANGER_INPUT_SIZE_BYTES_MAX as usize, 0);
+    let mut strangers: Vec<_> = (0..1_500).map(|_| connect(server.address())).collect();
+    for stranger in &mut strangers {
+        // The server may have closed the connection already.
+        let _ = stranger.write_all(&hello);
+    }
+    for stranger in &mut strangers {
+        // Until the server has answered or closed.
+        let _ = stranger.read(&mut [0]);
+    }
+    let resident = server.resident_bytes();
+    assert!(resident < 32 * MEGABYTE, "{resident} bytes");
+    holder.send(&acquire(1, 0, 1, "batch-0-key-0000000000000001"));
+    assert!(matches!(holder.receive(), Reply::TimedOut { .. }));
+}
+
+fn open_tls_if_admitted(server: &Server, certificate: &Certificate) -> Option<Client> {
+    let mut stream = certificate.connect(server.address(), &TLS13);
+    let verdict = handshake(&mut stream, None).ok()?;
+    (verdict == VERDICT_ACCEPTED).then(|| Client::authenticated(stream, ReplyRules::Single))
+}
+
+/// Opens TLS connections until the server has no memory for more.
+fn open_all(server: &Server, certificate: &Certificate) -> Vec<Client> {
+    let open = || {
+        let begun = now();
+        loop {
+            let client = open_tls_if_admitted(server, certificate);
+            // One measurement of the memory may still be too low.
+            if client.is_some() || begun.elapsed() > 2 * MEMORY_PAUSE {
+                return client;
+            }
+            std::thread::sleep(MEMORY_PAUSE_MIN);
+        }
+    };
+    let clients: Vec<_> = std::iter::from_fn(open).take(2_000).collect();
+    assert!((100..2_000).contains(&clients.len()), "{} connections", clients.len());
+    clients
+}
+
+#[test]
+fn incomplete_requests_do_not_use_up_the_memory_of_a_full_server() {
+    let _many_connections = many_connections();
+    let certificate = Certificate::new();
+    let (server, mut holder) = start_full(&certificate);
+    let mut clients = open_all(&server, &certificate);
+    let record = [&[23, 3, 3, 0x40, 0x11][..], &[0; 0x4000]].concat();
+    for client in &clients {
+        // The server may have closed the connection already.
+        let _ = client.socket().write_all(&record);
+    }
+    for request in 1..100 {
+        holder.send(&acquire(request, 0, 1, "batch-0-key-0000000000000001"));
+        assert!(matches!(holder.receive(), Reply::TimedOut { .. }));
+    }
+    let resident = server.resident_bytes();
+    assert!(resident < 32 * MEGABYTE, "{resident} bytes");
+    // Those that stay are between the others in the heap, which therefore cannot shrink.
+    let mut number = 0;
+    clients.retain(|_| {
+        number += 1;
+        number % 10 == 0
+    });
+    eventually("a new client is admitted", || {
+        open_tls_if_admitted(&server, &certificate).is_some()
+    });
+}
+
+#[test]
+fn a_server_without_memory_refuses_keys_and_goes_on() {
+    let server = Server::start(&["--memory-limit", "32M"]);
+    let mut friend = Client::open(server.address());
+    // Keys of the same size as the others share their memory.
+    let keys = ["batch-00-key-0000000000000001", "batch-00-key-0000000000000002"];
+    let tokens = [(1, keys[0]), (2, keys[1])].map(|(id, key)| friend.take(id, key, 250));
+    let count = fill(&mut Client::open(server.address()));
+    assert!(count > 50_000, "{count} keys");
+    let resident = server.resident_bytes();
+    assert!(resident < 32 * MEGABYTE, "{resident} bytes");
+    // Locks can still be released and acquired, also over new connections. A waiter needs the room
+    // of two locks.
+    friend.send(&[release(3, tokens[0], keys[0]), release(4, tokens[1], keys[1])].concat());
+    for _ in 0..2 {
+        assert!(matches!(friend.receive(), Reply::Released { .. }));
+    }
+    Client::open(server.address()).take(1, "k", 60);
+    server.stop();
 }

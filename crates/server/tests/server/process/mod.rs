@@ -1,11 +1,19 @@
 //! Tests of the binary: settings, start line, signals, crashes and memory.
 
+mod admin_socket;
+mod check;
 mod cluster;
 mod crash;
+mod disk;
+mod http;
+mod locks;
 mod log;
 mod memory;
 mod output;
+mod reload;
+mod restart;
 mod rig;
+mod service_manager;
 mod settings;
 mod stall;
 mod stop;

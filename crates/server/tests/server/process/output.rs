@@ -78,9 +78,9 @@ fn a_server_serves_without_a_reader_for_its_start_line() {
 fn a_failed_start_sets_the_exit_code_without_a_readable_log() {
     let taken = Server::start(&[]);
     let taken = taken.address().to_string();
-    for arguments in [["--max-keys", "0"], ["--listen", &taken]] {
+    for (arguments, code) in [(["--max-keys", "0"], 78), (["--listen", &taken], 1)] {
         for log in [full(), closed()] {
-            assert_eq!(run_into(&arguments, Stdio::null(), log).status.code(), Some(1));
+            assert_eq!(run_into(&arguments, Stdio::null(), log).status.code(), Some(code));
         }
     }
     let (_reader, log) = hung();

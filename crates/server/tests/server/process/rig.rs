@@ -3,7 +3,10 @@
 use crate::support::{PATIENCE, eventually};
 use std::ffi::OsStr;
 use std::fs::File;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::os::fd::AsRawFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
 use ticketing_test_servers::{Process, free_address};
@@ -33,6 +36,39 @@ fn command(arguments: &[&str], environment: &[(&str, impl AsRef<OsStr>)]) -> Com
     // The tests themselves may run under `nohup`, which ignores SIGHUP.
     on_hangup(&mut command, libc::SIG_DFL);
     command
+}
+
+/// Starts the program in a session of its own. A terminal on its standard input then controls it.
+pub(crate) fn in_own_session(command: &mut Command, has_terminal: bool) {
+    let begin = move || {
+        // SAFETY: plain numbers, and both calls may be made between fork and exec.
+        let result = unsafe {
+            match libc::setsid() {
+                session if session == -1 || !has_terminal => session,
+                _ => libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0),
+            }
+        };
+        if result == -1 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    };
+    // SAFETY: the closure makes system calls that neither allocate nor lock.
+    unsafe { command.pre_exec(begin) };
+}
+
+/// Both ends of a new terminal: the one of a window, and the one of its programs.
+fn terminal() -> (File, File) {
+    let open = |path: &str| {
+        let mut options = File::options();
+        options.read(true).write(true).custom_flags(libc::O_NOCTTY).open(path).expect(path)
+    };
+    let window = open("/dev/ptmx");
+    let mut number = 0;
+    // SAFETY: the descriptor is open, and the number is live while it is filled.
+    let results = unsafe {
+        let descriptor = window.as_raw_fd();
+        [libc::unlockpt(descriptor), libc::ioctl(descriptor, libc::TIOCGPTN, &raw mut number)]
+    };
+    assert_eq!(results, [0, 0]);
+    (window, open(&format!("/dev/pts/{number}")))
 }
 
 /// Sets what the started program does on SIGHUP.
@@ -78,11 +114,22 @@ impl Server {
         Self::spawn(command(arguments, &[("TICKETING_LISTEN", "127.0.0.1:0")]), log.into())
     }
 
-    /// Starts a server as `nohup` does.
-    pub(crate) fn start_ignoring_hangups() -> Self {
+    /// Starts a server on a free port without a terminal, as services are.
+    pub(crate) fn start_service(arguments: &[&str], log: impl Into<Stdio>) -> Self {
+        let mut command = command(arguments, &[("TICKETING_LISTEN", "127.0.0.1:0")]);
+        in_own_session(&mut command, false);
+        Self::spawn(command, log.into())
+    }
+
+    /// Starts a server in a terminal. Dropping the returned end closes the terminal.
+    pub(crate) fn start_in_terminal(has_nohup: bool) -> (Self, File) {
+        let (window, programs) = terminal();
         let mut command = command(&["--listen", "127.0.0.1:0"], NOTHING);
-        on_hangup(&mut command, libc::SIG_IGN);
-        Self::spawn(command, Stdio::null())
+        in_own_session(command.stdin(programs), true);
+        if has_nohup {
+            on_hangup(&mut command, libc::SIG_IGN);
+        }
+        (Self::spawn(command, Stdio::null()), window)
     }
 
     fn spawn(mut command: Command, log: Stdio) -> Self {
@@ -92,11 +139,12 @@ impl Server {
         Self { process, addresses }
     }
 
-    /// Starts a server with these outputs. Its address is chosen in advance, since the start line
+    /// Starts a service with these outputs. Its address is chosen in advance, since the start line
     /// is not read.
     pub(crate) fn start_into(arguments: &[&str], stdout: Stdio, stderr: Stdio) -> Self {
         let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
         let mut command = command(arguments, &[("TICKETING_LISTEN", address.to_string())]);
+        in_own_session(&mut command, false);
         let process = Process::spawn(command.stdout(stdout).stderr(stderr));
         eventually("it listens", || TcpStream::connect(address).is_ok());
         Self { process: process.expect("the binary starts"), addresses: vec![address] }
@@ -108,11 +156,7 @@ impl Server {
 
     /// The resident memory of the process.
     pub(crate) fn resident_bytes(&self) -> u64 {
-        let path = format!("/proc/{}/status", self.process.id());
-        let status = std::fs::read_to_string(path).expect("the process runs");
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).expect("a figure");
-        let kilobytes = line.split_whitespace().nth(1).expect("a figure");
-        kilobytes.parse::<u64>().expect("a number") * 1024
+        self.process.resident_bytes().expect("it runs")
     }
 
     /// The number of threads with this name.

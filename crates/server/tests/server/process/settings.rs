@@ -67,13 +67,14 @@ fn invalid_settings_are_refused_with_name_and_remedy() {
     let pair = rcgen::generate_simple_self_signed(["a".into()]).expect("a certificate");
     let other = rcgen::generate_simple_self_signed(["b".into()]).expect("a certificate");
     let cert = path("cert.pem", &pair.cert.pem());
+    let cut = path("cut.pem", &pair.cert.pem()[..200]);
     let other_key = path("key.pem", &other.signing_key.serialize_pem());
     let taken = Server::start(&[]);
     let taken = taken.address().to_string();
 
     let cases: &[Case<'_>] = &[
         (&[("TICKETING_LISEN", "127.0.0.1:0")], &["TICKETING_LISEN", "no such setting"]),
-        (&[("TICKETING_MAX_KEYS", "0")], &["--max-keys", "1..=", "TICKETING_MAX_KEYS"]),
+        (&[("TICKETING_MAX_KEYS", "0")], &["--max-keys", "from 1 to", "TICKETING_MAX_KEYS"]),
         (&[("TICKETING_THREADS", "0")], &["--threads", "TICKETING_THREADS"]),
         (&[("TICKETING_MAX_IN_FLIGHT", "a")], &["--max-in-flight", "TICKETING_MAX_IN_FLIGHT"]),
         (&[("TICKETING_LISTEN", "localhost:1")], &["TICKETING_LISTEN", "write IP:PORT"]),
@@ -98,16 +99,30 @@ fn invalid_settings_are_refused_with_name_and_remedy() {
         ),
         (
             &[("TICKETING_TLS_CERT", &cert), ("TICKETING_TLS_KEY", &junk)],
-            &["TICKETING_TLS_KEY", &junk, "private key"],
+            &["TICKETING_TLS_KEY", &junk, "no private key in it"],
+        ),
+        (
+            &[("TICKETING_TLS_CERT", &cut), ("TICKETING_TLS_KEY", &other_key)],
+            &["TICKETING_TLS_CERT", &cut, "ends before an END line"],
         ),
         (
             &[("TICKETING_TLS_CERT", &cert), ("TICKETING_TLS_KEY", &other_key)],
-            &["TICKETING_TLS_KEY", &other_key, "key of the certificate"],
+            &["TICKETING_TLS_KEY", &other_key, "belongs to another certificate"],
         ),
         (&[("TICKETING_STATE_DIR", &junk)], &["TICKETING_STATE_DIR", &junk, "use a directory"]),
         (&[("TICKETING_LOG", "a=b=c")], &["TICKETING_LOG", "write a level such as info"]),
     ];
     refuse(cases);
+}
+
+/// The systemd service does not repeat a start that ends with this code.
+#[test]
+fn wrong_settings_have_an_exit_code_of_their_own() {
+    for wrong in [("TICKETING_LISEN", "127.0.0.1:0"), ("TICKETING_LISTEN", "0.0.0.0:0")] {
+        assert_eq!(fail(&[wrong]).status.code(), Some(78), "{wrong:?}");
+    }
+    let missing = [("TICKETING_LISTEN", "127.0.0.1:0"), ("TICKETING_TOKEN_FILE", "/missing")];
+    assert_eq!(fail(&missing).status.code(), Some(1), "the file may still come");
 }
 
 #[test]

@@ -4,11 +4,12 @@ use super::rig::Server;
 use crate::support::{Client, acquire, connect, id, now};
 use std::io::Write;
 use std::time::Duration;
-use ticketing_wire_codec::Reply;
+use ticketing_server::limits::SHUTDOWN_TIME_MAX;
+use ticketing_wire_codec::{ErrorCode, Reply};
 
 #[test]
 fn each_stop_signal_ends_the_server_in_time() {
-    for signal in ["TERM", "INT", "HUP"] {
+    for signal in ["TERM", "INT"] {
         let server = Server::start(&[]);
         let address = server.address();
         let mut holder = Client::open(address);
@@ -26,18 +27,25 @@ fn each_stop_signal_ends_the_server_in_time() {
 
         let start = now();
         server.signal(signal);
+        let (request_id, code) = (id(1), ErrorCode::NotActive);
+        assert_eq!(waiter.receive(), Reply::Refused { request_id, code });
         waiter.expect_end();
         assert_eq!(server.wait().code(), Some(0), "{signal}");
-        assert!(start.elapsed() < Duration::from_secs(8), "{:?}", start.elapsed());
+        // The client that reads nothing must not keep the others from the next server.
+        assert!(start.elapsed() < SHUTDOWN_TIME_MAX, "{:?}", start.elapsed());
         assert_eq!(stuck.receive(), Reply::TimedOut { request_id: id(1) });
         drop(unauthenticated);
     }
 }
 
 #[test]
-fn an_ignored_hangup_does_not_stop_the_server() {
-    let server = Server::start_ignoring_hangups();
-    server.signal("HUP");
+fn a_server_ends_with_its_terminal_unless_nohup_protects_it() {
+    let (server, window) = Server::start_in_terminal(false);
+    drop(window);
+    assert_eq!(server.wait().code(), Some(0));
+
+    let (server, window) = Server::start_in_terminal(true);
+    drop(window);
     let mut client = Client::open(server.address());
     client.take(1, "k", 60);
     server.signal("HUP");

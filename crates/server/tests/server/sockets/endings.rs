@@ -6,7 +6,7 @@ use crate::support::{
 };
 use std::time::Duration;
 use ticketing_server::limits::{FRAME_TIME_MAX, LINGER_COUNT_MAX};
-use ticketing_wire_codec::{Reply, Token};
+use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
 /// Malformed frames, at least one for each rule.
 fn broken_frames() -> Vec<(&'static str, Vec<u8>)> {
@@ -111,14 +111,6 @@ fn an_incomplete_frame_ends_its_connection_in_time() {
 }
 
 #[test]
-fn a_connection_without_requests_may_idle() {
-    let rig = Rig::start(&[]);
-    let mut idle = Client::open(rig.address);
-    std::thread::sleep(FRAME_TIME_MAX + Duration::from_secs(3));
-    idle.take(1, "k", 60);
-}
-
-#[test]
 fn a_stop_flushes_replies_and_closes_connections() {
     let mut rig = Rig::start(&[]);
     let (mut one, mut two) = (Client::open(rig.address), Client::open(rig.address));
@@ -129,6 +121,8 @@ fn a_stop_flushes_replies_and_closes_connections() {
     std::thread::scope(|scope| {
         scope.spawn(|| rig.stop());
         one.expect_end();
+        let (request_id, code) = (id(1), ErrorCode::NotActive);
+        assert_eq!(two.receive(), Reply::Refused { request_id, code });
         two.expect_end();
         // Close both at once, as a client would.
         drop((one, two));

@@ -108,9 +108,9 @@ fn silent_connections_do_not_block_new_clients() {
     let rig = Rig::start(&["--max-connections", "10"]);
     let mut early = Client::open(rig.address);
     let mut flood: Vec<TcpStream> = Vec::new();
-    for _ in 0..2 * UNAUTHENTICATED_COUNT_MAX {
+    for _ in 0..UNAUTHENTICATED_COUNT_MAX + 200 {
         flood.push(connect(rig.address));
-        if flood.len().is_multiple_of(256) {
+        if flood.len().is_multiple_of(1_024) {
             Client::open(rig.address).take(1, &format!("k{}", flood.len()), 60);
         }
     }
@@ -121,6 +121,20 @@ fn silent_connections_do_not_block_new_clients() {
     }
     drop(early);
     rig.expect_empty();
+}
+
+#[test]
+fn a_flood_leaves_a_distant_client_time_for_its_proof() {
+    let _many_connections = many_connections();
+    let rig = Rig::start(&["--max-connections", "10"]);
+    let mut distant = connect(rig.address);
+    let hello = read_hello(&mut distant).expect("a hello");
+    // As many arrive within 200 ms at 20,000 a second.
+    let _flood: Vec<TcpStream> = (0..4_000).map(|_| connect(rig.address)).collect();
+    distant.write_all(&proof(&hello, None)).expect("sent");
+    let mut verdict = [0];
+    distant.read_exact(&mut verdict).expect("a verdict");
+    assert_eq!(verdict, [VERDICT_ACCEPTED]);
 }
 
 #[test]

@@ -13,6 +13,8 @@ use tokio::sync::oneshot;
 pub(crate) struct Rig {
     pub(crate) address: SocketAddr,
     counters: Box<dyn Fn() -> Counters + Send>,
+    /// Has tokens and certificates read again.
+    pub(crate) reload: Box<dyn Fn() + Send>,
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
@@ -28,13 +30,20 @@ impl Rig {
         let thread = std::thread::spawn(move || {
             runtime(thread_count).expect("a runtime").block_on(async {
                 let server = Server::bind(&settings).expect("the server starts");
-                let counters = server.counters();
-                started.send((server.addresses()[0], counters)).expect("the test waits");
+                let handles = (server.addresses()[0], server.counters(), server.reload());
+                started.send(handles).expect("the test waits");
                 server.serve(async { stopped.await.unwrap_or(()) }).await;
             });
         });
-        let (address, counters) = running.recv_timeout(PATIENCE).expect("the server starts");
-        Self { address, counters: Box::new(counters), stop: Some(stop), thread: Some(thread) }
+        let (address, counters, reload) =
+            running.recv_timeout(PATIENCE).expect("the server starts");
+        Self {
+            address,
+            counters: Box::new(counters),
+            reload: Box::new(reload),
+            stop: Some(stop),
+            thread: Some(thread),
+        }
     }
 
     pub(crate) fn counters(&self) -> Counters {

@@ -1,64 +1,32 @@
 //! Client connections over TLS. Guarantee `tls`.
 
 use super::rig::Rig;
-use crate::support::{Client, Stream, acquire, connect, eventually, id, is_ended, release};
-use rustls::pki_types::ServerName;
-use rustls::{
-    ClientConfig, ClientConnection, RootCertStore, StreamOwned, SupportedProtocolVersion,
-};
+use crate::certificate::{Certificate, TlsStream};
+use crate::support::{Client, acquire, connect, eventually, id, is_ended, release};
+use rustls::SupportedProtocolVersion;
 use std::io::Write;
-use std::net::TcpStream;
-use std::path::PathBuf;
-use std::sync::Arc;
-use tempfile::TempDir;
 use ticketing_wire_codec::Reply;
 
 const TOKEN: &str = "a-token-of-this-test";
 const VERSIONS: [&SupportedProtocolVersion; 2] = [&rustls::version::TLS12, &rustls::version::TLS13];
 
-type TlsStream = StreamOwned<ClientConnection, TcpStream>;
-
-impl Stream for TlsStream {
-    fn socket(&self) -> &TcpStream {
-        &self.sock
-    }
-}
-
 /// A server with its own certificate.
 struct TlsRig {
     rig: Rig,
-    roots: Arc<RootCertStore>,
-    _files: TempDir,
+    certificate: Certificate,
 }
 
 impl TlsRig {
     fn start() -> Self {
-        let files = tempfile::tempdir().expect("a directory");
-        let pair = rcgen::generate_simple_self_signed(["localhost".into()]).expect("a certificate");
-        let write = |name: &str, pem: String| -> PathBuf {
-            let path = files.path().join(name);
-            std::fs::write(&path, pem).expect("written");
-            path
-        };
-        let cert = write("cert.pem", pair.cert.pem());
-        let key = write("key.pem", pair.signing_key.serialize_pem());
-        let mut roots = RootCertStore::empty();
-        roots.add(pair.cert.der().clone()).expect("a certificate");
-        let paths = [cert.to_str().expect("text"), key.to_str().expect("text")];
-        let rig = Rig::start(&["--token", TOKEN, "--tls-cert", paths[0], "--tls-key", paths[1]]);
-        Self { rig, roots: Arc::new(roots), _files: files }
+        let certificate = Certificate::new();
+        let arguments = certificate.arguments();
+        let arguments = arguments.each_ref().map(String::as_str);
+        let rig = Rig::start(&[&["--token", TOKEN], &arguments[..]].concat());
+        Self { rig, certificate }
     }
 
     fn connect(&self, version: &'static SupportedProtocolVersion) -> TlsStream {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[version])
-            .expect("a known version")
-            .with_root_certificates(Arc::clone(&self.roots))
-            .with_no_client_auth();
-        let name = ServerName::try_from("localhost").expect("a name");
-        let connection = ClientConnection::new(Arc::new(config), name).expect("a configuration");
-        StreamOwned::new(connection, connect(self.rig.address))
+        self.certificate.connect(self.rig.address, version)
     }
 
     fn open(&self, version: &'static SupportedProtocolVersion) -> Client {

@@ -1,8 +1,10 @@
 //! The output of `cluster new`, `cluster show` and `status`.
 
 use super::rig::{Cluster, NODE_COUNT};
-use crate::process::rig::run;
+use crate::process::rig::{PROGRAM, run};
 use crate::support::{acquire, eventually};
+use std::path::Path;
+use ticketing_test_servers::free_slots;
 
 #[test]
 fn new_show_and_the_start_line_print_the_same_fingerprint() {
@@ -13,8 +15,7 @@ fn new_show_and_the_start_line_print_the_same_fingerprint() {
     assert!(shown.status.success(), "{}", shown.errors);
     let lines: Vec<_> = shown.output.lines().collect();
     assert_eq!(lines[..2], [&format!("fingerprint={fingerprint}"), "slot=1"]);
-    let window_end = lines[2].strip_prefix("begins_until_unix=").map(str::parse::<u64>);
-    assert!(matches!(window_end, Some(Ok(1_700_000_000..))), "{lines:?}");
+    assert!(lines[2].starts_with("begins_until=2") && lines[2].ends_with('Z'), "{lines:?}");
     assert_eq!(lines.len(), 3 + NODE_COUNT, "a line for each slot: {lines:?}");
     assert!(lines[3].starts_with("slot 0 clients=127.0.0.1:"), "{lines:?}");
     let mut fresh = cluster.settings(1);
@@ -24,9 +25,25 @@ fn new_show_and_the_start_line_print_the_same_fingerprint() {
     assert!(!refused.status.success() && refused.errors.contains(remedy), "{}", refused.errors);
     let line = cluster.start(1, &[]);
     let words: Vec<_> = line.trim_end().split(' ').collect();
-    for word in ["mode=cluster", "auth=on", &format!("fingerprint={fingerprint}")] {
+    for word in ["mode=cluster", "auth=on", "state=off", &format!("fingerprint={fingerprint}")] {
         assert!(words.contains(&word), "{word} in {line:?}");
     }
+}
+
+#[test]
+fn check_says_when_the_window_for_the_first_start_has_ended() {
+    let slots = free_slots(NODE_COUNT).expect("free ports");
+    let cluster =
+        ticketing_test_servers::Cluster::new(Path::new(PROGRAM), slots, &["--window", "1"]);
+    let cluster = cluster.expect("an identity");
+    let shown = run(&["cluster", "show"], &cluster.settings(0)).output;
+    let end = shown.lines().find_map(|line| line.strip_prefix("begins_until=")).expect("a time");
+    let note = format!("the window for the first start ended at {end}");
+    eventually("the window is over", || {
+        let checked = run(&["check"], &cluster.settings(0));
+        assert!(checked.status.success(), "{}", checked.errors);
+        checked.output.contains(&note)
+    });
 }
 
 #[test]

@@ -13,6 +13,6 @@ fn a_node_that_cannot_write_its_membership_marker_exits() {
         cluster.start(slot, &[]);
     }
     cluster.wait_for_log(0, &["ERROR", "cannot record the membership in TICKETING_STATE_DIR"]);
-    cluster.wait_for_log(0, &["a member without its marker must not take part"]);
+    cluster.wait_for_log(0, &["a member without its file must not take part"]);
     assert!(!cluster.end_of(0).success());
 }

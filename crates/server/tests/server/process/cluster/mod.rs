@@ -1,8 +1,15 @@
 //! Tests with clusters of real processes.
 
 mod commands;
+mod disk;
 mod endings;
+mod http;
+mod locks;
+mod lost_majority;
 mod membership_marker;
+mod missing;
 mod peer_port;
+mod reload;
 mod rig;
+mod saved_state;
 mod tls;

@@ -42,8 +42,8 @@ fn a_node_with_swapped_slots_names_the_unreachable_slots() {
     cluster.start(2, &[("TICKETING_CLUSTER_SLOTS", &slots.join(","))]);
     let words = ["cannot connect to peer", "compare TICKETING_SLOT and TICKETING_CLUSTER_SLOTS"];
     cluster.wait_for_log(2, &words);
-    cluster.wait_for_log(2, &["cannot connect to slots [0, 1]"]);
-    cluster.wait_for_log(0, &["waiting for slots [2], which have not connected"]);
+    cluster.wait_for_log(2, &["cannot connect to slots 0 and 1"]);
+    cluster.wait_for_log(0, &["no connection from slot 2 yet"]);
 }
 
 #[test]

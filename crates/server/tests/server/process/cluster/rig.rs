@@ -1,10 +1,10 @@
 //! A cluster of real processes on loopback, and clients with its identity.
 
 use crate::process::rig::PROGRAM;
-use crate::support::{Client, PATIENCE, connect, read_hello};
+use crate::support::{Client, PATIENCE, connect, eventually, read_hello};
 use std::io::{Read, Write};
 use std::ops::{Deref, DerefMut};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use ticketing_auth::ClientToken;
 use ticketing_test_servers::{Settings, free_slots};
@@ -26,6 +26,26 @@ impl Cluster {
     /// Starts a node and returns its start line. Kills the slot's previous process.
     pub(super) fn start(&mut self, slot: usize, more: Settings<'_>) -> String {
         self.0.start(slot, more).expect("it starts").line.clone()
+    }
+
+    /// The state directory of a slot.
+    pub(super) fn directory(&self, slot: usize) -> PathBuf {
+        self.path(&format!("{slot}.state"))
+    }
+
+    /// Starts a node with the slot's state directory. Kills the slot's previous process.
+    pub(super) fn start_with_directory(&mut self, slot: usize) {
+        let directory = self.directory(slot);
+        self.start(slot, &[("TICKETING_STATE_DIR", directory.to_str().expect("text"))]);
+    }
+
+    /// Waits until the slot says that it waits for all of `words`.
+    pub(super) fn waits_for(&self, slot: usize, words: &[&str]) {
+        eventually(&format!("slot {slot} waits for {words:?}"), || {
+            let status = self.status(slot).expect("it answers");
+            let reason = status.value("waiting_for").unwrap_or_default();
+            !status.is_ready() && words.iter().all(|word| reason.contains(word))
+        });
     }
 
     /// Waits until the slot's process exits by itself.

@@ -6,16 +6,16 @@ use std::fs;
 use tempfile::TempDir;
 
 /// The host of all peer addresses.
-const HOST: &str = "127.0.0.1";
+pub(super) const HOST: &str = "127.0.0.1";
 
 /// A certificate authority and its files.
-struct Authority {
+pub(super) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     files: TempDir,
 }
 
 impl Authority {
-    fn new(name: &str) -> Self {
+    pub(super) fn new(name: &str) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -26,6 +26,19 @@ impl Authority {
         Self { issuer, files }
     }
 
+    /// The authority's own certificate.
+    pub(super) fn pem(&self) -> String {
+        self.issuer.pem()
+    }
+
+    /// A new certificate for a host, and its key.
+    pub(super) fn certificate(&self, host: &str) -> [String; 2] {
+        let key = KeyPair::generate().expect("a key");
+        let params = CertificateParams::new([host.to_owned()]).expect("a name");
+        let cert = params.signed_by(&key, &self.issuer).expect("signed");
+        [cert.pem(), key.serialize_pem()]
+    }
+
     fn path(&self, name: &str) -> String {
         self.files.path().join(name).to_str().expect("text").to_owned()
     }
@@ -33,15 +46,13 @@ impl Authority {
     /// The settings of a node that trusts this authority. Its certificate is for `host` and signed
     /// by `signer`.
     fn settings(&self, signer: &Self, host: &str) -> Settings {
-        let key = KeyPair::generate().expect("a key");
-        let params = CertificateParams::new([host.to_owned()]).expect("a name");
-        let cert = params.signed_by(&key, &signer.issuer).expect("signed");
+        let [cert, key] = signer.certificate(host);
         // Every node has its own certificate, so number the files.
         let number = fs::read_dir(self.files.path()).expect("readable").count();
         let (cert_path, key_path) =
             (self.path(&format!("cert-{number}.pem")), self.path(&format!("key-{number}.pem")));
-        fs::write(&cert_path, cert.pem()).expect("written");
-        fs::write(&key_path, key.serialize_pem()).expect("written");
+        fs::write(&cert_path, cert).expect("written");
+        fs::write(&key_path, key).expect("written");
         Settings([cert_path, key_path, self.path("ca.pem")])
     }
 }

@@ -213,7 +213,7 @@ public abstract sealed class TicketingException extends RuntimeException {
             return switch (code) {
                 case 1 -> "BadKey (a key breaks the key rule)";
                 case 2 -> "BadLease (lease out of range)";
-                case 3 -> "NotActive (this node is joining the cluster, or is no longer a member)";
+                case 3 -> "NotActive (this server or node does not serve yet, or no longer)";
                 case 4 -> "NoLeader (no leader known, or no majority)";
                 case 5 -> "BadKeySet (count outside 2-16, or keys not strictly ascending)";
                 case 6 -> "GroupMismatch (the token is current but was granted for another set of keys)";

@@ -1,0 +1,245 @@
+"""Tests packaging/monitoring, monitoring.md and runbooks.md with a real Prometheus.
+
+It scrapes a cluster and a single server under load, with the page's configuration. The rules are
+not changed, so an alert counts as soon as it is pending. alerts.test.yml tests when it fires.
+"""
+
+import concurrent.futures
+import contextlib
+import json
+import logging
+import re
+import shutil
+import string
+import subprocess
+import threading
+
+from prometheus import Prometheus, get
+from servers import REPOSITORY, SLOTS, Cluster, eventually, free_address, temporary_processes
+from ticketing import Broker, TicketingError
+
+FILES = REPOSITORY / "packaging" / "monitoring"
+PAGE = (REPOSITORY / "docs" / "src" / "monitoring.md").read_text()
+RUNBOOKS = (REPOSITORY / "docs" / "src" / "runbooks.md").read_text()
+CLUSTER, SINGLE = re.findall(r"job_name: (\S+)", PAGE)
+WORKER_COUNT = 3
+WORK_SECONDS = 0.01
+# The test's "yesterday".
+EARLIER = "1s"
+# A stalled machine causes these, and they last for minutes.
+ALERTS_OF_STALLS = {"TicketingManyLeaderChanges", "TicketingWaitsGrowing"}
+
+
+def block(language):
+    """Return the page's code block in a language."""
+    return re.search(rf"^```{language}\n(.*?)^```$", PAGE, re.DOTALL | re.MULTILINE)[1]
+
+
+def certificate(directory, days):
+    """Make a certificate, and return the settings of a server that uses it."""
+    cert, key = str(directory / f"cert-{days}.pem"), str(directory / f"key-{days}.pem")
+    command = (
+        f"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days {days} "
+        "-subj /CN=locks -addext subjectAltName=IP:127.0.0.1 "
+        "-addext basicConstraints=critical,CA:FALSE"
+    ).split()
+    subprocess.run([*command, "-out", cert, "-keyout", key], check=True, capture_output=True)
+    return {"TICKETING_TLS_CERT": cert, "TICKETING_TLS_KEY": key}
+
+
+def configure(directory, addresses):
+    """Write the page's configuration, with these targets and shorter intervals."""
+    text = "global:\n  evaluation_interval: 500ms\n" + block("yaml").replace("15s", "500ms")
+    for shown, address in zip(re.findall(r"\w+\.example:\d+", text), addresses, strict=True):
+        text = text.replace(shown, address)
+    (directory / "prometheus.yml").write_text(text)
+    shutil.copy(FILES / "alerts.yml", directory)
+
+
+@contextlib.contextmanager
+def load(broker):
+    """Let workers compete for a key, whatever happens to the servers. Closes the broker."""
+    is_over = threading.Event()
+
+    def work():
+        while not is_over.wait(WORK_SECONDS):
+            with contextlib.suppress(TicketingError), broker.acquire("order", wait=1, lease=5):
+                is_over.wait(WORK_SECONDS)
+
+    with concurrent.futures.ThreadPoolExecutor(WORKER_COUNT) as pool, broker:
+        workers = [pool.submit(work) for _ in range(WORKER_COUNT)]
+        try:
+            yield broker
+        finally:
+            is_over.set()
+    for worker in workers:
+        worker.result()
+
+
+def check_metrics(addresses, tables):
+    """The servers have exactly the metrics, types, labels and label values of the tables."""
+    texts = [get(address, "/metrics") for address in addresses]
+    served = "".join(texts)
+    rows = re.findall(r"^\| `(ticketing_\w+)` \| (\w+) \|(.*?)\|", tables, re.MULTILINE)
+    differing = {row[:2] for row in rows} ^ set(re.findall(r"# TYPE (\w+) (\w+)", served))
+    assert not differing, f"only in monitoring.md, or only on the server: {differing}"
+    for name, _, cell in rows:
+        labels = [re.findall(r"`(\w+)`", part) for part in cell.split(";") if part.strip()]
+        series = re.findall(rf"^{name}(?:_count)?{{(.*)}}", served, re.MULTILINE)
+        pairs = set(re.findall(r'(\w+)="(.*?)"', ",".join(series)))
+        assert {label for label, *_ in labels} == dict(pairs).keys(), f"{name} has {pairs}"
+        for label, *shown in labels:
+            values = {value for other, value in pairs if other == label}
+            assert not shown or set(shown) == values, f"{name} has {label} {values}"
+    for text in texts:
+        subprocess.run(["promtool", "check", "metrics"], input=text, text=True, check=True)
+
+
+def check_rules(prometheus):
+    """Each rule uses series that exist, and has a test, a row on the page and a runbook."""
+    rules = prometheus.rules()
+    _, *parts = re.split(r"^## (.*)$", RUNBOOKS, flags=re.MULTILINE)
+    runbooks = dict(zip(parts[::2], parts[1::2], strict=True))
+    assert list(runbooks) == [rule["name"] for rule in rules], "runbooks.md has other alerts"
+    tests = (FILES / "alerts.test.yml").read_text()
+    for rule in rules:
+        name = rule["name"]
+        selectors = re.findall(r"\b(?:ticketing_\w+|up\b)(?:{.*?})?", rule["query"])
+        assert selectors, f"{name} uses no metric"
+        for selector in selectors:
+            prometheus.expect(selector)
+        link = f"runbooks.md#{name.lower()}"
+        assert rule["annotations"]["runbook_url"].endswith(f"/docs/src/{link}"), name
+        row = f"| [{name}]({link}) | {rule['labels']['severity']} |"
+        assert row in PAGE, f"monitoring.md lacks {row}"
+        assert f'alertname="{name}"' in tests, f"{name} fires in no test"
+        for part in ("What it means", "See more", "What to do"):
+            assert f"**{part}.**" in runbooks[name], f"the runbook of {name} lacks: {part}"
+
+
+def check_dashboard(prometheus, job):
+    """Each query returns data, with the labels that its legend shows."""
+    dashboard = json.loads((FILES / "dashboard.json").read_text())
+    variables = {variable["name"]: variable for variable in dashboard["templating"]["list"]}
+    values = {name: variable.get("allValue") for name, variable in variables.items()}
+    values |= {"job": job, "earlier": EARLIER, "__rate_interval": "1m"}
+
+    def run(query):
+        return prometheus.expect(string.Template(query).substitute(values))
+
+    for name, variable in variables.items():
+        if variable["type"] == "query":
+            run(re.fullmatch(rf"label_values\((.*), {name}\)", variable["query"])[1])
+    count = 0
+    for panel in dashboard["panels"]:
+        if job == SINGLE and "empty for a single server" in panel["title"]:
+            break
+        for target in [] if panel["type"] == "row" else panel["targets"]:
+            legend = set(re.findall(r"{{(\w+)}}", target.get("legendFormat", "")))
+            assert all(legend <= labels.keys() for labels in run(target["expr"])), target
+            count += 1
+    print(f"{job}: {count} queries of the dashboard return data")
+
+
+def expect_alerts(prometheus, job, *names):
+    """Wait until a job has these alerts and no others."""
+
+    def check():
+        active = set()
+        for rule in prometheus.rules():
+            assert rule["health"] == "ok", rule
+            if any(alert["labels"]["job"] == job for alert in rule["alerts"]):
+                active.add(rule["name"])
+        expected = {f"Ticketing{name}" for name in names}
+        assert active - ALERTS_OF_STALLS == expected, f"{job} has {active}, not {expected}"
+
+    eventually(check)
+    print(f"{job}: {', '.join(names) or 'no alert'}")
+
+
+def leader_slot(cluster):
+    """Return the slot that leads, once all nodes are ready."""
+    texts = [get(address, "/metrics") for address in cluster.http_addresses]
+    leaders = [slot for slot in SLOTS if "\nticketing_is_leader 1" in texts[slot]]
+    assert len(leaders) == 1 and all("\nticketing_ready 1" in text for text in texts)
+    return leaders[0]
+
+
+def lose_leader(prometheus, cluster):
+    """The others go on without the leader, and its next process ends the alerts."""
+    slot = eventually(leader_slot, cluster)
+    cluster.kill(slot)
+    expect_alerts(prometheus, CLUSTER, "NodeDown", "MembersMissing")
+    others = f'job="{CLUSTER}", instance!="{cluster.http_addresses[slot]}"'
+    prometheus.expect(f"increase(ticketing_leader_changes_total{{{others}}}[15m]) > 0")
+    prometheus.expect(f'irate(ticketing_acquires_total{{{others}, outcome="granted"}}[1m]) > 0')
+    cluster.start(slot)
+    expect_alerts(prometheus, CLUSTER)
+
+
+def lose_majority(prometheus, cluster):
+    """The leader stays alone. Without state directories, new processes cannot help it."""
+    followers = set(SLOTS) - {eventually(leader_slot, cluster)}
+    for slot in followers:
+        cluster.kill(slot)
+    expect_alerts(prometheus, CLUSTER, "NoLeader", "NodeDown", "MembersMissing")
+    for slot in followers:
+        cluster.start(slot)
+    prometheus.expect(f'ALERTS{{job="{CLUSTER}", alertname="TicketingIdentityOver"}}')
+
+
+def exceed_keys(broker, address):
+    """Ask for more keys than the single server allows."""
+    with contextlib.suppress(TicketingError):
+        broker.acquire_set(["a", "b", "c"], wait=0, lease=5)
+    assert re.search(r'refused_total{limit="keys"} [1-9]', get(address, "/metrics"))
+
+
+def start_single(processes, http_address):
+    """Start a server with room for two keys and a certificate that ends soon. Return a client."""
+    address, tls = free_address(), certificate(processes.directory, days=7)
+    processes.start(
+        SINGLE,
+        "ticketing-server",
+        TICKETING_LISTEN=address,
+        TICKETING_HTTP_LISTEN=http_address,
+        TICKETING_ADMIN_SOCKET=str(processes.directory / "single.socket"),
+        TICKETING_MAX_KEYS="2",
+        **tls,
+    )
+    return Broker(address, ssl=tls["TICKETING_TLS_CERT"])
+
+
+def main():
+    # Releases fail while servers are down, and the client warns of each.
+    logging.getLogger("ticketing").setLevel(logging.ERROR)
+    with temporary_processes() as processes, contextlib.ExitStack() as stack:
+        tls = certificate(processes.directory, days=90)
+        cluster, single = Cluster(processes, CLUSTER, **tls), free_address()
+        stack.enter_context(load(cluster.broker(ssl=tls["TICKETING_TLS_CERT"])))
+        broker = stack.enter_context(load(start_single(processes, single)))
+        configure(processes.directory, [*cluster.http_addresses, single])
+        prometheus = stack.enter_context(Prometheus(processes.directory))
+
+        eventually(check_metrics, cluster.http_addresses, PAGE)
+        eventually(check_metrics, [single], PAGE.split("### Nodes of a cluster")[0])
+        prometheus.expect(f"sum(ticketing_ready) == {len(SLOTS) + 1}")
+        check_rules(prometheus)
+        for job in (CLUSTER, SINGLE):
+            check_dashboard(prometheus, job)
+        for time in ("wait", "hold", "commit"):
+            prometheus.expect(block("promql").replace("1d", EARLIER).replace("wait", time))
+
+        expect_alerts(prometheus, CLUSTER)
+        lose_leader(prometheus, cluster)
+        lose_majority(prometheus, cluster)
+        expect_alerts(prometheus, SINGLE, "CertificateEnding")
+        eventually(exceed_keys, broker, single)
+        expect_alerts(prometheus, SINGLE, "CertificateEnding", "Refusals")
+        broker.close()  # Otherwise it would repeat a release for 5 s.
+        processes.kill(SINGLE)
+        expect_alerts(prometheus, SINGLE, "Down", "Refusals")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,207 @@
+//! Who holds each key and who waits, for operators.
+//!
+//! A table may have millions of keys, and one key millions of waiters. So a reader takes a bounded
+//! number of steps at a time, and the table may change between two calls.
+
+use core::time::Duration;
+
+use crate::command::Owner;
+use crate::limits::LEASE_SECONDS_MAX;
+use crate::node::{NIL, Node, QUEUE, State, TIMER};
+use crate::table::LockTable;
+use crate::time::Instant;
+
+/// Looking at a key takes this many times as long as passing over another one.
+const STEPS_PER_KEY: u32 = 16;
+
+/// A key that is held or waited for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyState<'a> {
+    /// The key.
+    pub key: &'a [u8],
+    /// `None` while the first waiter also needs another key, which is not free.
+    pub holder: Option<Holder>,
+    /// Number of requests in the queue.
+    pub waiter_count: u32,
+}
+
+/// The grant that holds a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The request that was granted.
+    pub owner: Owner,
+    /// The fencing token.
+    pub token: u64,
+    /// Number of keys that the grant holds.
+    pub key_count: u8,
+    /// Time since the grant. A replica that has copied the state counts from then on.
+    pub held: Duration,
+    /// Time until the lease ends.
+    pub lease_left: Duration,
+}
+
+/// A request that waits for a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Waiter {
+    /// The request.
+    pub owner: Owner,
+    /// Number of keys that it waits for.
+    pub key_count: u8,
+    /// Time since it began to wait.
+    pub waited: Duration,
+    /// Time until it gives up.
+    pub wait_left: Duration,
+}
+
+/// How far a queue has been read.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct QueuePlace {
+    /// The last member that was read, and the number of its request.
+    member: u32,
+    number: u64,
+    /// Arrival number of the last waiter that was visited.
+    visited: u64,
+}
+
+impl LockTable {
+    /// Returns the state of a key, or `None` if it is free.
+    pub fn key_state(&self, key: &[u8], now: Instant) -> Option<KeyState<'_>> {
+        let entry = self.keys.find(self.keys.hash(key), key)?;
+        Some(self.state_of(entry, now))
+    }
+
+    /// Returns the time since the oldest grant, or zero without any.
+    pub fn held_longest(&self, now: Instant) -> Duration {
+        let oldest = self.oldest_grants(now).next().and_then(|state| state.holder);
+        oldest.map_or(Duration::ZERO, |holder| holder.held)
+    }
+
+    /// Returns the first key of each grant, oldest first. The time for one does not depend on the
+    /// number of grants.
+    pub fn oldest_grants(&self, now: Instant) -> impl Iterator<Item = KeyState<'_>> {
+        // The grants of each length of lease are in order already.
+        let mut heads: [u32; LEASE_SECONDS_MAX as usize + 1] =
+            core::array::from_fn(|lease| self.timers.first_holding(lease as u8));
+        core::iter::from_fn(move || {
+            let grants = heads.iter_mut().filter(|grant| **grant != NIL);
+            let head = grants.min_by_key(|grant| self.nodes.get(**grant).number)?;
+            let first = self.timers.first_holding(self.nodes.get(*head).lease_seconds);
+            let grant = core::mem::replace(head, self.nodes.next::<TIMER>(first, *head));
+            Some(self.state_of(self.nodes.get(self.nodes.first_link(grant)).key, now))
+        })
+    }
+
+    /// Visits up to `count_max` keys that begin with `prefix`, in no particular order, and passes
+    /// over 16 times as many others. Begins at `place`, which is 0 at first, and returns the place
+    /// for the next call, or `None` at the end. A key that is in use all the time is visited
+    /// exactly once.
+    pub fn visit_keys(
+        &self,
+        prefix: &[u8],
+        place: u32,
+        count_max: u32,
+        now: Instant,
+        visit: impl FnMut(KeyState<'_>),
+    ) -> Option<u32> {
+        let has_prefix = |entry| self.keys.bytes(entry).starts_with(prefix);
+        self.visit_chosen(has_prefix, place, count_max, now, visit)
+    }
+
+    /// Like [`LockTable::visit_keys`], for the keys at which one request waits behind another.
+    pub fn visit_lines(
+        &self,
+        place: u32,
+        count_max: u32,
+        now: Instant,
+        visit: impl FnMut(KeyState<'_>),
+    ) -> Option<u32> {
+        if self.waiter_count() == 0 {
+            return None;
+        }
+        self.visit_chosen(|entry| self.keys.member_count(entry) > 1, place, count_max, now, visit)
+    }
+
+    fn visit_chosen(
+        &self,
+        is_chosen: impl Fn(u32) -> bool,
+        place: u32,
+        count_max: u32,
+        now: Instant,
+        mut visit: impl FnMut(KeyState<'_>),
+    ) -> Option<u32> {
+        let mut steps_left = count_max.saturating_mul(STEPS_PER_KEY);
+        for entry in place..self.keys.place_count() {
+            if steps_left == 0 {
+                return Some(entry);
+            }
+            if self.keys.is_used(entry) && is_chosen(entry) {
+                visit(self.state_of(entry, now));
+                steps_left = steps_left.saturating_sub(STEPS_PER_KEY);
+            } else {
+                steps_left -= 1;
+            }
+        }
+        None
+    }
+
+    /// Visits the waiters of a key in order. Looks at `count_max` members of the queue, and returns
+    /// the place for the next call, or `None` at the end. A request that waits all the time is
+    /// visited exactly once.
+    pub fn visit_waiters(
+        &self,
+        key: &[u8],
+        mut place: QueuePlace,
+        count_max: u32,
+        now: Instant,
+        mut visit: impl FnMut(Waiter),
+    ) -> Option<QueuePlace> {
+        let entry = self.keys.find(self.keys.hash(key), key)?;
+        let first = self.keys.first(entry);
+        // If the last member has left, its place is found again from the start of the queue.
+        let mut member =
+            if self.is_at(place) { self.nodes.next::<QUEUE>(first, place.member) } else { first };
+        for _ in 0..count_max {
+            if member == NIL {
+                return None;
+            }
+            let request = self.nodes.get(self.nodes.request_of(member));
+            if request.state == State::Waiting && request.number > place.visited {
+                place.visited = request.number;
+                visit(waiter(request, now.max(self.clock)));
+            }
+            (place.member, place.number) = (member, request.number);
+            member = self.nodes.next::<QUEUE>(first, member);
+        }
+        (member != NIL).then_some(place)
+    }
+
+    /// Whether the last member that was read is still in its queue. Its node may belong to another
+    /// request by now, or to another table.
+    fn is_at(&self, QueuePlace { member, number, .. }: QueuePlace) -> bool {
+        member < self.nodes.slot_count() && {
+            let request = self.nodes.get(self.nodes.request_of(member));
+            matches!(request.state, State::Holding | State::Waiting) && request.number == number
+        }
+    }
+
+    fn state_of(&self, entry: u32, now: Instant) -> KeyState<'_> {
+        let holder = self.holder(entry).map(|grant| self.nodes.get(grant));
+        KeyState {
+            key: self.keys.bytes(entry),
+            waiter_count: self.keys.member_count(entry) - u32::from(holder.is_some()),
+            holder: holder.map(|grant| holder_of(grant, now.max(self.clock))),
+        }
+    }
+}
+
+fn holder_of(grant: &Node, now: Instant) -> Holder {
+    let Node { owner, number: token, key_count, deadline, .. } = *grant;
+    let held = Duration::from_nanos(grant.held_nanoseconds(now));
+    Holder { owner, token, key_count, held, lease_left: now.until(deadline) }
+}
+
+fn waiter(request: &Node, now: Instant) -> Waiter {
+    let Node { owner, key_count, deadline, .. } = *request;
+    let waited = Duration::from_nanos(request.waited_nanoseconds(now));
+    Waiter { owner, key_count, waited, wait_left: now.until(deadline) }
+}

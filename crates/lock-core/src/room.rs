@@ -1,0 +1,84 @@
+//! Room for requests that are still to come.
+//!
+//! The pools of the table grow here and nowhere else, and only for an acquire. So a request is
+//! refused before it needs more memory than there is, and releases need none.
+
+use alloc::vec::Vec;
+
+use crate::command::RefusedReason;
+use crate::table::{AdmitError, LockTable};
+
+/// Room is made for at least this many keys at once, so that it has to be checked rarely.
+const KEY_COUNT_MIN: usize = 64;
+/// A full pool grows by this fraction of its size. Large blocks of memory grow without being
+/// copied, so doubling them would save little time and leave up to half of them unused.
+const GROWTH_DIVISOR: usize = 8;
+/// A pool grows by no more than this at once.
+const GROWTH_SIZE_BYTES_MAX: usize = 64 << 20;
+
+impl LockTable {
+    /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
+    ///
+    /// Replicas must all refuse the same requests, so a replicated table has no such limit. There,
+    /// the leader calls [`LockTable::reserve`] before it proposes a request.
+    #[inline]
+    pub fn set_memory_left(&mut self, bytes: usize) {
+        self.memory_left = Some(bytes);
+    }
+
+    /// Returns whether requests for `key_count` more keys fit into the table's memory. If they do
+    /// not, allocates more, but at most `bytes_left`, which it reduces by what it has allocated.
+    ///
+    /// The requests may be of any kind, and need not follow at once.
+    #[inline]
+    pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
+        if self.room < key_count {
+            self.make_room(key_count.max(KEY_COUNT_MIN), bytes_left);
+        }
+        self.room >= key_count
+    }
+
+    /// Takes room for a request, which is made if there is not enough.
+    #[inline]
+    pub(crate) fn take_room(&mut self, key_count: usize) -> Result<(), AdmitError> {
+        if self.room < key_count {
+            let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
+            let has_room = self.reserve(key_count, &mut bytes_left);
+            if self.memory_left.is_some() {
+                self.memory_left = Some(bytes_left);
+                if !has_room {
+                    return Err(AdmitError::Refused(RefusedReason::Memory));
+                }
+            }
+        }
+        self.room = self.room.saturating_sub(key_count);
+        Ok(())
+    }
+
+    /// Counts the keys that fit into the memory of every pool, and lets pools grow if those are
+    /// fewer than `key_count`.
+    #[cold]
+    fn make_room(&mut self, key_count: usize, bytes_left: &mut usize) {
+        // A waiter takes two nodes, a set of n keys at most n + 2.
+        let nodes = self.nodes.make_room(2 * key_count, bytes_left) / 2;
+        let keys = self.keys.make_room(key_count, bytes_left);
+        let waiters = self.waiters.make_room(key_count, bytes_left);
+        let owners = self.owners.make_room(key_count, bytes_left);
+        self.room = nodes.min(keys).min(waiters).min(owners);
+    }
+}
+
+/// Returns how many more entries fit into the memory of `entries`. If those are fewer than `count`,
+/// allocates more, but at most `bytes_left`.
+pub(crate) fn make_room<T>(entries: &mut Vec<T>, count: usize, bytes_left: &mut usize) -> usize {
+    let (used, capacity) = (entries.len(), entries.capacity());
+    if capacity - used < count {
+        let step = (capacity / GROWTH_DIVISOR).min(GROWTH_SIZE_BYTES_MAX / size_of::<T>());
+        let more = count.max(step);
+        let growth_bytes = (used + more - capacity) * size_of::<T>();
+        if growth_bytes <= *bytes_left && entries.try_reserve_exact(more).is_ok() {
+            *bytes_left -= growth_bytes;
+        }
+    }
+    entries.capacity() - used
+}

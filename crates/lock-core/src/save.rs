@@ -1,0 +1,133 @@
+//! Saving a table for a later process, with the time that its leases and waits have left.
+//!
+//! The format is that of a canonical snapshot with 8 more bytes after each record: the time left in
+//! nanoseconds. It is written and read in pieces, so that a large table needs no second copy.
+
+use alloc::vec::Vec;
+
+use crate::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
+use crate::restore::{Header, Restoration, SnapshotFault};
+use crate::snapshot::{HEADER_SIZE_BYTES, Reader, Record};
+use crate::table::LockTable;
+use crate::time::Instant;
+
+/// About the size of the pieces in which a table is written.
+const PIECE_SIZE_BYTES: usize = 64 * 1024;
+/// A record without its keys, and its time left.
+const RECORD_SIZE_BYTES_WITHOUT_KEYS: usize = 27 + 8;
+/// A record with the most and the longest keys.
+const RECORD_SIZE_BYTES_MAX: usize =
+    RECORD_SIZE_BYTES_WITHOUT_KEYS + SET_KEY_COUNT_MAX * (1 + KEY_SIZE_BYTES_MAX);
+
+impl LockTable {
+    /// Passes the encoded state to `write`, piece by piece. Deadlines are relative to `now`.
+    ///
+    /// # Errors
+    /// Returns the first error of `write`.
+    pub fn save<E>(
+        &self,
+        now: Instant,
+        mut write: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let now = now.max(self.clock);
+        let mut piece = Vec::with_capacity(PIECE_SIZE_BYTES + RECORD_SIZE_BYTES_MAX);
+        let mut result = Ok(());
+        self.encode_header(&mut piece);
+        self.visit_in_order(|index| {
+            if piece.len() >= PIECE_SIZE_BYTES && result.is_ok() {
+                result = write(&piece);
+                piece.clear();
+            }
+            if result.is_ok() {
+                self.encode_record(index, &mut piece);
+                let left = now.until(self.nodes.get(index).deadline).as_nanos() as u64;
+                piece.extend_from_slice(&left.to_be_bytes());
+            }
+        });
+        result.and_then(|()| write(&piece))
+    }
+
+    /// Returns an upper bound, in bytes, of what [`LockTable::save`] would write if all waiters
+    /// were dropped before. Takes constant time.
+    pub fn saved_size_max(&self) -> usize {
+        let records = self.grant_count() * RECORD_SIZE_BYTES_WITHOUT_KEYS;
+        HEADER_SIZE_BYTES + records + self.keys.encoded_size_max()
+    }
+}
+
+/// Loads a table that [`LockTable::save`] has written. Accepts untrusted bytes, like
+/// [`LockTable::decode_snapshot`].
+#[derive(Debug)]
+pub struct Loader {
+    hash_seed: [u8; 16],
+    now: Instant,
+    /// `None` until the header is complete.
+    restoration: Option<Restoration>,
+    /// The beginning of an incomplete record.
+    rest: Vec<u8>,
+}
+
+impl Loader {
+    /// Starts loading. Leases and waits continue at `now` with the time that they had left.
+    /// `hash_seed` is that of [`LockTable::new`].
+    pub const fn new(hash_seed: [u8; 16], now: Instant) -> Self {
+        Self { hash_seed, now, restoration: None, rest: Vec::new() }
+    }
+
+    /// Notes how much more memory the table may allocate for the next pieces, once its header is
+    /// loaded.
+    pub fn set_memory_left(&mut self, bytes: usize) {
+        if let Some(restoration) = &mut self.restoration {
+            restoration.set_memory_left(bytes);
+        }
+    }
+
+    /// Takes the next piece, of any size.
+    ///
+    /// # Errors
+    /// Returns a [`SnapshotFault`] if the table is invalid or needs more memory.
+    pub fn push(&mut self, piece: &[u8]) -> Result<(), SnapshotFault> {
+        let mut rest = core::mem::take(&mut self.rest);
+        rest.extend_from_slice(piece);
+        let mut reader = Reader::new(&rest);
+        while self.take_next(&mut reader)? {}
+        let used = rest.len() - reader.remaining();
+        rest.drain(..used);
+        self.rest = rest;
+        Ok(())
+    }
+
+    /// Returns the table after the last piece.
+    ///
+    /// # Errors
+    /// Returns a [`SnapshotFault`] if the table is invalid or incomplete.
+    pub fn finish(self) -> Result<LockTable, SnapshotFault> {
+        match self.restoration {
+            Some(restoration) if self.rest.is_empty() => restoration.finish(),
+            _ => Err(SnapshotFault::Size),
+        }
+    }
+
+    /// Takes the header or a record. Returns `false` if the input is incomplete.
+    fn take_next(&mut self, reader: &mut Reader<'_>) -> Result<bool, SnapshotFault> {
+        let Some(restoration) = &mut self.restoration else {
+            if reader.remaining() < HEADER_SIZE_BYTES {
+                return Ok(false);
+            }
+            let header = Header::read(reader)?;
+            self.restoration = Some(Restoration::new(header, self.hash_seed, self.now));
+            return Ok(true);
+        };
+        let mut ahead = *reader;
+        let record = Record::read(&mut ahead);
+        let (Some(record), Some(nanoseconds_left)) = (record, ahead.u64()) else {
+            // No valid record is that long.
+            let is_too_long = reader.remaining() >= RECORD_SIZE_BYTES_MAX;
+            return if is_too_long { Err(SnapshotFault::Size) } else { Ok(false) };
+        };
+        *reader = ahead;
+        let index = restoration.restore(&record)?;
+        restoration.set_time_left(index, nanoseconds_left)?;
+        Ok(true)
+    }
+}

@@ -1,0 +1,56 @@
+//! What the caller and a node tell each other about its peers.
+
+use crate::id::NodeId;
+use crate::limits::{ROUND_TRIP_TICKS_MAX, TICK_MILLISECONDS};
+use crate::machine::StateMachine;
+use crate::node::RaftLog;
+use std::time::Duration;
+
+impl<M: StateMachine> RaftLog<M> {
+    /// Sets how long a message to the farthest peer and its answer take. All times follow it. So
+    /// elections succeed at the first try, and a message that was lost once does not start one.
+    pub fn set_round_trip(&mut self, round_trip: Duration) {
+        let ticks = round_trip.as_millis().div_ceil(u128::from(TICK_MILLISECONDS));
+        // Less than half a tick makes no difference.
+        let ticks =
+            if round_trip.as_millis() * 2 < u128::from(TICK_MILLISECONDS) { 0 } else { ticks };
+        self.elections.round_trip_ticks = (ticks as usize).min(ROUND_TRIP_TICKS_MAX);
+    }
+
+    /// Notes that a peer is active. Nodes that do not lead get few messages from each other.
+    pub fn heard(&mut self, peer: NodeId) {
+        if self.membership.contains(peer) {
+            self.last_heard.insert(peer, self.tick_count);
+        }
+    }
+
+    /// Returns the memory that the log takes.
+    pub fn log_size_bytes(&self) -> usize {
+        self.raft.store().size_bytes()
+    }
+
+    /// Returns the voters that this node has not heard lately. One may be named twice.
+    pub fn silent_voters(&self) -> impl Iterator<Item = NodeId> {
+        let voters = self.membership.voters.iter().chain(&self.membership.outgoing);
+        voters.copied().filter(|id| !self.is_heard(*id))
+    }
+
+    /// Whether the voters that this node hears can decide.
+    pub fn hears_majority(&self) -> bool {
+        let lists = [&self.membership.voters, &self.membership.outgoing];
+        lists.into_iter().all(|list| {
+            let heard_count = list.iter().filter(|id| self.is_heard(**id)).count();
+            list.is_empty() || 2 * heard_count > list.len()
+        })
+    }
+
+    /// Gives this node its place among those that may succeed the leader.
+    pub(crate) fn update_place(&mut self) {
+        let leader = self.leader();
+        let mut heirs = self.membership.voters.iter().filter(|id| Some(**id) != leader);
+        let count = heirs.clone().count();
+        let rank = heirs.position(|id| *id == self.id).unwrap_or(0);
+        self.elections.set_place(rank, count);
+        self.elections.renew_timeout(&mut self.raft);
+    }
+}

@@ -1,0 +1,61 @@
+//! The lives of an identity. Each one begins with a bootstrap and without locks. If the last one
+//! ended in a crash, its clients may still rely on locks. So the next one grants nothing until the
+//! longest possible lease is over.
+//!
+//! That time is itself a lock in the replicated table, on a key that no client can name. So it ends
+//! like every lease, and every node knows of it, whichever leads and whenever it has joined.
+
+use super::replicated::{Exit, Replicated};
+use crate::limits::LIFE_OVER_TIME_MIN;
+use std::time::Duration;
+use ticketing_lock_core::{Command, Instant, Owner, SessionId};
+use ticketing_wire_codec::limits::TOKEN_MIN;
+
+/// Keys of clients contain no space.
+pub(super) const OLD_LEASES_KEY: &[u8] = b"leases of the last life";
+/// No client gets this far with its request ids.
+pub(super) const OLD_LEASES_OWNER: Owner =
+    Owner { session: SessionId::from_u64(0), request_id: u64::MAX };
+
+impl Replicated {
+    /// Proposes the first operations of a life. Only they raise the tokens, because the state
+    /// directories have recorded that floor.
+    pub(super) fn begin_life(&mut self, now: Instant) {
+        if self.replica.table.token_last() > 0 {
+            return;
+        }
+        let clock_floor = self.settings.bootstrap.clock_floor(now);
+        let token_floor = Some(self.beginning.token_floor).filter(|floor| *floor > 0);
+        let floor = token_floor.unwrap_or(clock_floor).max(TOKEN_MIN);
+        self.enqueue(Command::RaiseTokenFloor { floor });
+        let lease_seconds = self.beginning.old_lease_seconds;
+        if lease_seconds > 0 {
+            let (owner, keys): (_, &[&[u8]]) = (OLD_LEASES_OWNER, &[OLD_LEASES_KEY]);
+            self.enqueue(Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys });
+        }
+    }
+
+    /// How long leases of the last life may still run. `None` if they are over.
+    pub(super) fn old_lease_time_left(&self, now: Instant) -> Option<Duration> {
+        // There is no other lock yet.
+        let end = self.replica.table.next_deadline().filter(|_| self.replica.has_old_leases);
+        end.map(|end| now.until(end))
+    }
+
+    /// The floor for tokens of all further lives, which a member records before it takes part.
+    pub(crate) fn token_floor(&self, now: Instant) -> u64 {
+        let known = self.beginning.token_floor.max(self.replica.table.token_last());
+        if known > 0 { known } else { self.settings.bootstrap.clock_floor(now) }
+    }
+
+    /// Ends this process if its cluster has lost its locks for ever, so that all nodes can begin
+    /// again together.
+    pub(super) fn give_up_if_over(&mut self, now: Instant) {
+        let is_over = || self.bootstrap.is_life_over(now) || self.is_stranded(now);
+        if self.log.is_none() || self.leader_slot.is_some() || !is_over() {
+            self.over_since = None;
+        } else if self.over_since.get_or_insert(now).until(now) >= LIFE_OVER_TIME_MIN {
+            self.exit.get_or_insert(Exit::Over);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Reads the command line and the environment, and finds all faults at once.
+
+use super::check::{check_client_tls, check_environment, explain, setting_of};
+use super::{ConfigError, Settings};
+use clap::builder::Resettable;
+use clap::error::{ContextKind, ErrorKind};
+use clap::{Command, CommandFactory, Parser};
+use std::ffi::OsString;
+
+/// Commands that need the settings of a server, as running one does.
+const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
+
+/// What was read, and all faults. Settings with a fault are left out, so that the others can be
+/// checked further.
+#[derive(Debug)]
+pub struct Reading<P> {
+    /// `None` if the command line makes no sense at all.
+    pub arguments: Option<P>,
+    /// All faults. Their messages say what to do.
+    pub faults: Vec<ConfigError>,
+}
+
+/// Reads the settings of a program that contains [`Settings`]. Handles `--help` and `--version`.
+pub fn read<P: Parser>(
+    arguments: impl Iterator<Item = OsString>,
+    variables: impl Iterator<Item = (OsString, OsString)>,
+) -> Reading<P> {
+    let mut arguments: Vec<_> = arguments.collect();
+    let variables: Vec<_> = variables.collect();
+    let mut faults = check_environment(&variables);
+    let mut command = P::command();
+    for fault in &faults {
+        if let ConfigError::VariableNotText(name) = fault {
+            command = command.mut_args(|arg| match arg.get_env() {
+                Some(variable) if variable == name.as_str() => arg.env(Resettable::Reset),
+                _ => arg,
+            });
+        }
+    }
+    let mut matches = loop {
+        let error = match command.clone().try_get_matches_from(&arguments) {
+            Ok(matches) => break matches,
+            Err(error) if error.exit_code() == 0 => error.exit(),
+            Err(error) => error,
+        };
+        let fault = ConfigError::Value(explain(&error));
+        let is_new = !faults.contains(&fault);
+        if is_new {
+            faults.push(fault);
+        }
+        match without_fault(command, &mut arguments, &error) {
+            Some(rest) if is_new => command = rest,
+            _ => return Reading { arguments: None, faults },
+        }
+    };
+    let is_server = SERVER_COMMANDS.contains(&matches.subcommand_name());
+    if is_server && !matches.contains_id("tls_cert") {
+        faults.extend(check_client_tls(&variables).err());
+    }
+    match P::from_arg_matches_mut(&mut matches) {
+        Ok(arguments) => Reading { arguments: Some(arguments), faults },
+        Err(error) => {
+            faults.push(ConfigError::Value(explain(&error)));
+            Reading { arguments: None, faults }
+        }
+    }
+}
+
+/// Leaves out the setting that the parser refuses. `None` if the error is not about a setting.
+fn without_fault(
+    command: Command,
+    arguments: &mut Vec<OsString>,
+    error: &clap::Error,
+) -> Option<Command> {
+    if error.kind() == ErrorKind::MissingRequiredArgument {
+        // This error names all settings that are missing beside others.
+        return Some(command.mut_args(|arg| arg.requires(Resettable::Reset)));
+    }
+    let flag = error.get(ContextKind::InvalidArg)?.to_string();
+    let setting = setting_of(&Settings::command(), &flag)?.get_id().clone();
+    let long = flag.split(' ').next()?;
+    let with_value = format!("{long}=");
+    let mut is_value = false;
+    arguments.retain(|argument| {
+        let is_flag = argument == long;
+        let is_both = argument.to_string_lossy().starts_with(&with_value);
+        let is_kept = !is_flag && !is_both && !is_value;
+        is_value = is_flag;
+        is_kept
+    });
+    Some(command.mut_args(
+        |arg| {
+            if *arg.get_id() == setting { arg.env(Resettable::Reset) } else { arg }
+        },
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn faults(arguments: &[&str], variables: &[(&str, &str)]) -> (bool, Vec<String>) {
+        let arguments = [&["ticketing-server"], arguments].concat();
+        let variables = variables.iter().map(|(name, value)| (name.into(), value.into()));
+        let reading = read::<Settings>(arguments.iter().map(OsString::from), variables);
+        let faults = reading.faults.iter().map(ToString::to_string).collect();
+        (reading.arguments.is_some(), faults)
+    }
+
+    #[test]
+    fn every_fault_is_found_and_the_rest_is_read() {
+        let arguments = ["--max-keys", "0", "--threads=many", "--listen", "here", "--log", "info"];
+        let variables = [("TICKETING_LISEN", "a"), ("TICKETING_SOLT", "1")];
+        let (is_read, faults) = faults(&arguments, &variables);
+        assert!(is_read);
+        let parts =
+            ["TICKETING_LISEN", "TICKETING_SOLT", "--max-keys", "--threads", "write IP:PORT"];
+        assert_eq!(faults.len(), parts.len(), "{faults:#?}");
+        for part in parts {
+            assert!(faults.iter().any(|fault| fault.contains(part)), "{part}: {faults:#?}");
+        }
+    }
+
+    #[test]
+    fn contradictions_and_missing_partners_do_not_hide_others() {
+        let token = "0123456789abcdef";
+        let arguments =
+            ["--token", token, "--token-file", "f", "--tls-key", "k", "--slot", "x", "--slot=y"];
+        let (is_read, faults) = faults(&arguments, &[]);
+        assert!(is_read);
+        for part in ["--token-file", "--tls-cert", "--slot"] {
+            assert!(faults.iter().any(|fault| fault.contains(part)), "{part}: {faults:#?}");
+        }
+    }
+
+    #[test]
+    fn a_command_line_without_sense_has_one_fault() {
+        for arguments in [&["--no-such-flag", "1"][..], &["no-such-command"]] {
+            let (is_read, faults) = faults(arguments, &[]);
+            assert!(!is_read && faults.len() == 1, "{faults:#?}");
+        }
+    }
+}

@@ -1,0 +1,153 @@
+//! What the state directory has recorded about this run's grants, and when that has to change.
+//!
+//! The longest lease is raised before a longer one is granted, and lowered when it was not used for
+//! a while. Tokens are reserved in blocks.
+
+use super::locks::Admission;
+use crate::limits::{LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN};
+use ticketing_lock_core::Instant;
+use ticketing_wire_codec::ErrorCode;
+
+/// Limits recorded in the state directory. They hold for a successor after a crash.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Persisted {
+    /// The longest lease that may be granted.
+    pub lease_seconds_max: u8,
+    /// The largest token that may be granted.
+    pub token_ceiling: u64,
+}
+
+/// Whether the state directory can be written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Durability {
+    /// Writing fails or takes too long. Requests that exceed the recorded limits are answered
+    /// `NotActive`.
+    Failing,
+    /// These limits are recorded. Requests that exceed them wait.
+    Written(Persisted),
+}
+
+impl Persisted {
+    /// The limits without a state directory.
+    pub const UNLIMITED: Self = Self { lease_seconds_max: u8::MAX, token_ceiling: u64::MAX };
+}
+
+/// The recorded limits, and what is known about the need for them.
+#[derive(Debug)]
+pub(crate) struct Promise {
+    /// No grant exceeds these limits. The directory has the same or wider ones.
+    persisted: Persisted,
+    is_writing_failing: bool,
+    /// The longest lease that a request has waited for since the last review.
+    lease_seconds_wanted: u8,
+    /// Whether the directory has a longer lease than necessary.
+    is_lowered: bool,
+    /// For each lease, until when it counts as used: while a request may still be granted, and a
+    /// while longer.
+    used_until: Box<[Instant; 256]>,
+    next_review: Instant,
+}
+
+impl Promise {
+    /// The first review is at `active_from`, because leases of the predecessor may run until then.
+    pub(crate) fn new(persisted: Persisted, active_from: Instant) -> Self {
+        Self {
+            persisted,
+            is_writing_failing: false,
+            lease_seconds_wanted: 0,
+            is_lowered: false,
+            used_until: Box::new([Instant::from_nanos(0); 256]),
+            next_review: active_from,
+        }
+    }
+
+    /// Whether there is a state directory.
+    #[inline]
+    pub(crate) fn is_limited(&self) -> bool {
+        self.persisted.token_ceiling != u64::MAX
+    }
+
+    #[inline]
+    pub(crate) fn covers(&self, lease_seconds: u8, token_last: u64) -> bool {
+        lease_seconds <= self.persisted.lease_seconds_max && self.has_tokens(token_last)
+    }
+
+    /// Decides about a request that the recorded limits do not cover.
+    pub(crate) fn want(&mut self, lease_seconds: u8) -> Admission {
+        // The limit is raised even if this request is refused, so that later ones succeed.
+        self.lease_seconds_wanted = self.lease_seconds_wanted.max(lease_seconds);
+        if self.is_writing_failing {
+            Admission::Never(ErrorCode::NotActive)
+        } else {
+            Admission::Later
+        }
+    }
+
+    /// The limits to record next, if the current ones no longer fit.
+    pub(crate) fn wanted(&self, token_last: u64) -> Option<Persisted> {
+        let Persisted { lease_seconds_max, token_ceiling } = self.persisted;
+        let is_token_short = token_last >= token_ceiling.saturating_sub(TOKEN_BLOCK_SIZE / 2);
+        let is_lease_short = self.lease_seconds_wanted > lease_seconds_max;
+        let is_outdated = self.is_lowered || self.is_writing_failing;
+        (self.is_limited() && (is_token_short || is_lease_short || is_outdated)).then(|| {
+            Persisted {
+                lease_seconds_max: self.lease_seconds_wanted.max(lease_seconds_max),
+                token_ceiling: token_last.saturating_add(TOKEN_BLOCK_SIZE),
+            }
+        })
+    }
+
+    pub(crate) fn set_durability(&mut self, durability: Durability) {
+        self.is_writing_failing = durability == Durability::Failing;
+        if let Durability::Written(persisted) = durability {
+            self.persisted = persisted;
+            self.is_lowered = false;
+        }
+    }
+
+    /// While writing fails: the longest lease that is still granted, or 0 if none is.
+    pub(crate) fn lease_limit(&self, token_last: u64) -> Option<u8> {
+        let has_tokens = self.has_tokens(token_last);
+        let limit = if has_tokens { self.persisted.lease_seconds_max } else { 0 };
+        self.is_writing_failing.then_some(limit)
+    }
+
+    /// The limits for a successor after an orderly stop.
+    pub(crate) fn last(&self, token_last: u64) -> Persisted {
+        Persisted { token_ceiling: token_last, ..self.persisted }
+    }
+
+    /// Notes a request that was granted or waits.
+    #[inline]
+    pub(crate) fn note_use(&mut self, wait_seconds: u8, lease_seconds: u8, now: Instant) {
+        let until = now.after_seconds(wait_seconds).after(LEASE_MEMORY_TIME);
+        let used_until = &mut self.used_until[usize::from(lease_seconds)];
+        *used_until = until.max(*used_until);
+    }
+
+    /// The longest lease that still counts as used.
+    pub(crate) fn used_lately(&self, now: Instant) -> u8 {
+        self.used_until.iter().rposition(|until| *until > now).unwrap_or(0) as u8
+    }
+
+    /// Lowers the longest lease if it was not used lately. `longest_lease` is that of all grants.
+    /// Longer leases have to wait for the disk from now on, so the write may come later.
+    pub(crate) fn review(&mut self, longest_lease: impl FnOnce() -> u8, now: Instant) {
+        let is_waited_for = self.lease_seconds_wanted > self.persisted.lease_seconds_max;
+        if now < self.next_review || !self.is_limited() || is_waited_for {
+            return;
+        }
+        self.next_review = now.after(LEASE_REVIEW_PAUSE);
+        // A request that has waited for the disk may not have been executed yet.
+        let wanted = std::mem::take(&mut self.lease_seconds_wanted);
+        let needed = longest_lease().max(self.used_lately(now)).max(wanted);
+        if needed < self.persisted.lease_seconds_max {
+            self.persisted.lease_seconds_max = needed;
+            self.is_lowered = true;
+        }
+    }
+
+    fn has_tokens(&self, token_last: u64) -> bool {
+        token_last < self.persisted.token_ceiling.saturating_sub(TOKEN_MARGIN)
+    }
+}

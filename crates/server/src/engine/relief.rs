@@ -1,0 +1,50 @@
+//! Frees memory by ending the sessions that take most of it: for replies that their clients do not
+//! read, and for requests that those do not complete.
+
+use super::locks::Locks;
+use super::{EndReason, Engine};
+use crate::limits::{RELIEF_PAUSE, UNWRITTEN_SIZE_BYTES_MAX};
+use std::cmp::Reverse;
+use ticketing_lock_core::{Instant, SessionId};
+
+#[expect(private_bounds, reason = "`Locks` is internal to this crate")]
+impl<L: Locks> Engine<L> {
+    /// Notes how much more memory the locks may take. Unlimited until the first call.
+    #[inline]
+    pub fn set_memory_left(&mut self, bytes: usize) {
+        self.locks.set_memory_left(bytes);
+    }
+
+    /// Notes whether the session's connection has received a large part of a TLS record. The frames
+    /// in it have begun, so the rest has to arrive in time.
+    pub fn set_large_part(&mut self, session: SessionId, has_large_part: bool, now: Instant) {
+        let state = self.sessions.get(session);
+        state.has_large_part = has_large_part;
+        let is_serving = state.ending.is_none();
+        if has_large_part && is_serving && !self.sessions.is_frame_timed(session) {
+            self.sessions.set_frame_begun(session, Some(now));
+        }
+    }
+
+    /// Ends the sessions with the most unread replies or incomplete input, until their memory makes
+    /// up for `excess_bytes`. Sessions that keep up are not affected.
+    pub fn relieve(&mut self, excess_bytes: usize, now: Instant) {
+        // Those that were ended last are still freeing their memory.
+        if now < self.relieved_until {
+            return;
+        }
+        let pause = RELIEF_PAUSE.as_nanos() as u64;
+        self.relieved_until = Instant::from_nanos(now.as_nanos() + pause);
+        let mut behind: Vec<_> = self.sessions.unread_sizes().collect();
+        behind.retain(|(size, _)| *size >= UNWRITTEN_SIZE_BYTES_MAX);
+        behind.sort_unstable_by_key(|(size, session)| (Reverse(*size), *session));
+        let mut freed = 0;
+        for (size, session) in behind {
+            if freed >= excess_bytes {
+                break;
+            }
+            freed += size;
+            self.end(session, EndReason::Memory, now);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! How much memory the server may still use.
+//!
+//! The system tells how much every limit leaves, kernel memory and other processes included.
+//! Between two measurements, the server's own allocations count. A process has one memory, so this
+//! module has global state; the engine gets the numbers as arguments.
+
+mod counting;
+mod limits;
+mod size;
+
+use crate::limits::{
+    CONNECTION_KERNEL_SIZE_BYTES, MEMORY_ALWAYS_SIZE_BYTES, MEMORY_PAUSE, MEMORY_PAUSE_MIN,
+    MEMORY_RESERVE_DIVISOR, MEMORY_RESERVE_SIZE_BYTES_MAX, PLACE_SIZE_BYTES,
+    SOCKET_BUFFER_SIZE_BYTES_MAX, SOCKET_BUFFER_SIZE_BYTES_MIN, STRANGERS_RESERVE_DIVISOR,
+    UNAUTHENTICATED_PLACE_COUNT_MAX,
+};
+use crate::system::return_freed_memory;
+use counting::allocated_bytes;
+use limits::Limit;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use tracing::info;
+
+pub use counting::CountingAllocator;
+pub use size::MemorySize;
+
+/// The limits, once they were read.
+static LIMITS: OnceLock<Limits> = OnceLock::new();
+/// The number of allocated bytes at which the memory is used up, as of the last measurement.
+static CEILING_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
+
+struct Limits {
+    all: Vec<Limit>,
+    /// What the locks leave to everything else.
+    reserve_bytes: usize,
+}
+
+/// Reads the limits of the system, or uses the operator's instead. Without this call the memory is
+/// not limited.
+pub(crate) fn set_limit(setting: Option<MemorySize>) {
+    let all = setting.map_or_else(Limit::all, |size| vec![Limit::set(size.bytes())]);
+    let Some(smallest) = all.iter().min_by_key(|limit| limit.size_bytes) else { return };
+    info!(megabytes = smallest.size_bytes / 1_000_000, set_by = %smallest, "memory limit");
+    let reserve_bytes =
+        (smallest.size_bytes / MEMORY_RESERVE_DIVISOR).min(MEMORY_RESERVE_SIZE_BYTES_MAX);
+    if LIMITS.set(Limits { all, reserve_bytes }).is_ok() {
+        measure();
+    }
+}
+
+/// Asks the system how much memory is left.
+pub(crate) fn measure() {
+    let Some(limits) = LIMITS.get() else { return };
+    let allocated = allocated_bytes();
+    if let Some(left) = limits.all.iter().filter_map(|limit| limit.left_bytes().ok()).min() {
+        CEILING_BYTES.store(allocated.saturating_add(left), Ordering::Relaxed);
+    }
+}
+
+/// Measures again and again, more often while memory is short.
+pub(crate) async fn watch() {
+    loop {
+        measure();
+        if excess_bytes() > 0 {
+            return_freed_memory();
+            measure();
+        }
+        let pause = if excess_bytes() > 0 { MEMORY_PAUSE_MIN } else { MEMORY_PAUSE };
+        tokio::time::sleep(pause).await;
+    }
+}
+
+/// Whether there is memory for a new connection. If so, counts what the kernel needs for it until
+/// the next measurement.
+pub(crate) fn admits_connection() -> bool {
+    let less = |ceiling: usize| Some(ceiling.saturating_sub(CONNECTION_KERNEL_SIZE_BYTES));
+    excess_bytes() == 0
+        && CEILING_BYTES.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
+}
+
+/// How many places there are for unauthenticated connections. Their memory is part of what the
+/// locks leave, so they cannot use up all of it.
+pub(crate) fn unauthenticated_place_count() -> usize {
+    let size = LIMITS.get().map_or(usize::MAX, |limits| limits.reserve_bytes);
+    (size / STRANGERS_RESERVE_DIVISOR / PLACE_SIZE_BYTES).min(UNAUTHENTICATED_PLACE_COUNT_MAX)
+}
+
+/// The size of the kernel's buffers for a connection. Control groups of version 2 count them.
+pub(crate) fn socket_buffer_size_bytes() -> usize {
+    let size = LIMITS.get().map_or(usize::MAX, |limits| limits.reserve_bytes / 512);
+    size.clamp(SOCKET_BUFFER_SIZE_BYTES_MIN, SOCKET_BUFFER_SIZE_BYTES_MAX)
+}
+
+/// The memory of the process, for its status.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Usage {
+    /// What the server has allocated.
+    pub(crate) used_bytes: usize,
+    /// The smallest limit, if one is known.
+    pub(crate) limit_bytes: Option<usize>,
+    pub(crate) left_for_locks_bytes: usize,
+}
+
+pub(crate) fn usage() -> Usage {
+    let limits = LIMITS.get().into_iter().flat_map(|limits| &limits.all);
+    Usage {
+        used_bytes: allocated_bytes(),
+        limit_bytes: limits.map(|limit| limit.size_bytes).min(),
+        left_for_locks_bytes: left_for_locks_bytes(),
+    }
+}
+
+/// How many more bytes the locks may take.
+pub(crate) fn left_for_locks_bytes() -> usize {
+    let allocated = allocated_bytes();
+    let ceiling = CEILING_BYTES.load(Ordering::Relaxed);
+    ceiling.saturating_sub(reserve_bytes()).max(always_bytes()).saturating_sub(allocated)
+}
+
+/// The same while the locks of the last run are loaded. They may take a little more memory than
+/// before, because it grows in other steps.
+pub(crate) fn left_for_saved_locks_bytes() -> usize {
+    let left = || {
+        let usable = CEILING_BYTES.load(Ordering::Relaxed).saturating_sub(reserve_bytes() / 2);
+        usable.max(always_bytes()).saturating_sub(allocated_bytes())
+    };
+    if left() < reserve_bytes() {
+        // The file with the locks counts, too, until the kernel has to drop it from its cache.
+        measure();
+    }
+    left()
+}
+
+/// How many bytes connections use beyond half of what the locks leave to them.
+pub(crate) fn excess_bytes() -> usize {
+    let usable = CEILING_BYTES.load(Ordering::Relaxed).saturating_sub(reserve_bytes() / 2);
+    allocated_bytes().saturating_sub(usable.max(always_bytes()))
+}
+
+/// What the server may allocate even if other processes have used up the memory.
+fn always_bytes() -> usize {
+    reserve_bytes().min(MEMORY_ALWAYS_SIZE_BYTES)
+}
+
+fn reserve_bytes() -> usize {
+    LIMITS.get().map_or(0, |limits| limits.reserve_bytes)
+}

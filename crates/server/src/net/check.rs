@@ -1,0 +1,200 @@
+//! Whether a server would start. The check changes nothing, and does not disturb a running server.
+
+use super::admin;
+use super::credentials::{Files, client_tls, client_tokens, peer_tls, peer_tokens};
+use super::{http, listener};
+use crate::calendar::date_and_time;
+use crate::clock::unix_milliseconds;
+use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
+use crate::limits::HELLO_WAIT_TIME_MAX;
+use crate::member_file::MemberFile;
+use crate::raise_file_limit;
+use crate::state::{Start, StateDir, StateError};
+use crate::system::{ConnectionLimits, check_writable};
+use std::fmt::Display;
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use ticketing_wire_codec::Hello;
+use ticketing_wire_codec::limits::HELLO_SIZE_BYTES;
+
+/// What a check has found.
+#[derive(Default)]
+pub(crate) struct Findings {
+    /// Why a server would not start. Each message says what to do.
+    pub(crate) faults: Vec<String>,
+    /// What else the operator should know.
+    pub(crate) notes: Vec<String>,
+}
+
+/// Checks everything that [`Server::bind`](super::Server::bind) uses, and finds all faults at once.
+pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findings {
+    let mut findings = Findings::default();
+    findings.faults.extend(config_faults.iter().map(ToString::to_string));
+    findings.check(settings.check_openness());
+    findings.check_cluster(settings);
+    findings.check_credentials(settings);
+    let state_dir = settings.state_dir.as_deref();
+    let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
+    let is_state_used = is_usable && state_dir.is_some_and(StateDir::is_in_use);
+    let is_running = findings.check_addresses(settings, is_state_used);
+    if let Some(path) = state_dir.filter(|_| is_state_used && !is_running) {
+        findings.faults.push(StateError::InUse(path.to_owned()).to_string());
+    }
+    let new_dir = state_dir.filter(|path| is_usable && StateDir::is_new(path));
+    if let Some(path) = new_dir.filter(|_| settings.cluster_id.is_none()) {
+        findings.notes.push(StateDir::describe_new(path));
+    }
+    let has_state = state_dir.is_some_and(StateDir::has_state);
+    if settings.cluster_id.is_none() && !has_state {
+        findings.check(Start::after(None, unix_milliseconds()));
+    }
+    findings.check_file_limit(settings);
+    findings
+}
+
+impl Findings {
+    fn check<T>(&mut self, result: Result<T, impl Display>) -> Option<T> {
+        result.map_err(|error| self.faults.push(error.to_string())).ok()
+    }
+
+    fn check_cluster(&mut self, settings: &Settings) {
+        let missing: Vec<_> = settings.missing_for_cluster().collect();
+        if missing.is_empty()
+            && let Some(Some(config)) = self.check(settings.cluster())
+        {
+            self.check_window(settings, &config);
+        }
+        for name in missing {
+            // A setting with a fault counts as missing.
+            if !self.faults.iter().any(|fault| fault.contains(name)) {
+                self.faults.push(ClusterError::Missing(name).to_string());
+            }
+        }
+    }
+
+    /// After the window, a node can only join others. That is normal, unless they are new too.
+    fn check_window(&mut self, settings: &Settings, config: &ClusterConfig) {
+        let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
+        let directory = settings.state_dir.as_deref();
+        let was_member =
+            directory.is_some_and(|path| MemberFile::exists(path, &config.fingerprint()));
+        if is_over && !was_member {
+            self.notes.push(format!(
+                "TICKETING_CLUSTER_ID: the window for the first start ended at {}; if the cluster \
+                 has never run, create a new identity with `ticketing-server cluster new`",
+                date_and_time(config.window_end_unix_seconds())
+            ));
+        }
+    }
+
+    fn check_credentials(&mut self, settings: &Settings) {
+        let mut files = Files::default();
+        self.check(client_tokens(settings, &mut files));
+        self.check(client_tls(settings, &mut files));
+        if settings.peer_token.is_some() || settings.peer_token_file.is_some() {
+            self.check(peer_tokens(settings, &mut files));
+        }
+        self.check(peer_tls(settings, &mut files));
+        let now = unix_milliseconds() / 1_000;
+        self.notes.extend(files.describe(now).lines().map(str::to_owned));
+    }
+
+    /// Returns whether a server runs with these settings.
+    fn check_addresses(&mut self, settings: &Settings, is_state_used: bool) -> bool {
+        let admin = settings.admin_socket.as_deref().map(admin::check);
+        let mut is_running = admin.and_then(|result| self.check(result)).unwrap_or_default();
+        let listen = settings.listen.iter().map(|address| (*address, "TICKETING_LISTEN"));
+        let peers = settings.cluster().ok().flatten();
+        let peers = peers.map(|config| (config.peer_listen, "TICKETING_PEER_LISTEN"));
+        let http = settings.http_listen.map(|address| (address, http::SETTING));
+        let addresses: Vec<_> = listen.chain(peers).chain(http).collect();
+        for (at, (address, setting)) in addresses.iter().copied().enumerate() {
+            let mut earlier = addresses[..at].iter().map(|(earlier, _)| *earlier);
+            if let Some(other) = earlier.find(|earlier| listener::overlap(*earlier, address)) {
+                self.faults.push(format!(
+                    "{setting}: {address}: the server cannot listen on {other} too; remove one of \
+                     them, or use another port"
+                ));
+                continue;
+            }
+            let Err(error) = listener::check(address) else { continue };
+            is_running |= error.is_in_use() && (is_state_used || is_ticketing(address));
+            if error.is_in_use() && is_running {
+                self.notes.push(format!("{setting}: {address}: in use by a running server"));
+            } else if error.is_in_use() && settings.tls_cert.is_some() {
+                // With TLS, a server says nothing before the client does.
+                self.notes.push(format!(
+                    "{setting}: {address}: in use; if not by a server with these settings, stop \
+                     that process before the start"
+                ));
+            } else {
+                self.faults.push(error.for_setting(setting).to_string());
+            }
+        }
+        is_running
+    }
+
+    fn check_file_limit(&mut self, settings: &Settings) {
+        raise_file_limit(settings.max_connections);
+        let count = ConnectionLimits::new(settings.max_connections).authenticated;
+        if count < settings.max_connections {
+            self.notes.push(format!(
+                "TICKETING_MAX_CONNECTIONS: the limit of open files allows only {count} \
+                 connections; raise it (ulimit -Hn, LimitNOFILE=), or lower the setting"
+            ));
+        }
+    }
+}
+
+/// Whether a Ticketing server without TLS listens for clients there.
+fn is_ticketing(address: SocketAddr) -> bool {
+    let hello = || -> io::Result<_> {
+        let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT_TIME_MAX)?;
+        stream.set_read_timeout(Some(HELLO_WAIT_TIME_MAX))?;
+        let mut hello = [0; HELLO_SIZE_BYTES];
+        stream.read_exact(&mut hello)?;
+        Ok(hello)
+    };
+    hello().is_ok_and(|hello| Hello::decode(&hello).is_ok())
+}
+
+/// Checks that the server can use the directory and its own files there, or create it.
+fn check_state_dir(path: &Path) -> Result<(), StateError> {
+    let fault = |error| StateError::Io(path.to_owned(), error);
+    // A link to nothing exists too: no directory can be created in its place.
+    let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
+    let existing = existing.unwrap_or(Path::new("."));
+    if !existing.is_dir() {
+        return Err(fault(io::ErrorKind::NotADirectory.into()));
+    }
+    check_writable(existing).map_err(fault)?;
+    if existing != path {
+        return Ok(());
+    }
+    for file in fs::read_dir(path).map_err(fault)? {
+        let file = file.map_err(fault)?;
+        if is_state_file(&file.file_name().to_string_lossy()) {
+            check_state_file(&file.path()).map_err(|error| StateError::Io(file.path(), error))?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a server uses a file of this name. Others, such as `lost+found`, do not matter.
+fn is_state_file(name: &str) -> bool {
+    let is_of_cluster = name.starts_with("life-") || name.starts_with("member-");
+    is_of_cluster || ["lock", "locks", "state", "state.new"].contains(&name)
+}
+
+/// A command that ran as another user may have left the file.
+fn check_state_file(path: &Path) -> io::Result<()> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+        // Opening a pipe would wait for another process.
+        Ok(file) if !file.is_file() => Err(io::Error::other("not a regular file")),
+        Ok(_) => File::open(path).and_then(|_| check_writable(path)),
+    }
+}

@@ -1,0 +1,432 @@
+//! Files with tokens and certificates, and what is made of them. They are compared by content: a
+//! mounted secret may change without a new file time.
+
+use super::certificate::Certificate;
+use super::{CredentialError, Current};
+use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
+use std::fs::File;
+use std::io::{self, Read};
+use std::mem;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tracing::{error, info, warn};
+
+/// A file as it was read.
+pub(crate) struct ReadFile {
+    pub(crate) path: PathBuf,
+    /// The bytes, or why the file cannot be read.
+    pub(crate) content: Result<Vec<u8>, String>,
+}
+
+impl ReadFile {
+    fn new(path: &Path, content: io::Result<Vec<u8>>) -> Self {
+        Self { path: path.to_owned(), content: content.map_err(|error| error.to_string()) }
+    }
+}
+
+/// A value made of files.
+pub(crate) struct Made<T> {
+    pub(crate) value: T,
+    pub(crate) facts: Facts,
+}
+
+/// What may be said about a value in the log.
+pub(crate) enum Facts {
+    Certificate(Certificate),
+    Tokens(usize),
+}
+
+/// Makes a value of files, in the order of their paths.
+type Make<T> = fn(&[ReadFile]) -> Result<Made<T>, CredentialError>;
+
+/// Why files are read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    /// The operator asked for it, so the files are complete.
+    Request,
+    /// The regular check. It may come while files are being replaced one after another, so a change
+    /// counts only if the next check finds the same content.
+    Routine,
+}
+
+/// All files in use.
+#[derive(Default)]
+pub(crate) struct Files(Vec<Box<dyn Watch>>);
+
+impl Files {
+    /// Reads the files of a setting. The value follows later changes of them.
+    ///
+    /// # Errors
+    /// If they cannot be used. The message names the file and says what to do.
+    pub(crate) fn open<T: Send + Sync + 'static>(
+        &mut self,
+        setting: &'static str,
+        paths: &[&Path],
+        make: Make<T>,
+    ) -> Result<Arc<Current<T>>, CredentialError> {
+        let read_first = |path: &&Path| ReadFile::new(path, File::open(path).and_then(read));
+        let files: Vec<_> = paths.iter().map(read_first).collect();
+        let Made { value, facts } = make(&files)?;
+        let current = Current::new(value);
+        let hash = hash(&files);
+        self.0.push(Box::new(Watched {
+            paths: paths.iter().map(|path| (*path).to_owned()).collect(),
+            is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
+            make,
+            current: Arc::clone(&current),
+            last_used: hash,
+            last_seen: hash,
+            condition: Condition { setting, facts, fault: None, notice_count: 0 },
+        }));
+        Ok(current)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Logs what is in use from the start.
+    pub(super) fn announce(&mut self, now_unix_seconds: u64) {
+        for watched in &mut self.0 {
+            watched.condition().announce(now_unix_seconds);
+        }
+    }
+
+    /// Reads all files again, and replaces the values of those that have changed. Logs changes, and
+    /// certificates that end soon.
+    pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
+        for watched in &mut self.0 {
+            if watched.check(occasion) {
+                watched.condition().announce(now_unix_seconds);
+            } else {
+                watched.condition().announce_end(now_unix_seconds);
+            }
+        }
+    }
+
+    /// A line for each setting, and one for each fault.
+    pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> String {
+        let mut text = String::new();
+        for watched in &mut self.0 {
+            text += &watched.condition().status(now_unix_seconds);
+        }
+        text
+    }
+
+    /// The setting of each certificate, and its end.
+    pub(super) fn ends_unix_seconds(&mut self) -> Vec<(&'static str, u64)> {
+        let end = |condition: &mut Condition| match &condition.facts {
+            Facts::Certificate(certificate) => {
+                Some((condition.setting, certificate.end_unix_seconds))
+            }
+            Facts::Tokens(_) => None,
+        };
+        self.0.iter_mut().filter_map(|watched| end(watched.condition())).collect()
+    }
+}
+
+/// The files of one setting, whatever is made of them.
+trait Watch: Send {
+    /// Returns whether the value was replaced.
+    fn check(&mut self, occasion: Occasion) -> bool;
+    fn condition(&mut self) -> &mut Condition;
+}
+
+struct Watched<T> {
+    paths: Vec<PathBuf>,
+    /// A pipe, as in `--token-file <(command)`, gives its content only once.
+    is_pipe: bool,
+    make: Make<T>,
+    current: Arc<Current<T>>,
+    /// Hash of the content that was last made into a value, or could not be.
+    last_used: blake3::Hash,
+    /// Hash of the content at the last check.
+    last_seen: blake3::Hash,
+    condition: Condition,
+}
+
+/// What operators are told about the files of a setting.
+struct Condition {
+    setting: &'static str,
+    facts: Facts,
+    /// Why the files cannot be used. The previous value is still in force then.
+    fault: Option<String>,
+    /// How many notices of a certificate's end were given.
+    notice_count: usize,
+}
+
+impl<T: Send + Sync> Watch for Watched<T> {
+    fn check(&mut self, occasion: Occasion) -> bool {
+        if self.is_pipe {
+            if occasion == Occasion::Request {
+                info!("{}: a pipe, so it is not read again", self.condition.setting);
+            }
+            return false;
+        }
+        let files = self.paths.iter().map(|path| ReadFile::new(path, read_again(path)));
+        let files: Vec<_> = files.collect();
+        let hash = hash(&files);
+        let is_settled = mem::replace(&mut self.last_seen, hash) == hash;
+        if occasion == Occasion::Routine && (hash == self.last_used || !is_settled) {
+            return false;
+        }
+        self.last_used = hash;
+        match (self.make)(&files) {
+            Ok(Made { value, facts }) => {
+                self.current.set(value);
+                let setting = self.condition.setting;
+                self.condition = Condition { setting, facts, fault: None, notice_count: 0 };
+                true
+            }
+            Err(error) => {
+                error!("{error}. What was read before stays in force");
+                self.condition.fault = Some(error.to_string());
+                false
+            }
+        }
+    }
+
+    fn condition(&mut self) -> &mut Condition {
+        &mut self.condition
+    }
+}
+
+impl Condition {
+    /// The line of the setting, and one for each fault.
+    fn status(&self, now_unix_seconds: u64) -> String {
+        let mut text = format!("{}\n", self.describe(now_unix_seconds));
+        if let Some(fault) = &self.fault {
+            text += &format!("fault {fault}\n");
+        }
+        if matches!(&self.facts, Facts::Certificate(facts) if facts.has_ended(now_unix_seconds)) {
+            let setting = self.setting;
+            text += &format!(
+                "fault {setting}: the certificate has ended, and others refuse it; replace its \
+                 files\n"
+            );
+        }
+        text
+    }
+
+    fn describe(&self, now_unix_seconds: u64) -> String {
+        match &self.facts {
+            Facts::Certificate(certificate) => {
+                format!("{} {}", self.setting, certificate.describe(now_unix_seconds))
+            }
+            Facts::Tokens(count) => format!("{} tokens={count}", self.setting),
+        }
+    }
+
+    fn announce(&mut self, now_unix_seconds: u64) {
+        info!("in use: {}", self.describe(now_unix_seconds));
+        self.announce_end(now_unix_seconds);
+    }
+
+    fn announce_end(&mut self, now_unix_seconds: u64) {
+        match self.end_notice(now_unix_seconds) {
+            None => {}
+            Some(Notice::Ended(facts)) => {
+                error!("a certificate has ended, and others refuse it; replace its files: {facts}");
+            }
+            Some(Notice::EndsSoon(facts)) => {
+                warn!("a certificate ends soon; replace its files: {facts}");
+            }
+        }
+    }
+
+    /// Returns each notice of a certificate's end once.
+    fn end_notice(&mut self, now_unix_seconds: u64) -> Option<Notice> {
+        let Facts::Certificate(certificate) = &self.facts else { return None };
+        let notice_count = certificate.notice_count(now_unix_seconds);
+        if notice_count <= mem::replace(&mut self.notice_count, notice_count) {
+            return None;
+        }
+        let has_ended = certificate.has_ended(now_unix_seconds);
+        let facts = self.describe(now_unix_seconds);
+        Some(if has_ended { Notice::Ended(facts) } else { Notice::EndsSoon(facts) })
+    }
+}
+
+/// A notice of a certificate's end, with the facts.
+#[derive(Debug)]
+enum Notice {
+    Ended(String),
+    EndsSoon(String),
+}
+
+/// Reads a file that was none of the special ones before. A pipe in its place is refused: waiting
+/// for its writer would keep all other files from being read.
+fn read_again(path: &Path) -> io::Result<Vec<u8>> {
+    let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+    if !file.metadata()?.is_file() {
+        return Err(io::Error::other("not a regular file"));
+    }
+    read(file)
+}
+
+fn read(file: File) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    // One byte more shows that the file is too large.
+    file.take(CREDENTIAL_FILE_SIZE_BYTES_MAX + 1).read_to_end(&mut content)?;
+    if content.len() as u64 > CREDENTIAL_FILE_SIZE_BYTES_MAX {
+        let size = CREDENTIAL_FILE_SIZE_BYTES_MAX;
+        return Err(io::Error::other(format!("larger than {size} bytes")));
+    }
+    Ok(content)
+}
+
+/// Identifies a content without keeping secrets in memory.
+fn hash(files: &[ReadFile]) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    for file in files {
+        let (kind, content) = match &file.content {
+            Ok(content) => (b"+", content.as_slice()),
+            Err(error) => (b"-", error.as_bytes()),
+        };
+        hasher.update(kind).update(blake3::hash(content).as_bytes());
+    }
+    hasher.finalize()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Occasion::{Request, Routine};
+    use std::fs;
+    use std::os::unix::fs::symlink;
+    use std::process::Command;
+    use ticketing_auth::TokenError;
+
+    /// A file of lines, and a value that is its first line. An empty file is an error.
+    struct Watching {
+        home: tempfile::TempDir,
+        files: Files,
+        current: Arc<Current<String>>,
+    }
+
+    impl Watching {
+        fn start(content: &str) -> Self {
+            let home = tempfile::tempdir().expect("a directory");
+            fs::write(home.path().join("file"), content).expect("written");
+            let mut files = Files::default();
+            let make: Make<String> = |files| {
+                let path = files[0].path.clone();
+                let bytes = match &files[0].content {
+                    Ok(bytes) if bytes.is_empty() => {
+                        return Err(TokenError::FileEmpty { path }.into());
+                    }
+                    Ok(bytes) => bytes.clone(),
+                    Err(reason) => {
+                        let reason = reason.clone();
+                        return Err(TokenError::FileUnreadable { path, reason }.into());
+                    }
+                };
+                let text = String::from_utf8(bytes).expect("text");
+                Ok(Made { value: text, facts: Facts::Tokens(1) })
+            };
+            let current = files.open("SETTING", &[&home.path().join("file")], make).expect("read");
+            Self { home, files, current }
+        }
+
+        fn write(&self, content: &str) {
+            fs::write(self.home.path().join("file"), content).expect("written");
+        }
+
+        /// The value after a check, and whether a fault is shown.
+        fn check(&mut self, occasion: Occasion) -> (String, bool) {
+            self.files.check(occasion, 0);
+            (self.current.get().to_string(), self.files.describe(0).contains("\nfault "))
+        }
+    }
+
+    #[test]
+    fn a_request_counts_at_once_and_a_routine_check_when_the_content_stays() {
+        let mut watching = Watching::start("one");
+        watching.write("two");
+        assert_eq!(watching.check(Request), ("two".into(), false));
+        watching.write("three");
+        assert_eq!(watching.check(Routine), ("two".into(), false));
+        watching.write("four");
+        assert_eq!(watching.check(Routine), ("two".into(), false), "still being written");
+        assert_eq!(watching.check(Routine), ("four".into(), false));
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_used_changes_nothing_but_the_status() {
+        let mut watching = Watching::start("one");
+        watching.write("");
+        assert_eq!(watching.check(Routine), ("one".into(), false));
+        for _ in 0..3 {
+            assert_eq!(watching.check(Routine), ("one".into(), true));
+        }
+        fs::remove_file(watching.home.path().join("file")).expect("there");
+        assert_eq!(watching.check(Request), ("one".into(), true));
+        // Also if the old content returns.
+        watching.write("one");
+        watching.check(Routine);
+        assert_eq!(watching.check(Routine), ("one".into(), false));
+    }
+
+    #[test]
+    fn a_pipe_in_place_of_the_file_does_not_block_later_checks() {
+        let mut watching = Watching::start("one");
+        let file = watching.home.path().join("file");
+        fs::remove_file(&file).expect("there");
+        assert!(Command::new("mkfifo").arg(&file).status().expect("a program of Unix").success());
+        assert_eq!(watching.check(Request), ("one".into(), true));
+        fs::remove_file(&file).expect("there");
+        watching.write("two");
+        assert_eq!(watching.check(Request), ("two".into(), false));
+    }
+
+    #[test]
+    fn each_notice_of_a_certificates_end_is_given_once() {
+        const DAY_SECONDS: u64 = 24 * 60 * 60;
+        let end = 40 * DAY_SECONDS;
+        let mut condition = Condition {
+            setting: "SETTING",
+            facts: Facts::Certificate(Certificate::ending(end)),
+            fault: None,
+            notice_count: 0,
+        };
+        assert!(!condition.status(end - 1).contains("\nfault "));
+        assert!(condition.status(end).contains("\nfault SETTING: the certificate has ended"));
+        let times = (0..50 * DAY_SECONDS).step_by(3_600);
+        let notices: Vec<_> = times.filter_map(|now| condition.end_notice(now)).collect();
+        assert!(
+            matches!(
+                &notices[..],
+                [
+                    Notice::EndsSoon(first),
+                    Notice::EndsSoon(second),
+                    Notice::EndsSoon(third),
+                    Notice::Ended(_),
+                ] if first.contains("days_left=30 ")
+                    && second.contains("days_left=7 ")
+                    && third.contains("days_left=1 ")
+            ),
+            "{notices:?}"
+        );
+    }
+
+    /// Mounted secrets are replaced in this way.
+    #[test]
+    fn a_replaced_link_is_a_change() {
+        let mut watching = Watching::start("one");
+        let home = watching.home.path().to_owned();
+        let publish = |version: &str, content: &str| {
+            fs::create_dir(home.join(version)).expect("a directory");
+            fs::write(home.join(version).join("file"), content).expect("written");
+            symlink(version, home.join("next")).expect("a link");
+            fs::rename(home.join("next"), home.join("data")).expect("replaced");
+        };
+        publish("1", "one");
+        fs::remove_file(home.join("file")).expect("there");
+        symlink("data/file", home.join("file")).expect("a link");
+        assert_eq!(watching.check(Routine), ("one".into(), false));
+        publish("2", "two");
+        watching.check(Routine);
+        assert_eq!(watching.check(Routine), ("two".into(), false));
+    }
+}

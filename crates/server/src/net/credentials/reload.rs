@@ -1,0 +1,209 @@
+//! Reads the files of tokens and certificates again, on request and regularly.
+
+use super::files::{Files, Occasion};
+use crate::clock::unix_milliseconds;
+use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::thread;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::time;
+use tracing::{error, info};
+
+/// The times of a running server.
+pub(crate) const PACE: Pace =
+    Pace { check_pause: CREDENTIAL_CHECK_PAUSE, read_time_max: CREDENTIAL_READ_TIME_MAX };
+
+/// How often files are checked, and how long that may take until it is reported.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    pub(crate) check_pause: Duration,
+    pub(crate) read_time_max: Duration,
+}
+
+/// The files, which are read on a thread of their own: a disk that hangs blocks only that thread.
+pub(crate) struct Reload {
+    requested: Arc<Notify>,
+    status: Arc<CredentialStatus>,
+    /// `None` if no file is in use.
+    reader: Option<Reader>,
+}
+
+/// The reading thread.
+struct Reader {
+    occasions: mpsc::Sender<Occasion>,
+    /// Gets a message after each check.
+    checked: UnboundedReceiver<()>,
+}
+
+/// What `ticketing-server status` shows about tokens and certificates.
+#[derive(Debug, Default)]
+pub(crate) struct CredentialStatus(Mutex<Condition>);
+
+#[derive(Debug, Default)]
+struct Condition {
+    /// As of the last check.
+    files: CredentialFacts,
+    is_disk_hanging: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CredentialFacts {
+    /// Lines of `name value`.
+    pub(crate) text: String,
+    /// The setting of each certificate, and its end.
+    pub(crate) ends_unix_seconds: Vec<(&'static str, u64)>,
+}
+
+impl Reload {
+    /// Logs what is in use, and starts the thread.
+    ///
+    /// # Errors
+    /// If the system refuses another thread.
+    pub(crate) fn start(files: Files) -> io::Result<Self> {
+        let status = Arc::new(CredentialStatus::default());
+        let reader = match files.is_empty() {
+            true => None,
+            false => Some(Reader::start(files, Arc::clone(&status))?),
+        };
+        Ok(Self { requested: Arc::default(), status, reader })
+    }
+
+    pub(crate) fn status(&self) -> Arc<CredentialStatus> {
+        Arc::clone(&self.status)
+    }
+
+    /// Returns a function that has the files read again.
+    pub(crate) fn request(&self) -> impl Fn() + Send + use<> {
+        let requested = Arc::clone(&self.requested);
+        move || requested.notify_one()
+    }
+
+    /// Has the files checked for ever.
+    pub(crate) async fn run(self, pace: Pace) {
+        let Self { requested, status, reader } = self;
+        let Some(mut reader) = reader else {
+            loop {
+                requested.notified().await;
+                info!("nothing to read again: no token file and no certificate is set");
+            }
+        };
+        loop {
+            let occasion = tokio::select! {
+                () = requested.notified() => Occasion::Request,
+                () = time::sleep(pace.check_pause) => Occasion::Routine,
+            };
+            // The thread ends only with the process.
+            let _ = reader.occasions.send(occasion);
+            if time::timeout(pace.read_time_max, reader.checked.recv()).await.is_err() {
+                error!(
+                    "the disk with the token and certificate files does not answer; what was read \
+                     before stays in force"
+                );
+                status.lock().is_disk_hanging = true;
+                reader.checked.recv().await;
+                status.lock().is_disk_hanging = false;
+                info!("the disk with the token and certificate files answers again");
+            }
+        }
+    }
+}
+
+impl Reader {
+    fn start(mut files: Files, status: Arc<CredentialStatus>) -> io::Result<Self> {
+        let now = || unix_milliseconds() / 1_000;
+        files.announce(now());
+        status.update(&mut files, now());
+        let (occasions, asked) = mpsc::channel();
+        let (answers, checked) = unbounded_channel();
+        thread::Builder::new().name("credentials".into()).spawn(move || {
+            for occasion in asked {
+                files.check(occasion, now());
+                status.update(&mut files, now());
+                // Fails only while the server stops.
+                let _ = answers.send(());
+            }
+        })?;
+        Ok(Self { occasions, checked })
+    }
+}
+
+impl CredentialStatus {
+    pub(crate) fn facts(&self) -> CredentialFacts {
+        let Condition { files, is_disk_hanging } = &*self.lock();
+        let mut facts = files.clone();
+        if *is_disk_hanging {
+            facts.text += "fault the disk with the token and certificate files does not answer\n";
+        }
+        facts
+    }
+
+    fn update(&self, files: &mut Files, now_unix_seconds: u64) {
+        let text = files.describe(now_unix_seconds);
+        self.lock().files = CredentialFacts { text, ends_unix_seconds: files.ends_unix_seconds() };
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Condition> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{CredentialError, Facts, Made, ReadFile};
+    use super::*;
+    use std::fs;
+    use std::process::Command;
+
+    const FAST: Pace =
+        Pace { check_pause: Duration::from_millis(1), read_time_max: Duration::from_millis(1) };
+    /// Much longer than any step takes, even on a busy machine.
+    const PATIENCE: Duration = Duration::from_secs(30);
+
+    async fn until(what: &str, condition: impl Fn() -> bool) {
+        let holds = async {
+            while !condition() {
+                time::sleep(FAST.check_pause).await;
+            }
+        };
+        time::timeout(PATIENCE, holds).await.expect(what);
+    }
+
+    /// Reads the file that the first one names, which may take as long as on a disk that hangs.
+    fn follow(files: &[ReadFile]) -> Result<Made<String>, CredentialError> {
+        let path = files[0].content.clone().expect("a file");
+        let value = fs::read_to_string(String::from_utf8(path).expect("text")).expect("a file");
+        Ok(Made { value, facts: Facts::Tokens(1) })
+    }
+
+    #[tokio::test]
+    async fn a_hanging_disk_is_reported_and_changes_are_found_without_a_request() {
+        let home = tempfile::tempdir().expect("a directory");
+        let path = |name: &str| home.path().join(name).to_str().expect("text").to_owned();
+        fs::write(path("one"), "one").expect("written");
+        fs::write(path("file"), path("one")).expect("written");
+        let mut files = Files::default();
+        let current = files.open("SETTING", &[path("file").as_ref()], follow).expect("a value");
+        let reload = Reload::start(files).expect("a thread");
+        let status = reload.status();
+        assert_eq!(status.facts().text, "SETTING tokens=1\n");
+
+        // Opening a pipe without a writer takes as long as a disk that hangs.
+        let made = Command::new("mkfifo").arg(path("pipe")).status().expect("a program of Unix");
+        assert!(made.success());
+        fs::write(path("new"), path("pipe")).expect("written");
+        fs::rename(path("new"), path("file")).expect("replaced");
+        let running = tokio::spawn(reload.run(FAST));
+        until("a report", || status.facts().text.contains("\nfault the disk")).await;
+        assert_eq!(*current.get(), "one");
+
+        let pipe = path("pipe");
+        let writer = thread::spawn(move || fs::write(pipe, "two"));
+        until("the new value", || *current.get() == "two").await;
+        writer.join().expect("no panic").expect("the thread has read it");
+        until("a good status", || status.facts().text == "SETTING tokens=1\n").await;
+        running.abort();
+    }
+}

@@ -1,0 +1,28 @@
+//! Why a node cannot connect to others, for its status.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::sync::{Mutex, PoisonError};
+
+/// The reason for each slot that cannot be reached.
+#[derive(Debug, Default)]
+pub(crate) struct LinkFaults(Mutex<BTreeMap<u8, String>>);
+
+impl LinkFaults {
+    pub(crate) fn set(&self, slot: u8, reason: Option<&str>) {
+        let mut faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match reason {
+            Some(reason) => drop(faults.insert(slot, reason.to_owned())),
+            None => drop(faults.remove(&slot)),
+        }
+    }
+
+    /// A line for each.
+    pub(crate) fn text(&self) -> String {
+        let faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        faults.iter().fold(String::new(), |mut text, (slot, reason)| {
+            let _ = writeln!(text, "fault cannot connect to slot {slot}: {reason}");
+            text
+        })
+    }
+}

@@ -1,0 +1,122 @@
+//! The end of a server: clients get their replies, and the next server gets the locks.
+
+use super::disk::Disk;
+use super::linger::Lingering;
+use super::shared::Shared;
+use crate::limits::STOP_READ_TIME_MAX;
+use std::time::Duration;
+use tokio::sync::mpsc::Receiver;
+use tokio::time::{self, Instant};
+use tracing::warn;
+
+/// How long clients may delay a stop.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StopLimits {
+    /// Everything ends then.
+    pub(super) until: Instant,
+    /// How long to wait for clients that make no progress.
+    pub(super) patience: Duration,
+}
+
+impl StopLimits {
+    fn next_pause(&self) -> Instant {
+        self.until.min(Instant::now() + self.patience)
+    }
+}
+
+/// Ends all sessions after their replies, and records the locks. `all_ended` closes when no session
+/// is left.
+pub(super) async fn end_sessions(
+    shared: &Shared,
+    all_ended: Receiver<()>,
+    lingering: &Lingering,
+    disk: Option<Disk>,
+    limits: StopLimits,
+) {
+    shared.shut_down();
+    let unread_count = wait_for_sessions(shared, all_ended, limits).await;
+    if unread_count > 0 {
+        warn!(sessions = unread_count, "stopped before clients had read all replies");
+    }
+    let closed = time::timeout_at(limits.next_pause(), lingering.end());
+    let recorded = async {
+        if let (Some(disk), Some(stopped)) = (disk, shared.take_final_state()) {
+            disk.record_stop(stopped, limits.until).await;
+        }
+    };
+    let _ = tokio::join!(closed, recorded);
+}
+
+/// Waits until all sessions have ended. If none makes progress, or after [`STOP_READ_TIME_MAX`],
+/// those whose clients do not read are ended without their replies, and their grants go back.
+/// Returns the number of these.
+async fn wait_for_sessions(
+    shared: &Shared,
+    mut all_ended: Receiver<()>,
+    limits: StopLimits,
+) -> usize {
+    // Otherwise clients that end one after the other could keep all others from the next server.
+    let read_until = Instant::now() + STOP_READ_TIME_MAX;
+    let mut unread_count = 0;
+    let mut count = shared.counters().sessions;
+    loop {
+        let pause_end = limits.next_pause();
+        if time::timeout_at(pause_end, all_ended.recv()).await.is_ok() {
+            return unread_count;
+        }
+        let count_before = std::mem::replace(&mut count, shared.counters().sessions);
+        if pause_end == limits.until {
+            return unread_count + count;
+        }
+        if count == count_before || pause_end >= read_until {
+            unread_count += shared.abandon_unread();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::engines::Engines;
+    use super::*;
+    use crate::clock::Clock;
+    use crate::engine::{Backlog, Engine, EngineSettings, Outgoing, Persisted};
+    use std::net::{Ipv4Addr, SocketAddr};
+    use ticketing_lock_core::TableLimits;
+    use tokio::sync::mpsc;
+
+    #[tokio::test]
+    async fn clients_that_leave_one_after_another_do_not_delay_a_stop() {
+        const COUNT: u32 = 200;
+        let clock = Clock::start();
+        let engine = Engine::new(&EngineSettings {
+            connection_count_max: COUNT,
+            in_flight_count_max: 1,
+            table: TableLimits { key_count_max: 1, waiters_per_key_max: 1 },
+            hash_seed: [7; 16],
+            token_floor: 1,
+            persisted: Persisted::UNLIMITED,
+            active_from: clock.now(),
+        });
+        let shared = Shared::new(Engines::Single(Box::new(engine)), clock);
+        let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
+        let open_unread = |_| {
+            let session = shared.reserve(0).expect("room");
+            assert!(shared.open(session, peer));
+            shared.set_backlog(session, Backlog::Moving);
+            session
+        };
+        let sessions: Vec<_> = (0..COUNT).map(open_unread).collect();
+        let (open, all_ended) = mpsc::channel::<()>(1);
+        let leave = async {
+            for session in sessions {
+                time::sleep(STOP_READ_TIME_MAX / (COUNT / 2)).await;
+                shared.close(session, &Outgoing::default());
+            }
+            drop(open);
+        };
+        let patience = STOP_READ_TIME_MAX / 10;
+        let limits = StopLimits { until: Instant::now() + 100 * STOP_READ_TIME_MAX, patience };
+        let (unread_count, ()) = tokio::join!(wait_for_sessions(&shared, all_ended, limits), leave);
+        assert!(unread_count > 0, "the rest is ended while clients still leave");
+    }
+}

@@ -1,0 +1,187 @@
+// Gives the page of a real single server prepared answers, one at a time: states that are slow or hard to bring about.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { after, afterEach, before, test } = require("node:test");
+const { assertAccessible, card, launch, newPage, shows } = require("./browser.cjs");
+const { startServer } = require("./servers.cjs");
+
+const QUIET = { duration_ms: 1000, grants: 100, timeouts: 0, refusals: 0, expiries: 0, waiters: 3 };
+const sample = (changes) => ({ ...QUIET, wait_median_seconds: 0.002, wait_p99_seconds: 0.03, ...changes });
+const samples = (changes) => Array(30).fill(sample(changes));
+const line = (changes) => ({ key: "order-1", waiters: 3, held_ms: 12, lease_left_ms: 9000, client: "127.0.0.1:4", ...changes });
+const certificate = (seconds_left) => ({ setting: "TICKETING_PEER_TLS_CERT", seconds_left });
+const cluster = (role, lag_entries = 0) => {
+  const nodes = ["leader", "follower"].map((role, slot) => ({ slot, role, lag_entries: 0 }));
+  return { slot: 0, term: 3, leader_slot: 0, nodes: [...nodes, { slot: 2, role, lag_entries }] };
+};
+const MEMORY = { used_bytes: 95e6, limit_bytes: 1e9, left_for_locks_bytes: 8e8 };
+const EVENTS = Array(20).fill({ unix_ms: 1, kind: "expiry", count: 3, text: "leases expired" });
+
+let browser, server, page, offences, real, respond;
+
+before(async () => {
+  browser = await launch();
+  server = await startServer({ TICKETING_LISTEN: "127.0.0.1:0" });
+  real = await (await fetch(`${server.url}live.json`)).json();
+  ({ page, offences } = await newPage(browser));
+  respond = (route) => route.continue();
+  await page.route("**/live.json", (route) => respond(route));
+  // The tests decide when the next poll begins, and when its time is over. So none of them depends on the machine's speed.
+  await page.addInitScript(() => {
+    const { setTimeout } = window;
+    let schedule;
+    let scheduled = new Promise((resolve) => (schedule = resolve));
+    window.setTimeout = (task, ...rest) => (task.name === "poll" ? schedule(task) : setTimeout(task, ...rest));
+    window.pollOnce = async () => {
+      const poll = await scheduled;
+      scheduled = new Promise((resolve) => (schedule = resolve));
+      await poll();
+    };
+    AbortSignal.timeout = () => (window.deadline = new AbortController()).signal;
+  });
+  await page.goto(server.url);
+});
+after(() => Promise.all([browser?.close(), server?.kill()]));
+afterEach(() => assert.deepEqual(offences.splice(0), []));
+
+const poll = (responder) => {
+  respond = responder;
+  return page.evaluate(() => window.pollOnce());
+};
+const answer = (changes) => {
+  const json = { ...real, ready: true, waiting_for: null, memory: MEMORY, samples: samples(), events: EVENTS, ...changes };
+  return poll((route) => route.fulfill({ json }));
+};
+const assertVerdict = async (title, text = /./) => {
+  assert.equal(await page.getByRole("status").innerText(), title);
+  assert.equal(await page.title(), `${title} · Ticketing`);
+  assert.match(await page.locator("#verdict ul").innerText(), text);
+  assert.doesNotMatch(await page.locator("main").innerHTML(), /NaN|Infinity|undefined|null/);
+};
+
+test("an idle single server has no nodes and no lines", async () => {
+  await shows(page.getByRole("banner"), "Single server");
+  await shows(page.getByRole("paragraph"), "No request waits.");
+  assert.equal(await card(page, "Nodes").count(), 0);
+});
+
+test("an unfinished search does not deny the waiters", async () => {
+  await answer({ waiters: 5 });
+  assert.match(await card(page, "Longest lines").innerText(), /None found yet/);
+});
+
+const NO_GRANTS = { grants: 0, wait_median_seconds: null, wait_p99_seconds: null };
+for (const [name, changes, title, text] of [
+  ["no samples", { samples: [] }, "All is well", /No lock was granted lately/],
+  ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No lock was granted lately/],
+  ["a few accidents", { samples: [...samples(), sample({ timeouts: 9, expiries: 9, wait_p99_seconds: 9 })] }, "All is well"],
+  ["old refusals", { samples: [sample({ refusals: 9 }), ...samples()] }, "All is well"],
+  ["immediate tries", { samples: samples({ timeouts: 200, waiters: 0 }) }, "All is well"],
+  ["an old holder alone", { oldest_holders: [line({ held_ms: 60_000, waiters: 0 })] }, "All is well"],
+  ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
+  ["a restart", { ready: false, waiting_for: "the leases, 3.0 s", faults: ["full"] }, "Not ready", /the leases, 3.0 s.\nFull/],
+  ["an outage", { ready: false, waiting_for: "x", longest_lines: [line({ held_ms: 10_000 })] }, "Not ready", /^Reason: x.$/],
+  ["a fault", { faults: ["no <b>space"] }, "The server reports a fault", /No <b>space/],
+  ["a learner", { cluster: cluster("learner") }, "A node is joining", /Slot 2/],
+  ["lag", { cluster: cluster("follower", 1000) }, "A node lags behind", /Slot 2 is 1,000 entries/],
+  ["refusals", { samples: samples({ refusals: 1 }) }, "Requests are refused", /30 refusals in the last 30 s/],
+  [
+    "a slow holder",
+    { longest_lines: [line({ held_ms: 10_000 })] },
+    "A holder keeps others waiting",
+    /order-1.* 10 s.* 3 waiters/,
+  ],
+  ["timeouts", { samples: samples({ timeouts: 10 }) }, "Acquires time out", /300 of 3,300/],
+  ["slow grants", { samples: samples({ wait_p99_seconds: 2 }), longest_lines: [line()] }, "Waits are long", /2 s.*order-1/],
+  ["expiries", { samples: samples({ expiries: 2 }) }, "Leases expire", /60 leases/],
+  ["little memory", { memory: { ...MEMORY, left_for_locks_bytes: 5e6 } }, "Memory is short", /5 MB/],
+  ["an old certificate", { certificates: [certificate(7200)] }, "A certificate ends soon", /PEER_TLS_CERT ends in 2 h/],
+  ["a dead certificate", { certificates: [certificate(-60)] }, "A certificate has ended", /1 min ago/],
+  ["other fields", { samples: undefined }, "The answer cannot be read", /Reload/],
+]) {
+  test(`${name}: ${title}`, async () => {
+    await answer(changes);
+    await assertVerdict(title, text);
+  });
+}
+
+for (const [name, responder, text] of [
+  ["hangs", () => page.evaluate(() => window.deadline.abort()), /No answer came within 4 s/],
+  ["is refused", (route) => route.fulfill({ status: 503 }), /HTTP status 503/],
+  ["gets a proxy's login", (route) => route.fulfill({ body: "<html>" }), /not JSON/],
+]) {
+  test(`a request that ${name} is reported until the next answer`, async () => {
+    await poll(responder);
+    await assertVerdict("The server does not answer", text);
+    assert.equal(await page.locator(".stale").count(), 1);
+    await answer();
+    await assertVerdict("All is well");
+    assert.equal(await page.locator(".stale").count(), 0);
+  });
+}
+
+test("rates follow the duration of samples, and unknown waits are gaps", async () => {
+  await answer({ samples: [sample(), sample(NO_GRANTS), sample({ grants: 3000, duration_ms: 12_000 })] });
+  assert.match(await card(page, "Grants").innerText(), /\b250 per second/);
+  assert.match(await card(page, "Grants").getByRole("img").getAttribute("aria-label"), /from 0 to 250$/);
+  assert.equal(await page.locator("#waits .line").first().getAttribute("d"), "M89.17,0.00h0M100.00,0.00h0");
+});
+
+test("the colours of every verdict are accessible", async () => {
+  await answer();
+  await assertAccessible(page);
+  await answer({ cluster: cluster("missing"), longest_lines: [line({ held_ms: 20_000 })], certificates: [certificate(60)] });
+  await assertAccessible(page);
+  await poll((route) => route.abort());
+  await assertAccessible(page);
+});
+
+test("a screen reader hears new verdicts, but no new figures", async () => {
+  await answer();
+  const heard = await page.evaluateHandle(() => {
+    const texts = [];
+    for (const region of document.querySelectorAll("[aria-live], [role=status], [role=alert], [role=log], output")) {
+      new MutationObserver(() => texts.push(region.innerText)).observe(region, {
+        subtree: true,
+        childList: true,
+        characterData: true,
+      });
+    }
+    return texts;
+  });
+  for (const refusals of [0, 1, 2, 3, 0, 0]) await answer({ samples: samples({ refusals }) });
+  assert.deepEqual(await heard.jsonValue(), ["Requests are refused", "All is well"]);
+});
+
+test("the keyboard pauses and resumes, and the focus survives updates", async () => {
+  await answer();
+  await page.keyboard.press("Tab");
+  // The pause begins while an answer is on its way.
+  await poll((route) => page.keyboard.press("Enter").then(() => route.continue()));
+  await assertVerdict("Updates are paused", /Locks are being granted/);
+  await poll((route) => (offences.push("a request in the pause"), route.continue()));
+  assert.equal(await page.locator(":focus").innerText(), "Resume");
+  await page.keyboard.press("Space");
+  await page.keyboard.press("Tab");
+  await answer({ events: [{ ...EVENTS[0], text: "something new" }, ...EVENTS.slice(1)] });
+  await assertVerdict("All is well");
+  assert.match(await page.locator("ol:focus").innerText(), /something new \(3×\)/);
+});
+
+test("a selection holds its card, but never the verdict", async () => {
+  await answer({ longest_lines: [line()] });
+  await page.locator("#lines bdi").selectText();
+  const next = { longest_lines: [line({ key: "order-2" })], waiters: 77 };
+  await answer(next);
+  assert.equal(await page.evaluate(() => getSelection().toString()), "order-1");
+  assert.equal(await page.locator("#waiters strong").innerText(), "77");
+
+  await page.locator("body").selectText();
+  await answer({ ready: false, waiting_for: "the disk" });
+  await assertVerdict("Not ready", /the disk/);
+
+  await page.evaluate(() => getSelection().removeAllRanges());
+  await answer(next);
+  assert.equal(await page.locator("#lines bdi").innerText(), "order-2");
+});

@@ -1,0 +1,34 @@
+//! The admin socket of a server whose settings name none.
+
+use super::rig::{Server, run};
+use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt;
+use ticketing_test_servers::free_address;
+
+#[test]
+fn commands_find_a_server_by_its_port() {
+    let home = tempfile::tempdir().expect("a directory");
+    let home = home.path().to_str().expect("text");
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    let (listen, port) = (address.to_string(), address.port());
+    let start =
+        |listen: &str| Server::start_with(&[], &[("TMPDIR", home), ("TICKETING_LISTEN", listen)]);
+    let status =
+        || run(&["status"], &[("TMPDIR", home.to_owned()), ("TICKETING_LISTEN", listen.clone())]);
+    let server = start(&listen);
+    assert!(status().output.starts_with("mode single\nready true\n"), "{}", status().errors);
+
+    // A second server with this port has no socket, and does not take that of the first one.
+    start(&format!("127.0.0.2:{port}")).stop();
+    assert!(status().status.success(), "{}", status().errors);
+    server.stop();
+    assert!(status().errors.contains(&format!("/{port}: ")), "{}", status().errors);
+
+    // Another user could have made such a directory.
+    let directory = std::fs::read_dir(home).expect("ours").next().expect("one").expect("ours");
+    let open = std::fs::Permissions::from_mode(0o777);
+    std::fs::set_permissions(directory.path(), open).expect("ours");
+    let server = start(&listen);
+    assert!(status().errors.contains("others can open it"), "{}", status().errors);
+    server.stop();
+}

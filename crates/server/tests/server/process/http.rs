@@ -1,0 +1,173 @@
+//! Metrics, probes and the data of the live page.
+
+use super::rig::{Server, fail, run};
+use crate::support::{Client, acquire, connect, eventually, id, release};
+use serde_json::Value;
+use std::fs::{self, File};
+use std::io::{ErrorKind, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use ticketing_server::limits::{HTTP_CONNECTION_COUNT_MAX, HTTP_HEAD_SIZE_BYTES_MAX};
+use ticketing_test_servers::Http;
+use ticketing_wire_codec::Reply;
+
+const LISTEN: [&str; 2] = ["--http-listen", "127.0.0.1:0"];
+
+fn start(arguments: &[&str]) -> (Server, Http) {
+    let server = Server::start(&[&LISTEN, arguments].concat());
+    let http = Http::of(server.line()).expect("an address");
+    (server, http)
+}
+
+pub(super) fn metric(http: Http, series: &str) -> Option<f64> {
+    http.get("/metrics").expect("a response").metric(series)
+}
+
+pub(super) fn live(http: Http) -> Value {
+    serde_json::from_str(&http.get("/live.json").expect("a response").body).unwrap_or_default()
+}
+
+#[test]
+fn there_is_no_listener_without_the_setting() {
+    let server = Server::start(&[]);
+    assert!(Http::of(server.line()).is_none(), "{}", server.line());
+    assert_eq!(server.thread_count("http"), 0);
+}
+
+#[test]
+fn an_address_in_use_is_named_by_the_start_and_by_the_check() {
+    let taken = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = taken.local_addr().expect("bound").to_string();
+    let settings = [("TICKETING_LISTEN", "127.0.0.1:0"), ("TICKETING_HTTP_LISTEN", &address)];
+    let checked = run(&["check"], &settings.map(|(name, value)| (name, value.to_owned())));
+    for ended in [fail(&settings), checked] {
+        let text = ended.output + &ended.errors;
+        assert!(!ended.status.success() && text.contains("TICKETING_HTTP_LISTEN: 127"), "{text}");
+    }
+}
+
+#[test]
+fn metrics_count_what_has_happened_and_name_no_key() {
+    let (server, http) = start(&["--max-keys", "1", "--memory-limit", "100M"]);
+    let mut client = Client::open(server.address());
+    let token = client.take(1, "secret", 250);
+    client.send(&release(2, token, "secret"));
+    assert_eq!(client.receive(), Reply::Released { request_id: id(2) });
+    client.take(3, "secret", 250);
+    client.send(&[acquire(4, 250, 1, "secret"), acquire(5, 0, 1, "other")].concat());
+    assert_eq!(client.receive(), Reply::Busy { request_id: id(5) });
+
+    let metrics = http.get("/metrics").expect("a response");
+    for (series, value) in [
+        ("ready", 1.0),
+        ("connections", 1.0),
+        ("held_keys", 1.0),
+        ("waiters", 1.0),
+        ("memory_limit_bytes", 100e6),
+        ("acquires_total{outcome=\"granted\"}", 2.0),
+        ("acquires_total{outcome=\"busy\"}", 1.0),
+        ("releases_total{outcome=\"released\"}", 1.0),
+        ("refused_total{limit=\"keys\"}", 1.0),
+        ("refused_total{limit=\"connections\"}", 0.0),
+        ("handshakes_total{outcome=\"accepted\"}", 1.0),
+        ("wait_seconds_bucket{le=\"0.000065536\"}", 2.0),
+        ("hold_seconds_bucket{le=\"+Inf\"}", 1.0),
+    ] {
+        assert_eq!(metrics.metric(series), Some(value), "{series}: {}", metrics.body);
+    }
+    assert!(!metrics.body.contains("secret") && !metrics.body.contains("leader"));
+}
+
+#[test]
+fn a_certificate_that_has_ended_and_a_full_log_show_in_the_metrics() {
+    let home = tempfile::tempdir().expect("a directory");
+    let [chain, key] = ["chain", "key"].map(|name| home.path().join(name).display().to_string());
+    let pair = rcgen::KeyPair::generate().expect("a key");
+    let mut facts = rcgen::CertificateParams::new(["localhost".to_owned()]).expect("a name");
+    facts.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    fs::write(&chain, facts.self_signed(&pair).expect("valid").pem()).expect("written");
+    fs::write(&key, pair.serialize_pem()).expect("written");
+    let arguments = [&LISTEN[..], &["--tls-cert", &chain, "--tls-key", &key]].concat();
+    let server = Server::start_logging(&arguments, File::create("/dev/full").expect("a device"));
+    let http = Http::of(server.line()).expect("an address");
+
+    let left = metric(http, "certificate_expiry_seconds{setting=\"TICKETING_TLS_CERT\"}");
+    let end = metric(http, "start_time_seconds").expect("a time") + left.expect("a time");
+    assert!((end - 1_577_836_800.0).abs() < 600.0, "{end}");
+    assert_eq!(metric(http, "faults"), Some(1.0));
+    eventually("lines are dropped", || metric(http, "log_lines_dropped_total") > Some(0.0));
+}
+
+#[test]
+fn a_server_that_waits_for_old_leases_is_alive_and_says_why_it_is_not_ready() {
+    let home = tempfile::tempdir().expect("a directory");
+    let arguments = ["--state-dir", home.path().to_str().expect("text")];
+    let (server, http) = start(&arguments);
+    eventually("it is ready", || http.get("/readyz").expect("a response").code == 200);
+    server.kill();
+    fs::write(home.path().join("state"), "damaged").expect("written");
+    let (_server, http) = start(&arguments);
+    assert_eq!(http.get("/livez").expect("a response").code, 200);
+    assert_eq!(metric(http, "ready"), Some(0.0));
+    eventually("it says why", || {
+        let readiness = http.get("/readyz").expect("a response");
+        assert_eq!(readiness.code, 503);
+        readiness.body.contains("waiting_for the predecessor's leases")
+    });
+}
+
+#[test]
+fn the_page_shows_the_longest_lines_and_their_names_only_on_loopback() {
+    let (server, http) = start(&[]);
+    let mut client = Client::open(server.address());
+    for number in 1..=12 {
+        let key = format!("secret-{number}");
+        (0..=number).for_each(|place| client.send(&acquire(100 * number + place, 250, 250, &key)));
+    }
+    eventually("the lines are found", || live(http)["longest_lines"][0]["waiters"] == 12);
+    let shown = live(http);
+    assert_eq!(shown["longest_lines"][9]["key"], "secret-3");
+    assert_eq!(shown["longest_lines"][10], Value::Null);
+    assert_eq!(shown["oldest_holders"][0]["key"], "secret-1");
+
+    for foreign in ["HTTP/1.1\r\nHost: locks.example", "HTTP/1.0\r\nHost: 127.0.0.1"] {
+        let body =
+            http.send(&format!("GET /live.json {foreign}\r\n\r\n")).expect("a response").body;
+        assert!(body.contains("\"waiters\":12"), "{body}");
+        assert!(!body.contains("secret") && !body.contains("127.0.0.1"), "{body}");
+    }
+}
+
+#[test]
+fn wrong_requests_are_refused() {
+    let (_server, http) = start(&[]);
+    let mut endless = "GET / HTTP/1.1\r\nCookie: ".to_owned();
+    endless += &"x".repeat(HTTP_HEAD_SIZE_BYTES_MAX - endless.len());
+    for (request, code) in [
+        ("GET /../state HTTP/1.1\r\n\r\n", 404),
+        ("POST /metrics HTTP/1.1\r\nContent-Length: 99999999999\r\n\r\n", 405),
+        ("\u{16}\u{3}\u{1}\r\n\r\n", 400),
+        (&endless, 431),
+        ("HEAD /livez?verbose HTTP/1.0\r\n\r\n", 200),
+    ] {
+        assert_eq!(http.send(request).expect("a response").code, code, "{request:.40}");
+    }
+}
+
+#[test]
+fn slow_connections_are_displaced_and_keep_no_probe_out() {
+    let (server, http) = start(&[]);
+    let begin = |_| {
+        let mut stream = connect(http.0);
+        // It may have been displaced already.
+        let _ = stream.write(b"GET /metr");
+        stream.set_nonblocking(true).expect("a socket");
+        stream
+    };
+    let slow: Vec<_> = (0..3 * HTTP_CONNECTION_COUNT_MAX).map(begin).collect();
+    assert_eq!(http.get("/readyz").expect("a response").code, 200);
+    let is_open = |mut stream: &TcpStream| {
+        stream.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+    };
+    assert!(slow.iter().filter(|stream| is_open(stream)).count() < 2 * HTTP_CONNECTION_COUNT_MAX);
+    server.stop();
+}

@@ -1,0 +1,235 @@
+//! `ticketing-server locks` and `release` on a single server.
+
+use super::rig::{Ended, PROGRAM, Server, run};
+use crate::support::{
+    Client, PATIENCE, acquire, acquire_set, eventually, id, release, release_set,
+};
+use serde_json::Value;
+use std::fs::File;
+use std::io::{BufRead, BufReader, Read};
+use std::os::unix::net::UnixStream;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use tempfile::TempDir;
+use ticketing_wire_codec::Reply;
+
+/// A server with an admin socket.
+struct Rig {
+    server: Server,
+    home: TempDir,
+}
+
+impl Rig {
+    fn new() -> Self {
+        let home = tempfile::tempdir().expect("a directory");
+        let socket = home.path().join("admin");
+        let log = File::create(home.path().join("log")).expect("the directory is ours");
+        let arguments = ["--admin-socket", socket.to_str().expect("text")];
+        Self { server: Server::start_logging(&arguments, log), home }
+    }
+
+    fn socket(&self) -> PathBuf {
+        self.home.path().join("admin")
+    }
+
+    fn client(&self) -> Client {
+        Client::open(self.server.address())
+    }
+
+    fn run(&self, arguments: &[&str]) -> Ended {
+        run(arguments, &[("TICKETING_ADMIN_SOCKET", self.socket().display().to_string())])
+    }
+
+    fn lines(&self, arguments: &[&str]) -> Vec<Value> {
+        let ended = self.run(&[&["locks", "--json"], arguments].concat());
+        assert!(ended.status.success(), "{}", ended.errors);
+        ended.output.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+    }
+
+    fn keys(&self, arguments: &[&str]) -> Vec<String> {
+        let keys = self.lines(arguments);
+        keys.iter().map(|line| line["key"].as_str().expect("a key").to_owned()).collect()
+    }
+}
+
+fn address(client: &Client) -> String {
+    client.socket().local_addr().expect("connected").to_string()
+}
+
+#[test]
+fn the_holder_of_a_key_and_its_whole_line_are_shown_in_order() {
+    let rig = Rig::new();
+    let mut holder = rig.client();
+    let token = holder.take(1, "order-1", 80);
+    holder.take(2, "order-12", 80);
+    holder.take(3, "other", 80);
+    let mut waiting: Vec<_> = (0..3).map(|_| rig.client()).collect();
+    for (client, count) in waiting.iter_mut().zip(1..) {
+        client.send(&acquire(1, 200, 9, "order-1"));
+        eventually("it waits", || rig.lines(&["order-1"]).len() == 1 + count);
+    }
+    let lines = rig.lines(&["order-1"]);
+    let shown = &lines[0]["holder"];
+    assert_eq!((&lines[0]["key"], &lines[0]["waiters"]), (&"order-1".into(), &3.into()));
+    assert_eq!(shown["token"], token.get().to_string());
+    assert_eq!((&shown["client"], &shown["keys"]), (&address(&holder).into(), &1.into()));
+    let times = ["held_ms", "lease_left_ms"].map(|name| shown[name].as_u64().expect("a number"));
+    // The server keeps a lease an eighth longer. Each time is rounded down.
+    assert!((89_999..=90_000).contains(&(times[0] + times[1])), "{times:?}");
+    let clients: Vec<_> = lines[1..].iter().map(|line| line["client"].clone()).collect();
+    assert_eq!(clients, waiting.iter().map(address).collect::<Vec<_>>());
+
+    assert_eq!(rig.keys(&[]), ["order-1", "order-12", "other"]);
+    assert_eq!(rig.keys(&["order-1", "--prefix"]), ["order-1", "order-12"]);
+    assert_eq!(rig.keys(&["order"]), ["order-1", "order-12"]);
+    assert_eq!(rig.keys(&["--sort", "age", "--limit", "2"]), ["order-1", "order-12"]);
+    assert!(rig.keys(&["free"]).is_empty());
+    let table = rig.run(&["locks", "order-1"]).output;
+    assert_eq!(table.lines().count(), 7, "two tables: {table}");
+    assert!(table.contains(&token.get().to_string()), "{table}");
+}
+
+#[test]
+fn a_release_frees_exactly_the_grant_that_was_seen() {
+    let rig = Rig::new();
+    let (mut first, mut second) = (rig.client(), rig.client());
+    let token = first.take(1, "k", 200);
+    second.send(&acquire(1, 200, 200, "k"));
+    eventually("it waits", || rig.lines(&["k"]).len() == 2);
+
+    let seen = token.get().to_string();
+    let released = rig.run(&["release", "k", "--token", &seen]);
+    assert!(released.status.success(), "{}", released.errors);
+    let Reply::Granted { token: next, .. } = second.receive() else { panic!("the next in line") };
+    first.send(&release(2, token, "k"));
+    assert_eq!(first.receive(), Reply::NotHeld { request_id: id(2) });
+
+    // The second holder keeps the key, although the operator tries again.
+    let again = rig.run(&["release", "k", "--token", &seen]);
+    assert!(!again.status.success());
+    assert!(again.errors.contains("nothing was released"), "{}", again.errors);
+    second.send(&release(2, next, "k"));
+    assert_eq!(second.receive(), Reply::Released { request_id: id(2) });
+
+    let log = std::fs::read_to_string(rig.home.path().join("log")).expect("the log");
+    let lines: Vec<_> = log.lines().filter(|line| line.contains("an operator has")).collect();
+    // SAFETY: the call has no preconditions and cannot fail.
+    let user = format!("uid={}", unsafe { libc::getuid() });
+    let [line] = lines[..] else { panic!("one release: {log}") };
+    for part in ["k", &seen, &address(&first), &user] {
+        assert!(line.contains(part), "{part} in {line}");
+    }
+}
+
+#[test]
+fn a_lock_from_before_a_restart_can_be_released() {
+    let home = tempfile::tempdir().expect("a directory");
+    let path = |name: &str| home.path().join(name).display().to_string();
+    let (state, socket) = (path("state"), path("admin"));
+    let start = || Server::start(&["--state-dir", &state, "--admin-socket", &socket]);
+    let server = start();
+    let token = Client::open(server.address()).take(1, "k", 200).get().to_string();
+    server.stop();
+    let server = start();
+    let run = |arguments: &[&str]| run(arguments, &[("TICKETING_ADMIN_SOCKET", socket.clone())]);
+    assert!(run(&["locks"]).output.contains(&token));
+    assert!(run(&["release", "k", "--token", &token]).status.success());
+    Client::open(server.address()).take(1, "k", 1);
+}
+
+#[test]
+fn a_watched_list_is_shown_again_and_again() {
+    let rig = Rig::new();
+    let mut client = rig.client();
+    client.take(1, "first", 200);
+    let mut watch = Command::new(PROGRAM);
+    watch.args(["locks", "--watch", "--admin-socket"]).arg(rig.socket()).stdout(Stdio::piped());
+    let mut watch = watch.spawn().expect("the binary starts");
+    let mut lines = BufReader::new(watch.stdout.take().expect("a pipe")).lines();
+    let mut wait_for = |key: &str| lines.any(|line| line.expect("text").starts_with(key));
+    assert!(wait_for("first"));
+    client.take(2, "second", 200);
+    assert!(wait_for("second"));
+    watch.kill().expect("it runs");
+    watch.wait().expect("it ends");
+}
+
+#[test]
+fn a_client_that_has_left_its_locks_is_still_named() {
+    let rig = Rig::new();
+    let mut client = rig.client();
+    let expected = address(&client);
+    client.take(1, "left", 200);
+    drop(client);
+    for number in 0..20 {
+        // Each takes the place of the one before.
+        rig.client().take(1, &format!("other-{number}"), 1);
+        let holder = rig.lines(&["left"])[0]["holder"].clone();
+        assert_eq!(holder["client"], expected.as_str());
+    }
+}
+
+#[test]
+fn a_set_is_released_with_all_its_keys() {
+    let rig = Rig::new();
+    let mut client = rig.client();
+    client.send(&acquire_set(1, 0, 200, &["a", "b"]));
+    let Reply::GrantedSet { token, .. } = client.receive() else { panic!("free keys") };
+    assert_eq!(rig.lines(&["b"])[0]["holder"]["keys"], 2);
+    let released = rig.run(&["release", "b", "--token", &token.get().to_string()]);
+    assert!(released.status.success(), "{}", released.errors);
+    assert!(rig.keys(&[]).is_empty());
+    client.send(&release_set(2, token, &["a", "b"]));
+    assert_eq!(client.receive(), Reply::NotHeld { request_id: id(2) });
+}
+
+#[test]
+fn a_long_answer_is_complete_and_delays_no_other() {
+    const COUNT: usize = 9_000;
+    let rig = Rig::new();
+    let mut client = rig.client();
+    let name = |number: usize| format!("key-{number:04}");
+    for number in 0..COUNT {
+        client.send(&acquire(number as u64 + 1, 0, 200, &name(number)));
+    }
+    (0..COUNT).for_each(|_| assert!(matches!(client.receive(), Reply::Granted { .. })));
+    let mut waiting = rig.client();
+    (1..=1_000).for_each(|number| waiting.send(&acquire(number, 200, 9, "key-0000")));
+    eventually("all wait", || rig.lines(&["key-0000"]).len() == 1_001);
+    assert_eq!(rig.keys(&[]), (0..COUNT).map(name).collect::<Vec<_>>());
+    assert_eq!(rig.keys(&["--sort", "waiters", "--limit", "1"]), ["key-0000"]);
+
+    // More than a socket buffers, and it is not read.
+    let mut unread = UnixStream::connect(rig.socket()).expect("it listens");
+    std::io::Write::write_all(&mut unread, b"keys \n").expect("it reads");
+    let status = ticketing_test_servers::Status::read(&rig.socket()).expect("a status");
+    assert!(status.is_ready(), "{}", status.text());
+    unread.read_exact(&mut [0; 1]).expect("the answer has begun");
+}
+
+#[test]
+fn a_program_that_asks_for_nothing_gets_the_status() {
+    let rig = Rig::new();
+    let mut stream = UnixStream::connect(rig.socket()).expect("it listens");
+    stream.set_read_timeout(Some(PATIENCE)).expect("a socket option");
+    let mut text = String::new();
+    stream.read_to_string(&mut text).expect("an answer");
+    assert!(text.starts_with("mode single\nready true\n"), "{text}");
+}
+
+#[test]
+fn a_server_that_does_not_know_the_locks_of_its_predecessor_says_so() {
+    let home = tempfile::tempdir().expect("a directory");
+    std::fs::write(home.path().join("state"), "damaged").expect("written");
+    let directory = home.path().to_str().expect("text");
+    let socket = format!("{directory}/admin");
+    let _server = Server::start(&["--state-dir", directory, "--admin-socket", &socket]);
+    let errors = run(&["locks", "--admin-socket", &socket], &[]).errors;
+    assert!(errors.contains("incomplete, because the server is not ready"), "{errors}");
+}
+
+#[test]
+fn the_token_of_a_release_is_not_taken_for_the_secret() {
+    let errors = run(&["release", "k"], &[]).errors;
+    assert!(errors.contains("--token") && !errors.contains("TICKETING_TOKEN"), "{errors}");
+}

@@ -1,0 +1,114 @@
+"""What the chart renders, and which values it refuses."""
+
+import json
+from pathlib import Path
+
+import kubernetes_validate
+import pytest
+import yaml
+from cloudcoil.models.cert_manager.v1 import Certificate
+from cloudcoil.models.prometheus_operator.v1 import ServiceMonitor
+
+from commands import CHART, CommandError, run
+
+VALUES = {file.stem: file for file in sorted(Path(__file__).with_name("values").iterdir())}
+OLDEST_KUBERNETES = "1.28"
+
+
+def render(values, *flags, helm="helm"):
+    command = f"{helm} template shop --kube-version {OLDEST_KUBERNETES}.0"
+    return list(yaml.safe_load_all(run(command, CHART, "--values", VALUES[values], *flags)))
+
+
+def spec(kind, objects):
+    (found,) = (each["spec"] for each in objects if each["kind"] == kind)
+    return found
+
+
+@pytest.mark.parametrize("values", VALUES)
+def test_both_versions_of_helm_render_the_same_for_installation_and_upgrade(values):
+    run("helm lint --strict", CHART, "--values", VALUES[values])
+    assert render(values) == render(values, "--is-upgrade", helm="helm3")
+
+
+def test_objects_fit_the_schemas_of_the_operators_and_of_the_oldest_kubernetes():
+    models = {"Certificate": Certificate, "ServiceMonitor": ServiceMonitor}
+    objects = render("five-with-everything")
+    assert models.keys() < {each["kind"] for each in objects}
+    for each in objects:
+        if model := models.get(each["kind"]):
+            model.model_validate_json(json.dumps(each), strict=True, extra="forbid")
+        else:
+            kubernetes_validate.validate(each, OLDEST_KUBERNETES, strict=True)
+
+
+@pytest.mark.parametrize(
+    ("values", "change", "message"),
+    [
+        ("three", "replicas=2", "replicas.*1, 3, 5"),
+        ("three", "replicaCount=5", "replicaCount.* not allowed"),
+        ("three", "tls.peers.issuerRef.kind=Issuer", "issuerRef.*name"),
+        ("three", "cluster.id=", "cluster.id: .*cluster new .*shop-ticketing-2"),
+        ("three", "cluster.fingerprint=abc", "cluster.fingerprint: it must have 64"),
+        ("three", "image.repository=,tokens.secretName=", "repository: not.*\n.*secretName: not"),
+        ("three", "image.repository=server:1", "move that to image.tag"),
+        ("three", "settings.TICKETING_SLOT=1", "TICKETING_SLOT: the chart decides"),
+        ("three", "settings.maxKeys=1", "maxKeys: not a setting"),
+        ("three", "podLabels.ticketing-identity=a", "selects its pods"),
+        ("three", "serviceMonitor.enabled=true", "httpFrom: empty"),
+        ("three", "tls.peers.caConfigMapName=a", "TLS between nodes is off"),
+        ("three", "fullnameOverride=" + "a" * 53, "at most 52"),
+        ("three", "replicas=1", "has no identity"),
+        ("single", "tls.peers.secretName=a", "has no peers"),
+        ("five-with-everything", "tls.peers.secretName=for-clients", "choose another name"),
+    ],
+)
+def test_wrong_values_are_refused(values, change, message):
+    with pytest.raises(CommandError, match=message):
+        render(values, "--set", change)
+
+
+def test_an_empty_list_of_sources_opens_no_port():
+    objects = render("three", "--set-json", "networkPolicy.clientsFrom=[]")
+    policy = spec("NetworkPolicy", objects)
+    peers = {"ports": [{"port": 6225}], "from": [{"podSelector": policy["podSelector"]}]}
+    assert policy["ingress"] == [peers]
+
+
+def test_nodes_are_spread_and_wait_for_caches_of_names():
+    pod = spec("StatefulSet", render("three"))["template"]
+    apart = pod["spec"]["affinity"]["podAntiAffinity"]
+    (machines,) = apart["requiredDuringSchedulingIgnoredDuringExecution"]
+    (zones,) = pod["spec"]["topologySpreadConstraints"]
+    for rule in machines, zones:
+        assert rule["labelSelector"]["matchLabels"].items() <= pod["metadata"]["labels"].items()
+    assert pod["spec"]["containers"][0]["readinessProbe"]["initialDelaySeconds"] == 30
+
+
+def test_the_selector_stays_as_released_because_no_upgrade_can_change_it():
+    assert spec("StatefulSet", render("three"))["selector"]["matchLabels"] == {
+        "app.kubernetes.io/name": "ticketing",
+        "app.kubernetes.io/instance": "shop",
+        "ticketing-identity": "3-nodes-plain-01" + "0" * 32,
+    }
+
+
+@pytest.mark.usefixtures("namespace")
+def test_kubernetes_accepts_all_objects_without_a_warning_about_pod_security():
+    objects = yaml.safe_dump_all(each for values in VALUES for each in render(values))
+    run("kubectl create --dry-run=server --warnings-as-errors --filename -", input=objects)
+
+
+@pytest.mark.usefixtures("namespace")
+def test_no_upgrade_changes_the_identity():
+    release = ["shop", CHART, "--values", VALUES["three"]]
+    run("helm3 install", *release)
+    for change in ["replicas=5", "cluster.id=01" + "a" * 64, "tls.peers.secretName=a"]:
+        with pytest.raises(CommandError, match="an upgrade cannot change 3-nodes-plain"):
+            run("helm upgrade", *release, "--set", change)
+        objects = yaml.safe_dump_all(render("three", "--set", change))
+        with pytest.raises(CommandError, match="updates to statefulset spec"):
+            run("kubectl apply --dry-run=server --filename -", input=objects)
+    with pytest.raises(CommandError, match="keep shop-ticketing"):
+        run("helm3 upgrade", *release, "--set", "fullnameOverride=other")
+    run("helm install another", CHART, "--values", VALUES["single"])

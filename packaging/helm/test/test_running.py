@@ -1,0 +1,160 @@
+"""Follows the handbook, with real servers in the pods."""
+
+import base64
+import json
+import os
+import signal
+import time
+from pathlib import Path
+from urllib.error import HTTPError
+
+import pytest
+import yaml
+from ticketing import Broker, TicketingError
+
+import handbook
+import operators
+from commands import CommandError, eventually, run
+
+LONGEST_LEASE_SECONDS = 250
+#: Time for Kubernetes to do what it must not do. A slow machine cannot fail a test by it.
+OBSERVATION_SECONDS = 1
+
+
+def client_environment(kubelet):
+    """The variables of the handbook's client. Its files are below the current directory."""
+    pod = yaml.safe_load(handbook.CLIENT_POD)
+    (container,), (volume,) = pod["containers"], pod["volumes"]
+    directory = Path("." + container["volumeMounts"][0]["mountPath"])
+    directory.mkdir(parents=True, exist_ok=True)
+    secret = kubelet.objects("secrets")[volume["secret"]["secretName"]]["data"]
+    for item in volume["secret"]["items"]:
+        (directory / item["path"]).write_bytes(base64.b64decode(secret[item["key"]]))
+    paths = {each["name"]: "." + each["value"] for each in container["env"]}
+    config = kubelet.objects("configmaps")[container["envFrom"][0]["configMapRef"]["name"]]
+    return {**os.environ, **config["data"], **paths}
+
+
+def connect(kubelet, **options):
+    variables = client_environment(kubelet)
+    return Broker(
+        variables["TICKETING_ADDRESSES"].split(","),
+        fingerprint=variables.get("TICKETING_FINGERPRINT"),
+        token=Path(variables["TICKETING_TOKEN_FILE"]).read_text(),
+        **options,
+    )
+
+
+def acquire(broker):
+    """Each try has a new key, because one that failed may have left its key held."""
+
+    def attempt():
+        return broker.acquire(f"key-{time.monotonic_ns()}", wait=10, lease=LONGEST_LEASE_SECONDS)
+
+    return eventually(attempt, despite=TicketingError)
+
+
+def assert_held(kubelet, ticket):
+    pod = kubelet.pods["ticketing-0"]
+    eventually(lambda: str(ticket.token) in pod.execute("locks"), despite=CommandError)
+
+
+def addresses(kubelet):
+    return {pod.address for pod in list(kubelet.pods.values())}
+
+
+def wait_for_new_pods(kubelet, old):
+    eventually(lambda: len(addresses(kubelet) - old) == len(old))
+    handbook.follow(handbook.WAIT)
+
+
+def install_cluster(kubelet):
+    handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_VALUES)
+    handbook.add_values(handbook.TLS + handbook.MONITORING)
+    handbook.follow(handbook.INSTALL)
+    operators.issue_certificates()
+    handbook.follow(handbook.WAIT)
+    assert len(kubelet.pods) == 3
+
+
+def test_an_update_waits_for_each_vote_and_all_addresses_change(api, namespace, kubelet):
+    def may_evict(name):
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}}
+        path = f"/api/v1/namespaces/{namespace}/pods/{name}/eviction?dryRun=All"
+        try:
+            return api.request("POST", path, eviction)
+        except HTTPError:
+            return False
+
+    install_cluster(kubelet)
+    eventually(lambda: may_evict("ticketing-0"))
+    with connect(kubelet, ssl="ca.crt") as broker:
+        held, old = acquire(broker), addresses(kubelet)
+
+        # The others cannot reach the first new pod, so it runs and does not vote.
+        kubelet.is_caching_names = True
+        handbook.add_values(handbook.SETTINGS)
+        handbook.follow(handbook.UPGRADE)
+        eventually(lambda: addresses(kubelet) - old)
+        eventually(lambda: kubelet.pods["ticketing-2"].passes("livenessProbe"))
+        time.sleep(OBSERVATION_SECONDS)
+        assert not kubelet.pods["ticketing-2"].passes("readinessProbe")
+        assert len(addresses(kubelet) & old) == 2
+        eventually(lambda: not may_evict("ticketing-0"))
+        acquire(broker)
+
+        kubelet.is_caching_names = False
+        wait_for_new_pods(kubelet, old)
+        assert acquire(broker).token > held.token
+        assert_held(kubelet, held)
+
+
+def test_a_cluster_begins_again_after_a_crash_of_all_pods(kubelet):
+    install_cluster(kubelet)
+    ((metrics,),) = (spec["endpoints"] for spec in operators.specs("ServiceMonitor"))
+    pods = list(kubelet.pods.values())
+    processes = [pod.process for pod in pods]
+    # No process may live on and admit the successor of another one.
+    for number in signal.SIGSTOP, signal.SIGKILL:
+        for process in processes:
+            process.send_signal(number)
+    for process in processes:
+        process.wait()
+    # Grants may take minutes more: so soon after the start, the longest lease may not be recorded.
+    eventually(lambda: all("\nticketing_has_leader 1" in (pod.get(metrics) or "") for pod in pods))
+
+
+@pytest.fixture
+def single(kubelet):
+    handbook.follow(handbook.CREATE_TOKENS, handbook.INSTALL_SINGLE, handbook.WAIT)
+    return kubelet.pods["ticketing-0"]
+
+
+def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
+    with connect(kubelet) as broker:
+        held = acquire(broker)
+        run("kubectl delete pod ticketing-0 --wait=false")
+        wait_for_new_pods(kubelet, {single.address})
+        assert acquire(broker).token > held.token
+        assert_held(kubelet, held)
+
+    run("kubectl scale statefulset/ticketing --replicas 2")
+    handbook.follow(handbook.WAIT)
+    time.sleep(OBSERVATION_SECONDS)
+    assert [each["targetRef"]["name"] for each, _ in kubelet.endpoints()] == ["ticketing-0"]
+
+
+def test_a_new_token_needs_no_restart(kubelet, single):
+    def has_read_both():
+        # By itself, the server would take up to a minute.
+        process.send_signal(signal.SIGHUP)
+        return "tokens=2" in single.execute("status")
+
+    process = single.process
+    old = Path(client_environment(kubelet)["TICKETING_TOKEN_FILE"]).read_text()
+    change = {"stringData": {"token": f"the-new-token-of-this-test\n{old}\n"}}
+    run("kubectl patch secret ticketing-tokens --patch", json.dumps(change))
+    eventually(has_read_both, despite=CommandError)
+    variables = client_environment(kubelet)
+    eventually(lambda: run("ticketing ping --count 1", env=variables), despite=CommandError)
+    assert process.poll() is None

@@ -1,0 +1,3 @@
+replicas: 1
+image: { repository: registry.example/ticketing-server }
+tokens: { secretName: tokens }

@@ -1,0 +1,81 @@
+{{/* Rules that values.schema.json cannot express, or not with a remedy. */}}
+
+{{/* Reports all faults at once. Each of the templates below prints a line for each fault. */}}
+{{- define "ticketing.refuse" }}
+  {{- $faults := print (include "ticketing.valueFaults" .) (include "ticketing.identityFaults" .) }}
+  {{- with $faults | default (include "ticketing.upgradeFaults" .) }}{{ fail . }}{{ end }}
+{{- end }}
+
+{{- define "ticketing.valueFaults" }}
+  {{- $name := include "ticketing.name" . }}
+  {{- /* Kubernetes adds 11 characters for a label of the pods, which may have 63. */}}
+  {{- $nameCharactersMax := 52 }}
+  {{- if or (gt (len $name) $nameCharactersMax) (not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $name)) }}
+    name {{ $name }}: it must begin with a letter and have at most {{ $nameCharactersMax }} of a-z, 0-9 and "-"; set fullnameOverride
+  {{- end }}
+  {{- if not .Values.image.repository }}
+    image.repository: not set; name the image in your registry, such as registry.example/ticketing-server
+  {{- else if regexMatch "[:@][^/]*$" .Values.image.repository }}
+    image.repository: it ends with a version; move that to image.tag or image.digest
+  {{- end }}
+  {{- if not .Values.tokens.secretName }}
+    tokens.secretName: not set; create a Secret with the tokens, and name it here
+  {{- end }}
+  {{- range $setting, $_ := .Values.settings }}
+    {{- if not (regexMatch "^TICKETING_[A-Z_]+$" $setting) }}
+    settings.{{ $setting }}: not a setting; write the name of its variable, such as TICKETING_MAX_KEYS
+    {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|HTTP_LISTEN|LISTEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
+    settings.{{ $setting }}: the chart decides it; remove it, and see the values cluster, tokens and tls
+    {{- end }}
+  {{- end }}
+  {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "ticketing-identity" }}
+    {{- if hasKey ($.Values.podLabels | default dict) . }}
+    podLabels.{{ . }}: the chart selects its pods by this label; remove it
+    {{- end }}
+  {{- end }}
+  {{- if and .Values.serviceMonitor.enabled .Values.networkPolicy.enabled (not .Values.networkPolicy.httpFrom) }}
+    networkPolicy.httpFrom: empty, so Prometheus could not read the metrics; list its namespace or its pods
+  {{- end }}
+  {{- $tls := .Values.tls }}
+  {{- $peerSecret := include "ticketing.tlsSecret" (list . "peers") }}
+  {{- if and $tls.peers.caConfigMapName (not $peerSecret) }}
+    tls.peers.caConfigMapName: set, but TLS between nodes is off; set tls.peers.secretName or tls.peers.issuerRef
+  {{- end }}
+  {{- if and $tls.clients.issuerRef (eq $peerSecret (include "ticketing.tlsSecret" (list . "clients"))) }}
+    tls.peers.secretName: cert-manager fills this Secret with the certificate for clients; choose another name
+  {{- end }}
+{{- end }}
+
+{{- define "ticketing.identityFaults" }}
+  {{- if include "ticketing.isCluster" . }}
+    {{- if not (regexMatch "^[0-9a-f]{66}$" .Values.cluster.id) }}
+    cluster.id: it must have 66 hexadecimal digits; copy TICKETING_CLUSTER_ID from `ticketing-server cluster new --window 3600 --slots {{ include "ticketing.addresses" . }}`. For an upgrade, give the values of the installation instead
+    {{- end }}
+    {{- if not (regexMatch "^[0-9a-f]{64}$" .Values.cluster.fingerprint) }}
+    cluster.fingerprint: it must have 64 hexadecimal digits; copy the one that was printed with cluster.id
+    {{- end }}
+  {{- else }}
+    {{- if or .Values.cluster.id .Values.cluster.fingerprint }}
+    cluster: a single server has no identity; remove it, or set replicas to 3 or 5
+    {{- end }}
+    {{- if include "ticketing.tlsSecret" (list . "peers") }}
+    tls.peers: a single server has no peers; remove it, or set replicas to 3 or 5
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{/* Kubernetes refuses another identity too, but only after Helm has changed the other objects. */}}
+{{- define "ticketing.upgradeFaults" }}
+  {{- $identity := include "ticketing.identity" . }}
+  {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+    {{- $labels := .spec.selector.matchLabels | default dict }}
+    {{- $running := get $labels "ticketing-identity" }}
+    {{- if and $running (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
+      {{- if ne .metadata.name (include "ticketing.name" $) }}
+    fullnameOverride: pods with another name would get empty volumes, and grant locks that are held; keep {{ .metadata.name }}
+      {{- else if ne $running $identity }}
+    replicas, cluster.id or tls.peers: an upgrade cannot change {{ $running }} to {{ $identity }}; keep the old values, or see {{ $.Chart.Annotations.handbook }}#a-new-identity
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}

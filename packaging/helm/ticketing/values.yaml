@@ -1,0 +1,113 @@
+# The handbook's page "Kubernetes" has the steps from the installation to the removal.
+
+# 1 for a single server, 3 or 5 for a cluster. An upgrade cannot change it.
+replicas: 3
+
+image:
+  # Required, such as registry.example/ticketing-server.
+  repository: ""
+  # The default is the chart's version.
+  tag: ""
+  # Such as sha256:... It replaces the tag.
+  digest: ""
+  pullPolicy: IfNotPresent
+imagePullSecrets: []
+
+# Required for a cluster. `ticketing-server cluster new` prints both, and neither is a secret.
+cluster:
+  # An upgrade cannot change it.
+  id: ""
+  fingerprint: ""
+
+tokens:
+  # Required: an existing Secret. Each of its two keys has one token per line, newest first.
+  secretName: ""
+  clientKey: token
+  # Only a cluster needs it.
+  peerKey: peer-token
+
+# TLS is on if `secretName` or `issuerRef` is set.
+tls:
+  clients:
+    # A Secret with tls.crt and tls.key.
+    secretName: ""
+    # The issuer from which cert-manager fills that Secret, such as {name: ours, kind: ClusterIssuer}.
+    issuerRef: {}
+  # Between the nodes of a cluster. An upgrade cannot switch it on or off.
+  peers:
+    # A Secret with tls.crt, tls.key and ca.crt.
+    secretName: ""
+    issuerRef: {}
+    # A ConfigMap whose ca.crt replaces that of the Secret. It can list an old and a new authority.
+    caConfigMapName: ""
+
+# Further settings of the server, by the names of their variables.
+settings:
+  # The default follows from the machine's processors, however few of them the pod requests.
+  TICKETING_THREADS: 1
+
+# The server refuses locks before it reaches the memory limit. With an equal request, its pod is among the last to be
+# evicted. A processor limit would pause the process, and all its clients with it.
+resources:
+  requests: { cpu: 500m, memory: 256Mi }
+  limits: { memory: 256Mi }
+
+# The volume of each state directory. Kubernetes lets no upgrade change these.
+storage:
+  size: 1Gi
+  # Empty selects the default class.
+  className: ""
+
+# A node counts as ready no earlier than this after its start. Meanwhile caches of names forget its old IP address, so
+# that clients and peers can reach it before the next node stops.
+nameCacheSeconds: 30
+# The end of all names of services.
+clusterDomain: cluster.local
+# IPv4 or IPv6: the family of a pod's first address.
+ipFamily: IPv4
+
+# Each is `required`, `preferred` or `ignored`.
+spread:
+  # A machine of its own for each node of a cluster.
+  machines: required
+  # Equal numbers of nodes in all zones.
+  zones: preferred
+
+# Lets a drain of machines stop only one node of a cluster at a time.
+disruptionBudget:
+  enabled: true
+
+# Both lists are written like `from` in a NetworkPolicy, but an empty one admits nothing.
+networkPolicy:
+  enabled: true
+  # Who may take locks. The default is all pods of the namespace.
+  clientsFrom:
+    - podSelector: {}
+  # Who may read the metrics and the live page, which ask for no token.
+  httpFrom: []
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  # The labels by which your Prometheus selects it.
+  labels: {}
+
+# If the platform assigns users, as OpenShift does, set the three numbers to null.
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  runAsNonRoot: true
+  seccompProfile: { type: RuntimeDefault }
+
+podAnnotations: {}
+podLabels: {}
+nodeAffinity: {}
+nodeSelector: {}
+priorityClassName: ""
+tolerations: []
+
+# The name of the objects. The default is the release's name, with "-ticketing" unless it contains that word.
+fullnameOverride: ""

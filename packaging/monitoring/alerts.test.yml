@@ -1,0 +1,324 @@
+# Tests of alerts.yml, for `promtool test rules`. A series has a value for each minute.
+# Each check lists all alerts that fire at its time, so it also shows that no other one does.
+rule_files:
+  - alerts.yml
+evaluation_interval: 1m
+
+tests:
+  - name: a single server, a whole cluster and one node are down
+    interval: 1m
+    input_series:
+      - series: up{job="ticketing-single", instance="single0"}
+        values: 1 0x8 1
+      - series: up{job="ticketing-a", instance="a0"}
+        values: 1 0x8 1
+      - series: up{job="ticketing-a", instance="a1"}
+        values: 1 0x8 1
+      - series: up{job="ticketing-b", instance="b0"}
+        values: 1 0x8 1
+      - series: up{job="ticketing-b", instance="b1"}
+        values: 1x10
+      # A restart, and another program.
+      - series: up{job="ticketing-c", instance="c0"}
+        values: 1 0 1x8
+      - series: up{job="shop", instance="shop0"}
+        values: 0x10
+    promql_expr_test:
+      - expr: &firing sum without (alertstate) (ALERTS{alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-single"}'
+            value: 1
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-a"}'
+            value: 1
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-single"}'
+            value: 1
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingNodeDown", severity="warning", job="ticketing-b", instance="b0"}'
+            value: 1
+      - { expr: *firing, eval_time: 10m, exp_samples: [] }
+
+  - name: service discovery removes the last target of a job, and replaces that of another
+    interval: 1m
+    input_series:
+      - series: up{job="ticketing-a", instance="a0"}
+        values: 1 stale
+      - series: up{job="ticketing-b", instance="b0"}
+        values: 1 stale
+      - series: up{job="ticketing-b", instance="b1"}
+        values: _ 1x70
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 65m, exp_samples: [] }
+
+  - name: a server that stays down keeps its alert
+    interval: 1m
+    input_series:
+      - series: up{job="ticketing-single", instance="single0"}
+        values: 0x130
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2h
+        exp_samples:
+          - labels: '{alertname="TicketingDown", severity="critical", job="ticketing-single"}'
+            value: 1
+
+  - name: one of several clusters has no leader
+    interval: 1m
+    input_series:
+      - series: ticketing_has_leader{job="ticketing-a", instance="a0"}
+        values: 1 0x3 1
+      - series: ticketing_has_leader{job="ticketing-a", instance="a1"}
+        values: 1 0x3 1
+      - series: ticketing_ready{job="ticketing-a", instance="a0"}
+        values: 1 0x3 1
+      # One node is cut off.
+      - series: ticketing_has_leader{job="ticketing-b", instance="b0"}
+        values: 0x5
+      - series: ticketing_has_leader{job="ticketing-b", instance="b1"}
+        values: 1x5
+      # An election.
+      - series: ticketing_has_leader{job="ticketing-c", instance="c0"}
+        values: 1 1 0 1x2
+      - series: ticketing_ready{job="ticketing-single", instance="single0"}
+        values: 1x5
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingNoLeader", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+
+  - name: jobs of the same name are kept apart
+    interval: 1m
+    input_series:
+      - series: ticketing_has_leader{job="ticketing-a", instance="a0", cluster="east", namespace="live"}
+        values: 0x2
+      - series: ticketing_has_leader{job="ticketing-a", instance="a0", cluster="east", namespace="test"}
+        values: 1x2
+      - series: ticketing_has_leader{job="ticketing-a", instance="a0", cluster="west", namespace="live"}
+        values: 1x2
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingNoLeader", severity="critical", job="ticketing-a", cluster="east", namespace="live"}'
+            value: 1
+
+  - name: one node knows that the identity is over
+    interval: 1m
+    input_series:
+      - series: ticketing_identity_over{job="ticketing-a", instance="a0"}
+        values: 0 1x2 0
+      - series: ticketing_identity_over{job="ticketing-a", instance="a1"}
+        values: 0x4
+      - series: ticketing_identity_over{job="ticketing-b", instance="b0"}
+        values: 0x4
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingIdentityOver", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }
+
+  - name: a single server, a cluster with a leader and one node are not ready
+    interval: 1m
+    input_series:
+      - series: ticketing_ready{job="ticketing-single", instance="single0"}
+        values: 1 0x6 1
+      - series: ticketing_ready{job="ticketing-a", instance="a0"}
+        values: 1 0x6 1
+      - series: ticketing_has_leader{job="ticketing-a", instance="a0"}
+        values: 1x8
+      - series: ticketing_ready{job="ticketing-b", instance="b0"}
+        values: 1 0x6 1
+      - series: ticketing_ready{job="ticketing-b", instance="b1"}
+        values: 1x8
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingNotServing", severity="critical", job="ticketing-single"}'
+            value: 1
+          - labels: '{alertname="TicketingNotServing", severity="critical", job="ticketing-a"}'
+            value: 1
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - labels: '{alertname="TicketingNotServing", severity="critical", job="ticketing-single"}'
+            value: 1
+          - labels: '{alertname="TicketingNotServing", severity="critical", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingNodeNotReady", severity="warning", job="ticketing-b", instance="b0"}'
+            value: 1
+      - { expr: *firing, eval_time: 8m, exp_samples: [] }
+
+  - name: a missing node is one alert, and other faults have their own
+    interval: 1m
+    input_series:
+      - series: ticketing_members{job="ticketing-a", instance="a0", state="missing"}
+        values: 0 1x6 0
+      - series: ticketing_members{job="ticketing-a", instance="a1", state="missing"}
+        values: 0 1x6 0
+      - series: ticketing_faults{job="ticketing-a", instance="a0"}
+        values: 0 1x6 0
+      - series: ticketing_members{job="ticketing-b", instance="b0", state="missing"}
+        values: 0x8
+      - series: ticketing_members{job="ticketing-b", instance="b0", state="voter"}
+        values: 3x8
+      - series: ticketing_faults{job="ticketing-b", instance="b0"}
+        values: 0 1x6 0
+      - series: ticketing_faults{job="ticketing-single", instance="single0"}
+        values: 0 1x6 0
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - labels: '{alertname="TicketingMembersMissing", severity="warning", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingFault", severity="warning", job="ticketing-b", instance="b0"}'
+            value: 1
+          - labels: '{alertname="TicketingFault", severity="warning", job="ticketing-single", instance="single0"}'
+            value: 1
+      - { expr: *firing, eval_time: 8m, exp_samples: [] }
+
+  - name: leaders change and servers restart more often than in an upgrade
+    interval: 1m
+    input_series:
+      - series: ticketing_leader_changes_total{job="ticketing-a", instance="a0"}
+        values: 1+1x15 16x15
+      - series: ticketing_start_time_seconds{job="ticketing-single", instance="single0"}
+        values: 0+60x15 900x15
+      # An upgrade. Each node sees all changes, and counts anew after its restart.
+      - series: ticketing_leader_changes_total{job="ticketing-b", instance="b0"}
+        values: 40x5 1+1x4 5x20
+      - series: ticketing_leader_changes_total{job="ticketing-b", instance="b1"}
+        values: 40x5 41+1x3 1x21
+      - series: ticketing_start_time_seconds{job="ticketing-b", instance="b0"}
+        values: 0x5 360x25
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - labels: '{alertname="TicketingManyLeaderChanges", severity="warning", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingRestarting", severity="warning", job="ticketing-single", instance="single0"}'
+            value: 1
+      - { expr: *firing, eval_time: 30m, exp_samples: [] }
+
+  - name: waits grow after 25 hours
+    interval: 1m
+    input_series:
+      # From less than 0.5 s to 4 s, for half an hour.
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="0.5"}
+        values: 0+9x1500 13500x29 13509+9x29
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="4"}
+        values: 0+9x1560
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="+Inf"}
+        values: 0+9x1560
+      # As slow as yesterday.
+      - series: ticketing_wait_seconds_bucket{job="ticketing-b", instance="b0", le="0.5"}
+        values: 0x1560
+      - series: ticketing_wait_seconds_bucket{job="ticketing-b", instance="b0", le="4"}
+        values: 0+9x1560
+      - series: ticketing_wait_seconds_bucket{job="ticketing-b", instance="b0", le="+Inf"}
+        values: 0+9x1560
+      # No grants yesterday.
+      - series: ticketing_wait_seconds_bucket{job="ticketing-single", instance="single0", le="0.5"}
+        values: 0x1560
+      - series: ticketing_wait_seconds_bucket{job="ticketing-single", instance="single0", le="4"}
+        values: 0x1500 9+9x29 270x29
+      - series: ticketing_wait_seconds_bucket{job="ticketing-single", instance="single0", le="+Inf"}
+        values: 0x1500 9+9x29 270x29
+      # Much slower than yesterday, but less than a second.
+      - series: ticketing_wait_seconds_bucket{job="ticketing-c", instance="c0", le="0.001"}
+        values: 0+9x1500 13500x59
+      - series: ticketing_wait_seconds_bucket{job="ticketing-c", instance="c0", le="0.5"}
+        values: 0+9x1560
+      - series: ticketing_wait_seconds_bucket{job="ticketing-c", instance="c0", le="+Inf"}
+        values: 0+9x1560
+    promql_expr_test:
+      - { expr: *firing, eval_time: 25h5m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 25h20m
+        exp_samples:
+          - labels: '{alertname="TicketingWaitsGrowing", severity="warning", job="ticketing-a"}'
+            value: 1
+          - labels: '{alertname="TicketingWaitsGrowing", severity="warning", job="ticketing-single"}'
+            value: 1
+      - { expr: *firing, eval_time: 25h40m, exp_samples: [] }
+
+  - name: refusals and dropped log lines count while they are new
+    interval: 1m
+    input_series:
+      - series: ticketing_refused_total{job="ticketing-a", instance="a0", limit="keys"}
+        values: 0 0 1x20
+      - series: ticketing_refused_total{job="ticketing-a", instance="a1", limit="keys"}
+        values: 0 0 1x20
+      - series: ticketing_refused_total{job="ticketing-a", instance="a0", limit="memory"}
+        values: 7x22
+      - series: ticketing_refused_total{job="ticketing-single", instance="single0", limit="connections"}
+        values: 0 0 3x20
+      - series: ticketing_log_lines_dropped_total{job="ticketing-a", instance="a0"}
+        values: 0 0 9x20
+      # A restart.
+      - series: ticketing_refused_total{job="ticketing-b", instance="b0", limit="keys"}
+        values: 7 7 0x20
+      - series: ticketing_log_lines_dropped_total{job="ticketing-b", instance="b0"}
+        values: 7 7 0x20
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingRefusals", severity="warning", job="ticketing-a", limit="keys"}'
+            value: 1
+          - labels: '{alertname="TicketingRefusals", severity="warning", job="ticketing-single", limit="connections"}'
+            value: 1
+          - labels: '{alertname="TicketingLogsDropped", severity="warning", job="ticketing-a", instance="a0"}'
+            value: 1
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+
+  - name: a certificate nears its end, ends, and is renewed
+    interval: 1m
+    input_series:
+      - series: ticketing_certificate_expiry_seconds{job="ticketing-a", instance="a0", setting="TICKETING_TLS_CERT"}
+        values: 1209600 1209599 86399 -1 7776000
+      - series: ticketing_certificate_expiry_seconds{job="ticketing-a", instance="a0", setting="TICKETING_PEER_TLS_CERT"}
+        values: 7776000x4
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 1m
+        exp_samples:
+          - labels: '{alertname="TicketingCertificateEnding", severity="warning", job="ticketing-a", instance="a0", setting="TICKETING_TLS_CERT"}'
+            value: 1
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - labels: '{alertname="TicketingCertificateLastDay", severity="critical", job="ticketing-a", instance="a0", setting="TICKETING_TLS_CERT"}'
+            value: 1
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="TicketingCertificateLastDay", severity="critical", job="ticketing-a", instance="a0", setting="TICKETING_TLS_CERT"}'
+            value: 1
+      - { expr: *firing, eval_time: 4m, exp_samples: [] }

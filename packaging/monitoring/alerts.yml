@@ -1,0 +1,154 @@
+# Prometheus alerts for Ticketing.
+#
+# Give each cluster and each single server a scrape job of its own, with `ticketing` in its name. Jobs of the same
+# name are kept apart by the labels `namespace` and `cluster`, where Kubernetes or a central Prometheus adds them.
+groups:
+  - name: ticketing
+    rules:
+      # Service discovery removes the targets of deleted pods, so the rule remembers jobs for an hour.
+      - alert: TicketingDown
+        expr: |
+          group by (cluster, namespace, job) (last_over_time(up{job=~".*ticketing.*"}[1h]))
+          unless on (cluster, namespace, job) up{job=~".*ticketing.*"} == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No server of {{ $labels.job }} answers Prometheus."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingdown
+
+      - alert: TicketingNoLeader
+        expr: max by (cluster, namespace, job) (ticketing_has_leader) == 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has no leader, and grants no locks."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnoleader
+
+      - alert: TicketingIdentityOver
+        expr: max by (cluster, namespace, job) (ticketing_identity_over) == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} grants no locks until it gets a new identity."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingidentityover
+
+      - alert: TicketingNotServing
+        expr: |
+          max by (cluster, namespace, job) (ticketing_ready) == 0
+          unless max by (cluster, namespace, job) (ticketing_has_leader) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No server of {{ $labels.job }} is ready."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnotserving
+
+      - alert: TicketingNodeDown
+        expr: |
+          up{job=~".*ticketing.*"} == 0
+          and on (cluster, namespace, job) up{job=~".*ticketing.*"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} does not answer Prometheus."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodedown
+
+      - alert: TicketingNodeNotReady
+        expr: |
+          ticketing_ready == 0
+          and on (cluster, namespace, job) ticketing_ready == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is not ready."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodenotready
+
+      - alert: TicketingMembersMissing
+        expr: max by (cluster, namespace, job) (ticketing_members{state="missing"}) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Not all nodes of {{ $labels.job }} hear each other."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingmembersmissing
+
+      # An upgrade of five nodes may change the leader five times.
+      - alert: TicketingManyLeaderChanges
+        expr: max by (cluster, namespace, job) (increase(ticketing_leader_changes_total[15m])) > 8
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes often."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingmanyleaderchanges
+
+      - alert: TicketingRestarting
+        expr: changes(ticketing_start_time_seconds[15m]) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} restarts often."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingrestarting
+
+      # A missing node is a fault on all other nodes, and has its own alert.
+      - alert: TicketingFault
+        expr: |
+          ticketing_faults > 0
+          unless ignoring (state) ticketing_members{state="missing"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} reports a fault."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingfault
+
+      # With `unless`, the first condition decides alone if there were no grants yesterday.
+      - alert: TicketingWaitsGrowing
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, namespace, job, le) (rate(ticketing_wait_seconds_bucket[5m]))) > 1
+          unless
+          histogram_quantile(0.99, sum by (cluster, namespace, job, le) (rate(ticketing_wait_seconds_bucket[5m])))
+          <= 3 *
+          histogram_quantile(0.99, sum by (cluster, namespace, job, le) (rate(ticketing_wait_seconds_bucket[1h] offset 23h30m)))
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Clients of {{ $labels.job }} wait much longer than yesterday."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingwaitsgrowing
+
+      - alert: TicketingRefusals
+        expr: sum by (cluster, namespace, job, limit) (increase(ticketing_refused_total[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} refuses clients at its limit of {{ $labels.limit }}."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingrefusals
+
+      - alert: TicketingCertificateEnding
+        expr: ticketing_certificate_expiry_seconds < 14 * 86400 >= 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.setting }} of {{ $labels.instance }} ends within 14 days."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingcertificateending
+
+      - alert: TicketingCertificateLastDay
+        expr: ticketing_certificate_expiry_seconds < 86400
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.setting }} of {{ $labels.instance }} ends within a day, or has ended."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingcertificatelastday
+
+      - alert: TicketingLogsDropped
+        expr: increase(ticketing_log_lines_dropped_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} drops log lines."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketinglogsdropped

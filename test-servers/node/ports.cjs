@@ -1,0 +1,23 @@
+// Finds ports for a cluster on loopback.
+"use strict";
+
+const { createServer } = require("node:net");
+
+const PEER_PORT_OFFSET = 1000;
+
+const isFree = (port) =>
+  new Promise((resolve) => {
+    const server = createServer().on("error", () => resolve(false));
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
+  });
+
+/** Three free ports whose peer ports are free, too. They are below the ports that the kernel gives to connections. */
+const freePorts = async () => {
+  const found = [];
+  for (let port = 20_000 + (process.pid % 10_000); found.length < 3; port += 1) {
+    if ((await isFree(port)) && (await isFree(port + PEER_PORT_OFFSET))) found.push(port);
+  }
+  return found;
+};
+
+module.exports = { freePorts };

@@ -1,0 +1,376 @@
+//! The mutants. Each one replaces one expression, and is named after what goes wrong.
+
+/// This file, for messages.
+pub(super) const PATH: &str = file!();
+
+pub(super) const LOG: &str = "raft-log";
+const SERVER: &str = "server";
+const TABLE: &str = "lock-core";
+
+pub(super) struct Mutant {
+    pub(super) name: &'static str,
+    /// The directory in `crates`.
+    pub(super) package: &'static str,
+    /// The path in its `src`.
+    pub(super) file: &'static str,
+    /// An expression that occurs once in the file. If it needs text around it to be unique, `«` and
+    /// `»` mark the expression.
+    pub(super) right: &'static str,
+    /// An expression of the same type.
+    pub(super) wrong: &'static str,
+}
+
+pub(super) const MUTANTS: &[Mutant] = &[
+    // Members
+    Mutant {
+        name: "joiner-admitted-while-old-process-lives",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "status.members.iter().any(lives)",
+        wrong: "false",
+    },
+    Mutant {
+        name: "voter-changes-its-id",
+        package: SERVER,
+        file: "cluster/bootstrap.rs",
+        right: "«is_learner» && group == own_group",
+        wrong: "true",
+    },
+    Mutant {
+        name: "learner-keeps-its-first-id",
+        package: SERVER,
+        file: "cluster/bootstrap.rs",
+        right: "own < node",
+        wrong: "false",
+    },
+    Mutant {
+        name: "learner-promoted-before-it-has-caught-up",
+        package: LOG,
+        file: "drive.rs",
+        right: "let Some(new) = «ready»",
+        wrong: "self.membership.learners.iter().copied().find(|id| self.is_heard(*id))",
+    },
+    Mutant {
+        name: "group-not-checked",
+        package: SERVER,
+        file: "cluster/speakers.rs",
+        right: "group == self.group",
+        wrong: "true",
+    },
+    Mutant {
+        name: "incarnation-of-member-not-checked",
+        package: SERVER,
+        file: "cluster/speakers.rs",
+        right: "**heard != incarnation",
+        wrong: "false",
+    },
+    Mutant {
+        name: "incarnation-of-joiner-not-checked",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "«is_linked» && self.has_recorded_joined()",
+        wrong: "true",
+    },
+    Mutant {
+        name: "replacement-never-ends",
+        package: LOG,
+        file: "drive.rs",
+        right: "self.leave_joint()",
+        wrong: "false",
+    },
+    // Entries and leadership
+    Mutant {
+        name: "batches-reordered-after-refused-proposal",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "self.pending.push_front(Batch::from_bytes(data.into()))",
+        wrong: "self.pending.push_back(Batch::from_bytes(data.into()))",
+    },
+    Mutant {
+        name: "newest-batch-proposed-first",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "self.pending.pop_front()",
+        wrong: "self.pending.pop_back()",
+    },
+    Mutant {
+        name: "undecided-request-redirected",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "Reply::Indeterminate { request_id }",
+        wrong: "self.moved(request_id)",
+    },
+    Mutant {
+        name: "release-unanswered-after-leadership",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "0..«counts.acquires + counts.releases»",
+        wrong: "counts.acquires",
+    },
+    Mutant {
+        name: "waiters-of-last-term-kept",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "self.enqueue(Command::ClearWaiters)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "lost-expiry-not-repeated",
+        package: SERVER,
+        file: "cluster/routing.rs",
+        right: "self.replica.table.rearm_due()",
+        wrong: "()",
+    },
+    Mutant {
+        name: "leader-reads-before-it-is-up-to-date",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "!self.is_up_to_date()",
+        wrong: "false",
+    },
+    Mutant {
+        name: "snapshot-not-installed",
+        package: LOG,
+        file: "drive.rs",
+        right: "machine.install(image)",
+        wrong: "()",
+    },
+    // Requests without a client
+    Mutant {
+        name: "withdrawn-connection-stays-open",
+        package: SERVER,
+        file: "cluster/replica.rs",
+        right: "self.named_sessions.push(target.session)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "undelivered-grant-kept",
+        package: SERVER,
+        file: "cluster/orphans.rs",
+        right: "self.enqueue(Command::Reclaim { owner, token })",
+        wrong: "()",
+    },
+    Mutant {
+        name: "orphans-not-reported",
+        package: SERVER,
+        file: "cluster/reports.rs",
+        right: "self.report_orphans()",
+        wrong: "()",
+    },
+    // Locks
+    Mutant {
+        name: "lease-without-clock-margin",
+        package: TABLE,
+        file: "timers.rs",
+        right: "now.after_lease(node.lease_seconds)",
+        wrong: "now.after_seconds(node.lease_seconds)",
+    },
+    Mutant {
+        name: "token-used-twice",
+        package: TABLE,
+        file: "table.rs",
+        right: "self.token_last += «1»",
+        wrong: "u64::from(self.holding_count == 0)",
+    },
+    Mutant {
+        name: "token-not-compared",
+        package: TABLE,
+        file: "hand_off.rs",
+        right: "self.nodes.get(holder).number == token",
+        wrong: "true",
+    },
+    Mutant {
+        name: "set-granted-with-one-free-key",
+        package: TABLE,
+        file: "table.rs",
+        right: "is_free: «found_count == 0»",
+        wrong: "found_count < keys.len()",
+    },
+    Mutant {
+        name: "withdrawal-keeps-the-grant",
+        package: TABLE,
+        file: "hand_off.rs",
+        right: "self.owners.first(&self.nodes, target, State::Holding)",
+        wrong: "None",
+    },
+    Mutant {
+        name: "withdrawal-keeps-the-waiter",
+        package: TABLE,
+        file: "hand_off.rs",
+        right: "self.owners.first(&self.nodes, target, State::Proxy)",
+        wrong: "None",
+    },
+    // Orderly stops
+    Mutant {
+        name: "stop-forgets-the-vote",
+        package: LOG,
+        file: "saved.rs",
+        right: "NodeId::from_u64(self.raft.raft.vote)",
+        wrong: "None",
+    },
+    Mutant {
+        name: "stop-forgets-unapplied-entries",
+        package: LOG,
+        file: "saved.rs",
+        right: "«entries».into_iter().map(convert::entry_to_raft)",
+        wrong: "entries[..(applied - base_index) as usize].to_vec()",
+    },
+    Mutant {
+        name: "stop-forgets-the-locks",
+        package: SERVER,
+        file: "cluster/saved.rs",
+        right: "table: «saved.table»",
+        wrong: "Replica::new(&settings).table",
+    },
+    Mutant {
+        name: "successor-does-not-name-earlier-processes",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.name_earlier_processes(slot)",
+        wrong: "()",
+    },
+    // Lives
+    Mutant {
+        name: "next-life-grants-at-once",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "Role::Leader if «self.replica.has_old_leases»",
+        wrong: "false",
+    },
+    Mutant {
+        name: "next-life-takes-tokens-from-the-clock",
+        package: SERVER,
+        file: "cluster/bootstrap.rs",
+        right: "floor.saturating_add(LIFE_TOKEN_COUNT_MAX)",
+        wrong: "0",
+    },
+    Mutant {
+        name: "next-life-begins-with-a-minority-of-directories",
+        package: SERVER,
+        file: "cluster/bootstrap.rs",
+        right: "records.len() > all.len() / 2",
+        wrong: "true",
+    },
+    Mutant {
+        name: "lease-granted-before-it-is-recorded",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.admit_lease(lease_seconds)",
+        wrong: "Admission::Now",
+    },
+    Mutant {
+        name: "survivor-never-gives-up",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.give_up_if_over(now)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "bootstrap-after-the-window",
+        package: SERVER,
+        file: "cluster/bootstrap.rs",
+        right: "now < self.settings.bootstrap_until",
+        wrong: "true",
+    },
+    Mutant {
+        name: "old-leases-ended-as-an-orphan",
+        package: SERVER,
+        file: "cluster/orphans.rs",
+        right: "orphan.owner != OLD_LEASES_OWNER",
+        wrong: "true",
+    },
+    Mutant {
+        name: "crash-during-replacement-ends-the-cluster",
+        package: SERVER,
+        file: "cluster/lives.rs",
+        right: "self.is_stranded(now)",
+        wrong: "false",
+    },
+    Mutant {
+        name: "member-gives-up-on-a-silent-voter",
+        package: SERVER,
+        file: "cluster/majority.rs",
+        right: "is_recent(&self.survey.leaderless_at, slot, now)",
+        wrong: "true",
+    },
+    Mutant {
+        name: "learner-names-a-dead-leader",
+        package: LOG,
+        file: "election.rs",
+        right: "node.raft.election_elapsed > ELECTION_TICKS_MAX",
+        wrong: "false",
+    },
+    Mutant {
+        name: "lease-recorded-by-the-leader-alone",
+        package: SERVER,
+        file: "cluster/lease_record.rs",
+        right: "quorum.admit(lease_seconds)",
+        wrong: "Admission::Now",
+    },
+    Mutant {
+        name: "joiner-records-its-clock-as-the-token-floor",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.beginning.token_floor = token_floor",
+        wrong: "()",
+    },
+    // Wrong values
+    Mutant {
+        name: "wrong-value-ignored",
+        package: SERVER,
+        file: "cluster/reports.rs",
+        right: "self.exit = Some(Exit::Diverged(index))",
+        wrong: "()",
+    },
+    Mutant {
+        name: "one-node-outvotes-the-others",
+        package: SERVER,
+        file: "cluster/divergence.rs",
+        right: "same.count() > «voters.len() / 2»",
+        wrong: "0",
+    },
+    // Memory
+    Mutant {
+        name: "memory-not-checked",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.fits_everywhere(operation)",
+        wrong: "true",
+    },
+    Mutant {
+        name: "memory-of-followers-ignored",
+        package: SERVER,
+        file: "cluster/reports.rs",
+        right: "self.note_room(slot, size_bytes)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "proposed-set-counts-as-one-key",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "acquired_key_count(&operation)",
+        wrong: "1",
+    },
+    // Versions
+    Mutant {
+        name: "version-used-before-all-know-it",
+        package: SERVER,
+        file: "cluster/versions.rs",
+        right: "others.map(version_of).min()",
+        wrong: "others.map(version_of).max()",
+    },
+    Mutant {
+        name: "old-version-admitted",
+        package: SERVER,
+        file: "cluster/replicated.rs",
+        right: "self.knows_version(slot, incarnation)",
+        wrong: "true",
+    },
+    Mutant {
+        name: "snapshot-loses-the-version",
+        package: SERVER,
+        file: "cluster/replica.rs",
+        right: "self.version = image.version",
+        wrong: "()",
+    },
+];
