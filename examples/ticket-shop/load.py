@@ -10,25 +10,32 @@ import web
 BUYER_COUNT = 200
 CHOICE_COUNT = 30  # All buyers want one of the first free seats.
 SETTLE_SECONDS_MAX = 60
+HESITATION_SECONDS_MAX = 40  # Without a rush, about five buyers come per second.
 
 
 class Buyer(threading.Thread):
     """Tries one seat after another until it has one, or all are sold."""
 
-    def __init__(self, number, shops):
+    def __init__(self, number, shops, rush):
         super().__init__(name=f"buyer {number}", daemon=True)
         self.shops = shops
+        self.rush = rush
         self.shop = shops[number % len(shops)]
         self.seat = None
         self.answers = collections.Counter()  # HTTP statuses, and "cut off"
 
     def run(self):
-        while free := [seat["id"] for seat in self.ask("/seats")[1] if not seat["sold"]]:
+        while free := self.free_seats():
             seat = random.choice(free[:CHOICE_COUNT])
             status, _ = self.ask("/buy", {"seat": seat, "buyer": self.name})
             if status == 200:
                 self.seat = seat
                 return
+
+    def free_seats(self):
+        """Look at the hall: at once in a rush, otherwise after a while."""
+        self.rush.wait(random.uniform(0, HESITATION_SECONDS_MAX))
+        return [seat["id"] for seat in self.ask("/seats")[1] if not seat["sold"]]
 
     def ask(self, path, body=None):
         """Ask until a shop answers. Asking for the same seat twice is safe: it is bought once."""
@@ -49,7 +56,9 @@ class Buyer(threading.Thread):
 def sell_out(shops, accidents, sold_count):
     """Run the buyers until all seats are sold. `accidents` are those of accidents.plan."""
     begin = time.monotonic()
-    buyers = [Buyer(number, shops) for number in range(BUYER_COUNT)]
+    rush = threading.Event()
+    rush.set()
+    buyers = [Buyer(number, shops, rush) for number in range(BUYER_COUNT)]
     print(f"{BUYER_COUNT} buyers want {len(hall(shops))} seats.", flush=True)
     # The first accidents happen before all buyers are there.
     doors = threading.Thread(target=lambda: [buyer.start() for buyer in buyers], daemon=True)
@@ -57,7 +66,10 @@ def sell_out(shops, accidents, sold_count):
     for count, text, happen in accidents:
         while (sold := sold_count()) < count:
             time.sleep(0.02)
+        # An accident may need a quiet moment, and seats have to be left by then.
+        rush.clear()
         happen()
+        rush.set()
         print(f"{sold:5} seats sold after {time.monotonic() - begin:4.1f} s: {text}", flush=True)
     doors.join()
     for buyer in buyers:
