@@ -121,7 +121,8 @@ async fn probes(context: TestContext, op: Option<char>) -> Check {
         // The client may look for something to ask only once a second.
         let lateness_max = PROBE_PAUSE + lateness_max(before.earliest);
         super::check_timing("a probe", PROBE_PAUSE, before, probe.at, lateness_max)?;
-        before = probe.at.into();
+        // A probe that arrives late does not delay the next one.
+        before = Moment { earliest: probe.at.min(before.earliest + PROBE_PAUSE), latest: probe.at };
     }
     if op == Some('R') {
         let longest = PROBE_PAUSE * 2 + lateness_max(call.at);
@@ -152,7 +153,8 @@ async fn silent_server(context: TestContext) -> Check {
     let Some(probe) = server.probes.first() else { return fail("a probe", "none") };
     // The client may look for silence only once a second.
     let late = PROBE_PAUSE * 3 / 2 + lateness_max(call.at);
-    super::check_timing("a silent connection", SILENCE, probe.at.into(), withdrawal.at, late)?;
+    let asked = Moment { earliest: call.at + PROBE_PAUSE, latest: probe.at };
+    super::check_timing("a silent connection", SILENCE, asked, withdrawal.at, late)?;
     server.reply(withdrawal.conn, &answer('R', withdrawal.id())).await?;
     let again = server.request_of('A').await?;
     server.reply_success(&again, TOKEN).await?;

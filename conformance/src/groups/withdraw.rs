@@ -255,10 +255,12 @@ async fn lost_then_unsettled(context: TestContext) -> Check {
 /// Without an answer, the withdrawal is sent again after 2 s over another connection.
 async fn lost_then_no_answer(context: TestContext) -> Check {
     let (mut server, _broker, mut call, acquire) = sent(&context, 20_000).await?;
+    let earliest = clock::now();
     server.cut(acquire.conn, Cut::Close);
     let first = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
     let second = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
-    timing("withdrawal sent again", RELEASE_ATTEMPT, first.at, second.at)?;
+    let begun = Moment { earliest, latest: first.at };
+    timing("withdrawal sent again", RELEASE_ATTEMPT, begun, second.at)?;
     same("the other connection", true, first.conn != second.conn)?;
     server.reply(second.conn, &answer('R', second.id())).await?;
     let again = server.request_of('A').await?;
