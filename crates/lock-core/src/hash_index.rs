@@ -43,6 +43,10 @@ impl HashIndex {
         self.count
     }
 
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.slots.capacity() * size_of::<Slot>()
+    }
+
     fn home(&self, hash: u32) -> usize {
         (hash >> (u32::BITS - self.capacity_bits)) as usize
     }

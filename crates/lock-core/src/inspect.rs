@@ -94,7 +94,7 @@ impl LockTable {
     /// Visits up to `count_max` keys that begin with `prefix`, in no particular order, and passes
     /// over 16 times as many others. Begins at `place`, which is 0 at first, and returns the place
     /// for the next call, or `None` at the end. A key that is in use all the time is visited
-    /// exactly once.
+    /// exactly once, unless the table shrinks between the calls.
     pub fn visit_keys(
         &self,
         prefix: &[u8],

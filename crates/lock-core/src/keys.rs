@@ -77,6 +77,11 @@ impl Keys {
         self.index.count()
     }
 
+    pub(crate) fn size_bytes(&self) -> usize {
+        let names: usize = self.size_classes.iter().map(|class| class.bytes.capacity()).sum();
+        names + self.entries.capacity() * size_of::<Entry>() + self.index.size_bytes()
+    }
+
     /// Returns how many more keys fit, whatever their size. Allocates at most `bytes_left` if those
     /// are fewer than `count`.
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
@@ -100,6 +105,10 @@ impl Keys {
             (class.bytes.len() / step - class.free_count as usize) * (1 + step)
         });
         sizes.sum()
+    }
+
+    pub(crate) fn hash_seed(&self) -> [u8; 16] {
+        self.hasher.key()
     }
 
     pub(crate) fn hash(&self, key: &[u8]) -> u32 {

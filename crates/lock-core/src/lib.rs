@@ -40,6 +40,7 @@ mod restore;
 mod room;
 mod save;
 mod sessions;
+mod shrink;
 mod snapshot;
 mod table;
 mod time;

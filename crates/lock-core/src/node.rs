@@ -105,7 +105,7 @@ impl Node {
     }
 }
 
-/// The pool of nodes. Memory is reused but never returned.
+/// The pool of nodes. It only grows.
 ///
 /// The `slab` crate made commands 8 % slower (bench `apply`): it checks on every access whether the
 /// entry is in use, which the rings guarantee here.
@@ -129,6 +129,10 @@ impl Nodes {
     /// Returns the most nodes ever in use at once. Indices are below it.
     pub(crate) fn slot_count(&self) -> u32 {
         self.slots.len() as u32
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.slots.capacity() * size_of::<Node>()
     }
 
     /// Returns how many more nodes fit. Allocates at most `bytes_left` if those are fewer than

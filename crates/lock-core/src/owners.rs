@@ -41,6 +41,10 @@ impl Owners {
         self.buckets = vec![NIL; count.max(BUCKET_COUNT_MIN)];
     }
 
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.buckets.capacity() * size_of::<u32>()
+    }
+
     /// Returns how many more members can be added. Allocates at most `bytes_left` if those are
     /// fewer than `count`.
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {

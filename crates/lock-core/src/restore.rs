@@ -161,8 +161,16 @@ impl Restoration {
         index: u32,
         nanoseconds: u64,
     ) -> Result<(), SnapshotFault> {
-        let LockTable { timers, nodes, clock, .. } = &mut self.table;
-        let deadline = clock.after(Duration::from_nanos(nanoseconds));
+        self.set_deadline(index, self.table.clock.after(Duration::from_nanos(nanoseconds)))
+    }
+
+    /// The same with a time, which may have passed.
+    pub(crate) fn set_deadline(
+        &mut self,
+        index: u32,
+        deadline: Instant,
+    ) -> Result<(), SnapshotFault> {
+        let LockTable { timers, nodes, .. } = &mut self.table;
         let is_possible = timers.shorten_last(nodes, index, deadline);
         if is_possible { Ok(()) } else { Err(SnapshotFault::OutOfRange) }
     }

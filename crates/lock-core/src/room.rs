@@ -20,7 +20,7 @@ impl LockTable {
     /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
     ///
     /// Replicas must all refuse the same requests, so a replicated table has no such limit. There,
-    /// the leader calls [`LockTable::reserve`] before it proposes a request.
+    /// the leader checks the memory of all nodes before it proposes a request.
     #[inline]
     pub fn set_memory_left(&mut self, bytes: usize) {
         self.memory_left = Some(bytes);

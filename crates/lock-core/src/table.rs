@@ -16,8 +16,8 @@ use crate::timers::Timers;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
 ///
-/// Memory grows with the number of requests. It is reused but never returned, so a steady load does
-/// not allocate. [`LockTable::set_memory_left`] limits it.
+/// Memory grows with the number of requests. It is reused, so a steady load does not allocate.
+/// [`LockTable::set_memory_left`] limits it, and [`LockTable::shrink`] gives it back.
 #[derive(Debug)]
 pub struct LockTable {
     pub(crate) limits: TableLimits,

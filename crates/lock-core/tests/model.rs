@@ -57,6 +57,8 @@ enum Op {
     },
     /// Replaces a replica by one decoded from its snapshot.
     Restore,
+    /// Shrinks all tables but one.
+    Shrink,
     Slice {
         node_count_max: u32,
     },
@@ -121,6 +123,7 @@ fn any_op() -> impl Strategy<Value = Op> {
         3 => any::<usize>().prop_map(|waiter| Op::TimeOut { waiter }),
         2 => limits.prop_map(|limits| Op::Configure { limits }),
         2 => Just(Op::Restore),
+        3 => Just(Op::Shrink),
         4 => (1..300_usize).prop_map(|piece_size| Op::Reload { piece_size }),
         1 => Just(Op::Clear),
         1 => prop_oneof![9 => 0..5_u64, 1 => Just(u64::MAX)].prop_map(|by| Op::RaiseFloor { by }),
@@ -209,6 +212,11 @@ impl Harness {
             Op::Release { grant, token_offset, keys } => self.release(*grant, *token_offset, keys),
             Op::Reload { piece_size } => self.reload(*piece_size),
             Op::Restore => self.restore(),
+            Op::Shrink => {
+                self.single.shrink();
+                self.replicas[0].shrink();
+                self.model.requests.iter_mut().for_each(|request| request.is_polled = false);
+            }
             Op::Slice { node_count_max } => self.slice(*node_count_max),
             Op::TimeOut { waiter } => {
                 let arrivals: Vec<u64> =

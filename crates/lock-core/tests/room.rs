@@ -54,3 +54,37 @@ fn a_full_table_takes_as_many_requests_as_it_has_ended() {
     assert!(acquire(&mut table, count));
     table.check_invariants();
 }
+
+/// A table that was filled, and of which every `step`th grant is left.
+fn thinned_out(step: u64) -> LockTable {
+    let mut table = LockTable::new([1; 16], LIMITS);
+    table.set_memory_left(SIZE_BYTES_MAX);
+    let count = (0..).take_while(|number| acquire(&mut table, *number)).count() as u64;
+    for number in (0..count).filter(|number| number % step != 0) {
+        table.apply(Command::Withdraw { owner: owner(0), target: owner(number) }, NOW, &mut |_| {});
+    }
+    table
+}
+
+#[test]
+fn a_sparse_table_gives_its_memory_back_and_keeps_its_limit() {
+    let mut table = thinned_out(100);
+    let digest = table.digest();
+    assert!(table.size_bytes() > SIZE_BYTES_MAX * 3 / 4, "{}", table.size_bytes());
+    table.set_memory_left(0);
+    table.shrink_if_sparse(0);
+    assert!(table.size_bytes() < SIZE_BYTES_MAX / 20, "{}", table.size_bytes());
+    assert_eq!(table.digest(), digest);
+    table.check_invariants();
+    assert!(!(1_000_000..1_001_000).all(|number| acquire(&mut table, number)));
+}
+
+#[test]
+fn a_table_keeps_its_memory_if_it_uses_much_of_it_or_more_is_left() {
+    for (step, bytes_left) in [(4, 0), (100, 2 * SIZE_BYTES_MAX)] {
+        let mut table = thinned_out(step);
+        let size_bytes = table.size_bytes();
+        table.shrink_if_sparse(bytes_left);
+        assert_eq!(table.size_bytes(), size_bytes, "every {step}th grant");
+    }
+}

@@ -254,8 +254,8 @@ pub const ORPHAN_COUNT_MAX: usize = 65_536;
 pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
 /// Memory that a further key takes at most, with the longest name and a share of what grows.
 pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
-/// A cluster admits so many keys whatever memory its nodes report. A node keeps the memory of locks
-/// that have ended, so it may report none although it has no locks.
+/// A cluster admits so many keys whatever memory its nodes report. Connections and the log take
+/// memory too, so a node may report none although it has no locks.
 pub const KEY_COUNT_ALWAYS: usize = 256;
 /// Memory that a lock takes in a snapshot while that is being made.
 pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;

@@ -471,6 +471,11 @@ impl Locks for Replicated {
         self.capacity.own_bytes = bytes;
     }
 
+    fn shrink(&mut self, bytes_left: usize) {
+        self.set_memory_left(bytes_left);
+        self.replica.table.shrink_if_sparse(self.own_room_bytes());
+    }
+
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let is_full = self.pending_size_bytes >= PENDING_SIZE_BYTES_MAX;
         if is_full || self.hand_over != HandOver::Inactive || !self.is_up_to_date() {

@@ -131,6 +131,10 @@ impl Locks for Local {
         self.table.set_memory_left(bytes);
     }
 
+    fn shrink(&mut self, bytes_left: usize) {
+        self.table.shrink_if_sparse(bytes_left);
+    }
+
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
         // Only a grant needs the disk.

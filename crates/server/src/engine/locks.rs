@@ -32,6 +32,9 @@ pub(crate) trait Locks {
     /// Notes how much more memory the locks may take.
     fn set_memory_left(&mut self, _bytes: usize) {}
 
+    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
+    fn shrink(&mut self, bytes_left: usize);
+
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 
     /// Executes a request. The reply goes to `current`, or later to its session.

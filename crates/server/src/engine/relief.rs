@@ -15,6 +15,11 @@ impl<L: Locks> Engine<L> {
         self.locks.set_memory_left(bytes);
     }
 
+    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
+    pub fn shrink(&mut self, bytes_left: usize) {
+        self.locks.shrink(bytes_left);
+    }
+
     /// Notes whether the session's connection has received a large part of a TLS record. The frames
     /// in it have begun, so the rest has to arrive in time.
     pub fn set_large_part(&mut self, session: SessionId, has_large_part: bool, now: Instant) {

@@ -57,9 +57,11 @@ pub(crate) fn measure() {
     }
 }
 
-/// Measures again and again, more often while memory is short.
-pub(crate) async fn watch() {
+/// Measures again and again, more often while memory is short. `shrink` frees what the locks do
+/// not need.
+pub(crate) async fn watch(shrink: impl Fn()) {
     loop {
+        shrink();
         measure();
         if excess_bytes() > 0 {
             return_freed_memory();

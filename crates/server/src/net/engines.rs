@@ -50,6 +50,10 @@ impl Engines {
         either!(self, engine => engine.set_memory_left(bytes));
     }
 
+    pub(crate) fn shrink(&mut self, bytes_left: usize) {
+        either!(self, engine => engine.shrink(bytes_left));
+    }
+
     pub(crate) fn relieve(&mut self, excess_bytes: usize, now: Instant) {
         either!(self, engine => engine.relieve(excess_bytes, now));
     }

@@ -232,7 +232,8 @@ impl Server {
         drop(open);
         workers.spawn(run_timers(Arc::clone(&shared)));
         workers.spawn(report_active(Arc::clone(&shared)));
-        workers.spawn(memory::watch());
+        let locks = Arc::clone(&shared);
+        workers.spawn(memory::watch(move || locks.shrink()));
         if let Some(admin) = admin {
             workers.spawn(admin.serve(Arc::clone(&shared), reload.status()));
         }

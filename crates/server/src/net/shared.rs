@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) snapshots_ready: tokio::sync::Notify,
     /// Notified when a cluster node has to exit.
     pub(crate) exit: tokio::sync::Notify,
+    /// Held for reading while the locks are listed in pieces. They must keep their places so long.
+    pub(crate) places: tokio::sync::RwLock<()>,
 }
 
 struct State {
@@ -95,6 +97,7 @@ impl Shared {
             peers: Default::default(),
             snapshots_ready: tokio::sync::Notify::new(),
             exit: tokio::sync::Notify::new(),
+            places: tokio::sync::RwLock::new(()),
         }
     }
 
@@ -229,6 +232,13 @@ impl Shared {
     fn handle_due(&self, state: &mut State, now: Instant) {
         if state.handle_timeouts(now) >= SOCKET_DELAY_TIME_MIN {
             self.delay_count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Gives back the memory of locks that have ended, if memory is short.
+    pub(crate) fn shrink(&self) {
+        if let Ok(_places) = self.places.try_write() {
+            self.change(|state, _| state.engine.shrink(memory::left_for_locks_bytes()));
         }
     }
 

@@ -23,6 +23,8 @@ const BATCH_SIZE_BYTES: usize = 16 * 1024;
 const OPEN_COUNT_PER_TURN_MAX: usize = 200;
 /// Pause after all clients have had their turn.
 const PAUSE: Duration = Duration::from_millis(1);
+/// Time for all nodes to give back the memory of ended locks, and to report that.
+const SHRINK_TIME: Duration = Duration::from_secs(2);
 
 struct Load {
     name: &'static str,
@@ -128,9 +130,12 @@ pub(super) fn hostile(server: &Path, plan: Plan) -> Result<String, String> {
 /// Checks that the cluster serves again. Returns the number of keys that it grants.
 fn fill_afterwards(cluster: &Cluster, plan: Plan) -> Result<u64, String> {
     // Most leases of the last load end in this time.
-    sleep(plan.attack * 2);
+    sleep(plan.attack * 2 + SHRINK_TIME);
     cluster.acquire("afterwards", 1)?;
     let key_count = fill(cluster)?;
+    if key_count < plan.small_key_count_min / 2 {
+        return Err(format!("only {key_count} keys were granted after the attacks"));
+    }
     cluster.wait_for_same_state().map(|()| key_count)
 }
 

@@ -107,6 +107,7 @@ fn knows_locks(shared: &Shared) -> bool {
 }
 
 async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io::Result<()> {
+    let _places = shared.places.read().await;
     let mut place = Some(0);
     while let Some(from) = place {
         let mut lines = Vec::new();
@@ -125,6 +126,7 @@ async fn send_queue(stream: &mut UnixStream, shared: &Shared, key: &str) -> io::
         table.key_state(key.as_bytes(), now).map(|state| key_line(&state, clients))
     });
     send(stream, first.as_slice()).await?;
+    let _places = shared.places.read().await;
     let mut place = Some(QueuePlace::default());
     while let Some(from) = place {
         let mut lines = Vec::new();

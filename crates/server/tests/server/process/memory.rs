@@ -11,7 +11,7 @@ use std::net::TcpStream;
 use ticketing_server::limits::{
     HANDSHAKE_TIME_MAX, MEMORY_PAUSE, MEMORY_PAUSE_MIN, STRANGER_INPUT_SIZE_BYTES_MAX,
 };
-use ticketing_wire_codec::{Reply, ReplyRules, VERDICT_ACCEPTED};
+use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED};
 
 const MEGABYTE: u64 = 1_000_000;
 
@@ -128,20 +128,22 @@ fn memory_of_released_keys_is_reused() {
     assert!(resident[0] < count * 200 + 20 * MEGABYTE, "{resident:?}");
 }
 
-/// Acquires keys until the server has no memory for more. Returns their number.
-fn fill(client: &mut Client) -> usize {
-    let mut count = 0;
-    for batch in 0.. {
-        let key = |number: u64| format!("batch-{batch}-key-{number:016}");
-        client.send(&(1..=1_000).flat_map(|n| acquire(n, 0, 250, &key(n))).collect::<Vec<_>>());
-        let is_granted = |_: &u32| matches!(client.receive(), Reply::Granted { .. });
-        let granted = (0..1_000).filter(is_granted).count();
-        count += granted;
-        if granted == 0 {
-            break;
-        }
-    }
-    count
+/// Tries each key once. Returns the grants.
+fn try_all(client: &mut Client, keys: Vec<String>) -> Vec<(String, Token)> {
+    let frames = (1..).zip(&keys).flat_map(|(id, key)| acquire(id, 0, 250, key));
+    client.send(&frames.collect::<Vec<_>>());
+    let grant = |key| match client.receive() {
+        Reply::Granted { token, .. } => Some((key, token)),
+        _ => None,
+    };
+    keys.into_iter().filter_map(grant).collect()
+}
+
+/// Acquires keys until the server has no memory for more. Returns the grants.
+fn fill(client: &mut Client) -> Vec<(String, Token)> {
+    let keys = |batch| (1..=1_000).map(|n| format!("batch-{batch}-key-{n:016}")).collect();
+    let batches = (0..).map(|batch: u32| try_all(client, keys(batch)));
+    batches.take_while(|grants| !grants.is_empty()).flatten().collect()
 }
 
 /// Starts a server with a certificate, little memory and as many keys as that holds.
@@ -243,7 +245,7 @@ fn a_server_without_memory_refuses_keys_and_goes_on() {
     // Keys of the same size as the others share their memory.
     let keys = ["batch-00-key-0000000000000001", "batch-00-key-0000000000000002"];
     let tokens = [(1, keys[0]), (2, keys[1])].map(|(id, key)| friend.take(id, key, 250));
-    let count = fill(&mut Client::open(server.address()));
+    let count = fill(&mut Client::open(server.address())).len();
     assert!(count > 50_000, "{count} keys");
     let resident = server.resident_bytes();
     assert!(resident < 32 * MEGABYTE, "{resident} bytes");
@@ -254,5 +256,29 @@ fn a_server_without_memory_refuses_keys_and_goes_on() {
         assert!(matches!(friend.receive(), Reply::Released { .. }));
     }
     Client::open(server.address()).take(1, "k", 60);
+    server.stop();
+}
+
+#[test]
+fn the_memory_of_short_keys_that_were_released_serves_long_ones() {
+    let server = Server::start(&["--memory-limit", "32M"]);
+    let mut client = Client::open(server.address());
+    let kept = client.take(1, "kept", 250);
+    let short = fill(&mut client);
+    let full = server.resident_bytes();
+    for grants in short.chunks(1_000) {
+        let frames = (1..).zip(grants).flat_map(|(id, (key, token))| release(id, *token, key));
+        client.send(&frames.collect::<Vec<_>>());
+        for _ in grants {
+            assert!(matches!(client.receive(), Reply::Released { .. }));
+        }
+    }
+    eventually("the memory is given back", || server.resident_bytes() < full - 5 * MEGABYTE);
+    for batch in 0..20 {
+        let keys = (0..1_000).map(|number| format!("{batch:064}{number:064}"));
+        assert_eq!(try_all(&mut client, keys.collect()).len(), 1_000, "batch {batch}");
+    }
+    client.send(&release(1, kept, "kept"));
+    assert!(matches!(client.receive(), Reply::Released { .. }));
     server.stop();
 }
