@@ -32,9 +32,9 @@ var (
 	// is not held.
 	ErrUnauthorized = errors.New("ticketing: the server refused the token, or its cluster has another fingerprint; " +
 		"check the client's token and fingerprint")
-	// ErrNoLeader: no server grants locks: the cluster has no leader, or a restarted single server
+	// ErrNoLeader: no server grants locks: the cluster has no leader, or after a crash the service
 	// waits for old leases to end. The lock is not held.
-	ErrNoLeader = errors.New("ticketing: no server grants locks now: a restarted single server waits for old leases " +
+	ErrNoLeader = errors.New("ticketing: no server grants locks now: after a crash the service waits for old leases " +
 		"to end, a cluster needs a majority of its nodes; wait longer or try again")
 	// ErrRejected: the server refused the request's values and changed nothing. The error is a
 	// *RejectedError.

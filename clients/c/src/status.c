@@ -20,7 +20,7 @@ static const struct {
     [TICKETING_ERROR_UNAUTHORIZED] = {"Unauthorized", "the server refused the token, or its cluster has another "
                                                       "fingerprint; check the client's token and fingerprint"},
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
-                                   "no server grants locks now: a restarted single server waits for old leases to end, "
+                                   "no server grants locks now: after a crash the service waits for old leases to end, "
                                    "a cluster needs a majority of its nodes; wait longer or try again"},
     [TICKETING_ERROR_REJECTED] =
         {"Rejected",

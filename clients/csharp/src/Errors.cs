@@ -27,7 +27,7 @@ namespace Ticketing
         LeaseEnded,
 
         /// <summary>
-        /// No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for
+        /// No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for
         /// old leases to end. The lock is not held.
         /// </summary>
         NoLeader,
@@ -138,7 +138,7 @@ namespace Ticketing
     }
 
     /// <summary>
-    /// No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old
+    /// No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old
     /// leases to end. The lock is not held.
     /// </summary>
     public sealed class NoLeaderException : TicketingException
@@ -146,7 +146,7 @@ namespace Ticketing
         internal NoLeaderException()
             : base(
                 ErrorCode.NoLeader,
-                "no server grants locks now: a restarted single server waits for old leases to end, "
+                "no server grants locks now: after a crash the service waits for old leases to end, "
                 + "a cluster needs a majority of its nodes; wait longer or try again")
         {
         }

@@ -91,7 +91,7 @@ export class UnauthorizedError extends TicketingError {
 }
 
 /**
- * No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old leases
+ * No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old leases
  * to end. The lock is not held.
  */
 export class NoLeaderError extends TicketingError {
@@ -99,7 +99,7 @@ export class NoLeaderError extends TicketingError {
 
   constructor() {
     super(
-      "no server grants locks now: a restarted single server waits for old leases to end, " +
+      "no server grants locks now: after a crash the service waits for old leases to end, " +
         "a cluster needs a majority of its nodes; wait longer or try again",
     );
   }

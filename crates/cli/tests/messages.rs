@@ -101,7 +101,7 @@ async fn the_token_is_wrong() {
 #[tokio::test]
 async fn a_restarted_server_waits_for_old_leases() {
     let server = Server::start(refuse).await;
-    let waiting = "69: ticketing: no server grants locks now: a restarted single server waits for \
+    let waiting = "69: ticketing: no server grants locks now: after a crash the service waits for \
                    old leases to end, a cluster needs a majority of its nodes; wait longer or try \
                    again";
     fails(server.address, &[], &[], waiting).await;

@@ -44,7 +44,7 @@ pub enum Error {
     ///
     /// The lock is not held. Another client may have held it meanwhile.
     LeaseEnded,
-    /// No server grants locks: the cluster has no leader, or a restarted single server still waits
+    /// No server grants locks: the cluster has no leader, or after a crash the service still waits
     /// for old leases to end.
     ///
     /// The lock is not held, and this request will not be granted later.
@@ -124,7 +124,7 @@ impl fmt::Display for Error {
                  meanwhile; ask for a longer lease"
             }
             Self::NoLeader => {
-                "no server grants locks now: a restarted single server waits for old leases to \
+                "no server grants locks now: after a crash the service waits for old leases to \
                  end, a cluster needs a majority of its nodes; wait longer or try again"
             }
             Self::NotConnected { reason } => {

@@ -47,7 +47,7 @@ typedef enum ticketing_status {
     /* The server refused the token, or its cluster has another fingerprint. The lock is not held. */
     TICKETING_ERROR_UNAUTHORIZED = 8,
     /*
-     * No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old
+     * No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old
      * leases to end. The lock is not held.
      */
     TICKETING_ERROR_NO_LEADER = 9,

@@ -64,7 +64,7 @@ TICKETING_DEFINE_ERROR(Busy);
 TICKETING_DEFINE_ERROR(NotConnected);
 // The server refused the token, or its cluster has another fingerprint. The lock is not held.
 TICKETING_DEFINE_ERROR(Unauthorized);
-// No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old
+// No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old
 // leases to end. The lock is not held.
 TICKETING_DEFINE_ERROR(NoLeader);
 // The server refused the request's values and changed nothing.

@@ -77,11 +77,11 @@ class UnauthorizedError(TicketingError):
 class NoLeaderError(TicketingError):
     """No server granted locks within the wait. The lock is not held.
 
-    The cluster had no leader, or a restarted single server waited for old leases to end.
+    The cluster had no leader, or after a crash the service waited for old leases to end.
     """
 
     _message = (
-        "no server grants locks now: a restarted single server waits for old leases to end, a "
+        "no server grants locks now: after a crash the service waits for old leases to end, a "
         "cluster needs a majority of its nodes; wait longer or try again"
     )
 

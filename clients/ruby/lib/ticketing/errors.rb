@@ -48,10 +48,10 @@ module Ticketing
     def initialize(message = MESSAGE) = super
   end
 
-  # No server grants locks: the cluster has no leader, or a restarted single server waits for old
+  # No server grants locks: the cluster has no leader, or after a crash the service waits for old
   # leases to end. The lock is not held.
   class NoLeaderError < Error
-    MESSAGE = "no server grants locks now: a restarted single server waits for old leases to end, " \
+    MESSAGE = "no server grants locks now: after a crash the service waits for old leases to end, " \
               "a cluster needs a majority of its nodes; wait longer or try again"
     private_constant :MESSAGE
 

@@ -25,7 +25,7 @@ public enum ErrorCode {
      */
     LEASE_ENDED("LeaseEnded"),
     /**
-     * No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old
+     * No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old
      * leases to end. The lock is not held.
      */
     NO_LEADER("NoLeader"),

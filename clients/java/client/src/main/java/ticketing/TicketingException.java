@@ -126,7 +126,7 @@ public abstract sealed class TicketingException extends RuntimeException {
     }
 
     /**
-     * No server granted locks within the wait: the cluster had no leader, or a restarted single server waited for old
+     * No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for old
      * leases to end. The lock is not held.
      */
     public static final class NoLeader extends TicketingException {
@@ -135,7 +135,7 @@ public abstract sealed class TicketingException extends RuntimeException {
         NoLeader() {
             super(
                     ErrorCode.NO_LEADER,
-                    "no server grants locks now: a restarted single server waits for old leases to end, "
+                    "no server grants locks now: after a crash the service waits for old leases to end, "
                             + "a cluster needs a majority of its nodes; wait longer or try again",
                     null);
         }
