@@ -1,4 +1,4 @@
-//! The names and the end of a certificate.
+//! The names, the start and the end of a certificate.
 
 use crate::calendar::{DAY_SECONDS, date};
 use crate::limits::CERTIFICATE_NOTICE_DAYS;
@@ -14,6 +14,8 @@ const NO_NAME: &str = "no-name.invalid";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Certificate {
     names: Vec<String>,
+    /// When the last certificate of its chain begins.
+    start_unix_seconds: u64,
     /// When the first certificate of its chain ends. From then on, others may refuse it.
     pub(super) end_unix_seconds: u64,
 }
@@ -26,16 +28,20 @@ impl Certificate {
     pub(crate) fn read(chain: &[CertificateDer<'_>]) -> Result<Self, Error> {
         let (first, others) = chain.split_first().ok_or(Error::BadDer)?;
         let first = EndEntityCert::try_from(first)?;
-        let others =
-            others.iter().filter_map(|other| end(&EndEntityCert::try_from(other).ok()?).ok());
-        let end_unix_seconds = others.fold(end(&first)?, u64::min);
-        Ok(Self { names: names(&first)?, end_unix_seconds })
+        let others: Vec<_> =
+            others.iter().filter_map(|other| EndEntityCert::try_from(other).ok()).collect();
+        let ends = others.iter().filter_map(|other| end(other).ok());
+        Ok(Self {
+            names: names(&first)?,
+            start_unix_seconds: others.iter().map(start).fold(start(&first), u64::max),
+            end_unix_seconds: ends.fold(end(&first)?, u64::min),
+        })
     }
 
     /// A certificate without names.
     #[cfg(test)]
-    pub(super) fn ending(end_unix_seconds: u64) -> Self {
-        Self { names: Vec::new(), end_unix_seconds }
+    pub(super) fn lasting(start_unix_seconds: u64, end_unix_seconds: u64) -> Self {
+        Self { names: Vec::new(), start_unix_seconds, end_unix_seconds }
     }
 
     /// Whole days until the end, rounded up. 0 after the end.
@@ -46,6 +52,17 @@ impl Certificate {
     /// Whether the certificate has ended.
     pub(crate) fn has_ended(&self, now_unix_seconds: u64) -> bool {
         self.days_left(now_unix_seconds) == 0
+    }
+
+    /// Why others refuse the certificate at this time, if they do.
+    pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        if self.has_ended(now_unix_seconds) {
+            Some("the certificate has ended, and others refuse it; replace its files")
+        } else if now_unix_seconds < self.start_unix_seconds {
+            Some("the certificate is not valid yet, and others refuse it; wait, or check the clock")
+        } else {
+            None
+        }
     }
 
     /// How many notices of its end are due by now. Each is given once.
@@ -62,8 +79,18 @@ impl Certificate {
     }
 }
 
-// The library shows these facts only in the errors of its checks, so both functions make a check
+// The library shows these facts only in the errors of its checks, so these functions make a check
 // that fails. In return, the dates and names are read by the code that judges those of peers.
+
+/// When the certificate begins, in Unix seconds.
+fn start(certificate: &EndEntityCert<'_>) -> u64 {
+    let always = UnixTime::since_unix_epoch(Duration::ZERO);
+    let usage = KeyUsage::server_auth();
+    match certificate.verify_for_usage(&[], &[], &[], always, usage, None, None) {
+        Err(Error::CertNotValidYet { not_before, .. }) => not_before.as_secs(),
+        _ => 0,
+    }
+}
 
 /// When the certificate ends, in Unix seconds.
 fn end(certificate: &EndEntityCert<'_>) -> Result<u64, Error> {
@@ -102,6 +129,7 @@ mod tests {
     fn certificate(names: &[&str], year: i32, month: u8) -> CertificateDer<'static> {
         let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
         let mut params = CertificateParams::new(names).expect("names");
+        params.not_before = date_time_ymd(year - 1, month, 1);
         params.not_after = date_time_ymd(year, month, 1);
         let key = KeyPair::generate().expect("a key");
         params.self_signed(&key).expect("a certificate").der().clone()
@@ -117,6 +145,9 @@ mod tests {
             "ends=2030-03-01 days_left=2 names=a.example,*.b.example,192.0.2.1,2001:db8::1"
         );
         assert!(read.describe(END).to_string().starts_with("ended=2030-03-01 days_left=0 "));
+        let start = END - 365 * DAY_SECONDS;
+        let is_refused = [start - 1, start, END - 1, END].map(|now| read.fault(now).is_some());
+        assert_eq!(is_refused, [true, false, false, true]);
         let longer = [certificate(&["a"], 2031, 1), certificate(&["authority"], 2030, 3)];
         assert_eq!(Certificate::read(&longer).expect("certificates").end_unix_seconds, END);
         assert!(Certificate::read(&[b"junk".to_vec().into()]).is_err());
@@ -124,7 +155,7 @@ mod tests {
 
     #[test]
     fn the_end_is_announced_30_7_and_1_days_before_and_when_it_has_come() {
-        let certificate = Certificate::ending(END);
+        let certificate = Certificate::lasting(0, END);
         let notices = |days_before: u64| certificate.notice_count(END - days_before * DAY_SECONDS);
         assert_eq!([31, 30, 8, 7, 2, 1].map(notices), [0, 1, 1, 2, 2, 3]);
         assert_eq!(certificate.notice_count(END - 1), 3);

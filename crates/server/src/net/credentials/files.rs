@@ -37,6 +37,15 @@ pub(crate) enum Facts {
     Tokens(usize),
 }
 
+impl Facts {
+    fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        match self {
+            Self::Certificate(certificate) => certificate.fault(now_unix_seconds),
+            Self::Tokens(_) => None,
+        }
+    }
+}
+
 /// Makes a value of files, in the order of their paths.
 type Make<T> = fn(&[ReadFile]) -> Result<Made<T>, CredentialError>;
 
@@ -75,7 +84,7 @@ impl Files {
             is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
             make,
             current: Arc::clone(&current),
-            last_used: hash,
+            last_used: Some(hash),
             last_seen: hash,
             condition: Condition { setting, facts, fault: None, notice_count: 0 },
         }));
@@ -97,7 +106,7 @@ impl Files {
     /// certificates that end soon.
     pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
         for watched in &mut self.0 {
-            if watched.check(occasion) {
+            if watched.check(occasion, now_unix_seconds) {
                 watched.condition().announce(now_unix_seconds);
             } else {
                 watched.condition().announce_end(now_unix_seconds);
@@ -129,7 +138,7 @@ impl Files {
 /// The files of one setting, whatever is made of them.
 trait Watch: Send {
     /// Returns whether the value was replaced.
-    fn check(&mut self, occasion: Occasion) -> bool;
+    fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool;
     fn condition(&mut self) -> &mut Condition;
 }
 
@@ -139,8 +148,8 @@ struct Watched<T> {
     is_pipe: bool,
     make: Make<T>,
     current: Arc<Current<T>>,
-    /// Hash of the content that was last made into a value, or could not be.
-    last_used: blake3::Hash,
+    /// Hash of the content that was last made into a value, or can never be.
+    last_used: Option<blake3::Hash>,
     /// Hash of the content at the last check.
     last_seen: blake3::Hash,
     condition: Condition,
@@ -157,7 +166,7 @@ struct Condition {
 }
 
 impl<T: Send + Sync> Watch for Watched<T> {
-    fn check(&mut self, occasion: Occasion) -> bool {
+    fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool {
         if self.is_pipe {
             if occasion == Occasion::Request {
                 info!("{}: a pipe, so it is not read again", self.condition.setting);
@@ -168,23 +177,34 @@ impl<T: Send + Sync> Watch for Watched<T> {
         let files: Vec<_> = files.collect();
         let hash = hash(&files);
         let is_settled = mem::replace(&mut self.last_seen, hash) == hash;
-        if occasion == Occasion::Routine && (hash == self.last_used || !is_settled) {
+        if occasion == Occasion::Routine && (Some(hash) == self.last_used || !is_settled) {
             return false;
         }
-        self.last_used = hash;
-        match (self.make)(&files) {
+        self.last_used = Some(hash);
+        let setting = self.condition.setting;
+        let is_usable = self.condition.facts.fault(now_unix_seconds).is_none();
+        let fault = match (self.make)(&files) {
             Ok(Made { value, facts }) => {
-                self.current.set(value);
-                let setting = self.condition.setting;
-                self.condition = Condition { setting, facts, fault: None, notice_count: 0 };
-                true
+                match facts.fault(now_unix_seconds).filter(|_| is_usable) {
+                    None => {
+                        self.current.set(value);
+                        self.condition = Condition { setting, facts, fault: None, notice_count: 0 };
+                        return true;
+                    }
+                    Some(fault) => {
+                        // Its time may come, so the next check tries again.
+                        self.last_used = None;
+                        format!("{setting}: {}: {fault}", self.paths[0].display())
+                    }
+                }
             }
-            Err(error) => {
-                error!("{error}. What was read before stays in force");
-                self.condition.fault = Some(error.to_string());
-                false
-            }
+            Err(error) => error.to_string(),
+        };
+        if occasion == Occasion::Request || self.condition.fault.as_ref() != Some(&fault) {
+            error!("{fault}. What was read before stays in force");
         }
+        self.condition.fault = Some(fault);
+        false
     }
 
     fn condition(&mut self) -> &mut Condition {
@@ -199,12 +219,8 @@ impl Condition {
         if let Some(fault) = &self.fault {
             text += &format!("fault {fault}\n");
         }
-        if matches!(&self.facts, Facts::Certificate(facts) if facts.has_ended(now_unix_seconds)) {
-            let setting = self.setting;
-            text += &format!(
-                "fault {setting}: the certificate has ended, and others refuse it; replace its \
-                 files\n"
-            );
+        if let Some(fault) = self.facts.fault(now_unix_seconds) {
+            text += &format!("fault {}: {fault}\n", self.setting);
         }
         text
     }
@@ -381,12 +397,36 @@ mod tests {
     }
 
     #[test]
+    fn a_valid_certificate_is_replaced_only_by_one_whose_time_has_come() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let write = |start: u8, end: u8| fs::write(&file, [start, end]).expect("written");
+        let make: Make<u8> = |files| {
+            let Ok(&[start, end]) = files[0].content.as_deref() else { panic!("as written") };
+            let facts = Facts::Certificate(Certificate::lasting(start.into(), end.into()));
+            Ok(Made { value: end, facts })
+        };
+        write(0, 100);
+        let mut files = Files::default();
+        let current = files.open("SETTING", &[file.path()], make).expect("read");
+        let mut check = |occasion, now| {
+            files.check(occasion, now);
+            (*current.get(), files.describe(now).contains("\nfault "))
+        };
+        write(0, 9);
+        assert_eq!(check(Request, 10), (100, true), "it has ended");
+        write(20, 200);
+        assert_eq!(check(Request, 10), (100, true));
+        assert_eq!(check(Routine, 19), (100, true));
+        assert_eq!(check(Routine, 20), (200, false));
+    }
+
+    #[test]
     fn each_notice_of_a_certificates_end_is_given_once() {
         const DAY_SECONDS: u64 = 24 * 60 * 60;
         let end = 40 * DAY_SECONDS;
         let mut condition = Condition {
             setting: "SETTING",
-            facts: Facts::Certificate(Certificate::ending(end)),
+            facts: Facts::Certificate(Certificate::lasting(0, end)),
             fault: None,
             notice_count: 0,
         };
