@@ -98,6 +98,14 @@ impl Keys {
         room
     }
 
+    /// Frees the room for all but `count` further keys of each size.
+    pub(crate) fn keep_room(&mut self, count: usize) {
+        self.entries.shrink_to(self.entries.len() + count);
+        for (class, step) in self.size_classes.iter_mut().zip((1..).map(|n| n * SIZE_STEP_BYTES)) {
+            class.bytes.shrink_to(class.bytes.len() + count * step);
+        }
+    }
+
     /// Returns an upper bound of the size of all keys, each with a byte for its length.
     pub(crate) fn encoded_size_max(&self) -> usize {
         let steps = (1..).map(|n| n * SIZE_STEP_BYTES);

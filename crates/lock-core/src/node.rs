@@ -143,6 +143,11 @@ impl Nodes {
         free_count + make_room(&mut self.slots, more, bytes_left)
     }
 
+    /// Frees the room for all but `count` further slots.
+    pub(crate) fn keep_room(&mut self, count: usize) {
+        self.slots.shrink_to(self.slots.len() + count);
+    }
+
     pub(crate) fn get(&self, index: u32) -> &Node {
         &self.slots[index as usize]
     }

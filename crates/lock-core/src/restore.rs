@@ -130,6 +130,8 @@ impl Restoration {
     /// Adds the next request and returns its index. Its lease or wait starts now.
     pub(crate) fn restore(&mut self, record: &Record<'_>) -> Result<u32, SnapshotFault> {
         let Self { table, header } = self;
+        let restored_count = table.grant_count() + table.waiter_count();
+        table.expected_count = header.grant_count + header.waiter_count - restored_count;
         if table.grant_count() < header.grant_count {
             if record.request.wait_seconds > 0 {
                 return Err(SnapshotFault::Size);
@@ -185,6 +187,7 @@ impl Restoration {
         table.arrival_last = header.arrival_last;
         table.history = History::from_u64(header.history);
         table.limits = header.limits;
+        table.expected_count = usize::MAX;
         let is_grantable = |index: u32| {
             table.nodes.get(index).state == State::Waiting && table.is_grantable(index)
         };

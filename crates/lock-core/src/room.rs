@@ -33,9 +33,16 @@ impl LockTable {
     #[inline]
     pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
         if self.room < key_count {
-            self.make_room(key_count.max(KEY_COUNT_MIN), bytes_left);
+            self.make_room(key_count.max(KEY_COUNT_MIN.min(self.expected_count)), bytes_left);
         }
         self.room >= key_count
+    }
+
+    /// Frees the room at the end of each pool, except that for a few requests.
+    pub fn give_back_room(&mut self) {
+        self.nodes.keep_room(2 * KEY_COUNT_MIN);
+        self.keys.keep_room(KEY_COUNT_MIN);
+        self.room = 0;
     }
 
     /// Takes room for a request, which is made if there is not enough.

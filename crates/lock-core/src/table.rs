@@ -31,6 +31,8 @@ pub struct LockTable {
     pub(crate) holding_count: u32,
     /// The number of keys in further requests that certainly fit into the memory of all pools.
     pub(crate) room: usize,
+    /// The most requests that are still to come. It is known only while the table is restored.
+    pub(crate) expected_count: usize,
     /// How much more memory may be allocated. `None` if the table is replicated.
     pub(crate) memory_left: Option<usize>,
     pub(crate) nodes: Nodes,
@@ -68,6 +70,7 @@ impl LockTable {
             clock: Instant::from_nanos(0),
             holding_count: 0,
             room: 0,
+            expected_count: usize::MAX,
             memory_left: None,
             nodes: Nodes::new(),
             keys: Keys::new(&hash_seed),

@@ -173,6 +173,8 @@ pub const CONNECTION_KERNEL_SIZE_BYTES: usize = 4 * 1024;
 pub const MEMORY_PAUSE: Duration = Duration::from_secs(1);
 /// The same while memory is scarce.
 pub const MEMORY_PAUSE_MIN: Duration = Duration::from_millis(100);
+/// Interval at which the server reads the limits of the system again.
+pub const MEMORY_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 /// Pause after connections were ended to free memory, until they have freed it.
 pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 

@@ -50,7 +50,7 @@ struct GroupFiles {
     limits: &'static [&'static str],
     usage: &'static str,
     /// Memory in `memory.stat` that the kernel frees when it is needed.
-    reclaimable: [&'static str; 2],
+    reclaimable: &'static [&'static str],
 }
 
 const GROUP_VERSIONS: [GroupFiles; 2] = [
@@ -59,14 +59,14 @@ const GROUP_VERSIONS: [GroupFiles; 2] = [
         root: "/sys/fs/cgroup",
         limits: &["memory.max", "memory.high"],
         usage: "memory.current",
-        reclaimable: ["active_file", "inactive_file"],
+        reclaimable: &["active_file", "inactive_file", "slab_reclaimable"],
     },
     GroupFiles {
         controller: "memory",
         root: "/sys/fs/cgroup/memory",
         limits: &["memory.limit_in_bytes"],
         usage: "memory.usage_in_bytes",
-        reclaimable: ["total_active_file", "total_inactive_file"],
+        reclaimable: &["total_active_file", "total_inactive_file"],
     },
 ];
 
@@ -96,6 +96,10 @@ impl Limit {
         limits
     }
 
+    pub(super) fn is_of_system(&self) -> bool {
+        self.source != Source::Setting
+    }
+
     /// How many more bytes the process may use.
     ///
     /// # Errors
@@ -106,10 +110,9 @@ impl Limit {
                 let mut used = number_in(&directory.join(files.usage))?;
                 // Reading the statistics takes longer, so they are read only if they matter.
                 if used > self.size_bytes / 2 {
-                    for name in files.reclaimable {
-                        let size = value_in(&directory.join("memory.stat"), name)?;
-                        used = used.saturating_sub(size);
-                    }
+                    let statistics = fs::read_to_string(directory.join("memory.stat"))?;
+                    let sizes = files.reclaimable.iter().filter_map(|of| value(&statistics, of));
+                    used = used.saturating_sub(sizes.sum());
                 }
                 used + unwritten_bytes()
             }
@@ -176,11 +179,14 @@ fn number_in(file: &Path) -> io::Result<usize> {
     text.trim_end().parse().map_err(|_| unexpected(&text))
 }
 
-/// The number after `name` at the beginning of a line.
 fn value_in(file: &Path, name: &str) -> io::Result<usize> {
     let text = fs::read_to_string(file)?;
-    let value = |line: &str| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok();
-    text.lines().find_map(value).ok_or_else(|| unexpected(&text))
+    value(&text, name).ok_or_else(|| unexpected(&text))
+}
+
+/// The number after `name` at the beginning of a line.
+fn value(text: &str, name: &str) -> Option<usize> {
+    text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
 }
 
 fn unexpected(text: &str) -> io::Error {
@@ -218,8 +224,11 @@ mod tests {
             write(&format!("a/{first}"), "max\n");
             write(&format!("a/b/{first}"), "400\n");
             write(&format!("a/b/{}", version.usage), "300\n");
-            let [active, inactive] = version.reclaimable;
-            write("a/b/memory.stat", &format!("anon 5\n{active} 70\n{inactive} 30\n"));
+            let statistics = match version.controller {
+                "" => "anon 5\ninactive_file 30\nactive_file 50\nslab_reclaimable 20\nslab 25\n",
+                _ => "rss 5\nactive_file 1\ntotal_inactive_file 30\ntotal_active_file 70\n",
+            };
+            write("a/b/memory.stat", statistics);
             let lines = format!("7:cpu,cpuacct:/x\n3:{}:/a/b\n", version.controller);
             let root = &*Box::leak(path.clone().into_boxed_str());
             let files = &*Box::leak(Box::new(GroupFiles { root, ..version }));

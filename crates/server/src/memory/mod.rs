@@ -9,58 +9,67 @@ mod limits;
 mod size;
 
 use crate::limits::{
-    CONNECTION_KERNEL_SIZE_BYTES, MEMORY_ALWAYS_SIZE_BYTES, MEMORY_PAUSE, MEMORY_PAUSE_MIN,
-    MEMORY_RESERVE_DIVISOR, MEMORY_RESERVE_SIZE_BYTES_MAX, PLACE_SIZE_BYTES,
+    CONNECTION_KERNEL_SIZE_BYTES, MEMORY_ALWAYS_SIZE_BYTES, MEMORY_LIMIT_PAUSE, MEMORY_PAUSE,
+    MEMORY_PAUSE_MIN, MEMORY_RESERVE_DIVISOR, MEMORY_RESERVE_SIZE_BYTES_MAX, PLACE_SIZE_BYTES,
     SOCKET_BUFFER_SIZE_BYTES_MAX, SOCKET_BUFFER_SIZE_BYTES_MIN, STRANGERS_RESERVE_DIVISOR,
     UNAUTHENTICATED_PLACE_COUNT_MAX,
 };
 use crate::system::return_freed_memory;
 use counting::allocated_bytes;
 use limits::Limit;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tracing::info;
 
 pub use counting::CountingAllocator;
 pub use size::MemorySize;
 
-/// The limits, once they were read.
-static LIMITS: OnceLock<Limits> = OnceLock::new();
+/// Empty until they are read.
+static LIMITS: Mutex<Vec<Limit>> = Mutex::new(Vec::new());
+/// What the locks leave to everything else. 0 without a limit.
+static RESERVE_BYTES: AtomicUsize = AtomicUsize::new(0);
 /// The number of allocated bytes at which the memory is used up, as of the last measurement.
 static CEILING_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
-
-struct Limits {
-    all: Vec<Limit>,
-    /// What the locks leave to everything else.
-    reserve_bytes: usize,
-}
+/// How many more connections there are than at the last measurement.
+static UNMEASURED_CONNECTION_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// Reads the limits of the system, or uses the operator's instead. Without this call the memory is
 /// not limited.
 pub(crate) fn set_limit(setting: Option<MemorySize>) {
-    let all = setting.map_or_else(Limit::all, |size| vec![Limit::set(size.bytes())]);
+    use_limits(setting.map_or_else(Limit::all, |size| vec![Limit::set(size.bytes())]));
+    measure();
+}
+
+fn use_limits(all: Vec<Limit>) {
     let Some(smallest) = all.iter().min_by_key(|limit| limit.size_bytes) else { return };
-    info!(megabytes = smallest.size_bytes / 1_000_000, set_by = %smallest, "memory limit");
-    let reserve_bytes =
-        (smallest.size_bytes / MEMORY_RESERVE_DIVISOR).min(MEMORY_RESERVE_SIZE_BYTES_MAX);
-    if LIMITS.set(Limits { all, reserve_bytes }).is_ok() {
-        measure();
+    if limit_bytes() != Some(smallest.size_bytes) {
+        info!(megabytes = smallest.size_bytes / 1_000_000, set_by = %smallest, "memory limit");
     }
+    let reserve = (smallest.size_bytes / MEMORY_RESERVE_DIVISOR).min(MEMORY_RESERVE_SIZE_BYTES_MAX);
+    RESERVE_BYTES.store(reserve, Relaxed);
+    *limits() = all;
 }
 
 /// Asks the system how much memory is left.
 pub(crate) fn measure() {
-    let Some(limits) = LIMITS.get() else { return };
-    let allocated = allocated_bytes();
-    if let Some(left) = limits.all.iter().filter_map(|limit| limit.left_bytes().ok()).min() {
-        CEILING_BYTES.store(allocated.saturating_add(left), Ordering::Relaxed);
+    let (allocated, all) = (allocated_bytes(), limits().clone());
+    if let Some(left) = all.iter().filter_map(|limit| limit.left_bytes().ok()).min() {
+        UNMEASURED_CONNECTION_COUNT.store(0, Relaxed);
+        CEILING_BYTES.store(allocated.saturating_add(left), Relaxed);
     }
 }
 
 /// Measures again and again, more often while memory is short. `shrink` frees what the locks do
-/// not need.
+/// not need. The limits of the system may change too, for example when a container is resized.
 pub(crate) async fn watch(shrink: impl Fn()) {
+    let mut limits_age = Duration::ZERO;
     loop {
+        if limits_age >= MEMORY_LIMIT_PAUSE && limits().iter().any(Limit::is_of_system) {
+            limits_age = Duration::ZERO;
+            use_limits(Limit::all());
+        }
         shrink();
         measure();
         if excess_bytes() > 0 {
@@ -69,27 +78,49 @@ pub(crate) async fn watch(shrink: impl Fn()) {
         }
         let pause = if excess_bytes() > 0 { MEMORY_PAUSE_MIN } else { MEMORY_PAUSE };
         tokio::time::sleep(pause).await;
+        limits_age += pause;
     }
 }
 
-/// Whether there is memory for a new connection. If so, counts what the kernel needs for it until
-/// the next measurement.
+/// Whether there is memory for a new connection.
 pub(crate) fn admits_connection() -> bool {
-    let less = |ceiling: usize| Some(ceiling.saturating_sub(CONNECTION_KERNEL_SIZE_BYTES));
     excess_bytes() == 0
-        && CEILING_BYTES.fetch_update(Ordering::Relaxed, Ordering::Relaxed, less).is_ok()
+}
+
+/// What the kernel needs for an open connection. It counts until the next measurement includes it,
+/// or until a connection is closed.
+#[derive(Debug)]
+pub(crate) struct ConnectionMemory(());
+
+impl ConnectionMemory {
+    pub(crate) fn take() -> Self {
+        UNMEASURED_CONNECTION_COUNT.fetch_add(1, Relaxed);
+        let less = |ceiling: usize| Some(ceiling.saturating_sub(CONNECTION_KERNEL_SIZE_BYTES));
+        let _ = CEILING_BYTES.fetch_update(Relaxed, Relaxed, less);
+        Self(())
+    }
+}
+
+impl Drop for ConnectionMemory {
+    fn drop(&mut self) {
+        let fewer = |count: usize| count.checked_sub(1);
+        if UNMEASURED_CONNECTION_COUNT.fetch_update(Relaxed, Relaxed, fewer).is_ok() {
+            let more = |ceiling: usize| Some(ceiling.saturating_add(CONNECTION_KERNEL_SIZE_BYTES));
+            let _ = CEILING_BYTES.fetch_update(Relaxed, Relaxed, more);
+        }
+    }
 }
 
 /// How many places there are for unauthenticated connections. Their memory is part of what the
 /// locks leave, so they cannot use up all of it.
 pub(crate) fn unauthenticated_place_count() -> usize {
-    let size = LIMITS.get().map_or(usize::MAX, |limits| limits.reserve_bytes);
+    let size = limit_bytes().map_or(usize::MAX, |_| reserve_bytes());
     (size / STRANGERS_RESERVE_DIVISOR / PLACE_SIZE_BYTES).min(UNAUTHENTICATED_PLACE_COUNT_MAX)
 }
 
 /// The size of the kernel's buffers for a connection. Control groups of version 2 count them.
 pub(crate) fn socket_buffer_size_bytes() -> usize {
-    let size = LIMITS.get().map_or(usize::MAX, |limits| limits.reserve_bytes / 512);
+    let size = limit_bytes().map_or(usize::MAX, |_| reserve_bytes() / 512);
     size.clamp(SOCKET_BUFFER_SIZE_BYTES_MIN, SOCKET_BUFFER_SIZE_BYTES_MAX)
 }
 
@@ -104,10 +135,9 @@ pub(crate) struct Usage {
 }
 
 pub(crate) fn usage() -> Usage {
-    let limits = LIMITS.get().into_iter().flat_map(|limits| &limits.all);
     Usage {
         used_bytes: allocated_bytes(),
-        limit_bytes: limits.map(|limit| limit.size_bytes).min(),
+        limit_bytes: limit_bytes(),
         left_for_locks_bytes: left_for_locks_bytes(),
     }
 }
@@ -115,7 +145,7 @@ pub(crate) fn usage() -> Usage {
 /// How many more bytes the locks may take.
 pub(crate) fn left_for_locks_bytes() -> usize {
     let allocated = allocated_bytes();
-    let ceiling = CEILING_BYTES.load(Ordering::Relaxed);
+    let ceiling = CEILING_BYTES.load(Relaxed);
     ceiling.saturating_sub(reserve_bytes()).max(always_bytes()).saturating_sub(allocated)
 }
 
@@ -123,7 +153,7 @@ pub(crate) fn left_for_locks_bytes() -> usize {
 /// before, because it grows in other steps.
 pub(crate) fn left_for_saved_locks_bytes() -> usize {
     let left = || {
-        let usable = CEILING_BYTES.load(Ordering::Relaxed).saturating_sub(reserve_bytes() / 2);
+        let usable = CEILING_BYTES.load(Relaxed).saturating_sub(reserve_bytes() / 2);
         usable.max(always_bytes()).saturating_sub(allocated_bytes())
     };
     if left() < reserve_bytes() {
@@ -135,7 +165,7 @@ pub(crate) fn left_for_saved_locks_bytes() -> usize {
 
 /// How many bytes connections use beyond half of what the locks leave to them.
 pub(crate) fn excess_bytes() -> usize {
-    let usable = CEILING_BYTES.load(Ordering::Relaxed).saturating_sub(reserve_bytes() / 2);
+    let usable = CEILING_BYTES.load(Relaxed).saturating_sub(reserve_bytes() / 2);
     allocated_bytes().saturating_sub(usable.max(always_bytes()))
 }
 
@@ -145,5 +175,13 @@ fn always_bytes() -> usize {
 }
 
 fn reserve_bytes() -> usize {
-    LIMITS.get().map_or(0, |limits| limits.reserve_bytes)
+    RESERVE_BYTES.load(Relaxed)
+}
+
+fn limit_bytes() -> Option<usize> {
+    limits().iter().map(|limit| limit.size_bytes).min()
+}
+
+fn limits() -> MutexGuard<'static, Vec<Limit>> {
+    LIMITS.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,6 +4,7 @@ use crate::limits::{
     KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, KEEPALIVE_PROBE_COUNT, PEER_SILENCE_TIME_MAX,
     STRANGER_INPUT_SIZE_BYTES_MAX,
 };
+use crate::memory::ConnectionMemory;
 use socket2::{SockRef, TcpKeepalive};
 use std::future::Future;
 use std::io::{self, ErrorKind, Read};
@@ -27,14 +28,20 @@ pub(crate) struct Socket {
     /// Set if there may be input that tokio does not know of. Reads then ask the kernel directly,
     /// until it has nothing more.
     is_readiness_stale: bool,
+    _memory: ConnectionMemory,
 }
 
 impl Socket {
     /// A socket of a peer that has not authenticated yet.
     pub(crate) fn new(stream: TcpStream) -> io::Result<Self> {
         stream.set_nodelay(true)?;
-        let allowance_bytes = STRANGER_INPUT_SIZE_BYTES_MAX;
-        Ok(Self { stream, allowance_bytes, received_bytes: 0, is_readiness_stale: false })
+        Ok(Self {
+            stream,
+            allowance_bytes: STRANGER_INPUT_SIZE_BYTES_MAX,
+            received_bytes: 0,
+            is_readiness_stale: false,
+            _memory: ConnectionMemory::take(),
+        })
     }
 
     /// Allows a stranger as much input again for the next part of its handshake.

@@ -344,7 +344,12 @@ fn load(reader: &mut dyn Read, mut loader: Loader) -> io::Result<Option<LockTabl
     loop {
         let piece = reader.fill_buf()?;
         if piece.is_empty() {
-            return Ok(loader.finish().ok());
+            let mut table = loader.finish().ok();
+            // Clients would fill room beyond the limit, and the next start would need still more.
+            if let Some(table) = table.as_mut().filter(|_| memory::left_for_locks_bytes() == 0) {
+                table.give_back_room();
+            }
+            return Ok(table);
         }
         loader.set_memory_left(memory::left_for_saved_locks_bytes());
         match loader.push(piece) {

@@ -3,7 +3,7 @@
 use super::rig::Server;
 use crate::certificate::Certificate;
 use crate::support::{
-    Client, acquire, connect, eventually, handshake, many_connections, now, release,
+    Client, acquire, connect, eventually, handshake, many_connections, now, read_hello, release,
 };
 use rustls::version::TLS13;
 use std::io::{Read, Write};
@@ -11,6 +11,7 @@ use std::net::TcpStream;
 use ticketing_server::limits::{
     HANDSHAKE_TIME_MAX, MEMORY_PAUSE, MEMORY_PAUSE_MIN, STRANGER_INPUT_SIZE_BYTES_MAX,
 };
+use ticketing_test_servers::Status;
 use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED};
 
 const MEGABYTE: u64 = 1_000_000;
@@ -281,4 +282,58 @@ fn the_memory_of_short_keys_that_were_released_serves_long_ones() {
     client.send(&release(1, kept, "kept"));
     assert!(matches!(client.receive(), Reply::Released { .. }));
     server.stop();
+}
+
+#[test]
+fn connections_that_have_come_and_gone_leave_their_memory_to_the_locks() {
+    let home = tempfile::tempdir().expect("a directory");
+    let socket = home.path().join("admin");
+    let path = socket.to_str().expect("text");
+    let server = Server::start(&["--memory-limit", "64M", "--admin-socket", path]);
+    let left = || -> u64 {
+        let status = Status::read(&socket).expect("it answers");
+        status.value("memory_left_for_locks_megabytes").expect("shown").parse().expect("a number")
+    };
+    let mut history = Vec::new();
+    for _ in 0..40 {
+        for _ in 0..100 {
+            let mut stranger = connect(server.address());
+            read_hello(&mut stranger).expect("a hello");
+            Client::authenticated(stranger, ReplyRules::Single).reset();
+        }
+        history.push(left());
+    }
+    // A measurement may find less, such as more of the program in memory. If it finds more, that
+    // was withheld from the locks until then.
+    std::thread::sleep(MEMORY_PAUSE);
+    history.push(left());
+    assert!(history.is_sorted_by(|before, after| before + 1 >= *after), "{history:?}");
+}
+
+#[test]
+fn restarts_of_a_full_server_make_no_room_for_more_locks() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().to_str().expect("text");
+    let fill_once = |round: u32| {
+        let server = Server::start(&["--memory-limit", "32M", "--state-dir", path]);
+        let mut client = Client::open(server.address());
+        let keys = |batch| (0..1_000).map(|n| format!("{round}-{batch:08}-{n:016}")).collect();
+        let counts = (0..).map(|batch: u32| try_all(&mut client, keys(batch)).len());
+        let count: usize = counts.take_while(|count| *count > 0).sum();
+        server.stop();
+        count
+    };
+    let first = fill_once(0);
+    let more: usize = (1..5).map(fill_once).sum();
+    // A measurement of the memory may allow one more step of growth.
+    assert!(more < first / 7, "{first} locks, and then {more} more");
+}
+
+#[test]
+fn a_limit_that_is_set_while_the_server_runs_is_noticed() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let server = Server::start_logging(&[], log.reopen().expect("ours"));
+    server.limit("--data=100000000");
+    let is_logged = || std::fs::read_to_string(&log).expect("ours").contains("megabytes=100 ");
+    eventually("the new limit is in force", is_logged);
 }

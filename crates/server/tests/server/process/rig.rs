@@ -196,8 +196,13 @@ impl Server {
 
     /// Lowers the process's limit on open files.
     pub(crate) fn limit_files(&self, count: u32) {
-        let (pid, limit) = (self.process.id().to_string(), format!("--nofile={count}"));
-        let status = Command::new("prlimit").args(["--pid", &pid, &limit]).status();
+        self.limit(&format!("--nofile={count}"));
+    }
+
+    /// Sets a limit of the process with an option of `prlimit`.
+    pub(crate) fn limit(&self, option: &str) {
+        let pid = self.process.id().to_string();
+        let status = Command::new("prlimit").args(["--pid", &pid, option]).status();
         assert!(status.expect("prlimit exists").success());
     }
 
