@@ -40,6 +40,8 @@ pub(crate) struct Connection {
 pub(crate) struct Ended {
     /// Why the server ended the connection. `None` if the client or the network did.
     pub(crate) reason: Option<EndReason>,
+    /// The address of the client, if there is such a reason.
+    pub(crate) peer: Option<SocketAddr>,
     /// Set if the server ended the connection and has written all replies.
     pub(crate) flushed: Option<Transport>,
 }
@@ -98,23 +100,29 @@ impl Connection {
         }
     }
 
-    /// Serves the client until the connection ends. Without the box, the future of each function
-    /// that passes the connection on would keep room for it.
-    pub(crate) async fn serve(mut self: Box<Self>) -> Ended {
-        let is_flushed = loop {
-            match poll_fn(|cx| with_scratch(|scratch| self.drive(cx, scratch))).await {
-                Stop::End { is_flushed } => break is_flushed,
-                Stop::MoreInput => self.session.shared.turns.wait().await,
+    /// Serves the client until the connection ends. Returns whether all replies are written.
+    #[expect(clippy::manual_async_fn, reason = "an `async fn` would store `self` twice")]
+    pub(crate) fn serve(&mut self) -> impl Future<Output = bool> {
+        async move {
+            loop {
+                match poll_fn(|cx| with_scratch(|scratch| self.drive(cx, scratch))).await {
+                    Stop::End { is_flushed } => return is_flushed,
+                    Stop::MoreInput => self.session.shared.turns.wait().await,
+                }
+                self.has_waited = true;
             }
-            self.has_waited = true;
-        };
-        while self.session.shared.leave_queues(self.session.id) {
-            self.session.shared.turns.wait().await;
         }
-        // This ends the session. The socket may stay open for a while.
-        let Self { transport, turn, .. } = *self;
+    }
+
+    /// Ends the session. The socket may stay open for a while.
+    pub(crate) async fn end(self, is_flushed: bool) -> Ended {
+        let Self { transport, turn, session, .. } = self;
+        while session.shared.leave_queues(session.id) {
+            session.shared.turns.wait().await;
+        }
         let reason = if let Turn::End(reason) = turn { Some(reason) } else { None };
-        Ended { reason, flushed: is_flushed.then_some(transport) }
+        let peer = reason.and_then(|_| session.shared.peer(session.id));
+        Ended { reason, peer, flushed: is_flushed.then_some(transport) }
     }
 
     /// Reads, executes and writes as long as there is something to do.

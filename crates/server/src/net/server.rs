@@ -476,9 +476,14 @@ async fn accept_client(
     };
     match accepted {
         Ok((transport, session)) => {
-            // A new task frees the memory of the handshake.
-            let connection = Box::new(Connection::new(transport, session));
-            tokio::spawn(serve(connection, peer, acceptor, open));
+            // A new task frees the memory of the handshake. With the boxes it has the smallest size
+            // of a task, 256 bytes. Without them it would keep room for its end all the time.
+            let connection = Connection::new(transport, session);
+            let mut client = Box::new(ServedClient { connection, acceptor, open });
+            tokio::spawn(async move {
+                let is_flushed = client.connection.serve().await;
+                Box::pin(end_connection(*client, is_flushed)).await;
+            });
         }
         Err(refusal) => {
             acceptor.note(peer, &refusal);
@@ -493,16 +498,20 @@ async fn accept_client(
     }
 }
 
-async fn serve(
-    connection: Box<Connection>,
-    peer: SocketAddr,
+/// What the task of an authenticated connection owns.
+struct ServedClient {
+    connection: Connection,
     acceptor: Arc<ClientAcceptor>,
     open: mpsc::Sender<()>,
-) {
-    let Ended { reason, flushed } = connection.serve().await;
+}
+
+/// Ends the session, reports why, and lets the client read the last replies.
+async fn end_connection(client: ServedClient, is_flushed: bool) {
+    let ServedClient { connection, acceptor, open } = client;
+    let Ended { reason, peer, flushed } = connection.end(is_flushed).await;
     drop(open);
     if let Some(reason) = reason {
-        debug!(%peer, %reason, "connection ended");
+        debug!(peer = peer.map(tracing::field::display), %reason, "connection ended");
         let outcome = match reason {
             EndReason::DrainTime => Some(Outcome::EndedDrainTime),
             EndReason::Fault(_) => Some(Outcome::EndedViolation),
@@ -514,11 +523,11 @@ async fn serve(
             | EndReason::Withdrawn => None,
         };
         if let Some(outcome) = outcome {
-            acceptor.shared.outcomes.refuse(outcome, Some(peer), &reason);
+            acceptor.shared.outcomes.refuse(outcome, peer, &reason);
         }
     }
     if let Some(mut transport) = flushed {
-        Box::pin(acceptor.lingering.linger(transport.stream())).await;
+        acceptor.lingering.linger(transport.stream()).await;
     }
 }
 
