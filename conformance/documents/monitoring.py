@@ -49,7 +49,7 @@ def certificate(directory, days):
 
 def configure(directory, addresses):
     """Write the page's configuration, with these targets and shorter intervals."""
-    text = "global:\n  evaluation_interval: 500ms\n" + block("yaml").replace("15s", "500ms")
+    text = block("yaml").replace("15s", "500ms")
     for shown, address in zip(re.findall(r"\w+\.example:\d+", text), addresses, strict=True):
         text = text.replace(shown, address)
     (directory / "prometheus.yml").write_text(text)
