@@ -99,8 +99,8 @@ impl AdminSocket {
         }
         format!(
             "TICKETING_ADMIN_SOCKET: {path}: {error}; check that the server runs, and use its user \
-             and its settings for this command: TICKETING_LISTEN, or TICKETING_ADMIN_SOCKET if it \
-             has one"
+             and its settings for this command: TICKETING_LISTEN and TMPDIR, or \
+             TICKETING_ADMIN_SOCKET if it has one"
         )
     }
 }

@@ -4,23 +4,31 @@
 use crate::config::Settings;
 use std::fs::{self, DirBuilder};
 use std::io::{self, ErrorKind};
+use std::net::Ipv4Addr;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 /// The socket of the packaged service, as in `packaging/ticketing-server.service`.
 pub(crate) const SERVICE_SOCKET: &str = "/run/ticketing/admin";
 
+/// The name of the socket of a server with the default address.
+const DEFAULT_NAME: &str = "5225";
+
 /// The path for a server with these settings. `None` if the system chooses its port.
 pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
-    let port = settings.listen.first()?.port();
-    let directory = std::env::temp_dir().join(format!("ticketing-{}", user_id()));
-    (port != 0).then(|| directory.join(port.to_string()))
+    let address = settings.listen.first().filter(|address| address.port() != 0)?;
+    // No two servers can have these with one port, so the commands need not know which it is.
+    let is_usual =
+        [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
+    let name = if is_usual { address.port().to_string() } else { address.to_string() };
+    Some(std::env::temp_dir().join(format!("ticketing-{}", user_id())).join(name))
 }
 
 /// The socket that a command should use if no setting names one: this user's, or that of the
-/// service. Only the system can make a file there.
+/// service, unless another address was asked for. Only the system can make a file there.
 pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
-    if !own.exists() && service.exists() { service.to_owned() } else { own }
+    let is_service = own.ends_with(DEFAULT_NAME) && !own.exists() && service.exists();
+    if is_service { service.to_owned() } else { own }
 }
 
 /// Creates the directory of this path, unless it exists.
@@ -57,15 +65,20 @@ fn user_id() -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::Parser;
     use std::os::unix::fs::{PermissionsExt, symlink};
 
     #[test]
     fn the_service_is_found_unless_this_user_has_a_server() {
         let home = tempfile::tempdir().expect("a directory");
-        let (own, service) = (home.path().join("own"), home.path().join("service"));
+        let default = default_path(&Settings::parse_from(["server"])).expect("a port");
+        let own = home.path().join(default.file_name().expect("a name"));
+        let service = home.path().join("service");
         assert_eq!(find(own.clone(), &service), own, "for the message");
         fs::write(&service, "").expect("the directory is ours");
         assert_eq!(find(own.clone(), &service), service);
+        let other = home.path().join("5226");
+        assert_eq!(find(other.clone(), &service), other, "the service has another address");
         fs::write(&own, "").expect("the directory is ours");
         assert_eq!(find(own.clone(), &service), own);
     }

@@ -16,26 +16,37 @@ pub(crate) struct Arguments {
     /// Wait until the server is ready, for up to this many seconds (60 if no number is given).
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60")]
     wait_ready: Option<u32>,
+    /// The same until it is also healthy: it has no fault, and all nodes of its cluster vote. Then
+    /// the next node may be stopped.
+    #[arg(
+        long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60",
+        conflicts_with = "wait_ready"
+    )]
+    wait_healthy: Option<u32>,
 }
 
-/// Prints the status. The exit code is 0 if the server is ready for clients.
+/// Prints the status. The exit code is 0 if the server is ready for clients, or healthy if that
+/// was asked for.
 pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let socket = AdminSocket::of(settings)?;
     let clock = Clock::start();
-    let seconds = arguments.wait_ready.unwrap_or(0);
+    let (wanted, seconds) = match arguments.wait_healthy {
+        Some(seconds) => ("\nhealthy true\n", seconds),
+        None => ("\nready true\n", arguments.wait_ready.unwrap_or(0)),
+    };
     loop {
         let status = socket.status();
-        let is_ready = status.as_ref().is_ok_and(|text| text.contains("\nready true\n"));
+        let is_reached = status.as_ref().is_ok_and(|text| text.contains(wanted));
         let is_over = clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000;
-        if !is_ready && !is_over {
+        if !is_reached && !is_over {
             sleep(POLL);
             continue;
         }
         let text = status.map_err(|error| socket.explain(&error))?;
         print(&text)?;
-        return Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+        return Ok(if is_reached { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
 }

@@ -99,6 +99,14 @@ impl NodeStatus {
             || self.no_leader.as_ref().is_some_and(NoLeader::is_identity_over)
     }
 
+    /// Whether each slot has one member, which votes and is heard.
+    pub(crate) fn is_cluster_whole(&self) -> bool {
+        self.silent.is_empty()
+            && self.log.as_ref().is_some_and(|log| {
+                !log.is_joint && log.members.iter().all(|member| member.is_voter)
+            })
+    }
+
     pub(crate) fn leader_slot(&self) -> Option<u8> {
         Some(self.log.as_ref()?.leader?.slot())
     }

@@ -32,7 +32,7 @@ pub struct Settings {
     /// free port (not in a cluster). An IPv6 address does not accept IPv4 connections; list both.
     #[arg(
         long, env = "TICKETING_LISTEN", value_name = "ADDRESS", value_delimiter = ',',
-        default_value = "127.0.0.1:5225", value_parser = check::parse_address
+        default_value = "127.0.0.1:5225", value_parser = check::parse_address, global = true
     )]
     pub listen: Vec<SocketAddr>,
 
@@ -118,7 +118,7 @@ pub struct Settings {
     pub state_dir: Option<PathBuf>,
 
     /// Unix socket for the commands `status`, `locks` and `release`. Without this setting, it is in
-    /// a directory that only the server's user can open, and the commands find it by the port.
+    /// a directory that only the server's user can open, and the commands find it by the address.
     #[arg(long, env = "TICKETING_ADMIN_SOCKET", value_name = "PATH", global = true)]
     pub admin_socket: Option<PathBuf>,
 

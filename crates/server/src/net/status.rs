@@ -88,6 +88,13 @@ impl Status {
         }
     }
 
+    /// Whether the server is ready and needs no operator. Only then may a node be stopped.
+    fn is_healthy(&self) -> bool {
+        self.waiting_for().is_none()
+            && self.faults().next().is_none()
+            && self.node.as_ref().is_none_or(NodeStatus::is_cluster_whole)
+    }
+
     /// What needs an operator, although the server may be ready.
     pub(super) fn faults(&self) -> impl Iterator<Item = String> {
         let lines = self.fault_lines.lines().chain(self.credentials.text.lines());
@@ -113,6 +120,7 @@ impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let waiting_for = self.waiting_for();
         writeln!(f, "mode {}\nready {}", self.mode(), waiting_for.is_none())?;
+        writeln!(f, "healthy {}", self.is_healthy())?;
         if let Some(node) = &self.node {
             write_role(f, node)?;
         }

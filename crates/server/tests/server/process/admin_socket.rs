@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use ticketing_test_servers::free_address;
 
 #[test]
-fn commands_find_a_server_by_its_port() {
+fn commands_find_a_server_by_its_address() {
     let home = tempfile::tempdir().expect("a directory");
     let home = home.path().to_str().expect("text");
     let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
@@ -17,9 +17,16 @@ fn commands_find_a_server_by_its_port() {
         || run(&["status"], &[("TMPDIR", home.to_owned()), ("TICKETING_LISTEN", listen.clone())]);
     let server = start(&listen);
     assert!(status().output.starts_with("mode single\nready true\n"), "{}", status().errors);
+    let by_flag = run(&["status", "--listen", &listen], &[("TMPDIR", home.to_owned())]);
+    assert!(by_flag.status.success(), "{}", by_flag.errors);
 
-    // A second server with this port has no socket, and does not take that of the first one.
-    start(&format!("127.0.0.2:{port}")).stop();
+    // The commands do not take one server for another one with the same port.
+    let other = format!("127.0.0.2:{port}");
+    let other_status = || run(&["status", "--listen", &other], &[("TMPDIR", home.to_owned())]);
+    let second = start(&other);
+    assert!(other_status().status.success(), "{}", other_status().errors);
+    second.stop();
+    assert!(!other_status().status.success());
     assert!(status().status.success(), "{}", status().errors);
     server.stop();
     assert!(status().errors.contains(&format!("/{port}: ")), "{}", status().errors);

@@ -64,14 +64,14 @@ fn status_reports_readiness_after_a_crash() {
     Client::open(server.address()).take(1, "k", 5);
     let status = run(&["status", "--admin-socket", socket], &[]);
     assert!(status.status.success(), "{}", status.errors);
-    let held = "mode single\nready true\nlocks 1\nwaiters 0\n";
+    let held = "mode single\nready true\nhealthy true\nlocks 1\nwaiters 0\n";
     assert!(status.output.starts_with(held), "{}", status.output);
     server.kill();
 
     let server = Server::start(&["--state-dir", path, "--admin-socket", socket]);
     let status = run(&["status"], &[("TICKETING_ADMIN_SOCKET", socket.to_owned())]);
     assert_eq!(status.status.code(), Some(1), "{}", status.errors);
-    let waiting = "mode single\nready false\nwaiting_for the predecessor's leases, ";
+    let waiting = "mode single\nready false\nhealthy false\nwaiting_for the predecessor's leases, ";
     assert!(status.output.starts_with(waiting), "{}", status.output);
     let status = run(&["status", "--admin-socket", socket, "--wait-ready"], &[]);
     assert!(status.status.success(), "{}", status.output);

@@ -83,7 +83,10 @@ fn longer_leases_are_refused_only_while_the_disk_fails() {
     assert_eq!(client.receive(), refused(2));
     assert!(matches!(client.receive(), Reply::Granted { .. }));
     let status = rig.status();
-    assert!(status.contains("ready true\nlease_limit 2 s: cannot write TICKETING"), "{status}");
+    assert!(
+        status.contains("ready true\nhealthy false\nlease_limit 2 s: cannot write TICKETING"),
+        "{status}"
+    );
     obstacle.remove();
     eventually("the disk is used again", || !rig.status().contains("lease_limit"));
     client.take(4, "longer", 3);
@@ -130,7 +133,7 @@ fn a_server_that_can_grant_nothing_is_not_ready() {
     client.send(&acquire(1, 0, 1, "k"));
     assert_eq!(client.receive(), refused(1));
     let status = rig.status();
-    assert!(status.contains("ready false\nwaiting_for the disk"), "{status}");
+    assert!(status.contains("ready false\nhealthy false\nwaiting_for the disk"), "{status}");
     // A reader lets the write go on. It fails, because a pipe is no file, and is repeated.
     drop(fs::File::open(obstacle.remove()).expect("there is a writer"));
     eventually("the disk is used again", || rig.status().contains("ready true"));

@@ -1,6 +1,7 @@
 //! What nodes tell their operator while others are missing, and the service goes on.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::process::rig::run;
 use crate::support::{PATIENCE, eventually};
 
 #[test]
@@ -8,6 +9,10 @@ fn every_node_says_which_one_is_missing() {
     let mut cluster = Cluster::new();
     (0..NODE_COUNT).for_each(|slot| drop(cluster.start(slot, &[])));
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+    let is_healthy = |cluster: &Cluster, slot, seconds| {
+        run(&["status", "--wait-healthy", seconds], &cluster.settings(slot)).status.success()
+    };
+    assert!((0..NODE_COUNT).all(|slot| is_healthy(&cluster, slot, "30")));
     cluster.nodes[1] = None;
     let missing = "missing slot 1: the service does not survive another loss";
     for slot in [0, 2] {
@@ -15,11 +20,13 @@ fn every_node_says_which_one_is_missing() {
         cluster.wait_for_log(slot, &["WARN", missing]);
         let fault = "fault cannot connect to slot 1: ";
         assert!(cluster.ready(slot).iter().any(|line| line.starts_with(fault)));
+        assert!(!is_healthy(&cluster, slot, "0"));
     }
     cluster.start(1, &[]);
     for slot in 0..NODE_COUNT {
         let is_whole = || !cluster.ready(slot).iter().any(|line| line.contains("slot 1: "));
         eventually("nothing is missing", is_whole);
+        assert!(is_healthy(&cluster, slot, "30"));
     }
 }
 
