@@ -5,7 +5,7 @@
 
 use core::time::Duration;
 
-use crate::command::Owner;
+use crate::command::{Owner, SessionId};
 use crate::limits::LEASE_SECONDS_MAX;
 use crate::node::{NIL, Node, QUEUE, State, TIMER};
 use crate::table::LockTable;
@@ -70,10 +70,19 @@ impl LockTable {
         Some(self.state_of(entry, now))
     }
 
-    /// Returns the time since the oldest grant, or zero without any.
-    pub fn held_longest(&self, now: Instant) -> Duration {
-        let oldest = self.oldest_grants(now).next().and_then(|state| state.holder);
-        oldest.map_or(Duration::ZERO, |holder| holder.held)
+    /// Visits the session of each grant and waiter among `count` places, some of them repeatedly.
+    /// Begins at `place`, which is 0 at first, and returns the place for the next call, or `None`
+    /// at the end. A request keeps its place until it ends or the table shrinks.
+    pub fn visit_sessions(
+        &self,
+        place: u32,
+        count: u32,
+        mut visit: impl FnMut(SessionId),
+    ) -> Option<u32> {
+        let end = place.saturating_add(count).min(self.nodes.slot_count());
+        let nodes = (place..end).map(|index| self.nodes.get(index));
+        nodes.filter(|node| node.state != State::Free).for_each(|node| visit(node.owner.session));
+        (end < self.nodes.slot_count()).then_some(end)
     }
 
     /// Returns the first key of each grant, oldest first. The time for one does not depend on the

@@ -20,14 +20,16 @@ const SPARSE_NODE_SIZE_BYTES_MIN: usize = 2 * 1024;
 
 impl LockTable {
     /// Shrinks the table if it uses little of its memory, and that is more than `bytes_left`, which
-    /// it could still allocate.
-    pub fn shrink_if_sparse(&mut self, bytes_left: usize) {
+    /// it could still allocate. Returns whether requests may have changed their places.
+    pub fn shrink_if_sparse(&mut self, bytes_left: usize) -> bool {
         let size_bytes = self.size_bytes();
         let node_count_max = (size_bytes / SPARSE_NODE_SIZE_BYTES_MIN).min(MOVED_NODE_COUNT_MAX);
-        if size_bytes > bytes_left.max(TABLE_SIZE_BYTES_MIN) && self.node_count() <= node_count_max
-        {
+        let is_due = size_bytes > bytes_left.max(TABLE_SIZE_BYTES_MIN)
+            && self.node_count() <= node_count_max;
+        if is_due {
             self.shrink();
         }
+        is_due
     }
 
     /// Moves all requests to new pools, in time linear in their number. The state and the deadlines

@@ -60,17 +60,19 @@ fn a_key_shows_its_holder_and_the_times_of_lease_and_wait() {
 #[test]
 fn the_oldest_grant_is_known_whatever_its_lease() {
     let mut table = LockTable::new([1; 16], LIMITS);
-    assert_eq!(table.held_longest(at(5)), Duration::ZERO);
+    let held_longest =
+        |table: &LockTable| Some(table.oldest_grants(at(20)).next()?.holder?.held.as_secs());
+    assert_eq!(held_longest(&table), None);
     for (now, lease_seconds) in [(10, 250), (12, 1), (11, 30)] {
         let (owner, name) = (owner(now), now.to_string());
         let keys: &[&[u8]] = &[name.as_bytes()];
         let command = Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys };
         table.apply(command, at(now), &mut |_| {});
     }
-    assert_eq!(table.held_longest(at(20)), Duration::from_secs(10));
+    assert_eq!(held_longest(&table), Some(10));
     withdraw(&mut table, 10);
     // Time never goes back, so this grant began with the one before.
-    assert_eq!(table.held_longest(at(20)), Duration::from_secs(8));
+    assert_eq!(held_longest(&table), Some(8));
 }
 
 #[test]

@@ -296,6 +296,8 @@ pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
 /// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
 /// that is not committed.
 pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;
+/// The addresses of clients are left out of it if they take more: those of 600,000 sessions.
+pub const SAVED_CLIENTS_SIZE_BYTES_MAX: usize = 16 << 20;
 /// Time limit for saving the state of a stopped node. It comes after [`SHUTDOWN_TIME_MAX`], because
 /// clients that read nothing can use that up, and must not cost the node its locks.
 pub const SAVE_TIME_MAX: Duration = Duration::from_secs(10);
@@ -316,11 +318,9 @@ pub const ADMIN_REQUEST_SIZE_BYTES_MAX: u64 = 256;
 pub const ADMIN_REQUEST_TIME_MAX: Duration = Duration::from_millis(500);
 /// Time limit for writing a part of the answer.
 pub const ADMIN_WRITE_TIME_MAX: Duration = Duration::from_secs(1);
-/// Most clients whose addresses are remembered although they have left or belong to other nodes.
-/// That takes 1 MB.
-pub const FORMER_CLIENT_COUNT_MAX: usize = 16_384;
-/// A leader has reported each of its clients to the other nodes within this time.
-pub const CLIENT_REPORT_TIME_MAX: Duration = Duration::from_secs(120);
+/// Requests that are looked at for each new session, to find the former clients that still hold
+/// locks. Of the others, at most two are remembered for so many requests.
+pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 /// Keys or waiters that are read for an operator at a time. That takes 0.14 ms.
 pub const ADMIN_STEP_COUNT_PER_TURN: u32 = 256;
 /// Pause before more of them are read, so that a long list takes little from clients.

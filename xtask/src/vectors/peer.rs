@@ -80,7 +80,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
     dialer.extend(0x1122_3344_5566_7788_u64.to_be_bytes());
     dialer.extend([0xf0; 32]);
     dialer.extend([0x0d; 32]);
-    let mut acceptor = b"TCKNODE\0\0\x03\x00\x01".to_vec();
+    let mut acceptor = b"TCKNODE\0\0\x04\x00\x01".to_vec();
     acceptor.extend(0x8877_6655_4433_2211_u64.to_be_bytes());
     acceptor.extend([0x0a; 32]);
     vec![
@@ -137,6 +137,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             new().number(6, 1).fixed(7, 6).fixed(9, 8).number(10, 30).frame(8)
         }),
         ("peer-028-report-leases", report_leases()),
+        ("peer-029-admitted-floor", new().fixed(1, 5).number(2, 2 << 8).fixed(3, 7).frame(1)),
     ]
 }
 

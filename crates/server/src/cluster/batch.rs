@@ -5,6 +5,7 @@
 //! at the same place on every replica.
 
 use super::versions::VERSION_WITHDRAWALS;
+use crate::engine::clients::Client;
 use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
@@ -23,9 +24,11 @@ mod kind {
     pub(super) const RELEASE: u8 = 9;
     pub(super) const TIME_OUT: u8 = 10;
     pub(super) const USE_VERSION: u8 = 11;
-    /// Since version 2, as all that follow.
+    /// Since version 2, as is the next one.
     pub(super) const RECLAIM_REQUEST: u8 = 12;
     pub(super) const WITHDRAW: u8 = 13;
+    /// Since version 4.
+    pub(super) const CLIENT: u8 = 14;
 }
 
 /// An entry under construction.
@@ -115,6 +118,12 @@ impl Batch {
         self.bytes.extend_from_slice(&version.to_be_bytes());
     }
 
+    /// Appends the address of a session's client.
+    pub(crate) fn push_client(&mut self, client: Client) {
+        self.bytes.push(kind::CLIENT);
+        client.encode(&mut self.bytes);
+    }
+
     fn u64(&mut self, value: u64) {
         self.bytes.extend_from_slice(&value.to_be_bytes());
     }
@@ -136,6 +145,8 @@ impl Batch {
 /// One operation, borrowed from its entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation<'a> {
+    /// The session with this index is now that of this client.
+    Client(Client),
     Command(Command<'a>),
     /// A checksum of a leader of an earlier version. It has no effect.
     Compare,
@@ -170,6 +181,9 @@ impl<'a> Operations<'a> {
                 Command::Acquire { owner, wait_seconds, lease_seconds, keys }
             }
             kind::CLEAR_WAITERS => Command::ClearWaiters,
+            kind::CLIENT => {
+                return Client::decode(self.take(Client::SIZE_BYTES)?).map(Operation::Client);
+            }
             kind::CLOSE_SESSION => {
                 Command::CloseSession { session: SessionId::from_u64(self.u64()?) }
             }
@@ -263,12 +277,17 @@ mod tests {
         ]
     }
 
+    fn client() -> Client {
+        Client::new(SessionId::from_u64(9), ([192, 0, 2, 1], 258).into())
+    }
+
     fn entry() -> Vec<u8> {
         let mut batch = Batch::new();
         for command in commands() {
             batch.push(command, VERSION_WITHDRAWALS);
         }
         batch.push_version(2);
+        batch.push_client(client());
         [batch.into_bytes(), vec![kind::COMPARE], vec![4; 16]].concat()
     }
 
@@ -280,6 +299,7 @@ mod tests {
             assert_eq!(operations.next(), Some(Operation::Command(command)));
         }
         assert_eq!(operations.next(), Some(Operation::UseVersion(2)));
+        assert_eq!(operations.next(), Some(Operation::Client(client())));
         assert_eq!(operations.next(), Some(Operation::Compare));
         assert_eq!(operations.next(), None);
     }
@@ -304,6 +324,11 @@ mod tests {
         batch.push(Command::Expire { token: 3, key: b"k" }, VERSION_FIRST);
         let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
         assert_eq!(batch.into_bytes(), bytes);
+
+        let mut batch = Batch::new();
+        batch.push_client(client());
+        let parts = [&[1, 14][..], &[0; 7], &[9], &[0; 10], &[255, 255, 192, 0, 2, 1], &[1, 2]];
+        assert_eq!(batch.into_bytes(), parts.concat());
     }
 
     #[test]

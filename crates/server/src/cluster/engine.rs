@@ -3,8 +3,8 @@
 use super::replicated::{Exit, PeerViolation, Replicated};
 use super::saved::SavedNode;
 use super::status::NodeStatus;
-use crate::engine::Engine;
 use crate::engine::locks::Inspect;
+use crate::engine::{Clients, Engine};
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
 use ticketing_lock_core::{Instant, LockTable};
@@ -13,6 +13,10 @@ use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 impl Inspect for Replicated {
     fn table(&self) -> &LockTable {
         &self.replica.table
+    }
+
+    fn recorded_clients(&self) -> Option<&Clients> {
+        Some(&self.replica.clients)
     }
 }
 

@@ -1,5 +1,6 @@
 //! What a node has only while it leads: requests without a reply, entries without a majority.
 
+use super::clients::RecordedClients;
 use super::lease_quorum::LeaseQuorum;
 use crate::engine::sessions::Sessions;
 use bytes::Bytes;
@@ -26,6 +27,8 @@ pub(crate) struct Leadership {
     pub(super) admitted: BTreeMap<u64, NodeId>,
     /// Those of them whose node ids wait for the state directories.
     pub(super) untold: BTreeMap<u64, NodeId>,
+    /// The sessions whose clients this leader has recorded.
+    pub(super) clients: RecordedClients,
     /// The leases that the state directories allow. `None` until the first demand.
     pub(super) leases: Option<LeaseQuorum>,
 }

@@ -8,7 +8,7 @@
 use super::replicated::{Exit, Replicated};
 use crate::limits::LIFE_OVER_TIME_MIN;
 use std::time::Duration;
-use ticketing_lock_core::{Command, Instant, Owner, SessionId};
+use ticketing_lock_core::{Command, Instant, KeyState, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 
 /// Keys of clients contain no space.
@@ -16,6 +16,11 @@ pub(super) const OLD_LEASES_KEY: &[u8] = b"leases of the last life";
 /// No client gets this far with its request ids.
 pub(super) const OLD_LEASES_OWNER: Owner =
     Owner { session: SessionId::from_u64(0), request_id: u64::MAX };
+
+/// Whether a key belongs to clients. Operators are shown no other.
+pub(crate) fn is_of_clients(state: &KeyState<'_>) -> bool {
+    state.key != OLD_LEASES_KEY
+}
 
 impl Replicated {
     /// Proposes the first operations of a life. Only they raise the tokens, because the state

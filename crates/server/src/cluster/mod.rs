@@ -3,13 +3,14 @@
 mod batch;
 pub(crate) mod bootstrap;
 mod capacity;
+mod clients;
 mod divergence;
 pub(crate) mod engine;
 mod hand_over;
 mod leadership;
 mod lease_quorum;
 mod lease_record;
-mod lives;
+pub(crate) mod lives;
 mod majority;
 mod orphans;
 mod outlook;

@@ -5,7 +5,8 @@ use super::lease_record::{NO_TOKEN, first_promise};
 use super::lives::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
 use super::orphans::Orphans;
 use super::replicated::NodeSettings;
-use super::versions::VERSION_FIRST;
+use super::versions::{VERSION_CLIENTS, VERSION_FIRST};
+use crate::engine::Clients;
 use crate::engine::counters::{Counters, Counting};
 use crate::engine::promise::Promise;
 use crate::engine::replies::Cause;
@@ -35,6 +36,7 @@ pub(crate) enum Effect {
 /// A decoded snapshot.
 pub(crate) struct Image {
     pub(super) table: LockTable,
+    pub(super) clients: Clients,
     pub(super) version: u16,
 }
 
@@ -42,6 +44,8 @@ pub(crate) struct Image {
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(crate) table: LockTable,
+    /// No decision depends on these, so replicas may forget clients at different times.
+    pub(crate) clients: Clients,
     /// The time at which entries are applied, set by the driver.
     pub(crate) now: Instant,
     /// Results for the driver to route, in order.
@@ -76,6 +80,7 @@ impl Replica {
         let hash_seed = settings.hash_seed;
         Self {
             table: LockTable::new(hash_seed, settings.table),
+            clients: Clients::default(),
             now: Instant::from_nanos(0),
             answers: Vec::new(),
             checksums: Vec::new(),
@@ -155,6 +160,7 @@ impl StateMachine for Replica {
         let mut operations = Operations::new(entry.data);
         while let Some(operation) = operations.next() {
             match operation {
+                Operation::Client(client) => self.clients.add(client, &self.table),
                 Operation::Command(command) => self.command(command, &entry),
                 Operation::Compare => {}
                 Operation::UseVersion(version) => self.version = self.version.max(version),
@@ -173,6 +179,11 @@ impl StateMachine for Replica {
         if self.version > VERSION_FIRST {
             self.snapshot.extend_from_slice(&u32::from(self.version).to_be_bytes());
         }
+        if self.version >= VERSION_CLIENTS {
+            let clients = self.clients.encode();
+            self.snapshot.extend_from_slice(&(clients.len() as u32).to_be_bytes());
+            self.snapshot.extend_from_slice(&clients);
+        }
         self.table.begin_snapshot();
     }
 
@@ -184,17 +195,29 @@ impl StateMachine for Replica {
     /// In the first version, this is a snapshot of the table, which begins with a 1. Later ones
     /// begin with their version.
     fn decode(&self, snapshot: &[u8]) -> Result<Image, SnapshotFault> {
-        let (first, rest) = snapshot.split_first_chunk().ok_or(SnapshotFault)?;
-        let version = u16::try_from(u32::from_be_bytes(*first)).map_err(|_| SnapshotFault)?;
-        let table = if version > VERSION_FIRST { rest } else { snapshot };
+        let (first, rest) = split_number(snapshot)?;
+        let version = u16::try_from(first).map_err(|_| SnapshotFault)?;
+        let (clients, table) = if version >= VERSION_CLIENTS {
+            let (size, rest) = split_number(rest)?;
+            rest.split_at_checked(size as usize).ok_or(SnapshotFault)?
+        } else {
+            (&[][..], if version > VERSION_FIRST { rest } else { snapshot })
+        };
         let table = LockTable::decode_snapshot(table, self.hash_seed, self.now);
-        Ok(Image { table: table.map_err(|_| SnapshotFault)?, version })
+        let table = table.map_err(|_| SnapshotFault)?;
+        Ok(Image { table, clients: Clients::decode(clients), version })
     }
 
     fn install(&mut self, image: Image) {
         self.table = image.table;
+        self.clients = image.clients;
         self.version = image.version;
         self.note_old_leases();
         self.checksums.clear();
     }
+}
+
+fn split_number(bytes: &[u8]) -> Result<(u32, &[u8]), SnapshotFault> {
+    let (number, rest) = bytes.split_first_chunk().ok_or(SnapshotFault)?;
+    Ok((u32::from_be_bytes(*number), rest))
 }

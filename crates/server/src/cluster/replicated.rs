@@ -412,7 +412,7 @@ impl Replicated {
         }
         self.remove_stale_learner();
         self.agree_on_version();
-        self.report_regularly(sessions, now);
+        self.report_regularly(now);
         self.give_up_if_over(now);
         let mut actions = Vec::new();
         self.bootstrap.tick(now, &mut actions);
@@ -471,9 +471,13 @@ impl Locks for Replicated {
         self.capacity.own_bytes = bytes;
     }
 
-    fn shrink(&mut self, bytes_left: usize) {
+    fn shrink(&mut self, bytes_left: usize) -> bool {
         self.set_memory_left(bytes_left);
-        self.replica.table.shrink_if_sparse(self.own_room_bytes());
+        let has_moved = self.replica.table.shrink_if_sparse(self.own_room_bytes());
+        if has_moved {
+            self.replica.clients.restart_search();
+        }
+        has_moved
     }
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
@@ -507,6 +511,7 @@ impl Locks for Replicated {
             self.replica.undecided_key_count += acquired_key_count(&operation);
             unanswered.acquires += 1;
             sessions.begin_waiting(owner.session);
+            self.record_client(sessions, owner.session);
         } else {
             unanswered.releases += 1;
         }

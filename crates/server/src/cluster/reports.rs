@@ -4,7 +4,7 @@ use super::bootstrap::later;
 use super::replicated::{Exit, Replicated};
 use crate::engine::sessions::Sessions;
 use crate::limits::REPORT_PAUSE;
-use crate::peer::limits::{CLIENT_REPORT_COUNT, CLIENTS_PER_REPORT_MAX, ORPHANS_PER_REPORT_MAX};
+use crate::peer::limits::ORPHANS_PER_REPORT_MAX;
 use crate::peer::message::{Checksum, MemberReport, PeerMessage};
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::RaftLog;
@@ -21,7 +21,7 @@ impl Replicated {
     }
 
     /// Repeats what other nodes may have missed, and measures the way to them.
-    pub(super) fn report_regularly(&mut self, sessions: &mut Sessions, now: Instant) {
+    pub(super) fn report_regularly(&mut self, now: Instant) {
         self.update_survey(now);
         let is_due = now >= self.next_report;
         if let Some(quorum) = self.lease_quorum().filter(|quorum| is_due || quorum.is_waiting()) {
@@ -40,7 +40,6 @@ impl Replicated {
             report.room_bytes = Some(room_bytes);
         });
         self.report_orphans();
-        self.report_clients(sessions);
     }
 
     /// Sends a report to every other node.
@@ -69,18 +68,6 @@ impl Replicated {
         }
     }
 
-    /// Tells the others which clients this leader has, so that every node can name the holder of a
-    /// lock, also when this one is gone.
-    fn report_clients(&mut self, sessions: &mut Sessions) {
-        if !self.is_leader() {
-            return;
-        }
-        let clients = sessions.clients.next_to_report(CLIENT_REPORT_COUNT * CLIENTS_PER_REPORT_MAX);
-        for clients in clients.chunks(CLIENTS_PER_REPORT_MAX) {
-            self.report(|report| report.clients = clients.into());
-        }
-    }
-
     /// `None` until this process is a member.
     pub(super) fn empty_report(&self) -> Option<MemberReport> {
         let (group, node) = self.bootstrap.member()?;
@@ -90,7 +77,6 @@ impl Replicated {
             leader_slot: self.leader_slot,
             checksum: None,
             orphans: Vec::new(),
-            clients: Vec::new(),
             question: 0,
             answer: 0,
             room_bytes: None,
@@ -135,10 +121,6 @@ impl Replicated {
             self.review_leases(sessions, now);
         }
         self.end_reported_orphans(&report.orphans);
-        for (session, address) in &report.clients {
-            let held_longest = || self.replica.table.held_longest(now);
-            sessions.clients.remember(*session, *address, now, held_longest);
-        }
     }
 
     /// Stops this node if its state is wrong.

@@ -6,7 +6,8 @@
 use super::replica::{Image, Replica};
 use super::replicated::{NodeSettings, Replicated};
 use super::speakers::Speakers;
-use crate::limits::SAVED_HEAD_SIZE_BYTES_MAX;
+use crate::engine::Clients;
+use crate::limits::{SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX};
 use crate::peer::convert::{entry_from_wire, entry_to_wire, node_id, node_ids};
 use crate::peer::message::Beginning;
 use crate::peer::wire;
@@ -92,6 +93,9 @@ struct Head {
     token_floor: u64,
     #[prost(uint32, tag = "18")]
     old_lease_seconds: u32,
+    /// The addresses of clients, as in a snapshot.
+    #[prost(bytes = "vec", tag = "19")]
+    clients: Vec<u8>,
 }
 
 /// The process that speaks for a member.
@@ -210,6 +214,9 @@ impl Replicated {
             heard: heard.collect(),
             token_floor: self.beginning.token_floor,
             old_lease_seconds: self.beginning.old_lease_seconds.into(),
+            clients: Some(self.replica.clients.encode())
+                .filter(|clients| clients.len() <= SAVED_CLIENTS_SIZE_BYTES_MAX)
+                .unwrap_or_default(),
         };
         let empty = Replica::new(&self.settings);
         let table = std::mem::replace(&mut self.replica, empty).table;
@@ -241,7 +248,8 @@ impl Replicated {
         node.speakers = saved.speakers().ok_or(Unusable::Damaged)?;
         node.log = Some(RaftLog::resume(log, settings.seed).map_err(|_| Unusable::Damaged)?);
         let version = saved.head.version_used.try_into().map_err(|_| Unusable::Damaged)?;
-        node.replica.install(Image { table: saved.table, version });
+        let clients = Clients::decode(&saved.head.clients);
+        node.replica.install(Image { table: saved.table, clients, version });
         node.bootstrap.go_on(node.group, member);
         node.has_joined = true;
         Ok(node)

@@ -15,6 +15,8 @@ pub(crate) const VERSION_FIRST: u16 = 1;
 pub(crate) const VERSION_WITHDRAWALS: u16 = 2;
 /// From this version on, a majority of the state directories records a lease before it is granted.
 pub(crate) const VERSION_LEASE_QUORUM: u16 = 3;
+/// From this version on, the log and snapshots have the addresses of clients.
+pub(crate) const VERSION_CLIENTS: u16 = 4;
 
 /// What this node knows about the versions of others.
 #[derive(Debug)]

@@ -1,141 +1,229 @@
-//! The addresses of clients, also of those that have left and may still hold locks.
+//! The addresses of clients, until the last grant of each has ended.
+//!
+//! The lock table does not count the grants of a session, because every request would pay for that.
+//! Instead, each new session pays for a few steps of a search through the table. A client that has
+//! left is forgotten when a whole search has not found it.
 
-use crate::limits::{CLIENT_REPORT_TIME_MAX, FORMER_CLIENT_COUNT_MAX};
+use crate::limits::CLIENT_SEARCH_STEP_COUNT;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::time::Duration;
-use ticketing_lock_core::{Instant, SessionId};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use ticketing_lock_core::{LockTable, SessionId};
 
-/// Other clients are not tidied more often than after this many new ones.
-const TIDY_COUNT_MIN: usize = 1_024;
+/// Returns the address of a session's client, if it is known.
+pub(crate) type AddressOf<'a> = &'a dyn Fn(SessionId) -> Option<SocketAddr>;
 
-#[derive(Debug, Default)]
-pub(crate) struct Clients {
-    /// The last session of this process with each index, and the address of its client.
-    own: Vec<Option<(SessionId, SocketAddr)>>,
-    /// Sessions before them, and those of other nodes. Each one was open until this time at most,
-    /// or was reported then.
-    others: BTreeMap<SessionId, (SocketAddr, Instant)>,
-    /// New clients until `others` is tidied.
-    until_tidy: usize,
-    /// The index from which the next own clients are reported.
-    next_reported: usize,
+/// A session and the address of its client, as in the log and on disk. An IPv4 address is mapped to
+/// an IPv6 address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Client {
+    session: [u8; 8],
+    ip: [u8; 16],
+    port: [u8; 2],
+}
+
+impl Client {
+    pub(crate) const SIZE_BYTES: usize = size_of::<Self>();
+
+    pub(crate) fn new(session: SessionId, address: SocketAddr) -> Self {
+        let ip = match address.ip() {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        let (session, port) = (session.get().to_be_bytes(), address.port().to_be_bytes());
+        Self { session, ip: ip.octets(), port }
+    }
+
+    /// Reads a client from the beginning of `bytes`. `None` if there are too few.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (&session, rest) = bytes.split_first_chunk()?;
+        let (&ip, rest) = rest.split_first_chunk()?;
+        Some(Self { session, ip, port: *rest.first_chunk()? })
+    }
+
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.session);
+        out.extend_from_slice(&self.ip);
+        out.extend_from_slice(&self.port);
+    }
+
+    const fn session(self) -> SessionId {
+        SessionId::from_u64(u64::from_be_bytes(self.session))
+    }
+
+    pub(crate) fn address(self) -> SocketAddr {
+        SocketAddr::new(Ipv6Addr::from(self.ip).to_canonical(), u16::from_be_bytes(self.port))
+    }
+}
+
+/// The clients of a lock table.
+#[derive(Clone, Debug, Default)]
+pub struct Clients {
+    /// The last session with each index. Only these can get further grants.
+    last: Vec<Option<Client>>,
+    /// Earlier sessions that the search has found, or that have ended since it began.
+    kept: BTreeMap<SessionId, Client>,
+    /// Earlier sessions that it has not found yet.
+    sought: BTreeMap<SessionId, Client>,
+    /// Where in the table the search goes on.
+    place: u32,
 }
 
 impl Clients {
-    /// Adds a new session. `held_longest` returns the time since the oldest grant of all.
-    pub(super) fn add(
-        &mut self,
-        session: SessionId,
-        address: SocketAddr,
-        now: Instant,
-        held_longest: impl FnOnce() -> Duration,
-    ) {
-        let index = session.index() as usize;
-        if self.own.len() <= index {
-            self.own.resize(index + 1, None);
+    /// Adds a new session, and goes on with the search.
+    pub(crate) fn add(&mut self, client: Client, table: &LockTable) {
+        self.insert(client);
+        if !self.sought.is_empty() {
+            let found = |session| self.kept.extend(self.sought.remove_entry(&session));
+            if let Some(place) = table.visit_sessions(self.place, CLIENT_SEARCH_STEP_COUNT, found) {
+                self.place = place;
+                return;
+            }
         }
-        if let Some((before, address)) = self.own[index].replace((session, address)) {
-            self.remember(before, address, now, held_longest);
-        }
+        self.sought = std::mem::take(&mut self.kept);
+        self.restart_search();
     }
 
-    /// Remembers the client of a session that is not the last one of this process with its index.
-    pub(crate) fn remember(
-        &mut self,
-        session: SessionId,
-        address: SocketAddr,
-        now: Instant,
-        held_longest: impl FnOnce() -> Duration,
-    ) {
-        if self.until_tidy == 0 {
-            // Those that left before the oldest grant hold nothing.
-            let time_max = held_longest() + CLIENT_REPORT_TIME_MAX;
-            self.others.retain(|_, (_, seen)| seen.until(now) <= time_max);
-            self.until_tidy = self.others.len().max(TIDY_COUNT_MIN);
-        }
-        self.until_tidy -= 1;
-        if self.others.len() >= FORMER_CLIENT_COUNT_MAX {
-            self.others.pop_first();
-        }
-        self.others.insert(session, (address, now));
+    /// Forgets the last session that had the index of this one, even if it still holds a lock.
+    pub(crate) fn forget_predecessor(&mut self, session: SessionId) {
+        self.last.get_mut(session.index() as usize).and_then(Option::take);
     }
 
-    /// The address of a session's client, if it is known.
-    pub(crate) fn address(&self, session: SessionId) -> Option<SocketAddr> {
-        match self.own.get(session.index() as usize) {
-            Some(Some((own, address))) if *own == session => Some(*address),
-            _ => self.others.get(&session).map(|(address, _)| *address),
-        }
+    /// Must be called when the requests of the table have changed their places.
+    pub(crate) const fn restart_search(&mut self) {
+        self.place = 0;
     }
 
-    /// Returns clients of this process for a report to others. All have their turn.
-    pub(crate) fn next_to_report(&mut self, count_max: usize) -> Vec<(SessionId, SocketAddr)> {
-        let start = self.next_reported;
-        let end = self.own.len().min(start + count_max);
-        self.next_reported = if end == self.own.len() { 0 } else { end };
-        self.own[start..end].iter().flatten().copied().collect()
+    pub(crate) fn get(&self, session: SessionId) -> Option<Client> {
+        let last = self.last.get(session.index() as usize).copied().flatten();
+        let earlier = || self.kept.get(&session).or_else(|| self.sought.get(&session)).copied();
+        last.filter(|last| last.session() == session).or_else(earlier)
+    }
+
+    /// Returns all clients one after another. The last ones with their indices come last.
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let earlier = self.sought.values().chain(self.kept.values());
+        let mut bytes = Vec::new();
+        earlier.chain(self.last.iter().flatten()).for_each(|client| client.encode(&mut bytes));
+        bytes
+    }
+
+    /// Accepts any bytes.
+    pub(crate) fn decode(bytes: &[u8]) -> Self {
+        let mut clients = Self::default();
+        let all = bytes.chunks(Client::SIZE_BYTES).filter_map(Client::decode);
+        all.for_each(|client| clients.insert(client));
+        clients
+    }
+
+    fn insert(&mut self, client: Client) {
+        let index = client.session().index() as usize;
+        if self.last.len() <= index {
+            self.last.resize(index + 1, None);
+        }
+        if let Some(before) = self.last[index].replace(client).filter(|before| *before != client) {
+            self.kept.insert(before.session(), before);
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use ticketing_lock_core::{Command, Instant, Owner, TableLimits};
 
-    fn at(seconds: u64) -> Instant {
-        Instant::from_nanos(seconds * 1_000_000_000)
+    const NOW: Instant = Instant::from_nanos(0);
+
+    /// Each client takes the index of the one before.
+    fn client(number: u32) -> Client {
+        Client::new(SessionId::new(0, number.into()), (number.to_be_bytes(), 80).into())
     }
 
-    fn client(number: usize) -> (SessionId, SocketAddr) {
-        (SessionId::new(0, number as u64), SocketAddr::from(([127, 0, 0, 1], number as u16)))
+    struct Rig {
+        table: LockTable,
+        clients: Clients,
     }
 
-    /// Adds clients of which each takes the index of the one before.
-    fn add(clients: &mut Clients, numbers: std::ops::Range<usize>, now: Instant, held: u64) {
-        for (session, address) in numbers.map(client) {
-            clients.add(session, address, now, || Duration::from_secs(held));
+    impl Rig {
+        fn new() -> Self {
+            let limits = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: 1 };
+            Self { table: LockTable::new([1; 16], limits), clients: Clients::default() }
+        }
+
+        fn connect(&mut self, numbers: impl Iterator<Item = u32>) {
+            numbers.for_each(|number| self.clients.add(client(number), &self.table));
+        }
+
+        fn connect_and_hold(&mut self, numbers: impl Iterator<Item = u32>) {
+            for number in numbers {
+                self.connect([number].into_iter());
+                let owner = Owner { session: client(number).session(), request_id: 1 };
+                let keys: &[&[u8]] = &[&number.to_be_bytes()];
+                let acquire = Command::Acquire { owner, wait_seconds: 0, lease_seconds: 9, keys };
+                self.table.apply(acquire, NOW, &mut |_| {});
+            }
+        }
+
+        fn release(&mut self, numbers: impl Iterator<Item = u32>) {
+            for number in numbers {
+                let owner = Owner { session: client(number).session(), request_id: 1 };
+                self.table.apply(Command::Withdraw { owner, target: owner }, NOW, &mut |_| {});
+            }
+        }
+
+        fn knows(&self, number: u32) -> bool {
+            self.clients.get(client(number).session()) == Some(client(number))
+        }
+
+        fn count(&self) -> usize {
+            self.clients.encode().len() / Client::SIZE_BYTES
         }
     }
 
-    fn is_known(clients: &Clients, number: usize) -> bool {
-        let (session, address) = client(number);
-        clients.address(session).is_some_and(|known| known == address)
+    #[test]
+    fn a_client_is_known_until_its_last_grant_ends_however_many_others_come() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..20_000);
+        rig.connect(20_000..40_000);
+        assert!((0..20_000).all(|number| rig.knows(number)));
+        assert!(rig.count() < 21_000, "{}", rig.count());
+
+        rig.release(1..20_000);
+        rig.connect(40_000..41_000);
+        assert!(rig.knows(0) && rig.knows(40_999));
+        assert!(!(1..40_000).any(|number| rig.knows(number)));
     }
 
     #[test]
-    fn a_client_is_remembered_while_its_grants_may_last() {
-        let report_seconds = CLIENT_REPORT_TIME_MAX.as_secs();
-        let mut clients = Clients::default();
-        add(&mut clients, 1..3, at(10), 0);
-        add(&mut clients, 3..2 * TIDY_COUNT_MIN, at(20 + report_seconds), 10);
-        assert!(is_known(&clients, 1), "a grant may be as old");
-        add(&mut clients, 5_000..5_000 + 2 * TIDY_COUNT_MIN, at(20 + report_seconds), 9);
-        assert!(!is_known(&clients, 1));
-        assert!(is_known(&clients, 3));
-    }
-
-    #[test]
-    fn the_number_of_former_clients_is_limited() {
-        let mut clients = Clients::default();
-        add(&mut clients, 0..FORMER_CLIENT_COUNT_MAX + 10, at(0), 1);
-        assert_eq!(clients.others.len(), FORMER_CLIENT_COUNT_MAX);
-        assert!(is_known(&clients, FORMER_CLIENT_COUNT_MAX + 9));
-    }
-
-    #[test]
-    fn every_client_has_its_turn_in_the_reports() {
-        let mut clients = Clients::default();
-        assert!(clients.next_to_report(2).is_empty());
-        for index in 0..5 {
-            clients.add(SessionId::new(index, 0), client(9).1, at(0), || Duration::ZERO);
+    fn a_search_misses_no_holder_that_has_moved() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..10_000);
+        rig.release(0..9_999);
+        while rig.clients.place == 0 || rig.clients.kept.contains_key(&client(9_999).session()) {
+            rig.connect([10_000 + rig.clients.place].into_iter());
         }
-        let mut turns = || {
-            let reported = clients.next_to_report(2);
-            reported.iter().map(|(session, _)| session.index()).collect::<Vec<_>>()
-        };
-        assert_eq!(
-            [turns(), turns(), turns(), turns()],
-            [vec![0, 1], vec![2, 3], vec![4], vec![0, 1]]
-        );
+        rig.table.shrink();
+        rig.clients.restart_search();
+        rig.connect(30_000..30_010);
+        assert!(rig.knows(9_999));
+    }
+
+    #[test]
+    fn a_copy_keeps_sessions_that_hold_nothing_yet() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..3);
+        let idle = Client::new(SessionId::new(7, 1), ([9; 16], 1).into());
+        rig.clients.add(idle, &rig.table);
+        rig.clients = Clients::decode(&rig.clients.encode());
+        rig.connect(3..100);
+        assert!((0..3).all(|number| rig.knows(number)));
+        assert_eq!(rig.clients.get(idle.session()), Some(idle));
+    }
+
+    #[test]
+    fn addresses_of_both_families_come_back() {
+        for address in ["192.0.2.1:5000", "[2001:db8::1]:65535"] {
+            let client = Client::new(SessionId::new(1, 2), address.parse().expect("valid"));
+            assert_eq!(client.address().to_string(), address);
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The locks of a single server: requests take effect at once.
 
+use super::clients::Clients;
 use super::command::{with_command, withdrawn_by};
 use super::counters::Counting;
 use super::locks::{Admission, Inspect, Locks};
@@ -22,6 +23,8 @@ pub struct FinalState {
     pub lease_time_left: Duration,
     /// All grants. There are no waiters any more.
     pub table: LockTable,
+    /// The clients that hold them.
+    pub clients: Clients,
     /// When it stopped, on the clock of the table.
     pub stopped_at: Instant,
 }
@@ -71,13 +74,14 @@ impl Local {
     }
 
     /// Takes the grants out. Nothing can be granted or released afterwards.
-    pub(crate) fn take_final_state(&mut self, now: Instant) -> FinalState {
+    pub(crate) fn take_final_state(&mut self, clients: Clients, now: Instant) -> FinalState {
         assert!(self.is_stopped, "the table must not change any more");
         let empty = LockTable::new([0; 16], self.table.limits());
         FinalState {
             persisted: self.promise.last(self.token_last),
             lease_time_left: self.time_to_active(now),
             table: std::mem::replace(&mut self.table, empty),
+            clients,
             stopped_at: now,
         }
     }
@@ -131,8 +135,8 @@ impl Locks for Local {
         self.table.set_memory_left(bytes);
     }
 
-    fn shrink(&mut self, bytes_left: usize) {
-        self.table.shrink_if_sparse(bytes_left);
+    fn shrink(&mut self, bytes_left: usize) -> bool {
+        self.table.shrink_if_sparse(bytes_left)
     }
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {

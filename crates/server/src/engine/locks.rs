@@ -1,6 +1,7 @@
 //! The interface between sessions and locks.
 
 use super::Counters;
+use super::clients::Clients;
 use super::replies::Current;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Instant, LockTable, Owner, SessionId};
@@ -21,6 +22,11 @@ pub(crate) enum Admission {
 /// Access to the lock table for operators.
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
+
+    /// The clients in the log of a cluster, which include those of other nodes.
+    fn recorded_clients(&self) -> Option<&Clients> {
+        None
+    }
 }
 
 /// The locks behind an engine: local ones take effect at once, replicated ones after a majority has
@@ -32,8 +38,9 @@ pub(crate) trait Locks {
     /// Notes how much more memory the locks may take.
     fn set_memory_left(&mut self, _bytes: usize) {}
 
-    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
-    fn shrink(&mut self, bytes_left: usize);
+    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it. Returns
+    /// whether requests may have changed their places in the table.
+    fn shrink(&mut self, bytes_left: usize) -> bool;
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 

@@ -20,7 +20,7 @@ mod relief;
 pub(crate) mod replies;
 pub(crate) mod sessions;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use crate::limits::{DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
 use local::Local;
@@ -32,6 +32,7 @@ use ticketing_lock_core::{Instant, LockTable, Owner, SessionId, TableLimits};
 use ticketing_wire_codec::RequestFault;
 
 pub use busy::{BusyCount, BusyCounts, BusyLimit};
+pub use clients::Clients;
 pub use counters::Counters;
 pub use local::FinalState;
 pub use outgoing::Outgoing;
@@ -154,13 +155,17 @@ pub struct Engine<L = Local> {
 impl Engine {
     /// An engine with local locks.
     pub fn new(settings: &EngineSettings) -> Self {
-        Self::continuing(settings, LockTable::new(settings.hash_seed, settings.table))
+        let table = LockTable::new(settings.hash_seed, settings.table);
+        Self::continuing(settings, table, Clients::default())
     }
 
     /// An engine that goes on with the grants of a stopped one.
-    pub fn continuing(settings: &EngineSettings, table: LockTable) -> Self {
+    pub fn continuing(settings: &EngineSettings, table: LockTable, clients: Clients) -> Self {
         let EngineSettings { connection_count_max, in_flight_count_max, .. } = *settings;
-        Self::over(Local::new(settings, table), connection_count_max, in_flight_count_max)
+        let locks = Local::new(settings, table);
+        let mut engine = Self::over(locks, connection_count_max, in_flight_count_max);
+        engine.sessions.clients = clients;
+        engine
     }
 
     /// The limits to record in the state directory next, if the current ones no longer suffice.
@@ -190,7 +195,7 @@ impl Engine {
     /// # Panics
     /// If [`Self::shut_down`] was not called before.
     pub fn take_final_state(&mut self, now: Instant) -> FinalState {
-        self.locks.take_final_state(now)
+        self.locks.take_final_state(std::mem::take(&mut self.sessions.clients), now)
     }
 }
 

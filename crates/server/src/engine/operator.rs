@@ -1,7 +1,7 @@
 //! What an operator can see and do.
 
 use super::Engine;
-use super::clients::Clients;
+use super::clients::Client;
 use super::locks::{Inspect, Locks};
 use std::net::SocketAddr;
 use ticketing_lock_core::{Instant, LockTable, SessionId};
@@ -13,14 +13,24 @@ impl<L: Inspect + Locks> Engine<L> {
         self.locks.table()
     }
 
-    pub(crate) fn clients(&self) -> &Clients {
-        &self.sessions.clients
+    /// The address of a session's client, if it is known.
+    pub(crate) fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
+        let recorded = || self.locks.recorded_clients()?.get(session);
+        self.sessions.clients.get(session).or_else(recorded).map(Client::address)
     }
 
-    /// Notes the address of a new session's client.
-    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, now: Instant) {
-        let held_longest = || self.locks.table().held_longest(now);
-        self.sessions.clients.add(session, address, now, held_longest);
+    /// Notes the address of a new session's client. Those of former clients count as memory of the
+    /// locks, so no further one is kept while `is_memory_short`.
+    pub(crate) fn note_client(
+        &mut self,
+        session: SessionId,
+        address: SocketAddr,
+        is_memory_short: bool,
+    ) {
+        if is_memory_short {
+            self.sessions.clients.forget_predecessor(session);
+        }
+        self.sessions.clients.add(Client::new(session, address), self.locks.table());
     }
 
     /// Ends the grant that holds this key with this token, as if its reply had not reached the

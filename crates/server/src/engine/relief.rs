@@ -17,7 +17,9 @@ impl<L: Locks> Engine<L> {
 
     /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
     pub fn shrink(&mut self, bytes_left: usize) {
-        self.locks.shrink(bytes_left);
+        if self.locks.shrink(bytes_left) {
+            self.sessions.clients.restart_search();
+        }
     }
 
     /// Notes whether the session's connection has received a large part of a TLS record. The frames

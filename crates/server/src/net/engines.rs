@@ -1,7 +1,6 @@
 //! One type for both engines. It is matched once per turn, not once per request.
 
 use crate::cluster::replicated::Replicated;
-use crate::engine::clients::Clients;
 use crate::engine::{Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -107,12 +106,12 @@ impl Engines {
         either!(self, engine => engine.table())
     }
 
-    pub(crate) fn clients(&self) -> &Clients {
-        either!(self, engine => engine.clients())
+    pub(crate) fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
+        either!(self, engine => engine.client_address(session))
     }
 
-    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, now: Instant) {
-        either!(self, engine => engine.note_client(session, address, now));
+    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, is_short: bool) {
+        either!(self, engine => engine.note_client(session, address, is_short));
     }
 
     pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {

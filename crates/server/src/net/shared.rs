@@ -6,7 +6,7 @@ use super::outcomes::Outcomes;
 use super::turns::Turns;
 use crate::clock::{Clock, unix_milliseconds};
 use crate::cluster::replicated::Replicated;
-use crate::engine::clients::Clients;
+use crate::engine::clients::AddressOf;
 use crate::engine::{Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn};
 use crate::limits::{
     PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
@@ -127,7 +127,7 @@ impl Shared {
         if state.session_wakers.len() <= index {
             state.session_wakers.resize(index + 1, None);
         }
-        state.engine.note_client(session, peer, self.clock.now());
+        state.engine.note_client(session, peer, memory::left_for_locks_bytes() == 0);
         let is_open = state.engine.open(session);
         if is_open {
             self.turns.note_opened();
@@ -137,13 +137,20 @@ impl Shared {
 
     /// The address of a session's client, if it is still known.
     pub(crate) fn peer(&self, session: SessionId) -> Option<SocketAddr> {
-        self.lock().engine.clients().address(session)
+        self.lock().engine.client_address(session)
     }
 
     /// Reads the locks, and the addresses of their clients. All requests wait until it is done.
-    pub(crate) fn read_locks<T>(&self, read: impl FnOnce(&LockTable, &Clients, Instant) -> T) -> T {
+    pub(crate) fn read_locks<T>(
+        &self,
+        read: impl FnOnce(&LockTable, AddressOf<'_>, Instant) -> T,
+    ) -> T {
         let state = self.lock();
-        read(state.engine.table(), state.engine.clients(), self.clock.now())
+        read(
+            state.engine.table(),
+            &|session| state.engine.client_address(session),
+            self.clock.now(),
+        )
     }
 
     /// Ends the grant that holds this key with this token. Returns its session, if there is one.

@@ -35,6 +35,8 @@ pub(super) fn single_server(
     report(&start, predecessor.as_ref());
     engine_settings.token_floor = start.token_floor;
     engine_settings.active_from = clock.now().after(start.wait);
+    let has_locks = predecessor.as_ref().is_some_and(|predecessor| predecessor.table.is_some());
+    let clients = state.as_ref().filter(|_| has_locks).map(StateDir::clients).unwrap_or_default();
     let disk = match state {
         None => None,
         Some(state) => {
@@ -46,7 +48,7 @@ pub(super) fn single_server(
         }
     };
     let engine = match predecessor.as_mut().and_then(|predecessor| predecessor.table.take()) {
-        Some(table) => Engine::continuing(&engine_settings, table),
+        Some(table) => Engine::continuing(&engine_settings, table, clients),
         None => Engine::new(&engine_settings),
     };
     Ok((Arc::new(Shared::new(Engines::Single(Box::new(engine)), clock)), disk))

@@ -12,7 +12,6 @@ use super::message::{
 use super::scan;
 use super::wire::{self, kind};
 use crate::limits::EARLIER_PROCESS_COUNT_MAX;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
@@ -163,7 +162,6 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
     let MemberReport { question, answer, room_bytes, .. } = *report;
     let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
     let orphans = report.orphans.iter().map(orphan_to_wire).collect();
-    let clients = report.clients.iter().map(client_to_wire).collect();
     let report = wire::Report {
         index,
         history,
@@ -171,7 +169,6 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         question,
         answer,
         room_bytes,
-        clients,
         lease_demand: report.lease_demand.map(limit_to_wire),
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
     };
@@ -206,8 +203,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     let Some(report) = report else {
         return Ok(PeerMessage::Status(PeerStatus::Member { group, node, leader_slot }));
     };
-    let wire::Report { index, history, orphans, question, answer, room_bytes, clients, .. } =
-        report;
+    let wire::Report { index, history, orphans, question, answer, room_bytes, .. } = report;
     Ok(PeerMessage::Report(MemberReport {
         group,
         node,
@@ -217,7 +213,6 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         question,
         answer,
         room_bytes,
-        clients: clients.iter().map(client_from_wire).collect::<Result<_, _>>()?,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
     }))
@@ -230,22 +225,6 @@ fn limit_to_wire(LeaseLimit { term, number, seconds, joined }: LeaseLimit) -> wi
 fn limit_from_wire(limit: wire::LeaseLimit) -> Result<LeaseLimit, PeerFault> {
     let wire::LeaseLimit { term, number, seconds, joined } = limit;
     Ok(LeaseLimit { term, number, seconds: lease_seconds(seconds)?, joined })
-}
-
-fn client_to_wire((session, address): &(SessionId, SocketAddr)) -> wire::Client {
-    let ip = match address.ip() {
-        IpAddr::V4(ip) => ip.to_ipv6_mapped(),
-        IpAddr::V6(ip) => ip,
-    };
-    let address_bytes = bytes::Bytes::copy_from_slice(&ip.octets());
-    wire::Client { session: session.get(), address: address_bytes, port: address.port().into() }
-}
-
-fn client_from_wire(client: &wire::Client) -> Result<(SessionId, SocketAddr), PeerFault> {
-    let ip: [u8; 16] = client.address[..].try_into().map_err(|_| PeerFault::Payload)?;
-    let port = u16::try_from(client.port).map_err(|_| PeerFault::Payload)?;
-    let address = SocketAddr::new(Ipv6Addr::from(ip).to_canonical(), port);
-    Ok((SessionId::from_u64(client.session), address))
 }
 
 fn orphan_to_wire(orphan: &Orphan) -> wire::Orphan {

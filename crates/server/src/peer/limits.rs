@@ -21,13 +21,6 @@ pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
 pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
 // Each takes at most 34 bytes, and the rest of the report less than 100.
 const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
-/// Most clients in one report.
-pub(crate) const CLIENTS_PER_REPORT_MAX: usize = 24;
-// Each takes at most 33 bytes.
-const _: () = assert!(CLIENTS_PER_REPORT_MAX * 33 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
-/// Most reports with clients that a leader sends at a time. 16,384 clients have their turn within
-/// 45 s.
-pub(crate) const CLIENT_REPORT_COUNT: usize = 8;
 const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 32 <= SMALL_FRAME_SIZE_BYTES_MAX);
 /// Payload size of a snapshot chunk.
 pub(crate) const CHUNK_SIZE_BYTES: usize = 256 << 10;

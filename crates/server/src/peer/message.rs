@@ -1,7 +1,6 @@
 //! Messages between nodes.
 
-use std::net::SocketAddr;
-use ticketing_lock_core::{Owner, SessionId};
+use ticketing_lock_core::Owner;
 use ticketing_raft_log::{Message, NodeId};
 
 /// One message on a link. The handshake has identified the sender's slot and incarnation.
@@ -79,8 +78,6 @@ pub(crate) struct MemberReport {
     pub(crate) answer: u64,
     /// How much more memory the sender has for locks.
     pub(crate) room_bytes: Option<u64>,
-    /// Some clients of a leader, by session.
-    pub(crate) clients: Vec<(SessionId, SocketAddr)>,
     /// Leader to member: what its state directory has to record.
     pub(crate) lease_demand: Option<LeaseLimit>,
     /// Member to leader: how much of that demand is recorded.

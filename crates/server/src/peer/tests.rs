@@ -16,7 +16,6 @@ use super::message::{
 use super::wire::kind;
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_raft_log::{
     Body, Entry, Membership, MembershipChange, Message, NodeId, Payload, SnapshotMeta, VoteKind,
@@ -51,42 +50,41 @@ fn begins_again(leases: LeaseRecord) -> PeerMessage {
     PeerMessage::Status(PeerStatus::Fresh(fresh))
 }
 
-/// A report as each member sends it, and one with clients of a leader.
-fn reports() -> (MemberReport, MemberReport) {
-    let session = SessionId::from_u64(9);
-    let report = MemberReport {
+/// A report without content.
+fn empty_report() -> MemberReport {
+    MemberReport {
         group: 5,
         node: node(1, 1),
         leader_slot: Some(2),
-        checksum: Some(Checksum { index: 512, history: u64::MAX }),
-        orphans: vec![Orphan { owner: Owner { session, request_id: 300 }, token: 7 }],
-        question: 3,
-        answer: u64::MAX,
-        room_bytes: Some(300),
-        clients: Vec::new(),
-        lease_demand: None,
-        lease_confirmation: None,
-    };
-    let addresses = [SocketAddr::from(([192, 0, 2, 1], 5_000)), SocketAddr::from(([9; 16], 1))];
-    let clients = MemberReport {
         checksum: None,
         orphans: Vec::new(),
         question: 0,
         answer: 0,
         room_bytes: None,
-        clients: addresses.map(|address| (session, address)).into(),
-        ..report.clone()
-    };
-    (report, clients)
+        lease_demand: None,
+        lease_confirmation: None,
+    }
+}
+
+/// A report as each member sends it.
+fn report() -> PeerMessage {
+    let owner = Owner { session: SessionId::from_u64(9), request_id: 300 };
+    PeerMessage::Report(MemberReport {
+        checksum: Some(Checksum { index: 512, history: u64::MAX }),
+        orphans: vec![Orphan { owner, token: 7 }],
+        question: 3,
+        answer: u64::MAX,
+        room_bytes: Some(300),
+        ..empty_report()
+    })
 }
 
 fn lease_report() -> PeerMessage {
     let demand = LeaseLimit { term: 9, number: 300, seconds: 250, joined: 8 };
     PeerMessage::Report(MemberReport {
-        clients: Vec::new(),
         lease_demand: Some(demand),
         lease_confirmation: Some(LeaseLimit { seconds: 30, ..demand }),
-        ..reports().1
+        ..empty_report()
     })
 }
 
@@ -98,7 +96,6 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         Entry { index: 9, term: 9, payload: Payload::Membership(replace) },
     ];
     let member = PeerStatus::Member { group: 5, node: node(1, 1), leader_slot: Some(0) };
-    let (report, clients) = reports();
     let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
     let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
     let first = Beginning::default();
@@ -135,8 +132,11 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-016-time-out-now", raft(Body::TimeoutNow)),
         ("peer-017-pre-vote", raft(pre_vote)),
         ("peer-018-vote-reply", raft(vote)),
-        ("peer-021-report", PeerMessage::Report(report)),
-        ("peer-026-report-clients", PeerMessage::Report(clients)),
+        ("peer-021-report", report()),
+        (
+            "peer-029-admitted-floor",
+            PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor: 7 },
+        ),
         ("peer-028-report-leases", lease_report()),
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),
         ("peer-024-status-begins-again", begins_again(unknown)),
@@ -160,13 +160,19 @@ fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {
 }
 
 #[test]
+fn the_clients_in_a_report_of_version_3_are_ignored() {
+    let message = decode_frame(&vectors()["peer-026-report-clients"]);
+    assert_eq!(message, Ok(PeerMessage::Report(empty_report())));
+}
+
+#[test]
 fn every_vector_decodes_to_its_message_and_encodes_back() {
     let vectors = vectors();
     let messages = messages();
     assert_eq!(
         vectors.len(),
-        messages.len() + 4,
-        "the hellos and the snapshot have their own tests"
+        messages.len() + 5,
+        "the hellos, the snapshot and a report of version 3 have their own tests"
     );
     for (id, message) in messages {
         let bytes = &vectors[id];

@@ -95,8 +95,7 @@ pub(crate) struct Report {
     pub(crate) answer: u64,
     #[prost(uint64, optional, tag = "6")]
     pub(crate) room_bytes: Option<u64>,
-    #[prost(message, repeated, tag = "7")]
-    pub(crate) clients: Vec<Client>,
+    // Field 7 is reserved: nodes of version 3 send addresses of clients in it.
     #[prost(message, optional, tag = "8")]
     pub(crate) lease_demand: Option<LeaseLimit>,
     #[prost(message, optional, tag = "9")]
@@ -113,17 +112,6 @@ pub(crate) struct LeaseLimit {
     pub(crate) seconds: u32,
     #[prost(fixed64, tag = "4")]
     pub(crate) joined: u64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Client {
-    #[prost(fixed64, tag = "1")]
-    pub(crate) session: u64,
-    /// An IPv6 address, or an IPv4 address mapped to one.
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) address: Bytes,
-    #[prost(uint32, tag = "3")]
-    pub(crate) port: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

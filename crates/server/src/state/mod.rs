@@ -4,13 +4,13 @@
 //! The file `state` has a few lines of text ([`head`]): limits for the grants of the last run, and
 //! whether it was stopped. It is a single sector, which is overwritten in place, so that a start
 //! waits for the disk as shortly as possible. If the run was stopped, the file `locks` has the
-//! locks that were held.
+//! locks that were held, and `clients` the addresses of their holders.
 
 mod head;
 mod start;
 
 use crate::durable::{self, ReadError, create_directory};
-use crate::engine::{FinalState, Persisted};
+use crate::engine::{Clients, FinalState, Persisted};
 use crate::memory;
 use head::{Head, RunState};
 use std::cell::RefCell;
@@ -27,6 +27,7 @@ use tracing::warn;
 pub(crate) use start::{ClockError, Start};
 
 const FILE_NAME: &str = "state";
+const FILE_NAME_CLIENTS: &str = "clients";
 const FILE_NAME_LOCK: &str = "lock";
 const FILE_NAME_LOCKS: &str = "locks";
 /// Size of the pieces in which the locks are read.
@@ -216,7 +217,7 @@ impl StateDir {
     /// # Errors
     /// If the write fails. The next start then assumes a crash.
     pub(crate) fn write_stopped(&self, stopped: &FinalState) -> Result<(), StateError> {
-        let FinalState { persisted, lease_time_left, table, stopped_at } = stopped;
+        let FinalState { persisted, lease_time_left, table, clients, stopped_at } = stopped;
         // If the files were removed, the next start must know of this run even if the rest fails.
         self.begin(*persisted)?;
         let milliseconds = lease_time_left.as_nanos().div_ceil(1_000_000) as u64;
@@ -226,7 +227,19 @@ impl StateDir {
         durable::write_with(&self.path.join(FILE_NAME_LOCKS), save)
             .and_then(|_| durable::overwrite(&self.file(), &head.sector()))
             .map_err(|error| self.fault(error))?;
+        // Only operators need the addresses, so a full disk may lose them.
+        let save = |writer: &mut dyn Write| writer.write_all(&clients.encode());
+        let _ = durable::write_with(&self.path.join(FILE_NAME_CLIENTS), save);
         Ok(())
+    }
+
+    /// The clients of the last stop, as far as they can be read. Those of an earlier one do no
+    /// harm, because no session has the id of another.
+    pub(crate) fn clients(&self) -> Clients {
+        let mut bytes = Vec::new();
+        let file = self.path.join(FILE_NAME_CLIENTS);
+        let read = durable::read_with(&file, |reader| reader.read_to_end(&mut bytes));
+        read.map(|_| Clients::decode(&bytes)).unwrap_or_default()
     }
 
     /// Keeps disk space for the locks of [`Self::write_stopped`], so that it works on a full disk.

@@ -26,7 +26,8 @@ fn stopped(lock_count: u64) -> FinalState {
         table.apply(acquire, NOW, &mut |_| {});
     }
     let lease_time_left = Duration::from_nanos(7_000_000_001);
-    FinalState { persisted: PROMISE, lease_time_left, table, stopped_at: NOW }
+    let clients = Clients::default();
+    FinalState { persisted: PROMISE, lease_time_left, table, clients, stopped_at: NOW }
 }
 
 #[test]

@@ -3,17 +3,22 @@
 
 use super::world::Simulation;
 use crate::cluster::replicated::{Exit, Replicated};
+use crate::cluster::versions::VERSION_CLIENTS;
 use crate::peer::message::PeerMessage;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use ticketing_lock_core::SessionId;
 use ticketing_raft_log::{Body, Message, NodeId, RaftLog, VoteKind};
 
-/// All keys begin with a group and a member.
+/// The keys of votes and admissions begin with a group and a member.
 #[derive(Default)]
 pub(super) struct Promises {
     /// The candidate that a member has voted for, by term.
     votes: BTreeMap<(u64, NodeId, u64), NodeId>,
     /// The process for which a leader has reserved a node id.
     admitted: BTreeMap<(u64, NodeId), u64>,
+    /// The clients that have connected since their cluster records addresses.
+    clients: BTreeMap<SessionId, SocketAddr>,
 }
 
 impl Promises {
@@ -38,6 +43,22 @@ impl Promises {
             }
             _ => {}
         }
+    }
+
+    pub(super) fn note_client(&mut self, locks: &Replicated, session: SessionId, at: SocketAddr) {
+        if locks.replica.version >= VERSION_CLIENTS {
+            self.clients.insert(session, at);
+        }
+    }
+
+    /// Checks that a replica knows the clients of its locks. Floods fill only later places.
+    pub(super) fn check_clients(&self, locks: &Replicated) {
+        locks.replica.table.visit_sessions(0, 100, |session| {
+            if let Some(address) = self.clients.get(&session) {
+                let known = locks.replica.clients.get(session).map(|client| client.address());
+                assert_eq!(known, Some(*address), "the client of a lock is not known");
+            }
+        });
     }
 
     /// Checks a member that goes on after a stop.

@@ -62,8 +62,14 @@ impl Simulation {
             return Some(*session);
         }
         let session = process.engine.connect(random)?;
+        let address = (random.to_be_bytes().map(u16::from), client as u16).into();
+        process.engine.note_client(session, address, false);
+        self.promises.note_client(&process.engine.locks, session, address);
         process.sessions.insert(client, session);
         self.clients[client].connected(slot, session);
+        for process in self.slots.iter().flatten() {
+            self.promises.check_clients(&process.engine.locks);
+        }
         Some(session)
     }
 

@@ -5,7 +5,7 @@ use super::client::Client;
 use super::event::Event;
 use super::world::Simulation;
 use crate::cluster::replicated::{NodeSettings, Replicated};
-use crate::cluster::saved::SavedNode;
+use crate::cluster::saved::{SavedNode, Unusable};
 use ticketing_lock_core::Instant;
 
 /// Longest time for which a node is stopped, in microseconds.
@@ -82,6 +82,17 @@ fn stopped_clusters_go_on_with_their_locks() {
         let slot_count = if seed % 2 == 0 { 3 } else { 5 };
         Simulation::new(seed, slot_count).stop_all_for(seed * 300_000);
     }
+}
+
+#[test]
+fn a_state_that_a_newer_version_has_saved_is_not_used() {
+    let mut simulation = Simulation::new(1, 3);
+    simulation.run(START_MICROSECONDS);
+    let locks = &mut simulation.slots[0].as_mut().expect("runs").engine.locks;
+    locks.versions.own += 1;
+    let (settings, now) = (locks.settings, Instant::from_nanos(0));
+    let saved = locks.save(now).expect("a member");
+    assert_eq!(Replicated::resume(settings, saved, now).err(), Some(Unusable::Version));
 }
 
 /// A node is stopped and goes on. Then a copy of its state directory is started in its place.

@@ -25,7 +25,7 @@ pub(super) struct Rig {
     pub(super) now: Instant,
 }
 
-pub(super) fn settings() -> EngineSettings {
+pub(crate) fn settings() -> EngineSettings {
     EngineSettings {
         connection_count_max: 100,
         in_flight_count_max: IN_FLIGHT_COUNT_DEFAULT,

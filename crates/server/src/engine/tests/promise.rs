@@ -284,13 +284,13 @@ fn a_stop_answers_waiters_and_leaves_the_grants_to_the_next_server() {
     assert_eq!(rig.turn(one, &[]), (end, vec![refused(3)]));
     rig.close(one);
     rig.close(two);
-    let FinalState { persisted, lease_time_left, table, stopped_at } =
+    let FinalState { persisted, lease_time_left, table, clients, stopped_at } =
         rig.engine.take_final_state(rig.now);
     assert_eq!((persisted.lease_seconds_max, table.grant_count()), (60, 2));
     assert_eq!((lease_time_left, stopped_at), (Duration::ZERO, rig.now));
 
     let now = rig.now;
-    let mut rig = Rig { engine: Engine::continuing(&settings(), table), now };
+    let mut rig = Rig { engine: Engine::continuing(&settings(), table, clients), now };
     let three = rig.open();
     assert_eq!(rig.send(three, &acquire(1, 0, 60, "b")), [timed_out(1)]);
     assert_eq!(rig.send(three, &release(2, token, "a")), [released(2)]);

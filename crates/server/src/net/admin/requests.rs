@@ -1,9 +1,10 @@
 //! Requests of operators. Each connection to the admin socket carries one line, such as
 //! `keys order-`. The answer has a line of JSON for each key or waiter, and then `end` or a reason
-//! why nothing was done. An empty line says that the server is still looking. Without a request,
-//! the answer is the status.
+//! why nothing was done, which never begins with a key. An empty line says that the server is still
+//! looking. Without a request, the answer is the status.
 
-use crate::engine::clients::Clients;
+use crate::cluster::lives::is_of_clients;
+use crate::engine::clients::AddressOf;
 use crate::limits::{
     ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX,
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, ADMIN_WRITE_TIME_MAX,
@@ -111,8 +112,12 @@ async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io
     let mut place = Some(0);
     while let Some(from) = place {
         let mut lines = Vec::new();
-        place = shared.read_locks(|table, clients, now| {
-            let visit = |state: KeyState<'_>| lines.push(key_line(&state, clients));
+        place = shared.read_locks(|table, address_of, now| {
+            let visit = |state: KeyState<'_>| {
+                if is_of_clients(&state) {
+                    lines.push(key_line(&state, address_of));
+                }
+            };
             table.visit_keys(prefix.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         send(stream, &lines).await?;
@@ -122,16 +127,18 @@ async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io
 }
 
 async fn send_queue(stream: &mut UnixStream, shared: &Shared, key: &str) -> io::Result<()> {
-    let first = shared.read_locks(|table, clients, now| {
-        table.key_state(key.as_bytes(), now).map(|state| key_line(&state, clients))
+    let first = shared.read_locks(|table, address_of, now| {
+        table.key_state(key.as_bytes(), now).map(|state| key_line(&state, address_of))
     });
-    send(stream, first.as_slice()).await?;
+    // Waiters that have come since then would lack the line of their key.
+    let Some(first) = first else { return Ok(()) };
+    send(stream, &[first]).await?;
     let _places = shared.places.read().await;
     let mut place = Some(QueuePlace::default());
     while let Some(from) = place {
         let mut lines = Vec::new();
-        place = shared.read_locks(|table, clients, now| {
-            let visit = |waiter: Waiter| lines.push(waiter_line(&waiter, clients));
+        place = shared.read_locks(|table, address_of, now| {
+            let visit = |waiter: Waiter| lines.push(waiter_line(&waiter, address_of));
             table.visit_waiters(key.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
         send(stream, &lines).await?;
@@ -140,9 +147,9 @@ async fn send_queue(stream: &mut UnixStream, shared: &Shared, key: &str) -> io::
     Ok(())
 }
 
-fn key_line(state: &KeyState<'_>, clients: &Clients) -> KeyLine {
+fn key_line(state: &KeyState<'_>, address_of: AddressOf<'_>) -> KeyLine {
     let holder = state.holder.map(|Holder { owner, token, key_count, held, lease_left }| {
-        let client = clients.address(owner.session);
+        let client = address_of(owner.session);
         let (held_ms, lease_left_ms) = (milliseconds(held), milliseconds(lease_left));
         HolderLine { token, client, held_ms, lease_left_ms, keys: key_count }
     });
@@ -150,9 +157,9 @@ fn key_line(state: &KeyState<'_>, clients: &Clients) -> KeyLine {
     KeyLine { key, holder, waiters: state.waiter_count }
 }
 
-fn waiter_line(waiter: &Waiter, clients: &Clients) -> WaiterLine {
+fn waiter_line(waiter: &Waiter, address_of: AddressOf<'_>) -> WaiterLine {
     WaiterLine {
-        client: clients.address(waiter.owner.session),
+        client: address_of(waiter.owner.session),
         waited_ms: milliseconds(waiter.waited),
         wait_left_ms: milliseconds(waiter.wait_left),
         keys: waiter.key_count,
@@ -176,8 +183,8 @@ async fn release(
     let number = token.get();
     let Some(session) = shared.free(key.as_bytes(), token) else {
         return Err(format!(
-            "{key} is not held with token {number}, so nothing was released; `ticketing-server \
-             locks {key}` shows who holds it now"
+            "the key {key} is not held with token {number}, so nothing was released; \
+             `ticketing-server locks {key}` shows who holds it now"
         ));
     };
     let client = shared.peer(session).map(tracing::field::display);
@@ -206,6 +213,21 @@ async fn release(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::Clock;
+    use crate::engine::Engine;
+    use crate::engine::tests::settings;
+    use crate::net::engines::Engines;
+
+    /// A key that is free at first may have waiters when its queue is read.
+    #[tokio::test]
+    async fn the_queue_of_a_free_key_is_not_read() {
+        let engine = Engines::Single(Box::new(Engine::new(&settings())));
+        let shared = Shared::new(engine, Clock::start());
+        let (mut stream, _operator) = UnixStream::pair().expect("a pair of sockets");
+        let _no_reading = shared.places.write().await;
+        let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut stream, &shared, "k")).await;
+        assert!(matches!(sent, Ok(Ok(()))));
+    }
 
     #[test]
     fn only_a_complete_request_is_read() {

@@ -1,7 +1,8 @@
 //! The longest lines and the oldest holders. They are looked for only while a page asks for them.
 
 use super::observer::OnRequest;
-use crate::engine::clients::Clients;
+use crate::cluster::lives::is_of_clients;
+use crate::engine::clients::AddressOf;
 use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
     PAGE_SEARCH_PAUSE, PAGE_WAITING_COUNT_MAX,
@@ -72,23 +73,23 @@ impl HotKeys {
         let mut found = Self::default();
         let mut place = Some(0);
         while let Some(from) = place {
-            place = shared.read_locks(|table, clients, now| {
-                let visit = |state: KeyState<'_>| found.add_line(&state, clients);
+            place = shared.read_locks(|table, address_of, now| {
+                let visit = |state: KeyState<'_>| found.add_line(&state, address_of);
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
             sleep(ADMIN_TURN_PAUSE).await;
         }
-        found.oldest_holders = shared.read_locks(|table, clients, now| {
-            let oldest = table.oldest_grants(now).take(PAGE_KEY_COUNT_MAX);
-            oldest.map(|state| HotKey::new(&state, clients)).collect()
+        found.oldest_holders = shared.read_locks(|table, address_of, now| {
+            let oldest = table.oldest_grants(now).filter(is_of_clients).take(PAGE_KEY_COUNT_MAX);
+            oldest.map(|state| HotKey::new(&state, address_of)).collect()
         });
         found
     }
 
-    fn add_line(&mut self, state: &KeyState<'_>, clients: &Clients) {
+    fn add_line(&mut self, state: &KeyState<'_>, address_of: AddressOf<'_>) {
         let rank = self.longest_lines.partition_point(|line| line.waiters >= state.waiter_count);
         if rank < PAGE_KEY_COUNT_MAX {
-            self.longest_lines.insert(rank, HotKey::new(state, clients));
+            self.longest_lines.insert(rank, HotKey::new(state, address_of));
             self.longest_lines.truncate(PAGE_KEY_COUNT_MAX);
         }
     }
@@ -101,10 +102,10 @@ impl HotKeys {
 }
 
 impl HotKey {
-    fn new(state: &KeyState<'_>, clients: &Clients) -> Self {
+    fn new(state: &KeyState<'_>, address_of: AddressOf<'_>) -> Self {
         Self {
             key: Some(String::from_utf8_lossy(state.key).into_owned()),
-            client: state.holder.and_then(|holder| clients.address(holder.owner.session)),
+            client: state.holder.and_then(|holder| address_of(holder.owner.session)),
             waiters: state.waiter_count,
             held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
             lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),

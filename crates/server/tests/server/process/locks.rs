@@ -108,6 +108,11 @@ fn a_release_frees_exactly_the_grant_that_was_seen() {
     let again = rig.run(&["release", "k", "--token", &seen]);
     assert!(!again.status.success());
     assert!(again.errors.contains("nothing was released"), "{}", again.errors);
+    // These look like the beginnings of other lines of the admin socket.
+    for key in ["{user}:cart", "mode"] {
+        let refused = rig.run(&["release", key, "--token", &seen]);
+        assert!(refused.errors.contains("nothing was released"), "{}", refused.errors);
+    }
     second.send(&release(2, next, "k"));
     assert_eq!(second.receive(), Reply::Released { request_id: id(2) });
 

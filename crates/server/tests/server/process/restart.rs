@@ -46,6 +46,25 @@ fn locks_survive_an_orderly_restart() {
 }
 
 #[test]
+fn the_holder_of_a_lock_is_still_named_after_restarts() {
+    let home = tempfile::tempdir().expect("a directory");
+    let [state, socket] = ["state", "admin"].map(|name| home.path().join(name));
+    let [state, socket] = [&state, &socket].map(|path| path.to_str().expect("text"));
+    let start = || Server::start(&["--state-dir", state, "--admin-socket", socket]);
+    let mut server = start();
+    let mut holder = Client::open(server.address());
+    holder.take(1, "held", 250);
+    let address = holder.socket().local_addr().expect("connected").to_string();
+    for _ in 0..2 {
+        server.stop();
+        server = start();
+        let _successors = [(); 3].map(|()| Client::open(server.address()));
+        let shown = run(&["locks"], &[("TICKETING_ADMIN_SOCKET", socket.into())]).output;
+        assert!(shown.contains(&address), "{shown}");
+    }
+}
+
+#[test]
 fn a_lease_ends_neither_early_nor_much_later_after_restarts() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("text");

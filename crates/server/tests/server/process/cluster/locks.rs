@@ -2,7 +2,7 @@
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::rig::run;
-use crate::support::{acquire, eventually, id, release};
+use crate::support::{PATIENCE, acquire, eventually, id, release};
 use ticketing_wire_codec::Reply;
 
 #[test]
@@ -33,24 +33,33 @@ fn every_node_shows_the_locks_and_can_release_them() {
 }
 
 #[test]
-fn the_client_of_a_lock_is_known_after_the_leader_is_gone() {
+fn the_client_of_a_lock_is_known_after_all_nodes_were_replaced_and_restarted() {
     let mut cluster = Cluster::new();
-    (0..NODE_COUNT).for_each(|slot| drop(cluster.start(slot, &[])));
-    let (leader, mut holder) = cluster.leader();
+    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
-    holder.take(1, "k", 200);
+    let (leader, mut holder) = cluster.leader();
     let client = format!("\"client\":\"{}\"", holder.socket().local_addr().expect("connected"));
     let is_shown = |cluster: &Cluster, slot| {
-        run(&["locks", "k", "--json"], &cluster.settings(slot)).output.contains(&client)
+        run(&["locks", "--json"], &cluster.settings(slot)).output.contains(&client)
     };
+    // A new cluster records addresses once its members have agreed on their version.
+    let mut request = 0;
+    eventually("a follower knows the client", || {
+        request += 1;
+        holder.take(request, &request.to_string(), 200);
+        is_shown(&cluster, (leader + 1) % NODE_COUNT)
+    });
+    drop(holder);
     for slot in 0..NODE_COUNT {
-        eventually("the node knows the client", || is_shown(&cluster, slot));
+        cluster.start_with_directory(slot);
+        cluster.ready(slot);
+        assert!(is_shown(&cluster, slot), "slot {slot} after its replacement");
     }
-    drop(cluster.take(leader));
-    assert_ne!(cluster.leader().0, leader);
-    for slot in (0..NODE_COUNT).filter(|slot| *slot != leader) {
-        assert!(is_shown(&cluster, slot), "slot {slot}");
+    for slot in 0..NODE_COUNT {
+        cluster.take(slot).and_then(|process| process.stop(PATIENCE)).expect("it exits");
     }
+    cluster.start_with_directory(0);
+    assert!(is_shown(&cluster, 0), "after a restart");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What nodes tell their operator after a crash of the majority.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::process::rig::run;
 
 /// The exit code of a node without which the cluster can begin again.
 const EXIT_OVER: i32 = 3;
@@ -23,6 +24,8 @@ fn after_a_crash_with_directories_every_node_says_what_to_start() {
     cluster.start_with_directory(2);
     for slot in 0..NODE_COUNT {
         cluster.waits_for(slot, &["the leases from before a crash"]);
+        let locks = run(&["locks", "--json"], &cluster.settings(slot));
+        assert!(locks.status.success() && locks.output.is_empty(), "{}", locks.output);
         let log = cluster.log(slot);
         assert!(!log.contains("this identity is over"), "{log}");
     }
