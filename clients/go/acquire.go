@@ -269,6 +269,9 @@ func (c *acquireCall) waitEnded(ctx context.Context) error {
 		return cancelled(ctx)
 	case !c.wasUsable:
 		return c.broker.unreachable()
+	case c.foundNoLeader && c.broker.find(nil) == nil:
+		// Without a connection the last answer is out of date, and would hide the cause.
+		return c.broker.unreachable()
 	case c.foundNoLeader:
 		return ErrNoLeader
 	}

@@ -104,10 +104,11 @@ static void finish(acquire *acquire, ticketing_status status) {
 
 /* The status if the wait ends while no request is outstanding. */
 static ticketing_status status_after_wait(const acquire *acquire) {
-    if (acquire->found_no_leader) {
+    /* Without a connection the last answer is out of date, and would hide the cause. */
+    if (acquire->found_no_leader && broker_any_usable(acquire->broker)) {
         return TICKETING_ERROR_NO_LEADER;
     }
-    if (acquire->was_usable) {
+    if (acquire->was_usable && !acquire->found_no_leader) {
         return TICKETING_ERROR_TIMEOUT;
     }
     return acquire->broker->is_refused ? TICKETING_ERROR_UNAUTHORIZED : TICKETING_ERROR_NOT_CONNECTED;

@@ -237,12 +237,13 @@ namespace Ticketing
 
         private TicketingException WaitEnded()
         {
-            if (foundNoLeader)
+            // Without a connection the last answer is out of date, and would hide the cause.
+            if (foundNoLeader && router.AnyUsable)
             {
                 return new NoLeaderException();
             }
 
-            if (wasUsable)
+            if (wasUsable && !foundNoLeader)
             {
                 return new LockTimeoutException();
             }

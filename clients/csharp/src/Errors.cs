@@ -32,7 +32,7 @@ namespace Ticketing
         /// </summary>
         NoLeader,
 
-        /// <summary>No server could be reached within the wait. The lock is not held.</summary>
+        /// <summary>No server could be reached when the wait ended. The lock is not held.</summary>
         NotConnected,
 
         /// <summary>The server refused the request's values and changed nothing.</summary>
@@ -152,7 +152,7 @@ namespace Ticketing
         }
     }
 
-    /// <summary>No server could be reached within the wait. The lock is not held.</summary>
+    /// <summary>No server could be reached when the wait ended. The lock is not held.</summary>
     public sealed class NotConnectedException : TicketingException
     {
         internal NotConnectedException(string reason)

@@ -204,8 +204,9 @@ export class Acquire {
   /** Returns the error if the wait ends between attempts. */
   #waitOver(): TicketingError {
     const { router } = this.#context;
-    if (this.#leaderless) return new NoLeaderError();
-    if (this.#everUsable) return new TimeoutError();
+    // Without a connection the last answer is out of date, and would hide the cause.
+    if (this.#leaderless && router.anyUsable) return new NoLeaderError();
+    if (this.#everUsable && !this.#leaderless) return new TimeoutError();
     if (router.refused) return new UnauthorizedError();
     return new NotConnectedError(`no server could be reached: ${router.lastFailure}`);
   }

@@ -76,7 +76,7 @@ export class BusyError extends TicketingError {
   }
 }
 
-/** No server could be reached within the wait. The lock is not held. */
+/** No server could be reached when the wait ended. The lock is not held. */
 export class NotConnectedError extends TicketingError {
   readonly code = "NotConnected";
 }

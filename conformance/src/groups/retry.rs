@@ -2,8 +2,9 @@
 
 use super::{Moment, pause, remaining_wait, timing, wait_over};
 use crate::clock;
+use crate::conn::Cut;
 use crate::failure::{Check, fail, same, same_bytes};
-use crate::frame::{NO_SLOT, Request, answer, answer_byte};
+use crate::frame::{NO_SLOT, PROOF_SIZE_BYTES, Request, answer, answer_byte};
 use crate::limits::{ANSWER_GRACE, BACK_OFF_MS, STEP_LIMIT};
 use crate::mock_server::MockServer;
 use crate::scenario::{Group, Scenario, TestContext, one_of};
@@ -50,6 +51,9 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     all.push(Scenario::new(Group::Retry, "wait-0-lasts-5s", wait_zero_lasts));
     all.push(Scenario::new(Group::Retry, "no-server", |context| no_server(context, 1_000)));
     all.push(Scenario::new(Group::Retry, "no-server-wait-0", |context| no_server(context, 0)));
+    for (name, is_refused) in [("server-stops", false), ("server-stops-and-refuses", true)] {
+        all.push(Scenario::new(Group::Retry, name, move |context| stops(context, is_refused)));
+    }
     all.push(Scenario::new(Group::Retry, "server-comes-late", comes_late));
     all.push(Scenario::new(Group::Retry, "no-answer", no_answer));
     all.push(Scenario::new(Group::Retry, "no-answer-but-to-probes", no_answer_to_acquire));
@@ -186,6 +190,45 @@ async fn no_server(context: TestContext, wait_ms: u64) -> Check {
     let outcome = call.expect("error NotConnected").await?;
     let due = if wait_ms == 0 { 5_000 } else { wait_ms };
     wait_over(Duration::from_millis(due), call.at, outcome.at)
+}
+
+/// If no connection is usable at the end of the wait, the error says why, and not `NoLeader`.
+async fn stops(context: TestContext, is_refused: bool) -> Check {
+    const ROUND_COUNT_MAX: usize = 3;
+    let mut outcome = String::new();
+    for _ in 0..ROUND_COUNT_MAX {
+        outcome = outcome_after_stop(&context, is_refused).await?;
+        // A delayed client may send again before it sees the end of the connection. Then this
+        // outcome is right, and the round proves nothing.
+        if outcome != "error Indeterminate" {
+            break;
+        }
+    }
+    same("outcome", if is_refused { "error Unauthorized" } else { "error NotConnected" }, &outcome)
+}
+
+async fn outcome_after_stop(context: &TestContext, is_refused: bool) -> Check<String> {
+    let (mut server, broker) = context.single().await?;
+    // One connection fails before the call, so that its back-off does not race with the wait.
+    server.cut(1, Cut::Close);
+    if is_refused {
+        let mut conn = server.accept(0).await?;
+        conn.write(&server.identity.hello(0, &conn.nonce)).await?;
+        conn.take("the proof", PROOF_SIZE_BYTES).await?;
+        conn.write(&[0]).await?;
+        conn.closed_by_client(STEP_LIMIT).await?;
+    }
+    // The next attempt shows that the client has noted the failure.
+    server.accept(0).await?;
+    server.refuse(0);
+    let mut call = broker.acquire("61", 2_000, 30);
+    // After five answers the pause is at its longest, and the connection ends at its start.
+    for _ in 0..5 {
+        let request = server.request_of('A').await?;
+        server.reply(request.conn, &answer_byte('E', request.id(), 3)).await?;
+    }
+    server.cut_all();
+    Ok(call.outcome().await?.text)
 }
 
 async fn comes_late(context: TestContext) -> Check {

@@ -96,7 +96,7 @@ pub(crate) async fn acquire(
                 if shared.pool.wait_usable(Stage::Open, deadline).await {
                     continue;
                 }
-                break Err(error_at_deadline.unwrap_or_else(|| shared.pool.unreachable()));
+                break Err(wait_ended(shared, error_at_deadline));
             }
             Submission::Queued(_) => {
                 error_at_deadline.get_or_insert(Error::Timeout);
@@ -119,11 +119,21 @@ pub(crate) async fn acquire(
             }
         }
         if clock::now() >= deadline {
-            break Err(error_at_deadline.unwrap_or(Error::Timeout));
+            break Err(wait_ended(shared, error_at_deadline));
         }
     };
     waiter.error = result.as_ref().err().cloned();
     result
+}
+
+/// Returns the error if the wait ends between attempts.
+fn wait_ended(shared: &Shared, error_at_deadline: Option<Error>) -> Error {
+    match error_at_deadline {
+        // Without a connection the last answer is out of date, and would hide the cause.
+        Some(Error::NoLeader) if !shared.pool.is_usable() => shared.pool.unreachable(),
+        Some(error) => error,
+        None => shared.pool.unreachable(),
+    }
 }
 
 fn interpret(reply: Reply) -> Answer {

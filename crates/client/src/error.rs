@@ -49,9 +49,9 @@ pub enum Error {
     ///
     /// The lock is not held, and this request will not be granted later.
     NoLeader,
-    /// No server could be reached during the call.
+    /// No server could be reached at the end of the wait.
     ///
-    /// The lock is not held: nothing was sent.
+    /// The lock is not held, and this request will not be granted later.
     NotConnected {
         /// Why the last connection failed.
         reason: String,

@@ -157,6 +157,10 @@ impl Pool {
         }
     }
 
+    pub(crate) fn is_usable(&self) -> bool {
+        lock(&self.state).is_usable()
+    }
+
     pub(crate) fn stage(&self) -> Stage {
         lock(&self.state).stage
     }

@@ -42,7 +42,7 @@ typedef enum ticketing_status {
     TICKETING_ERROR_TIMEOUT = 5,
     /* The server is at capacity: too many keys, waiters or requests. The lock is not held. */
     TICKETING_ERROR_BUSY = 6,
-    /* No server could be reached within the wait. The lock is not held. */
+    /* No server could be reached when the wait ended. The lock is not held. */
     TICKETING_ERROR_NOT_CONNECTED = 7,
     /* The server refused the token, or its cluster has another fingerprint. The lock is not held. */
     TICKETING_ERROR_UNAUTHORIZED = 8,

@@ -60,7 +60,7 @@ TICKETING_DEFINE_ERROR(Closed);
 TICKETING_DEFINE_ERROR(Timeout);
 // The server is at capacity. The lock is not held.
 TICKETING_DEFINE_ERROR(Busy);
-// No server could be reached within the wait. The lock is not held.
+// No server could be reached when the wait ended. The lock is not held.
 TICKETING_DEFINE_ERROR(NotConnected);
 // The server refused the token, or its cluster has another fingerprint. The lock is not held.
 TICKETING_DEFINE_ERROR(Unauthorized);

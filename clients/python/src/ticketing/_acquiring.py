@@ -236,7 +236,8 @@ class AcquireCall:
         if not self._found_link:
             return self._engine.unreachable()
         if self._leaderless:
-            return NoLeaderError()
+            # Without a connection the last answer is out of date, and would hide the cause.
+            return NoLeaderError() if self._engine.any_usable() else self._engine.unreachable()
         return TimeoutError()
 
     def _finish(self, outcome: Grant | TicketingError, now: float) -> None:

@@ -59,7 +59,7 @@ class BusyError(TicketingError):
 
 
 class NotConnectedError(TicketingError, ConnectionError):
-    """No server could be reached within the wait. The lock is not held."""
+    """No server could be reached when the wait ended. The lock is not held."""
 
 
 class UnauthorizedError(TicketingError):

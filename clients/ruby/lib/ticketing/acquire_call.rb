@@ -192,9 +192,10 @@ module Ticketing
     # The outcome if the wait ends while no request is outstanding.
     def wait_ended
       return @engine.unreachable unless @was_usable
-      return NoLeaderError.new if @found_no_leader
+      return TimeoutError.new unless @found_no_leader
 
-      TimeoutError.new
+      # Without a connection the last answer is out of date, and would hide the cause.
+      @engine.any_usable? ? NoLeaderError.new : @engine.unreachable
     end
 
     def finish(outcome, now)

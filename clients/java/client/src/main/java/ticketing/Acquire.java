@@ -315,10 +315,11 @@ final class Acquire {
 
     /** Returns the failure if the wait ends between attempts. */
     private TicketingException waitOver() {
-        if (leaderless) {
+        // Without a connection the last answer is out of date, and would hide the cause.
+        if (leaderless && router.anyUsable()) {
             return new TicketingException.NoLeader();
         }
-        if (everUsable) {
+        if (everUsable && !leaderless) {
             return new TicketingException.Timeout();
         }
         if (router.refused()) {

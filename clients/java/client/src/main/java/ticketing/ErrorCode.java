@@ -29,7 +29,7 @@ public enum ErrorCode {
      * leases to end. The lock is not held.
      */
     NO_LEADER("NoLeader"),
-    /** No server could be reached within the wait. The lock is not held. */
+    /** No server could be reached when the wait ended. The lock is not held. */
     NOT_CONNECTED("NotConnected"),
     /** The server rejected the request's values and changed nothing. */
     REJECTED("Rejected"),

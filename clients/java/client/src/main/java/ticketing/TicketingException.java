@@ -141,7 +141,7 @@ public abstract sealed class TicketingException extends RuntimeException {
         }
     }
 
-    /** No server could be reached within the wait. The lock is not held. */
+    /** No server could be reached when the wait ended. The lock is not held. */
     public static final class NotConnected extends TicketingException {
         private static final long serialVersionUID = 1L;
 
