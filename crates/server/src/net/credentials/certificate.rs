@@ -4,6 +4,7 @@ use crate::calendar::{DAY_SECONDS, date};
 use crate::limits::CERTIFICATE_NOTICE_DAYS;
 use rustls::pki_types::{CertificateDer, DnsName, ServerName, UnixTime};
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 use webpki::{EndEntityCert, Error, KeyUsage};
 
@@ -14,8 +15,8 @@ const NO_NAME: &str = "no-name.invalid";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Certificate {
     names: Vec<String>,
-    /// When the last certificate of its chain begins.
-    start_unix_seconds: u64,
+    /// When it is valid itself. A client may not need the others of its chain.
+    own_unix_seconds: Range<u64>,
     /// When the first certificate of its chain ends. From then on, others may refuse it.
     pub(super) end_unix_seconds: u64,
 }
@@ -28,20 +29,21 @@ impl Certificate {
     pub(crate) fn read(chain: &[CertificateDer<'_>]) -> Result<Self, Error> {
         let (first, others) = chain.split_first().ok_or(Error::BadDer)?;
         let first = EndEntityCert::try_from(first)?;
-        let others: Vec<_> =
-            others.iter().filter_map(|other| EndEntityCert::try_from(other).ok()).collect();
-        let ends = others.iter().filter_map(|other| end(other).ok());
-        Ok(Self {
-            names: names(&first)?,
-            start_unix_seconds: others.iter().map(start).fold(start(&first), u64::max),
-            end_unix_seconds: ends.fold(end(&first)?, u64::min),
-        })
+        let own_unix_seconds = start(&first)..end(&first)?;
+        let others =
+            others.iter().filter_map(|other| end(&EndEntityCert::try_from(other).ok()?).ok());
+        let end_unix_seconds = others.fold(own_unix_seconds.end, u64::min);
+        Ok(Self { names: names(&first)?, own_unix_seconds, end_unix_seconds })
     }
 
     /// A certificate without names.
     #[cfg(test)]
     pub(super) fn lasting(start_unix_seconds: u64, end_unix_seconds: u64) -> Self {
-        Self { names: Vec::new(), start_unix_seconds, end_unix_seconds }
+        Self {
+            names: Vec::new(),
+            own_unix_seconds: start_unix_seconds..end_unix_seconds,
+            end_unix_seconds,
+        }
     }
 
     /// Whole days until the end, rounded up. 0 after the end.
@@ -54,15 +56,22 @@ impl Certificate {
         self.days_left(now_unix_seconds) == 0
     }
 
-    /// Why others refuse the certificate at this time, if they do.
-    pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
-        if self.has_ended(now_unix_seconds) {
+    /// Why every client refuses the certificate at this time, if all do.
+    pub(super) fn refusal(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        if now_unix_seconds >= self.own_unix_seconds.end {
             Some("the certificate has ended, and others refuse it; replace its files")
-        } else if now_unix_seconds < self.start_unix_seconds {
+        } else if now_unix_seconds < self.own_unix_seconds.start {
             Some("the certificate is not valid yet, and others refuse it; wait, or check the clock")
         } else {
             None
         }
+    }
+
+    /// Why some or all clients refuse it.
+    pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        let of_chain = "a later certificate of the chain has ended; replace it, or remove it if \
+                        clients do not need it";
+        self.refusal(now_unix_seconds).or(self.has_ended(now_unix_seconds).then_some(of_chain))
     }
 
     /// How many notices of its end are due by now. Each is given once.
@@ -149,7 +158,9 @@ mod tests {
         let is_refused = [start - 1, start, END - 1, END].map(|now| read.fault(now).is_some());
         assert_eq!(is_refused, [true, false, false, true]);
         let longer = [certificate(&["a"], 2031, 1), certificate(&["authority"], 2030, 3)];
-        assert_eq!(Certificate::read(&longer).expect("certificates").end_unix_seconds, END);
+        let longer = Certificate::read(&longer).expect("certificates");
+        assert_eq!(longer.end_unix_seconds, END);
+        assert!(longer.fault(END).is_some() && longer.refusal(END).is_none());
         assert!(Certificate::read(&[b"junk".to_vec().into()]).is_err());
     }
 

@@ -38,9 +38,9 @@ pub(crate) enum Facts {
 }
 
 impl Facts {
-    fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
+    fn refusal(&self, now_unix_seconds: u64) -> Option<&'static str> {
         match self {
-            Self::Certificate(certificate) => certificate.fault(now_unix_seconds),
+            Self::Certificate(certificate) => certificate.refusal(now_unix_seconds),
             Self::Tokens(_) => None,
         }
     }
@@ -182,10 +182,10 @@ impl<T: Send + Sync> Watch for Watched<T> {
         }
         self.last_used = Some(hash);
         let setting = self.condition.setting;
-        let is_usable = self.condition.facts.fault(now_unix_seconds).is_none();
+        let is_usable = self.condition.facts.refusal(now_unix_seconds).is_none();
         let fault = match (self.make)(&files) {
             Ok(Made { value, facts }) => {
-                match facts.fault(now_unix_seconds).filter(|_| is_usable) {
+                match facts.refusal(now_unix_seconds).filter(|_| is_usable) {
                     None => {
                         self.current.set(value);
                         self.condition = Condition { setting, facts, fault: None, notice_count: 0 };
@@ -219,7 +219,9 @@ impl Condition {
         if let Some(fault) = &self.fault {
             text += &format!("fault {fault}\n");
         }
-        if let Some(fault) = self.facts.fault(now_unix_seconds) {
+        if let Facts::Certificate(certificate) = &self.facts
+            && let Some(fault) = certificate.fault(now_unix_seconds)
+        {
             text += &format!("fault {}: {fault}\n", self.setting);
         }
         text
