@@ -121,8 +121,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-021-report", {
             let orphan = new().fixed(1, 9).number(2, 300).fixed(3, 7);
             let report = new().number(1, 512).fixed(2, u64::MAX).message(3, orphan);
-            let report = report.fixed(4, 3).fixed(5, u64::MAX).number(6, 300);
-            new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+            status_with(report.fixed(4, 3).fixed(5, u64::MAX).number(6, 300))
         }),
         ("peer-022-heartbeat-unneeded", raft(8, new().number(1, 300).number(2, 299))),
         ("peer-023-status-goes-on", {
@@ -138,14 +137,19 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         }),
         ("peer-028-report-leases", report_leases()),
         ("peer-029-admitted-floor", new().fixed(1, 5).number(2, 2 << 8).fixed(3, 7).frame(1)),
+        ("peer-030-report-disk", status_with(new().number(10, 1))),
     ]
+}
+
+/// Encodes the status of a member, which carries its report.
+fn status_with(report: Payload) -> Vec<u8> {
+    Payload::default().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
 }
 
 fn report_leases() -> Vec<u8> {
     let new = Payload::default;
     let limit = |seconds| new().number(1, 9).number(2, 300).number(3, seconds).fixed(4, 8);
-    let report = new().message(8, limit(250)).message(9, limit(30));
-    new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+    status_with(new().message(8, limit(250)).message(9, limit(30)))
 }
 
 fn report_clients() -> Vec<u8> {
@@ -153,8 +157,7 @@ fn report_clients() -> Vec<u8> {
     let mapped = [&[0; 10][..], &[0xff, 0xff, 192, 0, 2, 1]].concat();
     let one = new().fixed(1, 9).bytes(2, &mapped).number(3, 5_000);
     let two = new().fixed(1, 9).bytes(2, &[9; 16]).number(3, 1);
-    let report = new().message(7, one).message(7, two);
-    new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+    status_with(new().message(7, one).message(7, two))
 }
 
 pub(super) fn to_json() -> String {

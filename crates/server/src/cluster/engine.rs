@@ -131,6 +131,7 @@ impl Engine<Replicated> {
             missing: self.locks.missing(now),
             old_lease_time_left: self.locks.old_lease_time_left(now),
             is_disk_failing: self.locks.is_disk_failing,
+            failing_disks: self.locks.survey.failing_disks.iter().copied().collect(),
             key_count: table.key_count() - own_count,
             grant_count: table.grant_count() - own_count,
             waiter_count: table.waiter_count(),

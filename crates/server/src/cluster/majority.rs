@@ -21,6 +21,8 @@ pub(crate) struct Survey {
     fresh_at: Vec<Option<Instant>>,
     /// When the member in each slot last reported, if it knew no leader then.
     leaderless_at: Vec<Option<Instant>>,
+    /// The slots whose members have last reported that they cannot write their state directories.
+    pub(super) failing_disks: BTreeSet<u8>,
 }
 
 /// Why this member has had no leader for longer than elections take.
@@ -45,7 +47,13 @@ pub(crate) struct Missing {
 impl Survey {
     pub(super) fn new(slot_count: u8, now: Instant) -> Self {
         let fresh_at = vec![None; usize::from(slot_count)];
-        Self { leader_known_at: now, complete_at: now, leaderless_at: fresh_at.clone(), fresh_at }
+        Self {
+            leader_known_at: now,
+            complete_at: now,
+            leaderless_at: fresh_at.clone(),
+            fresh_at,
+            failing_disks: BTreeSet::new(),
+        }
     }
 
     /// Notes what a process says about itself.
@@ -59,6 +67,11 @@ impl Survey {
             }
             PeerMessage::Report(report) => {
                 self.leaderless_at[usize::from(slot)] = report.leader_slot.is_none().then_some(now);
+                if report.is_disk_failing {
+                    self.failing_disks.insert(slot);
+                } else if report.question > 0 {
+                    self.failing_disks.remove(&slot);
+                }
             }
             _ => {}
         }

@@ -34,7 +34,9 @@ impl Replicated {
         let node = self.log.as_ref().map(RaftLog::id);
         let checksum = node.and_then(|node| self.checksums.latest(node));
         let room_bytes = self.own_room_bytes() as u64;
+        let is_disk_failing = self.is_disk_failing;
         self.report(|report| {
+            report.is_disk_failing = is_disk_failing;
             report.checksum = checksum;
             report.question = now.as_nanos();
             report.room_bytes = Some(room_bytes);
@@ -80,6 +82,7 @@ impl Replicated {
             question: 0,
             answer: 0,
             room_bytes: None,
+            is_disk_failing: false,
             lease_demand: None,
             lease_confirmation: None,
         })

@@ -30,6 +30,8 @@ pub(crate) struct NodeStatus {
     pub(crate) old_lease_time_left: Option<Duration>,
     /// Whether the state directory cannot be written.
     pub(crate) is_disk_failing: bool,
+    /// The other slots that cannot write theirs, and so may soon be missing.
+    pub(crate) failing_disks: Vec<u8>,
     /// Keys held or waited for.
     pub(crate) key_count: usize,
     /// Locks held. A key set counts as one.

@@ -74,7 +74,7 @@ impl fmt::Display for Refusal {
                  sides use TLS or neither"
             ),
             Self::Memory => f.write_str(
-                "memory is short; raise the memory limit that the server logged at its start, or \
+                "memory is short; raise the memory limit that the server has logged last, or \
                  lower TICKETING_MAX_CONNECTIONS or TICKETING_MAX_KEYS",
             ),
             Self::Proof(_) => f.write_str(

@@ -51,6 +51,9 @@ impl Status {
         if shared.is_disk_full.load(Ordering::Relaxed) {
             fault_lines += &format!("fault {NO_SPACE}\n");
         }
+        for slot in node.iter().flat_map(|node| &node.failing_disks) {
+            fault_lines += &format!("fault slot {slot} cannot write its TICKETING_STATE_DIR\n");
+        }
         shared.update_outcomes();
         Self {
             unix_milliseconds: unix_milliseconds(),

@@ -169,6 +169,7 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         question,
         answer,
         room_bytes,
+        is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_to_wire),
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
     };
@@ -213,6 +214,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         question,
         answer,
         room_bytes,
+        is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
     }))

@@ -78,6 +78,8 @@ pub(crate) struct MemberReport {
     pub(crate) answer: u64,
     /// How much more memory the sender has for locks.
     pub(crate) room_bytes: Option<u64>,
+    /// Whether the sender cannot write its state directory. Only a report with a question says so.
+    pub(crate) is_disk_failing: bool,
     /// Leader to member: what its state directory has to record.
     pub(crate) lease_demand: Option<LeaseLimit>,
     /// Member to leader: how much of that demand is recorded.

@@ -61,6 +61,7 @@ fn empty_report() -> MemberReport {
         question: 0,
         answer: 0,
         room_bytes: None,
+        is_disk_failing: false,
         lease_demand: None,
         lease_confirmation: None,
     }
@@ -136,6 +137,10 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         (
             "peer-029-admitted-floor",
             PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor: 7 },
+        ),
+        (
+            "peer-030-report-disk",
+            PeerMessage::Report(MemberReport { is_disk_failing: true, ..empty_report() }),
         ),
         ("peer-028-report-leases", lease_report()),
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),

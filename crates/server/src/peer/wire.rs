@@ -100,6 +100,8 @@ pub(crate) struct Report {
     pub(crate) lease_demand: Option<LeaseLimit>,
     #[prost(message, optional, tag = "9")]
     pub(crate) lease_confirmation: Option<LeaseLimit>,
+    #[prost(bool, tag = "10")]
+    pub(crate) is_disk_failing: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

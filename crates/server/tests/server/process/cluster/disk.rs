@@ -2,7 +2,7 @@
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::disk::pipe;
-use crate::support::PATIENCE;
+use crate::support::{PATIENCE, eventually};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use ticketing_server::limits::SAVE_TIME_MAX;
@@ -28,13 +28,16 @@ fn a_node_whose_disk_hangs_is_not_ready() {
     cluster.waits_for(0, &["the disk"]);
     let words = ["WARN", "cannot check TICKETING_STATE_DIR", "the disk does not answer"];
     cluster.wait_for_log(0, &words);
-    cluster.ready(1);
+    let says = |line: &str| cluster.ready(1).iter().any(|own| own == line);
+    eventually("others know it", || says("fault slot 0 cannot write its TICKETING_STATE_DIR"));
+    assert!(says("healthy false"));
 
     fs::rename(&probe, &obstacle).expect("the directory is ours");
     // A reader lets the write go on. It fails, because a pipe is no file, and is repeated.
     drop(File::open(&obstacle).expect("there is a writer"));
     cluster.ready(0);
     cluster.wait_for_log(0, &["TICKETING_STATE_DIR can be written again"]);
+    eventually("all is well", || says("healthy true"));
 }
 
 #[test]
