@@ -53,8 +53,8 @@ impl fmt::Display for BusyLimit {
                  that do not release"
             }
             Self::Memory => {
-                "the memory for locks is used up; raise the memory limit that the server has logged \
-                 last, or look for clients that do not release"
+                "the memory for locks is used up; raise the memory limit that the server has \
+                 logged last, or look for clients that do not release"
             }
             Self::Requests => {
                 "a connection has TICKETING_MAX_IN_FLIGHT unanswered requests; raise it, or let \
