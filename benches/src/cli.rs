@@ -11,10 +11,12 @@ use rustix::thread::{CpuSet, sched_getaffinity};
 
 use crate::cell::Cell;
 use crate::clock::NANOS_PER_SECOND;
+use crate::comparison::Comparison;
 use crate::echo::Echo;
 use crate::measure::meter::Cores;
 use crate::plan::Plan;
 use crate::process::run_on;
+use crate::ratio::RATIO_COUNT_MIN;
 use crate::report::{Report, document, markdown, plot};
 use crate::system::{ECHO_ARGUMENT, System};
 
@@ -26,6 +28,7 @@ const IDLE_CONNECTIONS_QUICK: usize = 500;
 const SECONDS: f64 = 2.0;
 const SECONDS_QUICK: f64 = 0.5;
 const RUNS: usize = 3;
+const RUNS_AGAINST: usize = 10;
 
 /// The Cargo profile of the measured server: the one of published programs.
 const PROFILE: &str = "dist";
@@ -63,6 +66,11 @@ struct Arguments {
     /// Path of the server's executable. Without it, the server is built.
     #[arg(long)]
     server: Option<PathBuf>,
+    /// Compare the server with this other build of it, and print ratios [default: all workloads, 10
+    /// runs].
+    #[arg(long, value_name = "PATH")]
+    #[arg(conflicts_with_all = ["all", "quick", "systems", "json"])]
+    against: Option<PathBuf>,
     /// Core for the servers [default: the first available].
     #[arg(long)]
     server_core: Option<usize>,
@@ -109,6 +117,12 @@ fn echo(address: &str) -> io::Result<()> {
 
 fn bench(arguments: &Arguments) -> io::Result<()> {
     let root = repository()?;
+    if let Some(baseline) = &arguments.against {
+        let comparison = comparison(arguments, baseline, &root)?;
+        run_on(&[comparison.cores.generator])?;
+        print!("{}", comparison.run()?);
+        return Ok(());
+    }
     let plan = plan(arguments, &root)?;
     run_on(&[plan.cores.generator])?;
     let report = plan.run()?;
@@ -159,9 +173,7 @@ fn plan(arguments: &Arguments, root: &Path) -> io::Result<Plan> {
         systems => systems.to_vec(),
     };
     let server = match &arguments.server {
-        Some(path) => path.canonicalize().map_err(|error| {
-            Error::new(error.kind(), format!("--server {}: {error}", path.display()))
-        })?,
+        Some(path) => program("--server", path)?,
         None if wanted.contains(&System::Ticketing) => build_server(root)?,
         None => PathBuf::new(),
     };
@@ -197,6 +209,34 @@ fn plan(arguments: &Arguments, root: &Path) -> io::Result<Plan> {
             None => format!("profile {PROFILE}"),
         },
     })
+}
+
+fn comparison(arguments: &Arguments, baseline: &Path, root: &Path) -> io::Result<Comparison> {
+    let runs = arguments.runs.map_or(RUNS_AGAINST, usize::from);
+    if runs < RATIO_COUNT_MIN {
+        return Err(Error::other(format!("--against needs at least --runs {RATIO_COUNT_MIN}")));
+    }
+    Ok(Comparison {
+        baseline: program("--against", baseline)?,
+        server: match &arguments.server {
+            Some(path) => program("--server", path)?,
+            None => build_server(root)?,
+        },
+        cells: match arguments.cells.as_slice() {
+            [] if arguments.cluster => Cell::CLUSTER.to_vec(),
+            [] => Cell::ALL.to_vec(),
+            cells => cells.to_vec(),
+        },
+        runs,
+        nanos: (arguments.seconds.unwrap_or(SECONDS) * NANOS_PER_SECOND as f64) as u64,
+        cores: cores(arguments)?,
+    })
+}
+
+/// Returns the absolute path of the program that an option names.
+fn program(option: &str, path: &Path) -> io::Result<PathBuf> {
+    path.canonicalize()
+        .map_err(|error| Error::new(error.kind(), format!("{option} {}: {error}", path.display())))
 }
 
 /// Returns the configured cores. The defaults are the first two that this process may use.

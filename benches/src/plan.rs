@@ -10,10 +10,10 @@ use crate::measure::meter::Cores;
 use crate::measure::throughput::{self, Sample};
 use crate::measure::{hold, idle, join, lateness, lost};
 use crate::proc::processor_name;
-use crate::process::{Process, run_on};
+use crate::process::Process;
 use crate::report::progress::Progress;
 use crate::report::{CellResult, Measured, Outcome, Processors, Report};
-use crate::scheduling::Scheduling;
+use crate::scheduling::{Scheduling, sharing_cores};
 use crate::system::{System, Tuning};
 
 /// Connections in addition to those that are measured.
@@ -187,30 +187,17 @@ impl Plan {
 
     /// Starts a new cluster for each run, because a stopped one would first have to elect a leader.
     fn cluster_turn(&self, system: System, program: &Path, cell: Cell) -> io::Result<Sample> {
-        self.sharing_cores(|cores| {
+        sharing_cores(self.cores, |cores| {
             let cluster = Cluster::start(system, program, cores)?;
             throughput::run_cluster(&cluster, self.cores, cell.shape(), self.nanos)
         })
     }
 
     fn join(&self, program: &Path) -> io::Result<join::Join> {
-        self.sharing_cores(|cores| {
+        sharing_cores(self.cores, |cores| {
             let mut cluster = Cluster::start(System::Ticketing, program, cores)?;
             join::run(&mut cluster, Cell::ClusterShallow.shape(), self.join_keys)
         })
-    }
-
-    /// Runs on both cores with the default scheduling class. If the cores are shared, a real-time
-    /// process that spins, as etcd does, would starve the others.
-    fn sharing_cores<T>(&self, run: impl FnOnce(&[usize]) -> io::Result<T>) -> io::Result<T> {
-        let both = [self.cores.server, self.cores.generator];
-        let scheduling = Scheduling::current()?;
-        Scheduling::DEFAULT.apply()?;
-        run_on(&both)?;
-        let result = run(&both);
-        run_on(&[self.cores.generator])?;
-        scheduling.apply()?;
-        result
     }
 
     fn held(&self, progress: &mut Progress) -> Vec<(System, Outcome<hold::Held>)> {

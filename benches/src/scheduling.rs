@@ -5,6 +5,9 @@ use std::io::{self, Error};
 
 use serde::Serialize;
 
+use crate::measure::meter::Cores;
+use crate::process::run_on;
+
 /// A scheduling class with its priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Scheduling {
@@ -72,6 +75,22 @@ impl Serialize for Scheduling {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
+}
+
+/// Runs on both cores with the default scheduling class. If the cores are shared, a real-time
+/// process that spins, as etcd does, would starve the others.
+pub(crate) fn sharing_cores<T>(
+    cores: Cores,
+    run: impl FnOnce(&[usize]) -> io::Result<T>,
+) -> io::Result<T> {
+    let both = [cores.server, cores.generator];
+    let scheduling = Scheduling::current()?;
+    Scheduling::DEFAULT.apply()?;
+    run_on(&both)?;
+    let result = run(&both);
+    run_on(&[cores.generator])?;
+    scheduling.apply()?;
+    result
 }
 
 #[cfg(test)]

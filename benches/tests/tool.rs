@@ -42,3 +42,15 @@ fn the_error_names_a_missing_server() {
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("/no/such/server"), "{text}");
 }
+
+#[test]
+fn a_comparison_needs_its_baseline_and_enough_runs() {
+    for (arguments, words) in [
+        (["--against", "/no/such/server", "--runs=5"], "--against /no/such/server"),
+        (["--against", "/", "--runs=4"], "at least --runs 5"),
+    ] {
+        let output = tool(&arguments);
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && text.contains(words), "{text}");
+    }
+}

@@ -14,7 +14,7 @@ use crate::process::Process;
 use crate::system::System;
 
 /// Time before the measurement, to fill caches.
-const WARM_UP_NANOS: u64 = 300_000_000;
+pub(crate) const WARM_UP_NANOS: u64 = 300_000_000;
 /// From this share on, a core is saturated.
 const SATURATED: f64 = 0.95;
 /// A server below this share of its core has capacity left.
