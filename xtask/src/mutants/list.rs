@@ -83,8 +83,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "batches-reordered-after-refused-proposal",
         package: SERVER,
         file: "cluster/routing.rs",
-        right: "self.pending.push_front(Batch::from_bytes(data.into()))",
-        wrong: "self.pending.push_back(Batch::from_bytes(data.into()))",
+        right: "self.pending.push_front(batch)",
+        wrong: "self.pending.push_back(batch)",
     },
     Mutant {
         name: "newest-batch-proposed-first",

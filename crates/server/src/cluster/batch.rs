@@ -42,17 +42,18 @@ impl Batch {
         Self { bytes: vec![VERSION] }
     }
 
-    /// Restores an entry that could not be proposed.
-    pub(crate) fn from_bytes(bytes: Vec<u8>) -> Self {
-        Self { bytes }
+    /// Removes all operations and keeps the memory.
+    pub(crate) fn emptied(mut self) -> Self {
+        self.bytes.truncate(size_of_val(&VERSION));
+        self
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
         self.bytes.len()
     }
 
-    pub(crate) fn into_bytes(self) -> Vec<u8> {
-        self.bytes
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     /// Appends a command in a form that replicas of this version of the protocol know.
@@ -288,7 +289,7 @@ mod tests {
         }
         batch.push_version(2);
         batch.push_client(client());
-        [batch.into_bytes(), vec![kind::COMPARE], vec![4; 16]].concat()
+        [batch.bytes(), &[kind::COMPARE], &[4; 16]].concat()
     }
 
     #[test]
@@ -323,12 +324,12 @@ mod tests {
         batch.push(Command::RaiseTokenFloor { floor: 258 }, VERSION_FIRST);
         batch.push(Command::Expire { token: 3, key: b"k" }, VERSION_FIRST);
         let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
-        assert_eq!(batch.into_bytes(), bytes);
+        assert_eq!(batch.bytes(), bytes);
 
-        let mut batch = Batch::new();
+        let mut batch = batch.emptied();
         batch.push_client(client());
         let parts = [&[1, 14][..], &[0; 7], &[9], &[0; 10], &[255, 255, 192, 0, 2, 1], &[1, 2]];
-        assert_eq!(batch.into_bytes(), parts.concat());
+        assert_eq!(batch.bytes(), parts.concat());
     }
 
     #[test]
@@ -336,10 +337,10 @@ mod tests {
         let owner = Owner { session: SessionId::new(1, 0), request_id: 5 };
         let mut batch = Batch::new();
         batch.push(Command::Reclaim { owner, token: 2 }, VERSION_FIRST);
-        let bytes = batch.into_bytes();
+        let bytes = batch.bytes();
         assert_eq!(bytes, [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]);
         let owner = Owner { request_id: 0, ..owner };
         let command = Command::Reclaim { owner, token: 2 };
-        assert_eq!(Operations::new(&bytes).next(), Some(Operation::Command(command)));
+        assert_eq!(Operations::new(bytes).next(), Some(Operation::Command(command)));
     }
 }

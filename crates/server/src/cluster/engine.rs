@@ -53,9 +53,20 @@ impl Engine<Replicated> {
         self.locks.snapshot_sent(&mut self.sessions, to, outcome, now);
     }
 
-    /// Takes the frames to be sent to a slot.
-    pub(crate) fn take_frames(&mut self, slot: u8) -> Vec<u8> {
-        self.locks.take_frames(slot)
+    /// Whether [`Self::propose`] is due.
+    pub(crate) const fn has_proposals(&self) -> bool {
+        self.locks.has_work
+    }
+
+    /// Proposes what turns and deadlines have asked for. The caller lets the other connections that
+    /// have input take their turns first, so that one entry has all their requests.
+    pub(crate) fn propose(&mut self, now: Instant) {
+        self.locks.drive(&mut self.sessions, now);
+    }
+
+    /// Takes the frames to be sent to a slot. The next ones use the memory of `spare`.
+    pub(crate) fn take_frames(&mut self, slot: u8, spare: Vec<u8>) -> Vec<u8> {
+        self.locks.take_frames(slot, spare)
     }
 
     /// The size of the frames that wait to be sent to a slot.
@@ -110,6 +121,8 @@ impl Engine<Replicated> {
 
     /// Ends the membership of this process and returns the state from which the next one goes on.
     pub(crate) fn save(&mut self, now: Instant) -> Option<SavedNode> {
+        // Connections that the stop has ended may have given grants back.
+        self.propose(now);
         self.locks.save(now)
     }
 

@@ -1,5 +1,6 @@
 //! What a node has only while it leads: requests without a reply, entries without a majority.
 
+use super::batch::Batch;
 use super::clients::RecordedClients;
 use super::lease_quorum::LeaseQuorum;
 use crate::engine::sessions::Sessions;
@@ -14,6 +15,8 @@ use ticketing_wire_codec::Reply;
 pub(crate) struct Leadership {
     /// Entries that are proposed and not applied yet, and when they were proposed.
     pub(super) in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
+    /// The memory of the last batch, for the next one.
+    pub(super) spare_batch: Option<Batch>,
     /// Every unanswered request, by session and request id. Each one gets exactly one reply.
     pub(super) unanswered: BTreeMap<(SessionId, u64), Unanswered>,
     /// Whether an entry that this leader proposed in its term is applied. The first one removes

@@ -103,6 +103,7 @@ impl Replicated {
     pub(super) fn admit_lease(&mut self, lease_seconds: u8) -> Admission {
         let of_majority =
             self.lease_quorum().map_or(Admission::Later, |quorum| quorum.admit(lease_seconds));
+        self.has_work |= !matches!(of_majority, Admission::Now);
         if !self.replica.promise.covers(lease_seconds, NO_TOKEN) {
             self.replica.promise.want(lease_seconds)
         } else if self.has_lease_quorum() {

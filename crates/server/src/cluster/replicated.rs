@@ -71,6 +71,8 @@ pub(crate) struct Replicated {
     /// Operations that are not proposed yet, oldest first.
     pub(super) pending: VecDeque<Batch>,
     pub(super) pending_size_bytes: usize,
+    /// Whether operations or a longer lease were asked for since the last [`Self::drive`].
+    pub(super) has_work: bool,
     /// `None` while another node leads, or none does.
     pub(super) leadership: Option<Leadership>,
     /// Whether sessions have to be woken once requests are admitted or refused again.
@@ -117,6 +119,7 @@ impl Replicated {
             group: 0,
             pending: VecDeque::new(),
             pending_size_bytes: 0,
+            has_work: false,
             leadership: None,
             has_stalled: false,
             leader_slot: None,
@@ -156,12 +159,14 @@ impl Replicated {
     /// Adds an operation to the next entries. `push` gets the version of the protocol to use.
     pub(super) fn enqueue_with(&mut self, push: impl FnOnce(&mut Batch, u16)) {
         if self.pending.back().is_none_or(|batch| batch.size_bytes() >= BATCH_SIZE_BYTES) {
-            self.pending.push_back(Batch::new());
+            let spare = self.leadership.as_mut().and_then(|of_term| of_term.spare_batch.take());
+            self.pending.push_back(spare.unwrap_or_else(Batch::new));
         }
         let batch = self.pending.back_mut().expect("just made");
         let before = batch.size_bytes();
         push(batch, self.replica.version);
         self.pending_size_bytes += batch.size_bytes() - before;
+        self.has_work = true;
     }
 
     pub(super) fn send(&mut self, slot: u8, message: PeerMessage) {
@@ -348,9 +353,10 @@ impl Replicated {
         self.drive(sessions, now);
     }
 
-    /// Takes the frames to be sent to a slot.
-    pub(crate) fn take_frames(&mut self, slot: u8) -> Vec<u8> {
-        std::mem::take(&mut self.outgoing[usize::from(slot)])
+    /// Takes the frames to be sent to a slot. The next ones use the memory of `spare`.
+    pub(crate) fn take_frames(&mut self, slot: u8, mut spare: Vec<u8>) -> Vec<u8> {
+        spare.clear();
+        std::mem::replace(&mut self.outgoing[usize::from(slot)], spare)
     }
 
     pub(super) fn discard_frames(&mut self) {
@@ -559,10 +565,6 @@ impl Locks for Replicated {
         if self.leader_slot.is_some() {
             sessions.post(session, self.leader_reply());
         }
-    }
-
-    fn finish_turn(&mut self, sessions: &mut Sessions, now: Instant) {
-        self.drive(sessions, now);
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {

@@ -29,6 +29,7 @@ impl Replicated {
                 break;
             }
         }
+        self.has_work = false;
         self.report_checksums();
         self.review_leases(sessions, now);
         let may_go_on = self.pending_size_bytes < PENDING_SIZE_BYTES_MAX / 2
@@ -49,14 +50,16 @@ impl Replicated {
             return false;
         }
         let Some(batch) = self.pending.pop_front() else { return false };
-        let data = Bytes::from(batch.into_bytes());
-        let proposed = log.propose(data.clone(), &mut self.replica, &mut self.out);
-        match proposed {
-            Ok(proposal) => leadership.in_flight.push_back((proposal, data, self.replica.now)),
-            Err(_) => self.pending.push_front(Batch::from_bytes(data.into())),
-        }
+        // The log keeps the entry for long, and counts its size but no spare capacity.
+        let data = Bytes::copy_from_slice(batch.bytes());
+        let Ok(proposal) = log.propose(data.clone(), &mut self.replica, &mut self.out) else {
+            self.pending.push_front(batch);
+            return false;
+        };
+        leadership.in_flight.push_back((proposal, data, self.replica.now));
         self.pending_size_bytes = self.pending.iter().map(Batch::size_bytes).sum();
-        proposed.is_ok()
+        leadership.spare_batch = Some(batch.emptied());
+        true
     }
 
     fn route_answers(&mut self, sessions: &mut Sessions) {
@@ -224,7 +227,7 @@ impl Replicated {
     fn step_down(&mut self, sessions: &mut Sessions) {
         let Some(mut leadership) = self.leadership.take() else { return };
         for batch in std::mem::take(&mut self.pending) {
-            each_owner(&batch.into_bytes(), |owner, is_acquire| {
+            each_owner(batch.bytes(), |owner, is_acquire| {
                 let reply = self.moved(request_id(owner));
                 if is_acquire {
                     leadership.answer_acquire(sessions, owner, reply);
@@ -273,7 +276,8 @@ impl Replicated {
     }
 
     fn send_messages(&mut self) {
-        for message in std::mem::take(&mut self.out.messages) {
+        let mut messages = std::mem::take(&mut self.out.messages);
+        for message in messages.drain(..) {
             let group = self.group;
             if let Body::Snapshot { .. } = message.body {
                 self.snapshots.push((group, message));
@@ -281,6 +285,7 @@ impl Replicated {
                 self.send(message.to.slot(), PeerMessage::Raft { group, message });
             }
         }
+        self.out.messages = messages;
     }
 }
 

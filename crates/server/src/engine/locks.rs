@@ -81,9 +81,6 @@ pub(crate) trait Locks {
 
     fn session_opened(&mut self, _sessions: &mut Sessions, _session: SessionId) {}
 
-    /// Called at the end of every turn.
-    fn finish_turn(&mut self, _sessions: &mut Sessions, _now: Instant) {}
-
     /// Handles a bounded number of expired deadlines.
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant);
 

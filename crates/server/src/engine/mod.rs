@@ -255,7 +255,6 @@ impl<L: Locks> Engine<L> {
             }
             None => self.process_input(session, input, now, out),
         };
-        self.locks.finish_turn(&mut self.sessions, now);
         self.sessions.fetch(session, out);
         turn
     }
@@ -268,9 +267,7 @@ impl<L: Locks> Engine<L> {
     /// Removes some waiters of a session whose connection has ended. Returns whether there may be
     /// more. Then other sessions should have their turns before the next call.
     pub fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
-        let has_more = self.locks.drop_waiters(&mut self.sessions, session, now);
-        self.locks.finish_turn(&mut self.sessions, now);
-        has_more
+        self.locks.drop_waiters(&mut self.sessions, session, now)
     }
 
     /// Closes the session. In the same step its waiters leave their queues, and every grant that
@@ -286,7 +283,6 @@ impl<L: Locks> Engine<L> {
             self.locks.reclaim(&mut self.sessions, owner, token, now);
         }
         self.sessions.recycle(unfetched);
-        self.locks.finish_turn(&mut self.sessions, now);
     }
 
     /// Handles a bounded number of expired deadlines. If more are left, the next deadline is due.
@@ -299,7 +295,6 @@ impl<L: Locks> Engine<L> {
             count += 1 + self.sessions.waiting_count(session);
             self.end(session, reason, now);
         }
-        self.locks.finish_turn(&mut self.sessions, now);
     }
 
     /// Restarts the deadlines of incomplete frames and unread replies after the whole process was

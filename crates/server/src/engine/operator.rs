@@ -42,7 +42,6 @@ impl<L: Inspect + Locks> Engine<L> {
             return None;
         }
         self.locks.reclaim(&mut self.sessions, holder.owner, Some(token), now);
-        self.locks.finish_turn(&mut self.sessions, now);
         Some(holder.owner.session)
     }
 }

@@ -12,7 +12,7 @@ use crate::limits::{
     PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
 };
 use crate::memory;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     pub(crate) is_disk_full: AtomicBool,
     /// Notified when there are frames for a peer, by slot.
     pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],
+    /// Notified when a leader has something to propose.
+    pub(crate) proposals: tokio::sync::Notify,
     /// Notified when there are snapshots to send.
     pub(crate) snapshots_ready: tokio::sync::Notify,
     /// Notified when a cluster node has to exit.
@@ -72,6 +74,8 @@ thread_local! {
         out: Vec::new(),
         wakers: Vec::new(),
     });
+    /// The memory for tasks to wake after a change outside of a turn.
+    static WAKERS: Cell<Vec<Waker>> = const { Cell::new(Vec::new()) };
 }
 
 /// Runs a function with this thread's buffers.
@@ -95,6 +99,7 @@ impl Shared {
             disk: tokio::sync::Notify::new(),
             is_disk_full: AtomicBool::new(false),
             peers: Default::default(),
+            proposals: tokio::sync::Notify::new(),
             snapshots_ready: tokio::sync::Notify::new(),
             exit: tokio::sync::Notify::new(),
             places: tokio::sync::RwLock::new(()),
@@ -306,6 +311,9 @@ impl Shared {
                     peer.notify_one();
                 }
             }
+            if engine.has_proposals() {
+                self.proposals.notify_one();
+            }
             if engine.has_snapshots() {
                 self.snapshots_ready.notify_one();
             }
@@ -317,14 +325,15 @@ impl Shared {
 
     /// Changes the state outside of a turn and wakes the tasks that have to react.
     fn change<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
-        let mut wakers = Vec::new();
+        let mut wakers = WAKERS.take();
         let mut state = self.lock();
         let now = self.clock.now();
         let result = change(&mut state, now);
         state.collect(&mut wakers);
         self.notify_peers(&mut state);
         drop(state);
-        wakers.into_iter().for_each(Waker::wake);
+        wakers.drain(..).for_each(Waker::wake);
+        WAKERS.set(wakers);
         result
     }
 

@@ -177,7 +177,7 @@ impl Node {
     /// Checks that peers can decode everything that the node sends.
     fn check_sent(&mut self) {
         for slot in 0..SLOT {
-            let frames = self.engine.take_frames(slot);
+            let frames = self.engine.take_frames(slot, Vec::new());
             let mut rest = frames.as_slice();
             while let Some((head, after)) = rest.split_first_chunk() {
                 let (frame_kind, size) = decode_head(*head).expect("its own frame");

@@ -30,6 +30,9 @@ pub(crate) const SNAPSHOT_SIZE_BYTES_MAX: u64 = 4 << 30;
 /// memory than the frame itself.
 pub(crate) const ENTRIES_PER_MESSAGE_MAX: usize = 65_536;
 
+/// Largest buffer of sent frames that a link keeps for the next ones. Only a peer that catches up
+/// needs more.
+pub(crate) const SPARE_FRAMES_SIZE_BYTES_MAX: usize = 128 * 1024;
 /// Most bytes that wait to be sent to one peer. Beyond it the link is closed, and Raft continues
 /// from what the peer has.
 pub(crate) const QUEUED_SIZE_BYTES_MAX: usize = 32 << 20;

@@ -208,7 +208,7 @@ fn a_delayed_admission_is_not_sent_to_another_process() {
     let locks = &mut simulation.slots[usize::from(leader)].as_mut().expect("leads").engine.locks;
     let linked = locks.bootstrap.linked_to(slot).expect("is linked");
     locks.send_admitted(slot, MISCONFIGURED, node);
-    assert!(locks.take_frames(slot).is_empty(), "a process is told the id of another one");
+    assert_eq!(locks.frames_size_bytes(slot), 0, "a process is told the id of another one");
     locks.send_admitted(slot, linked, node);
-    assert!(!locks.take_frames(slot).is_empty(), "the linked process is not told its id");
+    assert!(locks.frames_size_bytes(slot) > 0, "the linked process is not told its id");
 }

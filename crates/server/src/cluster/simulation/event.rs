@@ -11,6 +11,11 @@ pub(super) enum Event {
         slot: u8,
         incarnation: u64,
     },
+    /// The task that proposes entries gets its turn.
+    Propose {
+        slot: u8,
+        incarnation: u64,
+    },
     Client {
         client: usize,
     },
@@ -110,6 +115,7 @@ impl Event {
     pub(super) fn target_process(&self) -> Option<(u8, u64)> {
         match self {
             Self::Timer { slot, incarnation }
+            | Self::Propose { slot, incarnation }
             | Self::Request { slot, incarnation, .. }
             | Self::SnapshotEnd { slot, incarnation, .. }
             | Self::PeerClosed { slot, incarnation, .. }

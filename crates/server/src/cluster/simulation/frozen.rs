@@ -2,6 +2,7 @@
 
 use super::orphans::started;
 use super::probes::Probes;
+use super::world::PROPOSE_MICROSECONDS_MAX;
 use crate::engine::Turn;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{ErrorCode, Reply, ReplyRules, RequestId, Step, decode_reply};
@@ -46,6 +47,7 @@ fn an_error_of_a_frozen_leader_proves_nothing_about_its_next_grant() {
         let mut probes = Probes::default();
         let sent = simulation.world.now;
         let _ = simulation.turn_of(first, session, &acquire(1, LEASE_SECONDS));
+        simulation.run(PROPOSE_MICROSECONDS_MAX);
         // The others record the request, but their answers are not read.
         simulation.pause_for(first, FROZEN_MICROSECONDS);
         assert!(simulation.run_until(|simulation| simulation.leader() != Some(first)));
@@ -66,7 +68,7 @@ fn an_error_of_a_frozen_leader_proves_nothing_about_its_next_grant() {
         let refused = Reply::Refused { request_id, code: ErrorCode::BadLease };
         assert_eq!((turn, decode(&replies)), (Turn::Serve, vec![refused]), "seed {seed}");
         assert!(probes.answered(2, refused));
-        simulation.run(sent + FROZEN_MICROSECONDS + 1_000 - simulation.world.now);
+        simulation.run(sent + FROZEN_MICROSECONDS + 2_000 - simulation.world.now);
         let late = decode(&simulation.turn_of(first, session, &[]).1);
         assert!(token(&late).is_some(), "seed {seed}: not granted: {late:?}");
         let lease = u64::from(LEASE_SECONDS) * 1_000_000;

@@ -1,6 +1,6 @@
 //! Replies to single requests while the leader stops or fails.
 
-use super::world::Simulation;
+use super::world::{PROPOSE_MICROSECONDS_MAX, Simulation};
 use crate::cluster::hand_over::HandOver;
 use crate::engine::{Outgoing, Turn};
 use ticketing_lock_core::SessionId;
@@ -102,6 +102,7 @@ fn an_isolated_leader_answers_indeterminate_only_to_proposed_requests() {
     // Requests of the simulation's clients fill the first entries. Later ones are not proposed.
     for number in 1..=20 {
         assert_eq!(fixture.turn(&acquire(number, &format!("key-of-{number}"), 1)), []);
+        fixture.simulation.run(PROPOSE_MICROSECONDS_MAX);
     }
     let replies = fixture.wait();
     let in_doubt = replies.iter().filter(|reply| matches!(reply, Reply::Indeterminate { .. }));
@@ -115,6 +116,21 @@ fn an_isolated_leader_answers_indeterminate_only_to_proposed_requests() {
     assert!(leaders.len() >= 18 && leaders.iter().all(Option::is_none), "{replies:?}");
     let refused = Reply::Refused { request_id: id(21), code: ErrorCode::NoLeader };
     assert_eq!(fixture.turn(&acquire(21, "late", 1)), [refused]);
+}
+
+#[test]
+fn requests_that_arrive_together_share_one_entry() {
+    let mut fixture = Fixture::new(8);
+    fixture.simulation.is_closing = true;
+    // Until the simulation's clients have finished.
+    fixture.simulation.run(4 * WAIT_MICROSECONDS);
+    let applied = |fixture: &Fixture| fixture.simulation.logs().map(|log| log.applied()).max();
+    let before = applied(&fixture).expect("a log");
+    for (number, key) in [(1, "a"), (2, "b"), (3, "c")] {
+        assert_eq!(fixture.turn(&acquire(number, key, 0)), []);
+    }
+    assert_eq!(fixture.wait().len(), 3);
+    assert_eq!(applied(&fixture), Some(before + 1));
 }
 
 /// Clients conclude from the order when a lock was granted.

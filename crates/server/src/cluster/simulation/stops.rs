@@ -3,10 +3,11 @@
 
 use super::client::Client;
 use super::event::Event;
+use super::orphans::started;
 use super::world::Simulation;
 use crate::cluster::replicated::{NodeSettings, Replicated};
 use crate::cluster::saved::{SavedNode, Unusable};
-use ticketing_lock_core::Instant;
+use ticketing_lock_core::{Command, Instant};
 
 /// Longest time for which a node is stopped, in microseconds.
 const STOPPED_MICROSECONDS_MAX: u64 = 3_000_000;
@@ -82,6 +83,17 @@ fn stopped_clusters_go_on_with_their_locks() {
         let slot_count = if seed % 2 == 0 { 3 } else { 5 };
         Simulation::new(seed, slot_count).stop_all_for(seed * 300_000);
     }
+}
+
+#[test]
+fn a_leader_saves_what_it_has_not_proposed_yet() {
+    let (mut simulation, leader, _) = started(1);
+    let last = |locks: &Replicated| locks.log.as_ref().expect("a member").status().last;
+    let locks = &mut simulation.slots[usize::from(leader)].as_mut().expect("leads").engine.locks;
+    let (settings, before) = (locks.settings, last(locks));
+    locks.enqueue(Command::ClearWaiters);
+    let saved = simulation.stop_at_once(leader).expect("a member");
+    assert_eq!(last(&resumed(settings, &saved, Instant::from_nanos(0))), before + 1);
 }
 
 #[test]

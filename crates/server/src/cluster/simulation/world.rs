@@ -22,6 +22,8 @@ use ticketing_test_models::network::{LinkState, World};
 const CLIENT_COUNT: usize = 6;
 /// Average interval between two actions of a client, in microseconds.
 pub(super) const CLIENT_PAUSE: u64 = 20_000;
+/// Longest time for the turns of other connections, before a request is proposed.
+pub(super) const PROPOSE_MICROSECONDS_MAX: u64 = 200;
 /// The bootstrap window, in microseconds.
 const WINDOW_MICROSECONDS: u64 = 900_000_000;
 /// No scenario takes this long, unless it waits for something that never happens.
@@ -180,6 +182,9 @@ impl Simulation {
         }
         match event {
             Event::Timer { slot, incarnation } => self.run_timers(slot, incarnation),
+            Event::Propose { slot, incarnation } => {
+                self.with(slot, incarnation, |process, now| process.engine.propose(now));
+            }
             Event::Client { client } => self.client(client),
             Event::Request { slot, incarnation, client, session, bytes } => {
                 if self.is_connected(slot, incarnation, client, session) {
@@ -221,15 +226,7 @@ impl Simulation {
             Event::Notice { slot, incarnation, session } => {
                 self.notice(slot, incarnation, session);
             }
-            Event::Resume { slot, incarnation } => {
-                let backlog = self.process(slot, incarnation).map(|process| {
-                    process.paused_until = 0;
-                    std::mem::take(&mut process.backlog)
-                });
-                for event in backlog.unwrap_or_default() {
-                    self.handle(event);
-                }
-            }
+            Event::Resume { slot, incarnation } => self.resume(slot, incarnation),
             Event::Recorded { slot, incarnation, leases } => {
                 self.leases_recorded(slot, incarnation, leases);
             }
@@ -237,6 +234,15 @@ impl Simulation {
             Event::Stop { slot, incarnation } => self.continue_stop(slot, incarnation),
             Event::Start { slot } => self.start(slot),
             Event::GoOn { slot, saved } => self.start_from(slot, Some(&saved)),
+        }
+    }
+
+    /// Ends a pause, and handles what has arrived during it.
+    fn resume(&mut self, slot: u8, incarnation: u64) {
+        let Some(process) = self.process(slot, incarnation) else { return };
+        process.paused_until = 0;
+        for event in std::mem::take(&mut process.backlog) {
+            self.handle(event);
         }
     }
 
@@ -360,7 +366,7 @@ impl Simulation {
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         for to in 0..slot_count {
             if process.engine.frames_size_bytes(to) > 0 {
-                let (from, bytes) = (slot, process.engine.take_frames(to));
+                let (from, bytes) = (slot, process.engine.take_frames(to, Vec::new()));
                 self.world.send(slot, to, |epoch| Event::Frames {
                     epoch,
                     from,
@@ -369,6 +375,10 @@ impl Simulation {
                     bytes,
                 });
             }
+        }
+        if process.engine.has_proposals() {
+            let delay = self.world.random.below(PROPOSE_MICROSECONDS_MAX);
+            self.world.after(delay, Event::Propose { slot, incarnation });
         }
         self.promises.note_admissions(&process.engine.locks);
         let exit = process.engine.exit();

@@ -5,7 +5,7 @@ use super::{PeerStream, Peers};
 use crate::peer::hello::{PeerProcess, Purpose, Verdict};
 use crate::peer::limits::{
     PEER_HANDSHAKE_TIME_MAX, PEER_PROBE_COUNT, PEER_PROBE_PAUSE, PEER_UNACKNOWLEDGED_TIME_MAX,
-    QUEUED_SIZE_BYTES_MAX, REDIAL_PAUSE,
+    QUEUED_SIZE_BYTES_MAX, REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
@@ -113,10 +113,14 @@ async fn run_link(peers: &Peers, slot: u8, stream: Box<dyn PeerStream>) -> io::E
 }
 
 async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream>>) -> io::Error {
+    let mut frames = Vec::new();
     loop {
+        if frames.capacity() > SPARE_FRAMES_SIZE_BYTES_MAX {
+            frames = Vec::new();
+        }
         peers.shared.peers[usize::from(slot)].notified().await;
-        let frames = peers.shared.cluster(|engine, _| engine.take_frames(slot));
-        let frames = frames.unwrap_or_default();
+        let taken = peers.shared.cluster(|engine, _| engine.take_frames(slot, frames));
+        frames = taken.unwrap_or_default();
         if peers.ownership.as_ref().is_some_and(|ownership| !ownership.is_valid()) {
             continue;
         }

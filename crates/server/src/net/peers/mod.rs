@@ -97,6 +97,7 @@ impl Peers {
         for slot in (0..self.config.slot_count()).filter(|slot| *slot != self.config.slot) {
             tasks.spawn(dial::maintain_link(Arc::clone(self), slot));
         }
+        tasks.spawn(propose(Arc::clone(&self.shared)));
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
         tasks.spawn(report(Arc::clone(self)));
         tasks.spawn(ownership::watch(Arc::clone(self)));
@@ -148,6 +149,17 @@ impl Peers {
             ownership.file.record(token_floor)?;
         }
         self.file.as_ref().map_or(Ok(()), MemberFile::begin)
+    }
+}
+
+/// Turns requests into entries. An entry has the requests of all connections that got input
+/// together, and none waits for a timer.
+async fn propose(shared: Arc<Shared>) {
+    loop {
+        shared.proposals.notified().await;
+        // With several threads, tokio runs a woken task before those that were ready.
+        tokio::task::yield_now().await;
+        shared.cluster(|engine, now| engine.propose(now));
     }
 }
 
