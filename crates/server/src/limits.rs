@@ -290,8 +290,8 @@ const _: () = assert!(
 );
 /// Interval at which a process asks the leader for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Earlier processes that a node names when it goes on after an orderly stop. A peer that has
-/// missed as many of them no longer recognises the node, which then joins again.
+/// Earlier processes that a node names when it goes on after an orderly stop. It only counts those
+/// before them.
 pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
 /// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
 /// that is not committed.

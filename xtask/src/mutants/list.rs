@@ -61,8 +61,8 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "incarnation-of-member-not-checked",
         package: SERVER,
         file: "cluster/speakers.rs",
-        right: "**heard != incarnation",
-        wrong: "false",
+        right: "heard.incarnation == incarnation",
+        wrong: "true",
     },
     Mutant {
         name: "incarnation-of-joiner-not-checked",

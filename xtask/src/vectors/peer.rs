@@ -69,6 +69,11 @@ fn raft(field: u64, body: Payload) -> Vec<u8> {
     head.number(2, 1 << 8 | 1).number(3, 3 << 8 | 2).number(4, 9).message(field, body).frame(6)
 }
 
+fn dialer_hello() -> Vec<u8> {
+    let incarnation = 0x1122_3344_5566_7788_u64.to_be_bytes();
+    [&b"TCKPEER\0\0\x01\x00\x02\x01"[..], &incarnation, &[0xf0; 32], &[0x0d; 32]].concat()
+}
+
 pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
     let new = Payload::default;
     let data = new().number(1, 8).number(2, 9).bytes(3, b"entry");
@@ -76,15 +81,11 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
     let replace = new().number(1, 9).number(2, 9).message(4, change);
     let append = new().number(1, 7).number(2, 8).number(3, 6).message(4, data).message(4, replace);
     let incarnations: Vec<u8> = [1_u64, 2, 3].iter().flat_map(|one| one.to_le_bytes()).collect();
-    let mut dialer = b"TCKPEER\0\0\x01\x00\x02\x01".to_vec();
-    dialer.extend(0x1122_3344_5566_7788_u64.to_be_bytes());
-    dialer.extend([0xf0; 32]);
-    dialer.extend([0x0d; 32]);
     let mut acceptor = b"TCKNODE\0\0\x04\x00\x01".to_vec();
     acceptor.extend(0x8877_6655_4433_2211_u64.to_be_bytes());
     acceptor.extend([0x0a; 32]);
     vec![
-        ("peer-001-dialer-hello", dialer),
+        ("peer-001-dialer-hello", dialer_hello()),
         ("peer-002-acceptor-hello", acceptor),
         ("peer-003-admitted", new().fixed(1, 5).number(2, 2 << 8).frame(1)),
         ("peer-004-commit", new().fixed(1, 5).bytes(2, &incarnations).frame(2)),
@@ -138,6 +139,9 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-028-report-leases", report_leases()),
         ("peer-029-admitted-floor", new().fixed(1, 5).number(2, 2 << 8).fixed(3, 7).frame(1)),
         ("peer-030-report-disk", status_with(new().number(10, 1))),
+        ("peer-031-status-omits-processes", {
+            new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).number(11, 300).frame(8)
+        }),
     ]
 }
 

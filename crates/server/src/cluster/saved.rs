@@ -5,11 +5,11 @@
 
 use super::replica::{Image, Replica};
 use super::replicated::{NodeSettings, Replicated};
-use super::speakers::Speakers;
+use super::speakers::{Speaker, Speakers};
 use crate::engine::Clients;
 use crate::limits::{SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX};
 use crate::peer::convert::{entry_from_wire, entry_to_wire, node_id, node_ids};
-use crate::peer::message::Beginning;
+use crate::peer::message::{Beginning, Lineage};
 use crate::peer::wire;
 use std::fmt;
 use std::io::{self, Read, Write};
@@ -96,6 +96,9 @@ struct Head {
     /// The addresses of clients, as in a snapshot.
     #[prost(bytes = "vec", tag = "19")]
     clients: Vec<u8>,
+    /// How many processes came before those in `earlier`.
+    #[prost(uint64, tag = "20")]
+    omitted_count: u64,
 }
 
 /// The process that speaks for a member.
@@ -105,6 +108,8 @@ struct Heard {
     node: u64,
     #[prost(fixed64, tag = "2")]
     incarnation: u64,
+    #[prost(uint64, tag = "3")]
+    earlier_count: u64,
 }
 
 impl SavedNode {
@@ -171,8 +176,11 @@ impl SavedNode {
     }
 
     fn speakers(&self) -> Option<Speakers> {
-        let heard = self.head.heard.iter().map(|heard| Some((id(heard.node)?, heard.incarnation)));
-        Some(Speakers::new(self.head.earlier.clone(), heard.collect::<Option<_>>()?))
+        let heard = self.head.heard.iter().map(|&Heard { node, incarnation, earlier_count }| {
+            Some((id(node)?, Speaker { incarnation, earlier_count }))
+        });
+        let (named, omitted_count) = (self.head.earlier.clone(), self.head.omitted_count);
+        Some(Speakers::new(Lineage { named, omitted_count }, heard.collect::<Option<_>>()?))
     }
 }
 
@@ -191,10 +199,10 @@ impl Replicated {
         let log = self.log.take()?.save()?;
         self.discard_frames();
         let numbers = |list: &[NodeId]| list.iter().map(|id| id.get()).collect();
-        let heard = self.speakers.heard().map(|(node, incarnation)| {
-            let node = node.get();
-            Heard { node, incarnation }
+        let heard = self.speakers.heard().map(|(node, Speaker { incarnation, earlier_count })| {
+            Heard { node: node.get(), incarnation, earlier_count }
         });
+        let earlier = self.speakers.for_successor(self.settings.bootstrap.incarnation);
         let head = Head {
             version_known: self.versions.own.into(),
             version_used: self.replica.version.into(),
@@ -210,7 +218,8 @@ impl Replicated {
             learners: numbers(&log.membership.learners),
             generations: log.membership.generations.to_vec(),
             entries: log.entries.into_iter().map(entry_to_wire).collect(),
-            earlier: self.speakers.for_successor(self.settings.bootstrap.incarnation),
+            earlier: earlier.named,
+            omitted_count: earlier.omitted_count,
             heard: heard.collect(),
             token_floor: self.beginning.token_floor,
             old_lease_seconds: self.beginning.old_lease_seconds.into(),

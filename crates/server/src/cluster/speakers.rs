@@ -4,11 +4,12 @@
 //! its state. A copy of the state directory could give it to two processes at once, or bring back a
 //! state that the cluster has left behind. Both would break promises that the member has given. So
 //! a process that goes on names those before it, and its peers listen to it only if the one that
-//! they have listened to is among them.
+//! they have listened to is among them. It names only the last ones, so a peer that has missed all
+//! of these goes by their number.
 
 use super::replicated::Replicated;
 use crate::limits::EARLIER_PROCESS_COUNT_MAX;
-use crate::peer::message::PeerMessage;
+use crate::peer::message::{Lineage, PeerMessage};
 use std::collections::BTreeMap;
 use ticketing_raft_log::{MembershipChange, NodeId};
 
@@ -18,12 +19,30 @@ const REMEMBERED_COUNT_MAX: usize = 32;
 /// The processes that speak for members, by incarnation.
 #[derive(Debug, Default)]
 pub(crate) struct Speakers {
-    /// The processes that this one goes on from, oldest first.
-    own_earlier: Vec<u64>,
+    /// The processes that this one goes on from.
+    own_earlier: Lineage,
     /// The process that this node last listened to, for each member.
-    heard: BTreeMap<NodeId, u64>,
+    heard: BTreeMap<NodeId, Speaker>,
     /// The processes that each process goes on from, as it says.
-    claims: BTreeMap<u64, Vec<u64>>,
+    claims: BTreeMap<u64, Lineage>,
+}
+
+/// A process that has spoken for a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Speaker {
+    pub(super) incarnation: u64,
+    /// How many processes had spoken for the member before.
+    pub(super) earlier_count: u64,
+}
+
+impl Lineage {
+    fn count(&self) -> u64 {
+        self.omitted_count.saturating_add(self.named.len() as u64)
+    }
+
+    fn contains(&self, speaker: Speaker) -> bool {
+        speaker.earlier_count < self.omitted_count || self.named.contains(&speaker.incarnation)
+    }
 }
 
 /// What to do with a message from a process that speaks for a member.
@@ -38,36 +57,42 @@ enum Verdict {
 
 impl Speakers {
     /// Those of a process that goes on from others. `heard` is what the last one had heard.
-    pub(super) fn new(own_earlier: Vec<u64>, heard: BTreeMap<NodeId, u64>) -> Self {
+    pub(super) fn new(own_earlier: Lineage, heard: BTreeMap<NodeId, Speaker>) -> Self {
         Self { own_earlier, heard, claims: BTreeMap::new() }
     }
 
     /// The process that this node last listened to, for each member.
-    pub(super) fn heard(&self) -> impl Iterator<Item = (NodeId, u64)> {
-        self.heard.iter().map(|(node, incarnation)| (*node, *incarnation))
+    pub(super) fn heard(&self) -> impl Iterator<Item = (NodeId, Speaker)> {
+        self.heard.iter().map(|(node, speaker)| (*node, *speaker))
     }
 
     /// Whether this process goes on from a saved state.
     pub(super) fn goes_on(&self) -> bool {
-        !self.own_earlier.is_empty()
+        !self.own_earlier.named.is_empty()
     }
 
-    /// Of those before this process, what its successor has to name.
-    pub(super) fn for_successor(&self, own: u64) -> Vec<u64> {
-        let all = [&self.own_earlier[..], &[own]].concat();
-        all[all.len().saturating_sub(EARLIER_PROCESS_COUNT_MAX)..].to_vec()
+    /// The processes that the successor of this one goes on from.
+    pub(super) fn for_successor(&self, own: u64) -> Lineage {
+        let mut all = [&self.own_earlier.named[..], &[own]].concat();
+        let named = all.split_off(all.len().saturating_sub(EARLIER_PROCESS_COUNT_MAX));
+        Lineage { named, omitted_count: self.own_earlier.omitted_count + all.len() as u64 }
     }
 
     fn judge(&mut self, node: NodeId, incarnation: u64, is_linked: bool) -> Verdict {
-        if let Some(heard) = self.heard.get(&node).filter(|heard| **heard != incarnation) {
+        let heard = self.heard.get(&node).copied();
+        if heard.is_some_and(|heard| heard.incarnation == incarnation) {
+            return Verdict::Accept;
+        }
+        let claim = self.claims.get(&incarnation);
+        if let Some(heard) = heard {
             // Without a link to it, it may not be the process at the slot's address.
-            let claim = self.claims.get(&incarnation).filter(|_| is_linked);
-            let Some(earlier) = claim else { return Verdict::Ignore };
+            let Some(earlier) = claim.filter(|_| is_linked) else { return Verdict::Ignore };
             if !earlier.contains(heard) {
                 return Verdict::Refuse;
             }
         }
-        self.heard.insert(node, incarnation);
+        let earlier_count = claim.map_or(0, Lineage::count);
+        self.heard.insert(node, Speaker { incarnation, earlier_count });
         Verdict::Accept
     }
 }
@@ -81,7 +106,7 @@ impl Replicated {
         }
     }
 
-    pub(super) fn note_earlier_processes(&mut self, incarnation: u64, earlier: Vec<u64>) {
+    pub(super) fn note_earlier_processes(&mut self, incarnation: u64, earlier: Lineage) {
         if self.speakers.claims.len() >= REMEMBERED_COUNT_MAX {
             let slots = 0..self.settings.bootstrap.slot_count;
             let linked: Vec<_> = slots.filter_map(|slot| self.bootstrap.linked_to(slot)).collect();
@@ -96,7 +121,8 @@ impl Replicated {
         let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else { return };
         let is_back = |voter: NodeId| {
             let linked = self.bootstrap.linked_to(voter.slot());
-            let speaks = linked.is_some_and(|it| self.speakers.heard.get(&voter) == Some(&it));
+            let heard = self.speakers.heard.get(&voter).map(|speaker| speaker.incarnation);
+            let speaks = linked.is_some() && linked == heard;
             // A link may stay open for a while after its host has vanished.
             voter == log.id() || speaks && log.silent_voters().all(|silent| silent != voter)
         };
@@ -152,7 +178,7 @@ mod tests {
     }
 
     fn claims(speakers: &mut Speakers, incarnation: u64, earlier: &[u64]) {
-        speakers.claims.insert(incarnation, earlier.to_vec());
+        speakers.claims.insert(incarnation, Lineage { named: earlier.to_vec(), omitted_count: 0 });
     }
 
     #[test]
@@ -179,18 +205,34 @@ mod tests {
         assert_eq!(speakers.judge(node(), COPY + 1, true), Verdict::Refuse);
     }
 
-    #[test]
-    fn a_peer_may_have_missed_some_processes_but_not_all() {
+    /// What a process says whose predecessors had the incarnations below its own.
+    fn lineage(incarnation: u64) -> Lineage {
         let mut own = Speakers::default();
-        for incarnation in 0..EARLIER_PROCESS_COUNT_MAX as u64 + 9 {
-            own.own_earlier = own.for_successor(incarnation);
+        for earlier in 0..incarnation {
+            own.own_earlier = own.for_successor(earlier);
         }
-        assert_eq!(own.own_earlier.len(), EARLIER_PROCESS_COUNT_MAX);
-        for (heard, verdict) in [(8, Verdict::Refuse), (9, Verdict::Accept)] {
+        assert!(own.own_earlier.named.len() <= EARLIER_PROCESS_COUNT_MAX);
+        own.own_earlier
+    }
+
+    #[test]
+    fn a_peer_may_have_missed_any_number_of_processes() {
+        for heard in [0, 1, 135, 136, 199] {
             let mut speakers = Speakers::default();
-            speakers.heard.insert(node(), heard);
-            claims(&mut speakers, 1_000, &own.own_earlier);
-            assert_eq!(speakers.judge(node(), 1_000, true), verdict, "{heard}");
+            for incarnation in [heard, 200] {
+                speakers.claims.insert(incarnation, lineage(incarnation));
+                assert_eq!(speakers.judge(node(), incarnation, true), Verdict::Accept, "{heard}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_copy_is_refused_however_many_processes_came_before() {
+        for copied in [1, 100, 199, 200] {
+            let mut speakers = Speakers::default();
+            speakers.claims.extend([(200, lineage(200)), (1_000, lineage(copied))]);
+            assert_eq!(speakers.judge(node(), 200, true), Verdict::Accept);
+            assert_eq!(speakers.judge(node(), 1_000, true), Verdict::Refuse, "{copied}");
         }
     }
 }

@@ -6,8 +6,8 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, MemberReport, Orphan,
-    PeerMessage, PeerStatus,
+    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, Lineage, MemberReport,
+    Orphan, PeerMessage, PeerStatus,
 };
 use super::scan;
 use super::wire::{self, kind};
@@ -60,8 +60,8 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
             encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, beginning), out);
         }
         PeerMessage::GoesOn { group, node, earlier } => {
-            let node = node.get();
-            let status = wire::Status { group, node, earlier, ..wire::Status::default() };
+            let (node, Lineage { named: earlier, omitted_count }) = (node.get(), earlier);
+            let status = wire::Status { group, node, earlier, omitted_count, ..Default::default() };
             encode_frame(kind::STATUS, &status, out);
         }
         PeerMessage::Join => encode_frame(kind::JOIN, &wire::Empty {}, out),
@@ -193,6 +193,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     let node = node_id(node)?;
     if !earlier.is_empty() {
         let is_taken = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
+        let earlier = Lineage { named: earlier, omitted_count: status.omitted_count };
         let goes_on = PeerMessage::GoesOn { group, node, earlier };
         return if is_taken { Ok(goes_on) } else { Err(PeerFault::Payload) };
     }

@@ -21,7 +21,7 @@ pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
 pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
 // Each takes at most 34 bytes, and the rest of the report less than 100.
 const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
-const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 32 <= SMALL_FRAME_SIZE_BYTES_MAX);
+const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 48 <= SMALL_FRAME_SIZE_BYTES_MAX);
 /// Payload size of a snapshot chunk.
 pub(crate) const CHUNK_SIZE_BYTES: usize = 256 << 10;
 /// Largest snapshot that a node accepts.

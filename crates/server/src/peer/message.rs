@@ -28,8 +28,8 @@ pub(crate) enum PeerMessage {
         /// The group id of the cluster.
         group: u64,
         node: NodeId,
-        /// Their incarnations, oldest first. There is at least one.
-        earlier: Vec<u64>,
+        /// There is at least one.
+        earlier: Lineage,
     },
     /// Fresh process to leader: asks for admission.
     Join,
@@ -58,6 +58,15 @@ pub(crate) enum PeerMessage {
     Report(MemberReport),
     /// The sender's status.
     Status(PeerStatus),
+}
+
+/// The processes that have spoken for a member, one after another.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Lineage {
+    /// The incarnations of the last ones, oldest first.
+    pub(crate) named: Vec<u64>,
+    /// How many came before these.
+    pub(crate) omitted_count: u64,
 }
 
 /// What the other members have to know about a member.

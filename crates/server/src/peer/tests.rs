@@ -10,8 +10,8 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, MemberReport, Orphan,
-    PeerMessage, PeerStatus,
+    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, Lineage, MemberReport,
+    Orphan, PeerMessage, PeerStatus,
 };
 use super::wire::kind;
 use bytes::Bytes;
@@ -150,11 +150,14 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
             "peer-025-commit-again",
             PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: again },
         ),
-        (
-            "peer-023-status-goes-on",
-            PeerMessage::GoesOn { group: 5, node: node(1, 1), earlier: vec![1, 2, 3] },
-        ),
+        ("peer-023-status-goes-on", goes_on(0)),
+        ("peer-031-status-omits-processes", goes_on(300)),
     ]
+}
+
+fn goes_on(omitted_count: u64) -> PeerMessage {
+    let earlier = Lineage { named: vec![1, 2, 3], omitted_count };
+    PeerMessage::GoesOn { group: 5, node: node(1, 1), earlier }
 }
 
 fn decode_frame(frame: &[u8]) -> Result<PeerMessage, PeerFault> {

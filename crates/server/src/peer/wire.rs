@@ -77,6 +77,9 @@ pub(crate) struct Status {
     pub(crate) joined: u64,
     #[prost(uint32, tag = "10")]
     pub(crate) lease_seconds_max: u32,
+    /// How many processes came before those in `earlier`.
+    #[prost(uint64, tag = "11")]
+    pub(crate) omitted_count: u64,
 }
 
 /// What a member adds to its status for the other members.

@@ -7,6 +7,7 @@ use super::orphans::started;
 use super::world::Simulation;
 use crate::cluster::replicated::{NodeSettings, Replicated};
 use crate::cluster::saved::{SavedNode, Unusable};
+use crate::limits::EARLIER_PROCESS_COUNT_MAX;
 use ticketing_lock_core::{Command, Instant};
 
 /// Longest time for which a node is stopped, in microseconds.
@@ -159,4 +160,23 @@ fn a_learner_is_removed_when_the_stopped_member_of_its_slot_returns() {
     simulation.start_from(slot, Some(&saved));
     simulation.heal_and_check();
     assert_eq!(simulation.generation(slot), Some(1));
+}
+
+/// The node that returns has never heard of the processes that the others name.
+#[test]
+fn any_number_of_restarts_keeps_the_members_while_one_node_is_stopped() {
+    let mut simulation = Simulation::new(2, 3);
+    simulation.run(START_MICROSECONDS);
+    let absent = simulation.stop_at_once(2).expect("a member");
+    for _ in 0..EARLIER_PROCESS_COUNT_MAX + 2 {
+        for slot in 0..2 {
+            let saved = simulation.stop_at_once(slot).expect("a member");
+            simulation.start_from(slot, Some(&saved));
+        }
+        simulation.run(100_000);
+    }
+    simulation.start_from(2, Some(&absent));
+    simulation.run(START_MICROSECONDS);
+    assert_eq!([0, 1, 2].map(|slot| simulation.generation(slot)), [Some(1); 3]);
+    simulation.heal_and_check();
 }
