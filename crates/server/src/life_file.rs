@@ -117,6 +117,12 @@ impl LifeFile {
         Ok((life, last))
     }
 
+    /// Keeps these leases of the last process in the next records.
+    pub(crate) fn with_leases(mut self, leases: LeaseRecord) -> Self {
+        self.written.get_mut().unwrap_or_else(PoisonError::into_inner).leases = leases;
+        self
+    }
+
     fn read(&self) -> Result<Option<Record>, ReadError> {
         let sector = durable::read_sector(&self.file)?;
         let record = sector.map(|sector| Record::decode_length_delimited(&sector[..])).transpose();

@@ -80,6 +80,30 @@ impl Replicated {
         if may_limit && is_newest { self.joined() } else { Some(0) }
     }
 
+    /// Takes over what the state directory knows about leases, for a process that goes on as a
+    /// stopped member. The record covers all that the member has confirmed, because a saved state
+    /// is used once. Only a restored snapshot of the disk breaks that, as it does after a crash.
+    pub(super) fn keep_lease_record(&mut self) {
+        let leases = self.settings.bootstrap.record.map(|record| record.leases);
+        let Some(leases) = leases.filter(|leases| Some(leases.joined) == self.joined()) else {
+            return;
+        };
+        self.recorded_joined = leases.joined;
+        (self.demanded.seconds, self.demanded.is_complete) = (leases.seconds_max, true);
+        self.replica.promise.set_durability(Durability::Written(limits(leases.seconds_max)));
+    }
+
+    /// What the state directory has about leases, as far as this process relies on it.
+    pub(crate) fn recorded_leases(&self) -> LeaseRecord {
+        match self.recorded_joined {
+            0 => LeaseRecord::default(),
+            joined => {
+                let seconds_max = self.replica.promise.last(NO_TOKEN).lease_seconds_max;
+                LeaseRecord { joined, seconds_max }
+            }
+        }
+    }
+
     /// Whether members confirm leases. Until then, no directory limits them.
     const fn has_lease_quorum(&self) -> bool {
         self.replica.version >= VERSION_LEASE_QUORUM

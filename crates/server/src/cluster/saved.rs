@@ -260,6 +260,7 @@ impl Replicated {
         let clients = Clients::decode(&saved.head.clients);
         node.replica.install(Image { table: saved.table, clients, version });
         node.bootstrap.go_on(node.group, member);
+        node.keep_lease_record();
         node.has_joined = true;
         Ok(node)
     }

@@ -371,9 +371,9 @@ fn cluster_node(
         engine_settings(settings, now)?;
     let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
     let locks = member::locks(node_settings, past, now);
+    let ownership = life.map(|life| Ownership::new(life.with_leases(locks.recorded_leases())));
     let engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
-    let ownership = life.map(Ownership::new);
     let peers =
         Peers::new(Arc::clone(&shared), config.clone(), incarnation, credentials, file, ownership)
             .map_err(StartError::Thread)?;

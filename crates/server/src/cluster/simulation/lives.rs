@@ -142,6 +142,30 @@ fn lost_directories_of_a_minority_do_not_lengthen_the_wait() {
     }
 }
 
+#[test]
+fn a_node_that_is_stopped_while_the_others_crash_does_not_lengthen_the_wait() {
+    for slot in 0..3 {
+        let mut simulation = Simulation::with_directories(14, 3);
+        let saved = simulation.stop_at_once(slot).expect("a member");
+        simulation.run(START_MICROSECONDS);
+        simulation.crash_together(0..3);
+        simulation.start_from(slot, Some(&saved));
+        simulation.comes_back_after(&SHORT_WAIT);
+    }
+}
+
+#[test]
+fn a_crash_right_after_an_orderly_restart_does_not_lengthen_the_wait() {
+    let mut simulation = Simulation::with_directories(15, 3);
+    for slot in 0..3 {
+        let saved = simulation.stop_at_once(slot).expect("a member");
+        simulation.start_from(slot, Some(&saved));
+    }
+    simulation.run(1_000);
+    simulation.crash_together(0..3);
+    simulation.comes_back_after(&SHORT_WAIT);
+}
+
 /// The directory of the leader may be the one that is lost.
 #[test]
 fn no_longer_lease_is_granted_before_a_majority_has_recorded_it() {

@@ -6,7 +6,6 @@ use super::world::{Process, Simulation};
 use crate::cluster::bootstrap::BootstrapSettings;
 use crate::cluster::replicated::{NodeSettings, Replicated};
 use crate::engine::Engine;
-use crate::peer::message::LeaseRecord;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, TableLimits};
 
@@ -51,6 +50,7 @@ impl Simulation {
         let new = || Replicated::new(settings, now);
         let mut locks = saved.map_or_else(new, |saved| resumed(settings, saved, now));
         locks.versions.own = self.next_version(slot, saved.is_some());
+        let leases = locks.recorded_leases();
         let engine = Engine::over(locks, 100, 100);
         let rate = 90 + self.world.random.below(21);
         self.slots[usize::from(slot)] = Some(Process {
@@ -63,7 +63,7 @@ impl Simulation {
             sessions: BTreeMap::new(),
             stalled: BTreeMap::new(),
             severed: BTreeMap::new(),
-            leases: LeaseRecord::default(),
+            leases,
             is_recording: false,
             compared: (0, 0),
             stage: None,

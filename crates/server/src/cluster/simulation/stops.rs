@@ -35,7 +35,7 @@ impl Simulation {
     }
 
     /// Ends a process and returns its state. `None` if it was no member.
-    fn stop_at_once(&mut self, slot: u8) -> Option<Vec<u8>> {
+    pub(super) fn stop_at_once(&mut self, slot: u8) -> Option<Vec<u8>> {
         let mut process = self.slots[usize::from(slot)].take()?;
         let local = process.local(self.world.now);
         let saved = process.engine.save(local);

@@ -49,3 +49,16 @@ fn nodes_with_swapped_directories_keep_the_locks_and_say_what_to_do() {
     (0..2).for_each(|slot| cluster.start_with_directory(slot));
     (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
 }
+
+#[test]
+fn a_node_that_is_stopped_while_the_others_crash_does_not_lengthen_the_wait() {
+    let mut cluster = Cluster::new();
+    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
+    (0..NODE_COUNT).for_each(|slot| cluster.wait_for_log(slot, &["knows the leases in use"]));
+    cluster.take(2).and_then(|process| process.stop(PATIENCE)).expect("it exits");
+    (0..2).for_each(|slot| cluster.nodes[slot] = None);
+    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
+    cluster.end_of(2);
+    cluster.start_with_directory(2);
+    (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+}
