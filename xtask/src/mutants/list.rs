@@ -341,7 +341,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "memory-of-followers-ignored",
         package: SERVER,
         file: "cluster/reports.rs",
-        right: "self.note_room(slot, size_bytes)",
+        right: "self.note_room(slot, size_bytes, report.load)",
         wrong: "()",
     },
     Mutant {

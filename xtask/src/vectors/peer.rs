@@ -142,6 +142,7 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
         ("peer-031-status-omits-processes", {
             new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).number(11, 300).frame(8)
         }),
+        ("peer-032-report-load", status_with(new().number(11, 300))),
     ]
 }
 

@@ -44,10 +44,11 @@ impl Capacity {
 }
 
 impl Replicated {
-    /// Notes the room for locks in another node's memory.
-    pub(super) fn note_room(&mut self, slot: u8, size_bytes: u64) {
-        let size_bytes = usize::try_from(size_bytes).unwrap_or(usize::MAX);
-        let room = Room { size_bytes, load: self.load() };
+    /// Notes the room for locks in another node's memory. Its `load` may lag behind that of this
+    /// node.
+    pub(super) fn note_room(&mut self, slot: u8, size_bytes: u64, load: Option<u64>) {
+        let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
+        let room = Room { size_bytes: size(size_bytes), load: load.map_or(self.load(), size) };
         self.capacity.reported[usize::from(slot)] = Some(room);
     }
 
@@ -77,7 +78,7 @@ impl Replicated {
 
     /// A measure of the table's size that is the same on all nodes. A key counts once for every
     /// request that holds it or waits for it.
-    fn load(&self) -> usize {
+    pub(super) fn load(&self) -> usize {
         self.replica.table.node_count()
     }
 }

@@ -34,12 +34,16 @@ impl Replicated {
         let node = self.log.as_ref().map(RaftLog::id);
         let checksum = node.and_then(|node| self.checksums.latest(node));
         let room_bytes = self.own_room_bytes() as u64;
+        // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
+        let is_voter = self.log.as_ref().is_some_and(|log| log.membership().is_voter(log.id()));
+        let load = is_voter.then(|| self.load() as u64);
         let is_disk_failing = self.is_disk_failing;
         self.report(|report| {
             report.is_disk_failing = is_disk_failing;
             report.checksum = checksum;
             report.question = now.as_nanos();
             report.room_bytes = Some(room_bytes);
+            report.load = load;
         });
         self.report_orphans();
     }
@@ -82,6 +86,7 @@ impl Replicated {
             question: 0,
             answer: 0,
             room_bytes: None,
+            load: None,
             is_disk_failing: false,
             lease_demand: None,
             lease_confirmation: None,
@@ -108,7 +113,7 @@ impl Replicated {
             log.set_round_trip(self.round_trips.longest());
         }
         if let Some(size_bytes) = report.room_bytes {
-            self.note_room(slot, size_bytes);
+            self.note_room(slot, size_bytes, report.load);
         }
         if let (true, Some(empty)) = (report.question > 0, self.empty_report()) {
             let answer = MemberReport { answer: report.question, ..empty };

@@ -159,7 +159,7 @@ fn status_to_wire(status: PeerStatus) -> wire::Status {
 
 fn report_to_wire(report: &MemberReport) -> wire::Status {
     let MemberReport { group, node, leader_slot, checksum, .. } = *report;
-    let MemberReport { question, answer, room_bytes, .. } = *report;
+    let MemberReport { question, answer, room_bytes, load, .. } = *report;
     let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
     let orphans = report.orphans.iter().map(orphan_to_wire).collect();
     let report = wire::Report {
@@ -169,6 +169,7 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         question,
         answer,
         room_bytes,
+        load,
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_to_wire),
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
@@ -205,7 +206,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     let Some(report) = report else {
         return Ok(PeerMessage::Status(PeerStatus::Member { group, node, leader_slot }));
     };
-    let wire::Report { index, history, orphans, question, answer, room_bytes, .. } = report;
+    let wire::Report { index, history, orphans, question, answer, room_bytes, load, .. } = report;
     Ok(PeerMessage::Report(MemberReport {
         group,
         node,
@@ -215,6 +216,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         question,
         answer,
         room_bytes,
+        load,
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,

@@ -87,6 +87,8 @@ pub(crate) struct MemberReport {
     pub(crate) answer: u64,
     /// How much more memory the sender has for locks.
     pub(crate) room_bytes: Option<u64>,
+    /// The size of its table at that time. A key counts once for every request with it.
+    pub(crate) load: Option<u64>,
     /// Whether the sender cannot write its state directory. Only a report with a question says so.
     pub(crate) is_disk_failing: bool,
     /// Leader to member: what its state directory has to record.

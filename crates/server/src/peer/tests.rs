@@ -61,6 +61,7 @@ fn empty_report() -> MemberReport {
         question: 0,
         answer: 0,
         room_bytes: None,
+        load: None,
         is_disk_failing: false,
         lease_demand: None,
         lease_confirmation: None,
@@ -141,6 +142,10 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         (
             "peer-030-report-disk",
             PeerMessage::Report(MemberReport { is_disk_failing: true, ..empty_report() }),
+        ),
+        (
+            "peer-032-report-load",
+            PeerMessage::Report(MemberReport { load: Some(300), ..empty_report() }),
         ),
         ("peer-028-report-leases", lease_report()),
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),

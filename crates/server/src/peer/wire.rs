@@ -105,6 +105,8 @@ pub(crate) struct Report {
     pub(crate) lease_confirmation: Option<LeaseLimit>,
     #[prost(bool, tag = "10")]
     pub(crate) is_disk_failing: bool,
+    #[prost(uint64, optional, tag = "11")]
+    pub(crate) load: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

@@ -4,7 +4,9 @@ use super::orphans::started;
 use super::world::Simulation;
 use crate::engine::locks::Locks;
 use crate::limits::KEY_MEMORY_SIZE_BYTES;
+use ticketing_lock_core::Instant;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
+use ticketing_test_models::network::LinkState;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{RequestId, encode_acquire, encode_acquire_set};
 
@@ -123,4 +125,28 @@ fn every_key_of_a_set_counts_before_it_is_recorded() {
         let count = process.engine.locks.replica.table.key_count();
         assert!((SMALL_KEY_COUNT / 2..=SMALL_KEY_COUNT).contains(&count), "{distance}: {count}");
     }
+}
+
+/// A follower applies entries later than its leader, so its report is about a smaller table.
+#[test]
+fn keys_that_a_follower_has_not_applied_yet_count_against_its_memory() {
+    let (mut simulation, leader, session) = started(0);
+    let small = (leader + 1) % 3;
+    simulation.conditions.key_counts_max.insert(vec![100_000; 3])[usize::from(small)] =
+        SMALL_KEY_COUNT;
+    simulation.run(REPORT_MICROSECONDS);
+    simulation.world.set_link(leader, small, LinkState::Silent);
+    for round in 0..10 {
+        let frames: Vec<_> = (1..=90).flat_map(|number| acquire(90 * round + number)).collect();
+        let _ = simulation.turn_of(leader, session, &frames);
+        simulation.run(5_000);
+        let follower = simulation.slots[usize::from(small)].as_mut().expect("lives");
+        follower.engine.locks.next_report = Instant::from_nanos(0);
+        simulation.run(20_000);
+    }
+    simulation.heal_link(leader, small);
+    simulation.run(REPORT_MICROSECONDS);
+    let process = simulation.slots[usize::from(small)].as_ref().expect("lives");
+    let count = process.engine.locks.replica.table.key_count();
+    assert!((SMALL_KEY_COUNT / 2..=SMALL_KEY_COUNT).contains(&count), "{count}");
 }
