@@ -44,6 +44,12 @@ impl<M: StateMachine> RaftLog<M> {
         })
     }
 
+    /// Starts elections without waiting for the timeout, because there is known to be no leader.
+    pub fn elect_soon(&mut self) {
+        self.update_place();
+        self.elections.start_early(&mut self.raft);
+    }
+
     /// Gives this node its place among those that may succeed the leader.
     pub(crate) fn update_place(&mut self) {
         let leader = self.leader();

@@ -275,7 +275,7 @@ pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// Most tokens that are granted in one life of an identity. The next one continues above them, even
 /// if the clocks were set back. A million locks per second take four years to use them up.
 pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
-/// A member ends without a leader for this long if a majority of the slots has new processes.
+/// A member without a leader ends if a majority of the slots has had new processes for this long.
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a node checks that it still owns its state directory.
 pub const DIRECTORY_CHECK_PAUSE: Duration = Duration::from_secs(5);

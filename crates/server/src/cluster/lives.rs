@@ -56,10 +56,13 @@ impl Replicated {
     /// Ends this process if its cluster has lost its locks for ever, so that all nodes can begin
     /// again together.
     pub(super) fn give_up_if_over(&mut self, now: Instant) {
-        let is_over = || self.bootstrap.is_life_over(now) || self.is_stranded(now);
-        if self.log.is_none() || self.leader_slot.is_some() || !is_over() {
+        // A leader needs a second to notice that it is alone. That time counts too.
+        let is_over = self.bootstrap.is_life_over(now) || self.is_stranded(now);
+        if self.log.is_none() || !is_over {
             self.over_since = None;
-        } else if self.over_since.get_or_insert(now).until(now) >= LIFE_OVER_TIME_MIN {
+        } else if self.over_since.get_or_insert(now).until(now) >= LIFE_OVER_TIME_MIN
+            && self.leader_slot.is_none()
+        {
             self.exit.get_or_insert(Exit::Over);
         }
     }

@@ -77,6 +77,11 @@ impl Survey {
         }
     }
 
+    /// Notes that the first election of a life begins. The time before it does not count.
+    pub(super) const fn expect_leader(&mut self, now: Instant) {
+        self.leader_known_at = now;
+    }
+
     /// Whether there has been no leader for longer than elections take.
     pub(super) fn is_leaderless(&self, now: Instant) -> bool {
         now >= later(self.leader_known_at, LEADERLESS_TIME_MAX)
@@ -127,7 +132,8 @@ impl Replicated {
     }
 
     pub(crate) fn no_leader(&self, now: Instant) -> Option<NoLeader> {
-        let log = self.log.as_ref().filter(|_| self.survey.is_leaderless(now))?;
+        let is_leaderless = self.leader_slot.is_none() && self.survey.is_leaderless(now);
+        let log = self.log.as_ref().filter(|_| is_leaderless)?;
         let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
         let (fresh, silent) = slots.into_iter().partition(|slot| self.survey.is_fresh(*slot, now));
         let outlook = (!log.hears_majority()).then(|| self.outlook(now));

@@ -188,7 +188,10 @@ impl Replicated {
                     self.beginning = beginning;
                     self.group = group;
                     self.has_joined = true;
-                    self.log = Some(RaftLog::bootstrap(node, &voters, self.settings.seed));
+                    // Until there is a leader, the directories do not know the leases.
+                    let log = RaftLog::bootstrap(node, &voters, self.settings.seed);
+                    self.log.insert(log).elect_soon();
+                    self.survey.expect_leader(now);
                 }
                 Action::Join { group, node, token_floor } => {
                     self.beginning.token_floor = token_floor;

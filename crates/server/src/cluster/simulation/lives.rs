@@ -3,6 +3,7 @@
 use super::client::Client;
 use super::world::Simulation;
 use crate::cluster::waiting::WaitReason;
+use crate::limits::LIFE_OVER_TIME_MIN;
 use crate::peer::message::LeaseRecord;
 use std::ops::Range;
 use ticketing_test_models::network::LinkState;
@@ -130,6 +131,48 @@ fn a_survivor_and_a_lost_directory_do_not_prevent_the_next_life() {
     simulation.crash_together([1, 3, 4]);
     // The survivors have to give up first.
     simulation.comes_back_after(&(SHORT_WAIT.start..SHORT_WAIT.end + START_MICROSECONDS));
+}
+
+#[test]
+fn a_leader_that_survives_delays_the_next_life_no_longer_than_a_follower() {
+    for seed in 0..4 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        let leader = simulation.leader().expect("a leader");
+        let survivor = simulation.running(leader).expect("leads").incarnation;
+        simulation.crash_together([(leader + 1) % 3, (leader + 2) % 3]);
+        simulation.run(LIFE_OVER_TIME_MIN.as_micros() as u64 + 450_000);
+        assert!(simulation.process(leader, survivor).is_none(), "seed {seed}");
+    }
+}
+
+/// A crash before that costs the longest possible wait.
+#[test]
+fn the_directories_know_the_leases_soon_after_a_life_has_begun() {
+    for seed in 0..4 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        simulation.crash_together(0..3);
+        while simulation.logs().count() == 0 {
+            simulation.run(1_000);
+        }
+        simulation.run(200_000);
+        simulation.crash_together(0..3);
+        simulation.comes_back_after(&SHORT_WAIT);
+    }
+}
+
+#[test]
+fn a_life_that_begins_after_a_long_wait_reports_no_missing_majority() {
+    let mut simulation = Simulation::with_directories(16, 3);
+    simulation.stop_at_once(2);
+    simulation.crash_together(0..2);
+    simulation.run(2 * START_MICROSECONDS);
+    simulation.start(2);
+    while simulation.leader().is_none() {
+        simulation.run(1_000);
+        for process in simulation.slots.iter().flatten() {
+            assert_eq!(process.engine.locks.no_leader(process.local(simulation.world.now)), None);
+        }
+    }
 }
 
 #[test]
@@ -294,7 +337,6 @@ fn a_crash_at_the_beginning_of_a_life_does_not_shorten_the_wait() {
     while logs(&simulation) < 3 {
         simulation.run(1_000);
     }
-    simulation.run(30_000);
     assert_eq!(simulation.leader(), None, "the first entry is still missing");
     simulation.crash_together(0..3);
     simulation.comes_back_after(&LONGEST_WAIT);
