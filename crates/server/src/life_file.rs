@@ -1,6 +1,6 @@
 //! What survives a crash of the whole cluster: a small file in the state directory of each node.
 //!
-//! It says that the slot had a member, above which token the next life of the identity continues,
+//! It says that the slot took part, above which token the next life of the identity continues,
 //! and which process owns the directory. A copy of it does not count, because the original may
 //! still belong to a process that grants locks: the file names the slot and the lock file, which
 //! has another inode or another time of creation in a copy.
@@ -133,7 +133,7 @@ impl LifeFile {
         record.slot == u32::from(self.slot) && record.original == self.original
     }
 
-    /// Records that this process is a member, and that every token granted so far is at most
+    /// Records that this process takes part, and that every token granted so far is at most
     /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above the floor.
     ///
     /// # Errors

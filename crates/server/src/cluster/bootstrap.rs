@@ -10,6 +10,9 @@
 //! cluster and lost its state. So the process refuses a round of another coordinator in which a
 //! majority of the slots has other processes than in the first round that it promised.
 //!
+//! A process records its promise in its state directory. Otherwise a first start that is
+//! interrupted after the commit would leave a single record, as if all others had been lost.
+//!
 //! If all nodes have crashed, the same rounds begin the next life of the identity. A majority of
 //! the state directories must be left. They show which tokens may have been granted, and the next
 //! life grants nothing until every lease of the last one is over.
@@ -47,7 +50,7 @@ pub(crate) struct BootstrapSettings {
     pub(crate) was_member: bool,
     /// Whether there is a state directory. It remembers the membership.
     pub(crate) has_directory: bool,
-    /// What the state directory of a node that was a member remembers.
+    /// What the state directory remembers of the cluster.
     pub(crate) record: Option<LifeRecord>,
     /// From when on this process may begin the next life of the identity.
     pub(crate) again_from: Instant,
@@ -69,6 +72,8 @@ pub(crate) enum Action {
     Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },
     /// Start the log as a learner that the leader has admitted.
     Join { group: u64, node: NodeId, token_floor: u64 },
+    /// Record this floor for tokens in the state directory, before any further message is sent.
+    Record { token_floor: u64 },
     /// Exit: another process has taken over the slot.
     Removed,
     /// Send the message to the slot.
@@ -364,6 +369,13 @@ impl Bootstrap {
         // The next life waits for all that may have happened in the meantime.
         if !may || is_first && self.may_have_missed(incarnations) {
             return;
+        }
+        let token_floor = beginning.token_floor;
+        let is_unrecorded = self.settings.has_directory && self.settings.record.is_none();
+        // A coordinator of the first version names no floor.
+        if is_first && is_unrecorded && token_floor > 0 {
+            self.settings.record = Some(LifeRecord { token_floor, ..LifeRecord::default() });
+            actions.push(Action::Record { token_floor });
         }
         self.promise = Some((round, later(now, BOOTSTRAP_ROUND_TIME_MAX)));
         actions.push(Action::Send(slot, PeerMessage::Promise { round }));

@@ -99,6 +99,12 @@ impl Engine<Replicated> {
         self.locks.take_has_joined().then(|| self.locks.token_floor(now))
     }
 
+    /// Returns the token floor of a promised round, if the state directory has to record it before
+    /// the next message is sent.
+    pub(crate) const fn take_promised_floor(&mut self) -> Option<u64> {
+        self.locks.promised_floor.take()
+    }
+
     /// Ends this process, because another one uses its state directory.
     pub(crate) fn lose_directory(&mut self) {
         self.locks.exit = Some(Exit::Removed);

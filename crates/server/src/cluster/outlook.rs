@@ -1,16 +1,17 @@
 //! How a cluster without a majority can go on.
 
 use super::replicated::Replicated;
+use super::slots::Slots;
 use std::fmt;
 use ticketing_lock_core::Instant;
 
 /// What is ahead of a cluster in which a majority of the nodes does not answer or has no locks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outlook {
     /// The locks are lost, and enough state directories are left to begin again.
     BeginsAgain,
-    /// The locks are lost, and too few state directories are left.
-    Over { found: usize, needed: usize },
+    /// The locks are lost, and these slots, a majority, have no state directory of the cluster.
+    Over { lost: Vec<u8> },
     /// Too few nodes answer to know more.
     Unknown { has_directory: bool },
 }
@@ -23,20 +24,16 @@ impl Replicated {
         let (slot_count, has_directory) =
             (usize::from(settings.slot_count), settings.has_directory);
         let needed = slot_count / 2 + 1;
-        let is_member = self.log.is_some();
         let others = (0..settings.slot_count).filter(|slot| *slot != settings.slot);
-        let fresh: Vec<_> =
-            others.filter_map(|slot| self.bootstrap.fresh_status(slot, now)).collect();
-        let is_counted = if is_member { has_directory } else { settings.record.is_some() };
-        let found =
-            usize::from(is_counted) + fresh.iter().filter(|status| status.record.is_some()).count();
-        let unknown_count = slot_count - 1 - fresh.len();
-        if fresh.len() + usize::from(!is_member) < needed {
+        let answered_count =
+            1 + others.filter_map(|slot| self.bootstrap.fresh_status(slot, now)).count();
+        let lost = self.bootstrap.slots_without_record(now);
+        if answered_count - usize::from(self.log.is_some()) < needed {
             Outlook::Unknown { has_directory }
-        } else if found >= needed {
+        } else if answered_count - lost.len() >= needed {
             Outlook::BeginsAgain
-        } else if found + unknown_count < needed {
-            Outlook::Over { found, needed }
+        } else if lost.len() >= needed {
+            Outlook::Over { lost }
         } else {
             Outlook::Unknown { has_directory }
         }
@@ -50,12 +47,13 @@ impl fmt::Display for Outlook {
                 "the locks are lost, and the cluster begins again by itself once all nodes run; a \
                  node that has survived the crash stops with exit code 3: start it again",
             ),
-            Self::Over { found, needed } => write!(
+            Self::Over { lost } => write!(
                 f,
-                "the locks are lost, and only {found} of the needed {needed} state directories \
-                 (TICKETING_STATE_DIR) are left; start the nodes with their own directories; if \
-                 there are none, this identity is over: create a new one with `ticketing-server \
-                 cluster new`"
+                "the locks are lost, and {} have no state directory (TICKETING_STATE_DIR) of this \
+                 cluster, which most nodes need; start them with their own directories; if there \
+                 are none, this identity is over: create a new one with `ticketing-server cluster \
+                 new`",
+                Slots(lost)
             ),
             Self::Unknown { has_directory: true } => f.write_str(
                 "check the network, and start every node that does not run, with its own \

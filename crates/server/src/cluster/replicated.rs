@@ -90,6 +90,8 @@ pub(crate) struct Replicated {
     pub(super) is_disk_failing: bool,
     /// Whether the state directory has to record the membership before the next message.
     pub(super) has_joined: bool,
+    /// The token floor of a promised round, until the state directory has recorded it.
+    pub(super) promised_floor: Option<u64>,
     pub(super) beginning: Beginning,
     /// The processes that had joined the cluster, as the state directory has recorded them.
     pub(super) recorded_joined: u64,
@@ -131,6 +133,7 @@ impl Replicated {
             exit: None,
             is_disk_failing: false,
             has_joined: false,
+            promised_floor: None,
             beginning: Beginning::default(),
             recorded_joined: 0,
             demanded: Demanded::default(),
@@ -200,6 +203,7 @@ impl Replicated {
                     self.log = Some(RaftLog::join(node, self.settings.seed));
                     self.replica = Replica::new(&self.settings);
                 }
+                Action::Record { token_floor } => self.promised_floor = Some(token_floor),
                 Action::Removed => self.exit = Some(Exit::Removed),
                 Action::Send(slot, message) => self.send(slot, message),
             }

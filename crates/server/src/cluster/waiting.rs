@@ -28,8 +28,8 @@ pub(crate) enum WaitReason {
     NoStatus { slots: Vec<u8>, was_member: bool },
     /// There is no leader, and the state directory has locks that this process cannot use.
     SavedStateUnused,
-    /// No reachable process has cluster state, and only so many state directories remember it.
-    TooFewDirectories { found: usize, needed: usize },
+    /// No reachable process has cluster state, and these slots have no directory that remembers it.
+    TooFewDirectories { lost: Vec<u8> },
     /// No reachable process has cluster state, and this slot was a member before.
     WasMember,
 }
@@ -78,7 +78,9 @@ impl fmt::Display for WaitReason {
             Self::MaybeBootstrapped => write!(
                 f,
                 "no node has cluster state, and the processes that this one was about to \
-                 bootstrap with are gone and may have bootstrapped without it; {NEW_IDENTITY}"
+                 bootstrap with are gone and may have bootstrapped without it; if the cluster has \
+                 never granted a lock, restart this node within the window; otherwise \
+                 {NEW_IDENTITY}"
             ),
             Self::NoLink(slots) => write!(
                 f,
@@ -102,9 +104,7 @@ impl fmt::Display for WaitReason {
                  start it with the version and the slot that saved them; to give them up instead, \
                  empty the file member-* there and start it again",
             ),
-            Self::TooFewDirectories { found, needed } => {
-                Outlook::Over { found: *found, needed: *needed }.fmt(f)
-            }
+            Self::TooFewDirectories { lost } => Outlook::Over { lost: lost.clone() }.fmt(f),
             Self::WasMember => write!(
                 f,
                 "no node has cluster state, and TICKETING_STATE_DIR shows that this slot was a \

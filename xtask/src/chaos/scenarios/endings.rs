@@ -52,7 +52,7 @@ pub(super) fn lost_two_directories(server: &Path, _: Plan) -> Result<String, Str
     cluster.crash(&[0, 1, 2], &[0, 2])?;
     check_silence(&workload)?;
     for slot in 0..3 {
-        cluster.wait_for_log(slot, "only 1 of the needed 2 state directories")?;
+        cluster.wait_for_log(slot, "slots 0 and 2 have no state directory")?;
     }
     finish(&cluster, workload)
 }

@@ -11,6 +11,7 @@ impl Bootstrap {
         let absent: Vec<_> =
             others.clone().filter(|slot| self.status(*slot, now).is_none()).collect();
         let unlinked: Vec<_> = others.clone().filter(|slot| !self.is_linked(*slot)).collect();
+        let lost = self.slots_without_record(now);
         if let Some(slot) = self.member_to_ask(now) {
             if self.is_linked(slot) {
                 WaitReason::Admission
@@ -24,25 +25,28 @@ impl Bootstrap {
         } else if let Some(beginning) = self.beginning(now) {
             let is_first = beginning.old_lease_seconds == 0;
             if is_first { WaitReason::Bootstrapping } else { WaitReason::BeginningAgain }
-        } else if let found @ 1.. = self.directory_count(now) {
-            let needed = usize::from(self.settings.slot_count / 2 + 1);
-            if found < needed {
-                WaitReason::TooFewDirectories { found, needed }
-            } else {
-                WaitReason::BeginningSoon
-            }
-        } else if self.settings.was_member {
-            WaitReason::WasMember
+        } else if 2 * lost.len() < usize::from(self.settings.slot_count) {
+            WaitReason::BeginningSoon
         } else if self.may_have_missed_bootstrap {
             WaitReason::MaybeBootstrapped
+        } else if lost.len() < usize::from(self.settings.slot_count) {
+            WaitReason::TooFewDirectories { lost }
+        } else if self.settings.was_member {
+            WaitReason::WasMember
         } else {
             WaitReason::CannotBootstrap
         }
     }
 
-    /// How many state directories remember the cluster.
-    fn directory_count(&self, now: Instant) -> usize {
-        let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
-        others.map(|status| status.record).chain([self.settings.record]).flatten().count()
+    /// The slots that are known to have no state directory that remembers the cluster.
+    pub(crate) fn slots_without_record(&self, now: Instant) -> Vec<u8> {
+        let own = &self.settings;
+        let has_record =
+            if self.member().is_some() { own.has_directory } else { own.record.is_some() };
+        let has_none = |slot: &u8| match *slot == own.slot {
+            true => !has_record,
+            false => self.fresh_status(*slot, now).is_some_and(|status| status.record.is_none()),
+        };
+        (0..own.slot_count).filter(has_none).collect()
     }
 }

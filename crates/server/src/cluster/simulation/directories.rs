@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::event::Event;
 use super::world::Simulation;
-use crate::peer::message::LeaseRecord;
+use crate::peer::message::{LeaseRecord, LifeRecord};
 
 /// Longest time that a disk takes, in microseconds.
 const DISK_MICROSECONDS_MAX: u64 = 20_000;
@@ -19,7 +19,13 @@ impl Simulation {
             return;
         };
         let now = process.local(self.world.now);
+        if let Some(token_floor) = process.engine.take_promised_floor() {
+            directories[usize::from(slot)] =
+                Some(LifeRecord { token_floor, ..LifeRecord::default() });
+            self.only_promised.insert(slot);
+        }
         if let Some(floor) = process.engine.take_floor_to_record(now) {
+            self.only_promised.remove(&slot);
             let locks = &process.engine.locks;
             let of_life = *self.token_floors.entry(locks.group).or_insert(floor);
             assert!(floor >= of_life, "slot {slot} records a token floor below that of its life");

@@ -388,7 +388,7 @@ impl Simulation {
         self.check_records();
         let process = self.slots[0].as_ref().expect("lives");
         let local = process.local(self.world.now);
-        let over = WaitReason::NoLeader(Outlook::Over { found: 0, needed: 2 });
+        let over = WaitReason::NoLeader(Outlook::Over { lost: vec![0, 1] });
         assert_eq!(process.engine.locks.waiting(local), over);
     }
 

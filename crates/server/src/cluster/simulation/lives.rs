@@ -373,12 +373,27 @@ fn joins_after_the_disk(distance: u8) {
 }
 
 #[test]
+fn a_first_start_that_is_interrupted_after_the_commit_does_not_end_the_identity() {
+    for crashed in [0..1, 1..3, 0..3] {
+        let mut simulation = Simulation::new(17, 3);
+        simulation.keep_directories();
+        while simulation.logs().count() == 0 {
+            simulation.run(1);
+        }
+        assert_eq!(simulation.logs().count(), 1, "only the coordinator is a member");
+        simulation.crash_together(crashed);
+        simulation.wait_for_old_leases();
+        simulation.heal_and_check();
+    }
+}
+
+#[test]
 fn without_a_majority_of_the_directories_an_identity_is_over() {
     let mut simulation = Simulation::with_directories(4, 3);
     simulation.lose_directory(0);
     simulation.lose_directory(2);
     simulation.crash_together(0..3);
-    simulation.never_comes_back(1, &WaitReason::TooFewDirectories { found: 1, needed: 2 });
+    simulation.never_comes_back(1, &WaitReason::TooFewDirectories { lost: vec![0, 2] });
 }
 
 /// It cannot be told from one that was never used. Its old processes may still be running.

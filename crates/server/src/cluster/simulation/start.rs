@@ -31,7 +31,7 @@ impl Simulation {
             slot_count: self.slots.len() as u8,
             incarnation,
             bootstrap_until: Instant::from_nanos(window_left * 1_000),
-            was_member: record.is_some(),
+            was_member: record.is_some() && !self.only_promised.contains(&slot),
             has_directory: self.directories.is_some(),
             record,
             again_from: Instant::from_nanos(0),

@@ -14,7 +14,7 @@ use crate::peer::convert::{decode, decode_head};
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use crate::peer::message::{LeaseRecord, LifeRecord, PeerMessage};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
 use ticketing_test_models::network::{LinkState, World};
@@ -82,6 +82,8 @@ pub(super) struct Simulation {
     pub(super) groups: Vec<u64>,
     /// What the state directories have recorded. Without them, nothing survives a crash.
     pub(super) directories: Option<Vec<Option<LifeRecord>>>,
+    /// The slots whose directories have recorded a promise, but no membership.
+    pub(super) only_promised: BTreeSet<u8>,
     /// The token floor with which each group began.
     pub(super) token_floors: BTreeMap<u64, u64>,
     /// Replies in flight, by client.
@@ -118,6 +120,7 @@ impl Simulation {
             has_state: !seed.is_multiple_of(3),
             groups: Vec::new(),
             directories: None,
+            only_promised: BTreeSet::new(),
             token_floors: BTreeMap::new(),
             replies_in_flight: vec![0; CLIENT_COUNT],
             window,

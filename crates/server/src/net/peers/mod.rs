@@ -17,12 +17,12 @@ use super::background::Background;
 use super::credentials::PeerCredentials;
 use super::shared::Shared;
 use super::warning_limit::WarningLimit;
-use crate::cluster::replicated::Exit;
-use crate::cluster::replicated::PeerViolation;
+use crate::cluster::replicated::{Exit, PeerViolation, Replicated};
 use crate::cluster::slots::Slots;
 use crate::cluster::status::NodeStatus;
 use crate::cluster::waiting::WaitReason;
 use crate::config::ClusterConfig;
+use crate::engine::Engine;
 use crate::member_file::MemberFile;
 use crate::peer::message::PeerMessage;
 use crate::state::StateError;
@@ -32,6 +32,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_lock_core::Instant;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -123,7 +124,7 @@ impl Peers {
     ) -> Option<Result<(), PeerViolation>> {
         self.shared.cluster(|engine, now| {
             let taken = engine.peer_message(slot, incarnation, message, now);
-            if let Err(error) = self.record(engine.take_floor_to_record(now)) {
+            if let Err(error) = self.record(engine, now) {
                 error!(%error, "cannot record the membership in TICKETING_STATE_DIR; stopping");
                 // The panic hook flushes the log and ends the process.
                 panic!("a member without its file must not take part");
@@ -138,13 +139,17 @@ impl Peers {
     /// # Errors
     /// If the state directory cannot be written.
     pub(crate) fn record_membership(&self) -> Result<(), StateError> {
-        let record =
-            self.shared.cluster(|engine, now| self.record(engine.take_floor_to_record(now)));
+        let record = self.shared.cluster(|engine, now| self.record(engine, now));
         record.unwrap_or(Ok(()))
     }
 
-    fn record(&self, token_floor: Option<u64>) -> Result<(), StateError> {
-        let Some(token_floor) = token_floor else { return Ok(()) };
+    fn record(&self, engine: &mut Engine<Replicated>, now: Instant) -> Result<(), StateError> {
+        if let Some((token_floor, ownership)) =
+            engine.take_promised_floor().zip(self.ownership.as_ref())
+        {
+            ownership.file.record(token_floor)?;
+        }
+        let Some(token_floor) = engine.take_floor_to_record(now) else { return Ok(()) };
         if let Some(ownership) = &self.ownership {
             ownership.file.record(token_floor)?;
         }

@@ -48,6 +48,9 @@ struct World {
     now: Instant,
     processes: Vec<Bootstrap>,
     directories: [Option<u64>; SLOT_COUNT],
+    /// Whether each directory has recorded a membership, not only a promise.
+    were_members: [bool; SLOT_COUNT],
+    has_lost_directory: bool,
     in_flight: Vec<InFlight>,
     budget: Budget,
     lives: Vec<Life>,
@@ -62,6 +65,8 @@ impl World {
             now: NOW,
             processes: Vec::new(),
             directories: [None; SLOT_COUNT],
+            were_members: [false; SLOT_COUNT],
+            has_lost_directory: false,
             in_flight: Vec::new(),
             budget,
             lives: Vec::new(),
@@ -84,7 +89,7 @@ impl World {
             slot_count: SLOT_COUNT as u8,
             incarnation: self.incarnations,
             bootstrap_until: later(NOW, Duration::from_secs(900)),
-            was_member: floor.is_some(),
+            was_member: self.were_members[slot],
             has_directory: true,
             record: floor.map(|token_floor| LifeRecord { token_floor, ..LifeRecord::default() }),
             again_from: NOW,
@@ -118,7 +123,8 @@ impl World {
                 if self.budget.lost_directories > 0 && self.directories[slot].is_some() {
                     next.push(self.after(|world| {
                         world.budget.lost_directories -= 1;
-                        world.directories[slot] = None;
+                        (world.directories[slot], world.were_members[slot]) = (None, false);
+                        world.has_lost_directory = true;
                         world.crash(slot);
                     }));
                 }
@@ -146,6 +152,7 @@ impl World {
         next.inform();
         next.forget();
         next.check();
+        next.check_way_back();
         next
     }
 
@@ -261,6 +268,10 @@ impl World {
                     self.record(slot, token_floor);
                     continue;
                 }
+                Action::Record { token_floor } => {
+                    self.directories[slot] = Some(token_floor);
+                    continue;
+                }
                 Action::Send(to, PeerMessage::Commit { round, incarnations, beginning }) => {
                     (to, round, Content::Commit(incarnations, beginning))
                 }
@@ -279,6 +290,15 @@ impl World {
 
     fn record(&mut self, slot: usize, floor: u64) {
         self.directories[slot] = self.directories[slot].max(Some(floor));
+        self.were_members[slot] = true;
+    }
+
+    /// With all directories, a restart of all processes would begin a life, whatever has happened.
+    fn check_way_back(&self) {
+        let recorded_count = self.directories.iter().flatten().count();
+        let is_first = !self.were_members.contains(&true);
+        let has_way = is_first || recorded_count > SLOT_COUNT / 2 || self.has_lost_directory;
+        assert!(has_way, "the identity is over, although no directory was lost");
     }
 
     /// A life that may grant locks waits for the leases of every earlier one, and its tokens are

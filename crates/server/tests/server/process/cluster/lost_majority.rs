@@ -41,6 +41,6 @@ fn after_a_crash_without_directories_every_node_says_that_the_identity_is_over()
     cluster.waits_for(2, &["no answer from slots 0 and 1", "cannot begin again without state"]);
     (0..2).for_each(|slot| drop(cluster.start(slot, &[])));
     for slot in 0..NODE_COUNT {
-        cluster.waits_for(slot, &["only 0 of the needed 2", "this identity is over"]);
+        cluster.waits_for(slot, &["have no state directory", "this identity is over"]);
     }
 }
