@@ -148,7 +148,7 @@ impl Engine<Replicated> {
             waiting,
             no_leader: self.locks.no_leader(now),
             missing: self.locks.missing(now),
-            old_lease_time_left: self.locks.old_lease_time_left(now),
+            old_leases: self.locks.old_leases(now),
             is_disk_failing: self.locks.is_disk_failing,
             failing_disks: self.locks.survey.failing_disks.iter().copied().collect(),
             key_count: table.key_count() - own_count,

@@ -7,7 +7,9 @@
 
 use super::replicated::{Exit, Replicated};
 use crate::limits::LIFE_OVER_TIME_MIN;
+use std::fmt;
 use std::time::Duration;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Command, Instant, KeyState, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 
@@ -20,6 +22,28 @@ pub(super) const OLD_LEASES_OWNER: Owner =
 /// Whether a key belongs to clients. Operators are shown no other.
 pub(crate) fn is_of_clients(state: &KeyState<'_>) -> bool {
     state.key != OLD_LEASES_KEY
+}
+
+/// The wait for the leases of the last life.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct OldLeases {
+    time_left: Duration,
+    /// Whether it is that for the longest possible lease.
+    is_longest: bool,
+}
+
+impl fmt::Display for OldLeases {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the leases from before a crash, {:.0} s", self.time_left.as_secs_f64())?;
+        if self.is_longest {
+            write!(
+                f,
+                "; it takes so long because a state directory was out of date, or because leases \
+                 of {LEASE_SECONDS_MAX} s were in use"
+            )?;
+        }
+        Ok(())
+    }
 }
 
 impl Replicated {
@@ -40,11 +64,13 @@ impl Replicated {
         }
     }
 
-    /// How long leases of the last life may still run. `None` if they are over.
-    pub(super) fn old_lease_time_left(&self, now: Instant) -> Option<Duration> {
+    /// The leases of the last life. `None` if they are over.
+    pub(super) fn old_leases(&self, now: Instant) -> Option<OldLeases> {
         // There is no other lock yet.
-        let end = self.replica.table.next_deadline().filter(|_| self.replica.has_old_leases);
-        end.map(|end| now.until(end))
+        let table = &self.replica.table;
+        let end = table.next_deadline().filter(|_| self.replica.has_old_leases)?;
+        let is_longest = table.longest_lease() == LEASE_SECONDS_MAX;
+        Some(OldLeases { time_left: now.until(end), is_longest })
     }
 
     /// The floor for tokens of all further lives, which a member records before it takes part.

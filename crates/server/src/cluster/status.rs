@@ -1,11 +1,11 @@
 //! What a node tells its operator: whether it is ready, and how it sees the others.
 
+use super::lives::OldLeases;
 use super::majority::{Missing, NoLeader};
 use super::waiting::WaitReason;
 use crate::engine::Counters;
 use crate::engine::histogram::Histogram;
 use crate::limits::READY_LAG_ENTRIES_MAX;
-use std::time::Duration;
 use ticketing_raft_log::{NodeId, Role, Status};
 
 /// What a server or node waits for while its disk fails.
@@ -26,8 +26,8 @@ pub(crate) struct NodeStatus {
     pub(crate) no_leader: Option<NoLeader>,
     /// The nodes that are missing, although there is a majority.
     pub(crate) missing: Option<Missing>,
-    /// How long leases from before a crash of the cluster may still run.
-    pub(crate) old_lease_time_left: Option<Duration>,
+    /// The leases from before a crash of the cluster, while they may still run.
+    pub(crate) old_leases: Option<OldLeases>,
     /// Whether the state directory cannot be written.
     pub(crate) is_disk_failing: bool,
     /// The other slots that cannot write theirs, and so may soon be missing.
@@ -84,8 +84,8 @@ impl NodeStatus {
             DISK_FAULT.to_owned()
         } else if log.leader.is_none() || log.role == Role::Candidate {
             self.no_leader.as_ref().map_or("the election of a leader".into(), NoLeader::to_string)
-        } else if let Some(left) = self.old_lease_time_left {
-            format!("the leases from before a crash, {:.0} s", left.as_secs_f64())
+        } else if let Some(old_leases) = self.old_leases {
+            old_leases.to_string()
         } else if log.role == Role::Learner || log.applied + READY_LAG_ENTRIES_MAX < log.committed {
             "the leader's state: this node is catching up".to_owned()
         } else if is_slot_changing(log) {

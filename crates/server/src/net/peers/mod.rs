@@ -171,6 +171,7 @@ async fn propose(shared: Arc<Shared>) {
 /// Logs the node's state whenever it changes.
 async fn report(peers: Arc<Peers>) {
     let mut last = (Level::INFO, String::new());
+    let mut was_waiting = false;
     loop {
         if let Some(status) = peers.shared.cluster(|engine, now| engine.status(now)) {
             let now = (level(&status), describe(&status));
@@ -182,6 +183,14 @@ async fn report(peers: Arc<Peers>) {
                 }
                 last = now;
             }
+            match (status.old_leases, was_waiting) {
+                (Some(leases), false) => {
+                    warn!("beginning again; waiting for {leases}")
+                }
+                (None, true) => info!("the leases from before the crash are over"),
+                _ => {}
+            }
+            was_waiting = status.old_leases.is_some();
         }
         tokio::time::sleep(REPORT_PAUSE).await;
     }

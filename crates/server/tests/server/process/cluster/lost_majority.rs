@@ -11,7 +11,9 @@ const START_ALL: &str = "start every node that does not run, with its own TICKET
 fn after_a_crash_with_directories_every_node_says_what_to_start() {
     let mut cluster = Cluster::new();
     (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
-    (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+    (0..NODE_COUNT).for_each(|slot| cluster.wait_for_log(slot, &["knows the leases in use"]));
+    // The wait for this lease lasts long enough to be seen.
+    cluster.leader().1.take(1, "held", 8);
     cluster.nodes[0] = None;
     cluster.nodes[1] = None;
     cluster.waits_for(2, &["no answer from slots 0 and 1", START_ALL]);
@@ -28,6 +30,10 @@ fn after_a_crash_with_directories_every_node_says_what_to_start() {
         assert!(locks.status.success() && locks.output.is_empty(), "{}", locks.output);
         let log = cluster.log(slot);
         assert!(!log.contains("this identity is over"), "{log}");
+    }
+    for slot in 0..NODE_COUNT {
+        cluster.wait_for_log(slot, &["WARN", "beginning again", "from before a crash"]);
+        cluster.wait_for_log(slot, &["INFO", "the leases from before the crash are over"]);
     }
 }
 
