@@ -12,6 +12,8 @@ pub(crate) struct Status {
     /// Number of members that are not voters.
     pub(crate) other_member_count: usize,
     pub(crate) is_replacing: bool,
+    /// The previous version never says so.
+    pub(crate) is_healthy: bool,
 }
 
 /// The replicated state.
@@ -51,6 +53,7 @@ impl Status {
             voters,
             other_member_count,
             is_replacing: value("replacing")? == "true",
+            is_healthy: value("healthy") == Some("true"),
         })
     }
 }

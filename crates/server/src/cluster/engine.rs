@@ -144,7 +144,7 @@ impl Engine<Replicated> {
             slot: self.locks.settings.bootstrap.slot,
             slot_count: self.locks.settings.bootstrap.slot_count,
             log,
-            silent: self.locks.log.iter().flat_map(|log| log.silent_voters()).collect(),
+            silent: self.locks.absent_voters().collect(),
             waiting,
             no_leader: self.locks.no_leader(now),
             missing: self.locks.missing(now),

@@ -9,6 +9,7 @@ use crate::peer::message::{PeerMessage, PeerStatus};
 use std::collections::BTreeSet;
 use std::fmt;
 use ticketing_lock_core::Instant;
+use ticketing_raft_log::NodeId;
 
 /// What this node knows about the others.
 #[derive(Debug)]
@@ -98,12 +99,19 @@ fn is_recent(times: &[Option<Instant>], slot: u8, now: Instant) -> bool {
 }
 
 impl Replicated {
+    /// The voters that this node should have heard lately, but has not.
+    pub(super) fn absent_voters(&self) -> impl Iterator<Item = NodeId> {
+        let follows = self.leader_slot.is_some() && !self.is_leader();
+        let silent = self.log.iter().flat_map(|log| log.silent_voters());
+        silent.filter(move |node| !(follows && self.versions.is_quiet(node.slot())))
+    }
+
     /// Notes whether there is a leader, and whether all voters are heard.
     pub(super) fn update_survey(&mut self, now: Instant) {
         if self.leader_slot.is_some() {
             self.survey.leader_known_at = now;
         }
-        if self.log.as_ref().is_none_or(|log| log.silent_voters().next().is_none()) {
+        if self.absent_voters().next().is_none() {
             self.survey.complete_at = now;
         }
     }
@@ -141,8 +149,8 @@ impl Replicated {
     }
 
     pub(crate) fn missing(&self, now: Instant) -> Option<Missing> {
-        let log = self.log.as_ref().filter(|log| log.hears_majority())?;
-        let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
+        self.log.as_ref().filter(|log| log.hears_majority())?;
+        let slots: BTreeSet<_> = self.absent_voters().map(|node| node.slot()).collect();
         if slots.is_empty() || now < later(self.survey.complete_at, LEADERLESS_TIME_MAX) {
             return None;
         }

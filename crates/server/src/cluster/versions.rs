@@ -39,6 +39,11 @@ impl Versions {
         self.linked[usize::from(slot)] = process;
     }
 
+    /// Whether the process at a slot's address sends no reports, so that only its leader hears it.
+    pub(super) fn is_quiet(&self, slot: u8) -> bool {
+        self.linked[usize::from(slot)].is_some_and(|process| process.version == VERSION_FIRST)
+    }
+
     /// The version of a process, if this node has a link to it.
     fn of_process(&self, slot: u8, incarnation: u64) -> Option<u16> {
         let process = self.linked.get(usize::from(slot)).copied().flatten();

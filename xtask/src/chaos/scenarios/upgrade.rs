@@ -43,6 +43,9 @@ fn upgrade_all(
         cluster.terminate(slot)?;
         rejoin(cluster, slot)?;
         sleep(LOAD_TIME);
+        if program == current {
+            wait_healthy(cluster, slot)?;
+        }
         confirms_withdrawals(cluster)
     };
     let mut order = [leader, (leader + 1) % 3, (leader + 2) % 3];
@@ -65,6 +68,15 @@ fn upgrade_all(
     gaps.push(workload.longest_gap(from));
     refuse_previous(&mut cluster, order[0], previous, current)?;
     finish(&cluster, workload).map(|outcome| outcome.to_string())
+}
+
+/// The operator waits for this before the next node is stopped.
+fn wait_healthy(cluster: &Cluster, slot: usize) -> Result<(), String> {
+    let is_healthy = || cluster.status(slot).is_ok_and(|status| status.is_healthy);
+    if wait_until(REJOIN_TIME_MAX, is_healthy) {
+        return Ok(());
+    }
+    Err(format!("slot {slot} is not healthy beside nodes of the previous version"))
 }
 
 /// A process of the previous version cannot join any more. The current one can.
