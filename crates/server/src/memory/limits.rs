@@ -1,8 +1,8 @@
 //! The limits on the memory of this process, and how much each of them leaves.
 
 use super::counting::allocated_bytes;
+use super::files::{Files, value};
 use std::fmt;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -18,7 +18,7 @@ enum Source {
     /// A control group, which this process may share with others.
     Group {
         directory: PathBuf,
-        files: &'static GroupFiles,
+        names: &'static GroupFiles,
     },
     Machine,
     /// A limit that `ulimit` has set.
@@ -80,17 +80,17 @@ impl Limit {
     }
 
     /// All limits that the system has set.
-    pub(super) fn all() -> Vec<Self> {
-        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    pub(super) fn all(files: &Files<'_>) -> Vec<Self> {
+        let groups = files.text("/proc/self/cgroup").unwrap_or_default();
         let mut limits: Vec<_> =
-            GROUP_VERSIONS.iter().flat_map(|files| group_limits(files, &groups)).collect();
+            GROUP_VERSIONS.iter().flat_map(|names| group_limits(files, names, &groups)).collect();
         for limit in &PROCESS_LIMITS {
             // Without a limit there is no number.
-            if let Ok(size_bytes) = value_in("/proc/self/limits".as_ref(), limit.name) {
+            if let Ok(size_bytes) = files.value("/proc/self/limits", limit.name) {
                 limits.push(Self { size_bytes, source: Source::Process(limit) });
             }
         }
-        if let Ok(size_bytes) = kilobytes_in(MACHINE_FILE, "MemTotal:") {
+        if let Ok(size_bytes) = files.kilobytes(MACHINE_FILE, "MemTotal:") {
             limits.push(Self { size_bytes, source: Source::Machine });
         }
         limits
@@ -104,26 +104,26 @@ impl Limit {
     ///
     /// # Errors
     /// If the system does not tell.
-    pub(super) fn left_bytes(&self) -> io::Result<usize> {
+    pub(super) fn left_bytes(&self, files: &Files<'_>) -> io::Result<usize> {
         let used = match &self.source {
-            Source::Group { directory, files } => {
-                let mut used = number_in(&directory.join(files.usage))?;
+            Source::Group { directory, names } => {
+                let mut used = files.number(&directory.join(names.usage))?;
                 // Reading the statistics takes longer, so they are read only if they matter.
                 if used > self.size_bytes / 2 {
-                    let statistics = fs::read_to_string(directory.join("memory.stat"))?;
-                    let sizes = files.reclaimable.iter().filter_map(|of| value(&statistics, of));
+                    let statistics = files.text(directory.join("memory.stat"))?;
+                    let sizes = names.reclaimable.iter().filter_map(|of| value(&statistics, of));
                     used = used.saturating_sub(sizes.sum());
                 }
-                used + unwritten_bytes()
+                used + unwritten_bytes(files)
             }
             Source::Machine => {
-                let left = kilobytes_in(MACHINE_FILE, "MemAvailable:")?;
-                return Ok(left.saturating_sub(unwritten_bytes()));
+                let left = files.kilobytes(MACHINE_FILE, "MemAvailable:")?;
+                return Ok(left.saturating_sub(unwritten_bytes(files)));
             }
-            Source::Process(limit) => kilobytes_in(USAGE_FILE, limit.usage)?,
+            Source::Process(limit) => files.kilobytes(USAGE_FILE, limit.usage)?,
             Source::Setting => {
-                let resident = kilobytes_in(USAGE_FILE, "VmRSS:");
-                resident.map_or_else(|_| allocated_bytes(), |size| size + unwritten_bytes())
+                let resident = files.kilobytes(USAGE_FILE, "VmRSS:");
+                resident.map_or_else(|_| allocated_bytes(), |size| size + unwritten_bytes(files))
             }
         };
         Ok(self.size_bytes.saturating_sub(used))
@@ -144,99 +144,96 @@ impl fmt::Display for Limit {
 
 /// What is allocated and was never written to. The system counts it only after that, which may be
 /// at any time.
-fn unwritten_bytes() -> usize {
-    let written = kilobytes_in(USAGE_FILE, "RssAnon:");
+fn unwritten_bytes(files: &Files<'_>) -> usize {
+    let written = files.kilobytes(USAGE_FILE, "RssAnon:");
     written.map_or(0, |written| allocated_bytes().saturating_sub(written))
 }
 
 /// The limits of the process's control group and of all groups around it. `groups` is the content
 /// of `/proc/self/cgroup`. In a container, some or all of these directories may be invisible.
-fn group_limits(files: &'static GroupFiles, groups: &str) -> Vec<Limit> {
+fn group_limits(files: &Files<'_>, names: &'static GroupFiles, groups: &str) -> Vec<Limit> {
     let find = |line: &str| {
         let (_, rest) = line.split_once(':')?;
         let (controllers, path) = rest.split_once(':')?;
-        let is_it = controllers.split(',').any(|name| name == files.controller);
+        let is_it = controllers.split(',').any(|name| name == names.controller);
         is_it.then(|| path.trim_start_matches('/').to_owned())
     };
     let Some(path) = groups.lines().find_map(find) else { return Vec::new() };
     let limit_of = |group: &Path| {
-        let directory = Path::new(files.root).join(group);
-        let sizes = files.limits.iter().filter_map(|name| number_in(&directory.join(name)).ok());
+        let directory = Path::new(names.root).join(group);
+        let sizes = names.limits.iter().filter_map(|name| files.number(&directory.join(name)).ok());
         let size_bytes = sizes.min()?;
         // Without a limit, version 1 shows the largest number of pages.
         (size_bytes < usize::MAX / 4)
-            .then_some(Limit { size_bytes, source: Source::Group { directory, files } })
+            .then_some(Limit { size_bytes, source: Source::Group { directory, names } })
     };
     Path::new(&path).ancestors().filter_map(limit_of).collect()
-}
-
-fn kilobytes_in(file: &str, name: &str) -> io::Result<usize> {
-    value_in(file.as_ref(), name).map(|kilobytes| kilobytes * 1024)
-}
-
-fn number_in(file: &Path) -> io::Result<usize> {
-    let text = fs::read_to_string(file)?;
-    text.trim_end().parse().map_err(|_| unexpected(&text))
-}
-
-fn value_in(file: &Path, name: &str) -> io::Result<usize> {
-    let text = fs::read_to_string(file)?;
-    value(&text, name).ok_or_else(|| unexpected(&text))
-}
-
-/// The number after `name` at the beginning of a line.
-fn value(text: &str, name: &str) -> Option<usize> {
-    text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
-}
-
-fn unexpected(text: &str) -> io::Error {
-    io::Error::other(format!("not a number: {text}"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
 
     #[test]
     fn this_process_has_a_limit_and_memory_left() {
-        let limits = Limit::all();
+        let left = |limit: &Limit| Files::look(|files| limit.left_bytes(files).expect("told"));
+        let limits = Files::look(Limit::all).expect("read");
         assert!(!limits.is_empty());
         for limit in &limits {
-            assert!(limit.left_bytes().expect("told") <= limit.size_bytes, "{limit}");
+            assert!(left(limit).expect("read") <= limit.size_bytes, "{limit}");
         }
-        let own = Limit::set(usize::MAX).left_bytes().expect("told");
+        let own = left(&Limit::set(usize::MAX)).expect("read");
         assert!(own < usize::MAX, "what the process uses is subtracted");
-        assert_eq!(Limit::set(1).left_bytes().expect("told"), 0);
+        assert_eq!(left(&Limit::set(1)), Some(0));
+    }
+
+    /// The files of a process in the group `a/b` of this version.
+    fn read_in_group(version: &GroupFiles, file: &Path) -> io::Result<String> {
+        if file == Path::new("/proc/self/cgroup") {
+            return Ok(format!("7:cpu,cpuacct:/x\n3:{}:/a/b\n", version.controller));
+        }
+        let is = |group, name| file == Path::new(version.root).join(group).join(name);
+        let text = match version.controller {
+            _ if is("", version.limits[0]) => "9000\n",
+            _ if is("a", version.limits[0]) => "max\n",
+            _ if is("a/b", version.limits[0]) => "400\n",
+            _ if is("a/b", version.usage) => "300\n",
+            _ if !is("a/b", "memory.stat") => return Err(io::ErrorKind::NotFound.into()),
+            "" => "anon 5\ninactive_file 30\nactive_file 50\nslab_reclaimable 20\nslab 25\n",
+            _ => "rss 5\nactive_file 1\ntotal_inactive_file 30\ntotal_active_file 70\n",
+        };
+        Ok(text.to_owned())
+    }
+
+    /// The size of each limit, and what the first one leaves.
+    fn sizes_and_left(files: &Files<'_>) -> (Vec<usize>, Option<usize>) {
+        let limits = Limit::all(files);
+        let left = limits.first().and_then(|limit| limit.left_bytes(files).ok());
+        (limits.iter().map(|limit| limit.size_bytes).collect(), left)
     }
 
     #[test]
     fn the_groups_of_a_process_are_found_in_both_versions() {
-        let root = tempfile::tempdir().expect("a directory");
-        let path = root.path().to_str().expect("text").to_owned();
-        let write = |name: &str, text: &str| {
-            let file = root.path().join(name);
-            fs::create_dir_all(file.parent().expect("a directory")).expect("a directory");
-            fs::write(file, text).expect("written");
-        };
-        for version in GROUP_VERSIONS {
-            let [first, ..] = version.limits else { panic!("a limit") };
-            write(first, "9000\n");
-            write(&format!("a/{first}"), "max\n");
-            write(&format!("a/b/{first}"), "400\n");
-            write(&format!("a/b/{}", version.usage), "300\n");
-            let statistics = match version.controller {
-                "" => "anon 5\ninactive_file 30\nactive_file 50\nslab_reclaimable 20\nslab 25\n",
-                _ => "rss 5\nactive_file 1\ntotal_inactive_file 30\ntotal_active_file 70\n",
+        for version in &GROUP_VERSIONS {
+            let found = Files::look_with(&|file| read_in_group(version, file), sizes_and_left);
+            assert_eq!(found, Some((vec![400, 9000], Some(200))));
+        }
+    }
+
+    #[test]
+    fn a_lack_of_file_descriptors_is_not_taken_for_a_missing_limit() {
+        for failing in 0.. {
+            let count = Cell::new(0);
+            let read = |file: &Path| match count.replace(count.get() + 1) == failing {
+                true => Err(io::Error::from_raw_os_error(libc::EMFILE)),
+                false => read_in_group(&GROUP_VERSIONS[0], file),
             };
-            write("a/b/memory.stat", statistics);
-            let lines = format!("7:cpu,cpuacct:/x\n3:{}:/a/b\n", version.controller);
-            let root = &*Box::leak(path.clone().into_boxed_str());
-            let files = &*Box::leak(Box::new(GroupFiles { root, ..version }));
-            let limits = group_limits(files, &lines);
-            let sizes: Vec<_> = limits.iter().map(|limit| limit.size_bytes).collect();
-            assert_eq!(sizes, [400, 9000]);
-            assert_eq!(limits[0].left_bytes().expect("told"), 200);
-            assert!(group_limits(files, "3:pids:/a/b\n").is_empty());
+            let found = Files::look_with(&read, sizes_and_left);
+            if count.get() <= failing {
+                return assert!(found.is_some());
+            }
+            assert_eq!(found, None, "read {failing} has failed");
         }
     }
 }

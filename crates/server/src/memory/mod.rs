@@ -5,6 +5,7 @@
 //! module has global state; the engine gets the numbers as arguments.
 
 mod counting;
+mod files;
 mod limits;
 mod size;
 
@@ -16,6 +17,7 @@ use crate::limits::{
 };
 use crate::system::return_freed_memory;
 use counting::allocated_bytes;
+use files::Files;
 use limits::Limit;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -38,8 +40,18 @@ static UNMEASURED_CONNECTION_COUNT: AtomicUsize = AtomicUsize::new(0);
 /// Reads the limits of the system, or uses the operator's instead. Without this call the memory is
 /// not limited.
 pub(crate) fn set_limit(setting: Option<MemorySize>) {
-    use_limits(setting.map_or_else(Limit::all, |size| vec![Limit::set(size.bytes())]));
+    match setting {
+        Some(size) => use_limits(vec![Limit::set(size.bytes())]),
+        None => use_limits_of_system(),
+    }
     measure();
+}
+
+/// Keeps the limits that were read last if they cannot be read now.
+fn use_limits_of_system() {
+    if let Some(all) = Files::look(Limit::all) {
+        use_limits(all);
+    }
 }
 
 fn use_limits(all: Vec<Limit>) {
@@ -55,7 +67,8 @@ fn use_limits(all: Vec<Limit>) {
 /// Asks the system how much memory is left.
 pub(crate) fn measure() {
     let (allocated, all) = (allocated_bytes(), limits().clone());
-    if let Some(left) = all.iter().filter_map(|limit| limit.left_bytes().ok()).min() {
+    let least = |files: &Files<'_>| all.iter().flat_map(|limit| limit.left_bytes(files)).min();
+    if let Some(left) = Files::look(least).flatten() {
         UNMEASURED_CONNECTION_COUNT.store(0, Relaxed);
         CEILING_BYTES.store(allocated.saturating_add(left), Relaxed);
     }
@@ -68,7 +81,7 @@ pub(crate) async fn watch(shrink: impl Fn()) {
     loop {
         if limits_age >= MEMORY_LIMIT_PAUSE && limits().iter().any(Limit::is_of_system) {
             limits_age = Duration::ZERO;
-            use_limits(Limit::all());
+            use_limits_of_system();
         }
         shrink();
         measure();

@@ -1,0 +1,60 @@
+//! Reads the files in which the system describes the memory.
+
+use std::cell::Cell;
+use std::io;
+use std::path::Path;
+
+/// A file that cannot be read usually stands for a limit that does not exist. That is not so if the
+/// process has run out of file descriptors, so this notes the difference.
+pub(super) struct Files<'a> {
+    read: &'a dyn Fn(&Path) -> io::Result<String>,
+    is_incomplete: Cell<bool>,
+}
+
+impl Files<'_> {
+    /// Finds something out from the system's files. `None` if it has to be tried again later.
+    pub(super) fn look<T>(find: impl FnOnce(&Files<'_>) -> T) -> Option<T> {
+        Self::look_with(&|file| std::fs::read_to_string(file), find)
+    }
+
+    pub(super) fn look_with<T>(
+        read: &dyn Fn(&Path) -> io::Result<String>,
+        find: impl FnOnce(&Files<'_>) -> T,
+    ) -> Option<T> {
+        let files = Files { read, is_incomplete: Cell::new(false) };
+        let found = find(&files);
+        (!files.is_incomplete.get()).then_some(found)
+    }
+
+    pub(super) fn text(&self, file: impl AsRef<Path>) -> io::Result<String> {
+        (self.read)(file.as_ref()).inspect_err(|error| {
+            if matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM)) {
+                self.is_incomplete.set(true);
+            }
+        })
+    }
+
+    pub(super) fn number(&self, file: &Path) -> io::Result<usize> {
+        let text = self.text(file)?;
+        text.trim_end().parse().map_err(|_| unexpected(&text))
+    }
+
+    pub(super) fn value(&self, file: &str, name: &str) -> io::Result<usize> {
+        let text = self.text(file)?;
+        value(&text, name).ok_or_else(|| unexpected(&text))
+    }
+
+    /// A value that the file has in kilobytes, in bytes.
+    pub(super) fn kilobytes(&self, file: &str, name: &str) -> io::Result<usize> {
+        self.value(file, name).map(|kilobytes| kilobytes * 1024)
+    }
+}
+
+/// The number after `name` at the beginning of a line.
+pub(super) fn value(text: &str, name: &str) -> Option<usize> {
+    text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse().ok())
+}
+
+fn unexpected(text: &str) -> io::Error {
+    io::Error::other(format!("not a number: {text}"))
+}
