@@ -34,7 +34,7 @@ impl fmt::Display for Ratio {
 
 /// The 97.5th percentile of Student's t-distribution, by the first terms of its series.
 fn student(degrees: f64) -> f64 {
-    1.960 + 2.372 / degrees + 2.823 / degrees.powi(2) + 2.556 / degrees.powi(3)
+    [1.590, 2.556, 2.823, 2.372, 1.960].into_iter().fold(0.0, |sum, term| sum / degrees + term)
 }
 
 #[cfg(test)]
@@ -44,7 +44,7 @@ mod tests {
     #[test]
     fn the_percentiles_agree_with_the_tables() {
         for (degrees, expected) in [(4.0, 2.776), (9.0, 2.262), (29.0, 2.045), (120.0, 1.980)] {
-            assert!((student(degrees) - expected).abs() < 0.01, "{degrees}");
+            assert!((student(degrees) - expected).abs() < 0.001, "{degrees}");
         }
     }
 
@@ -52,6 +52,6 @@ mod tests {
     fn twice_and_half_cancel_out_and_widen_the_interval() {
         let text = |ratios: [f64; 5]| Ratio::of(ratios.into_iter()).to_string();
         assert_eq!(text([1.1; 5]), "1.100 (1.100 to 1.100)");
-        assert_eq!(text([2.0, 0.5, 2.0, 0.5, 1.0]), "1.000 (0.424 to 2.359)");
+        assert_eq!(text([2.0, 0.5, 2.0, 0.5, 1.0]), "1.000 (0.423 to 2.364)");
     }
 }
