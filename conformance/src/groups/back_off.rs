@@ -1,7 +1,7 @@
 //! Group `back-off`: delays between attempts to connect. The tests use slot 0 of a cluster, because
 //! two connections to one address cannot be told apart.
 
-use super::{Moment, pause, timing};
+use super::{Moment, check_timing, lateness_max, pause, timing};
 use crate::clock;
 use crate::conn::{Conn, Cut};
 use crate::failure::{Check, fail};
@@ -184,12 +184,16 @@ async fn ended_by_leader(context: TestContext, op: char) -> Check {
 /// Servers that name a dead node again and again cause no endless attempts.
 async fn not_ended_at_once(context: TestContext) -> Check {
     let mut failing = Failing::start(&context).await?;
-    for _ in 0..5 {
+    for pause in &BACK_OFF_MS[..5] {
         name_leader(&mut failing, 'L').await?;
-        let conn = failing.server.accept_within(0, STEP_LIMIT).await?;
+        // The client may read `L` before it notices the cut. Then it rightly makes the whole pause.
+        let longest = Duration::from_millis(*pause);
+        let conn = failing.server.accept_within(0, longest + STEP_LIMIT).await?;
         // The first pause may be shorter without that.
         let shortest = HINTED_PAUSE_MIN / 2;
-        timing("a pause although a leader is named", shortest, failing.ended, clock::now())?;
+        let (what, late) =
+            ("a pause although a leader is named", lateness_max(failing.ended.earliest));
+        check_timing(what, shortest, failing.ended, clock::now(), longest + late)?;
         failing.ended = cut(conn);
     }
     Ok(())
