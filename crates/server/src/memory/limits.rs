@@ -218,6 +218,9 @@ mod tests {
         for version in &GROUP_VERSIONS {
             let found = Files::look_with(&|file| read_in_group(version, file), sizes_and_left);
             assert_eq!(found, Some((vec![400, 9000], Some(200))));
+            let of_other = |files: &Files<'_>| group_limits(files, version, "3:pids:/a/b\n");
+            let found = Files::look_with(&|file| read_in_group(version, file), of_other);
+            assert_eq!(found, Some(Vec::new()), "the group of another controller");
         }
     }
 
