@@ -1,0 +1,185 @@
+"""Lets a released server write the state directories that every later build has to open.
+
+    PYTHONPATH=clients/python/src python3 compatibility/state/write.py COMMIT SERVER
+
+SERVER is that commit's program, linked with glibc. `faketime` has to be installed.
+"""
+
+import json
+import multiprocessing
+import os
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from ticketing import Broker
+
+Variables = dict[str, str]
+
+PATIENCE_SECONDS = 30
+# Short, so that no test finds the identity young enough for a first start.
+WINDOW_SECONDS = 10
+# After this time a server has also written the files that reserve space or probe the disk.
+SETTLE_SECONDS = 6
+HELD = [["order-1234"], ["größe/ü"], ["account-a", "account-b"]]
+RELEASED = "released"
+# Tokens follow the clock. Those of this day are above the clock of every test, so only the
+# directory can tell a later server where they ended.
+FUTURE = "@2100-01-01 00:00:00"
+
+
+class Case(NamedTuple):
+    node_count: int
+    end: signal.Signals
+    lease_seconds: int
+    clock: str | None = None
+    # How the processes of the first slots end and are started again, while the locks are held.
+    restarts: tuple[signal.Signals, ...] = ()
+
+
+CASES = {
+    "single-stopped": Case(1, signal.SIGTERM, 250),
+    "single-killed": Case(1, signal.SIGKILL, 250),
+    "single-stopped-ahead": Case(1, signal.SIGTERM, 2, FUTURE),
+    "single-killed-ahead": Case(1, signal.SIGKILL, 2, FUTURE),
+    "cluster-stopped": Case(3, signal.SIGTERM, 250),
+    "cluster-killed": Case(3, signal.SIGKILL, 250),
+    "cluster-stopped-after-restarts": Case(
+        3, signal.SIGTERM, 250, restarts=(signal.SIGKILL, signal.SIGTERM)
+    ),
+}
+
+# The holder's process keeps its broker and tickets, because dropping them releases the locks.
+kept: list[object] = []
+
+
+def free_addresses(count: int) -> list[str]:
+    with ExitStack() as stack:
+        any_port = ("127.0.0.1", 0)
+        sockets = [stack.enter_context(socket.create_server(any_port)) for _ in range(count)]
+        return [f"127.0.0.1:{each.getsockname()[1]}" for each in sockets]
+
+
+def new_identity(server: str, clients: list[str], peers: list[str]) -> Variables:
+    slots = ",".join(f"{client}/{peer}" for client, peer in zip(clients, peers, strict=True))
+    command = [server, "cluster", "new", "--slots", slots, "--window", str(WINDOW_SECONDS)]
+    lines = subprocess.check_output(command, env={}, text=True).splitlines()
+    return dict(line.removeprefix("# ").split("=", 1) for line in lines if "=" in line)
+
+
+def fake_clock(clock: str) -> Variables:
+    """The variables that `faketime` would set. It would not pass a signal on to the server."""
+    command = ["faketime", "-m", "now", "printenv", "LD_PRELOAD"]
+    library = subprocess.check_output(command, text=True)
+    return {"LD_PRELOAD": library.strip(), "FAKETIME": clock, "DONT_FAKE_MONOTONIC": "1"}
+
+
+@contextmanager
+def running(server: str, variables: Variables) -> Iterator[subprocess.Popen[bytes]]:
+    with subprocess.Popen([server], env=variables, stdout=subprocess.PIPE) as process:
+        try:
+            if not process.stdout or not process.stdout.readline():
+                sys.exit(f"{server} does not start")
+            yield process
+        finally:
+            process.kill()
+
+
+def wait_ready(server: str, variables: Variables) -> None:
+    subprocess.run([server, "status", "--wait-ready"], env=variables, check=True)
+
+
+def hold(addresses: list[str], identity: Variables, lease_seconds: int) -> dict[str, Any]:
+    broker = Broker(
+        addresses, fingerprint=identity.get("fingerprint"), token=identity.get("TICKETING_TOKEN")
+    )
+    broker.ready(PATIENCE_SECONDS)
+    times = {"wait": PATIENCE_SECONDS, "lease": lease_seconds}
+    tickets = [
+        broker.acquire(keys[0], **times) if len(keys) == 1 else broker.acquire_set(keys, **times)
+        for keys in HELD
+    ]
+    kept.extend([broker, tickets])
+    with broker.acquire(RELEASED, **times) as last:
+        return {
+            "held": [{"keys": each.keys, "token": str(each.token)} for each in tickets],
+            "released": {"keys": last.keys, "token": str(last.token)},
+        }
+
+
+def run(server: str, case: Case, home: Path) -> dict[str, Any]:
+    """Leaves a directory for each node in `home`, and returns what a test has to know."""
+    addresses = free_addresses(2 * case.node_count)
+    clients, peers = addresses[: case.node_count], addresses[case.node_count :]
+    identity = new_identity(server, clients, peers) if case.node_count > 1 else {}
+    shared = {name: value for name, value in identity.items() if name.startswith("TICKETING_")}
+    with ExitStack() as stack:
+        nodes, settings = [], []
+        for slot, address in enumerate(clients):
+            variables = shared | (fake_clock(case.clock) if case.clock else {})
+            variables |= {"TICKETING_SLOT": str(slot)} if identity else {}
+            variables |= {
+                "TICKETING_LISTEN": address,
+                "TICKETING_STATE_DIR": str(home / str(slot)),
+                "TICKETING_ADMIN_SOCKET": str(home / f"{slot}.admin"),
+            }
+            nodes.append(stack.enter_context(running(server, variables)))
+            settings.append(variables)
+        holder = stack.enter_context(multiprocessing.Pool(1))
+        locks = holder.apply(hold, (clients, identity, case.lease_seconds))
+        for slot, end in enumerate(case.restarts):
+            for variables in settings:
+                wait_ready(server, variables)
+            nodes[slot].send_signal(end)
+            nodes[slot].wait(PATIENCE_SECONDS)
+            nodes[slot] = stack.enter_context(running(server, settings[slot]))
+            wait_ready(server, settings[slot])
+        if case.lease_seconds > SETTLE_SECONDS:
+            time.sleep(SETTLE_SECONDS)
+        for node in nodes:
+            node.send_signal(case.end)
+        for node in nodes:
+            if node.wait(PATIENCE_SECONDS) != (-case.end if case.end == signal.SIGKILL else 0):
+                sys.exit(f"a server has ended with code {node.returncode}")
+    # The identity is not bound to the addresses.
+    identity.pop("TICKETING_CLUSTER_SLOTS", None)
+    return {"identity": identity, "lease_seconds": case.lease_seconds, **locks}
+
+
+def copy(home: Path, target: Path) -> dict[str, int]:
+    """Copies the directories. Files with nothing but zeros become empty; returns their sizes."""
+    zeros = {}
+    for file in sorted(home.glob("*/*")):
+        name, content = file.relative_to(home), file.read_bytes()
+        if content and not any(content):
+            zeros[str(name)], content = len(content), b""
+        (target / name).parent.mkdir(exist_ok=True)
+        (target / name).write_bytes(content)
+    return zeros
+
+
+def main() -> None:
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    commit, server = sys.argv[1], os.path.abspath(sys.argv[2])
+    root = Path(__file__).parent / commit
+    if root.exists():
+        sys.exit(f"{root} exists: what a release has written is never replaced")
+    for name, case in CASES.items():
+        with tempfile.TemporaryDirectory() as home:
+            record = run(server, case, Path(home))
+            (root / name).mkdir(parents=True)
+            record["zeros"] = copy(Path(home), root / name)
+        text = json.dumps(record, indent=2, ensure_ascii=False)
+        (root / name / "fixture.json").write_text(text + "\n", encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()
