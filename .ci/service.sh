@@ -3,10 +3,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-packages="iproute2 openssl strace systemd"
-dpkg -s $packages >/dev/null 2>&1 || { apt-get update -qq && apt-get install -y -qq --no-install-recommends $packages; }
-cargo build --locked --quiet --bin ticketing-server --bin ticketing
+.ci/install/service.sh
+. .ci/lib/programs.sh
 
 # In these namespaces all ports are free, and no process outlives the test.
-PATH="$PWD/target/debug:$PATH" unshare --net --pid --mount-proc --kill-child \
+PATH="$PROGRAMS:$PATH" unshare --net --pid --mount-proc --kill-child \
   sh -ec 'ip link set lo up; python3 packaging/service-test.py --verbose'

@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# The databases of the fencing guide, and what the commands of the handbook need.
+set -euo pipefail
+. "$(dirname "$0")/../lib/install.sh"
+
+debian curl iproute2 mariadb-server openssl postgresql
+pypi handbook 'moto[dynamodb]==5.2.7' 'psycopg[binary]==3.3.10' pymysql==1.2.4

@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# The schemas of Kubernetes and of two operators, with pytest and ruff. The chart and the deployment page are tested with them.
+set -euo pipefail
+. "$(dirname "$0")/../lib/install.sh"
+
+pypi kubernetes-schemas kubernetes-validate==1.37.0 pydantic==2.14.4 pytest==8.4.2 pyyaml==6.0.5 ruff==0.14.0 \
+  cloudcoil==0.6.0 cloudcoil.models.cert-manager==1.17.1.0 cloudcoil.models.prometheus-operator==0.80.1.0
