@@ -13,9 +13,11 @@ mod cluster;
 mod distance;
 mod measurement;
 mod memory_limit;
+mod needs;
 mod network;
-mod previous;
 mod probe;
+mod programs;
+mod released;
 mod scenarios;
 mod single;
 mod stall;
@@ -26,7 +28,6 @@ mod workload;
 
 use crate::TaskResult;
 use crate::clock::now;
-use crate::process::run_cargo;
 use scenarios::{SCENARIOS, Scenario, WAITING};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -37,9 +38,11 @@ pub(crate) struct Arguments {
     #[arg(long)]
     short: bool,
     /// Test this server program instead of building one. `ticketing` has to be beside it.
+    /// TICKETING_TEST_SERVER does the same. The released commits are not built either if
+    /// TICKETING_TEST_RELEASED names a directory with `COMMIT/ticketing-server` for each.
     #[arg(long)]
     server: Option<PathBuf>,
-    /// Run only the scenarios whose names contain this text.
+    /// Run only the scenarios whose names contain this text, also those that `--short` omits.
     #[arg(default_value = "")]
     filter: String,
 }
@@ -47,6 +50,8 @@ pub(crate) struct Arguments {
 /// The parameters of the scenarios.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Plan {
+    /// Whether programs that have to be built are optimised.
+    is_release: bool,
     /// Number of rounds.
     rounds: usize,
     /// Number of rounds if they are slow.
@@ -82,6 +87,7 @@ pub(crate) struct Plan {
 }
 
 const FULL: Plan = Plan {
+    is_release: true,
     rounds: 30,
     slow_rounds: 20,
     long_rounds: 10,
@@ -100,6 +106,7 @@ const FULL: Plan = Plan {
     stall: Duration::ZERO,
 };
 const SHORT: Plan = Plan {
+    is_release: false,
     rounds: 4,
     slow_rounds: 1,
     long_rounds: 1,
@@ -126,9 +133,16 @@ impl Plan {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let server = arguments.server.clone().map_or_else(|| build_programs(!arguments.short), Ok)?;
     let plan = if arguments.short { SHORT } else { FULL };
-    let is_chosen = |scenario: &&Scenario| scenario.name.contains(&arguments.filter);
+    let is_chosen = |scenario: &&Scenario| match arguments.filter.as_str() {
+        "" => scenario.is_short || !arguments.short,
+        filter => scenario.name.contains(filter),
+    };
+    if !SCENARIOS.iter().chain(WAITING).any(|scenario| is_chosen(&scenario)) {
+        let names: Vec<_> = SCENARIOS.iter().chain(WAITING).map(|scenario| scenario.name).collect();
+        return Err(format!("no scenario `{}`; there are {}", arguments.filter, names.join(", ")));
+    }
+    let server = programs::server(arguments.server.as_deref(), plan.is_release)?;
     let failure = |scenario: &Scenario| (!passes(scenario, &server, plan)).then_some(scenario.name);
     let mut failed: Vec<_> = SCENARIOS.iter().filter(is_chosen).filter_map(failure).collect();
     std::thread::scope(|scope| {
@@ -141,13 +155,12 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
 
 /// Runs a scenario and prints its result.
 fn passes(scenario: &Scenario, server: &Path, plan: Plan) -> bool {
-    let Scenario { name, run, needs_network } = scenario;
-    if *needs_network && !network::is_available() {
-        println!("{name}: skipped (needs root, `ip` and network namespaces)");
-        return true;
-    }
+    let Scenario { name, run, need, .. } = scenario;
     let begun = now();
-    let result = run(server, plan);
+    let result = match need.and_then(needs::Need::missing) {
+        Some(missing) => needs::without(missing, needs::is_ci()),
+        None => run(server, plan),
+    };
     match &result {
         Ok(figures) => println!("{name} ({:.0?}): {figures}", begun.elapsed()),
         Err(error) => println!("{name}: FAILED: {error}"),
@@ -159,22 +172,7 @@ pub(crate) fn run_short() -> TaskResult {
     run(&Arguments { short: true, server: None, filter: String::new() })
 }
 
-/// Builds the server of the previous version for development, and returns its path.
+/// Returns the server of the first released commit, in a development build.
 pub(crate) fn previous_server() -> Result<PathBuf, String> {
-    previous::server(&build_programs(false)?)
-}
-
-/// Builds the server and the command line, and returns the path of the server.
-fn build_programs(is_release: bool) -> Result<PathBuf, String> {
-    let mut options =
-        vec!["build", "--quiet", "--package", "ticketing-server", "--package", "ticketing-cli"];
-    if is_release {
-        options.push("--release");
-    }
-    run_cargo(&options)?;
-    let executable =
-        std::env::current_exe().map_err(|error| format!("path of this program: {error}"))?;
-    let profiles = executable.parent().and_then(|profile| profile.parent());
-    let profiles = profiles.ok_or("this program is not in a target directory")?;
-    Ok(profiles.join(if is_release { "release" } else { "debug" }).join("ticketing-server"))
+    released::server(released::FIRST, false)
 }

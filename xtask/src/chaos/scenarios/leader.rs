@@ -18,7 +18,7 @@ const PLANNED_GAP_MAX: Duration = Duration::from_millis(200);
 /// How much longer a busy key may take: its holder has to release it at the next leader first.
 const BUSY_KEY_FACTOR: u32 = 2;
 /// A client that stands still for this long may miss the time in which a stopping node redirects.
-const STALL_TIME_MIN: Duration = Duration::from_millis(100);
+pub(super) const STALL_TIME_MIN: Duration = Duration::from_millis(100);
 /// Time limit for the resumed leader to reply to earlier requests. It is much longer than needed,
 /// because the machine may be busy.
 const AWAKE_TIME_MAX: Duration = Duration::from_secs(20);

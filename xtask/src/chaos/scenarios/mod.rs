@@ -18,6 +18,7 @@ mod upgrade;
 use super::Plan;
 use super::cluster::Cluster;
 use super::distance;
+use super::needs::Need;
 use super::vanished_host;
 use super::workload::{Outcome, Workload};
 use std::fmt::Display;
@@ -27,49 +28,61 @@ use std::time::Duration;
 
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
-    pub(crate) needs_network: bool,
-    pub(crate) run: fn(&Path, Plan) -> Result<String, String>,
+    pub(crate) need: Option<Need>,
+    /// Whether it is part of the short run.
+    pub(crate) is_short: bool,
+    pub(crate) run: Run,
+}
+
+/// Tests this server, and returns the figures.
+type Run = fn(&Path, Plan) -> Result<String, String>;
+
+const fn scenario(name: &'static str, run: Run) -> Scenario {
+    Scenario { name, need: None, is_short: true, run }
+}
+
+impl Scenario {
+    const fn needs(self, need: Need) -> Self {
+        Self { need: Some(need), ..self }
+    }
+
+    const fn long(self) -> Self {
+        Self { is_short: false, ..self }
+    }
 }
 
 /// The scenarios that need the machine for themselves, fast ones first.
 pub(crate) const SCENARIOS: &[Scenario] = &[
-    Scenario { name: "neighbours", needs_network: false, run: neighbours::neighbours },
-    Scenario { name: "observers", needs_network: false, run: observers::observers },
-    Scenario { name: "tls-hellos", needs_network: false, run: strangers::hellos },
-    Scenario { name: "tls-restart", needs_network: false, run: strangers::restart_with_tls },
-    Scenario { name: "memory", needs_network: false, run: memory::memory },
-    Scenario { name: "planned-stop", needs_network: false, run: leader::planned_stop },
-    Scenario { name: "kill-leader", needs_network: false, run: leader::kill_leader },
-    Scenario { name: "rolling-3", needs_network: false, run: rolling::three },
-    Scenario { name: "rolling-5", needs_network: false, run: rolling::five },
-    Scenario { name: "upgrade", needs_network: false, run: upgrade::upgrade },
-    Scenario { name: "stop-two", needs_network: false, run: stops::two_of_three },
-    Scenario { name: "stop-all", needs_network: false, run: stops::all },
-    Scenario { name: "suspend-leader", needs_network: false, run: leader::suspend_leader },
-    Scenario { name: "lost-all-kept", needs_network: false, run: next_life::all_directories },
-    Scenario {
-        name: "lost-one-directory",
-        needs_network: false,
-        run: next_life::one_directory_lost,
-    },
-    Scenario { name: "hostile", needs_network: false, run: hostile::hostile },
-    Scenario { name: "small-node", needs_network: false, run: small_node::small_node },
-    Scenario { name: "far-apart", needs_network: false, run: distance::far_apart },
-    Scenario { name: "partition", needs_network: true, run: partition::partition },
+    scenario("neighbours", neighbours::neighbours),
+    scenario("observers", observers::observers),
+    scenario("tls-hellos", strangers::hellos),
+    scenario("tls-restart", strangers::restart_with_tls),
+    scenario("memory", memory::memory),
+    scenario("planned-stop", leader::planned_stop),
+    scenario("kill-leader", leader::kill_leader),
+    scenario("rolling-3", rolling::three),
+    scenario("rolling-5", rolling::five),
+    scenario("upgrade-37c7201", upgrade::from_first),
+    scenario("upgrade-672a9c0", upgrade::from_second).long(),
+    scenario("stop-two", stops::two_of_three),
+    scenario("stop-all", stops::all),
+    scenario("suspend-leader", leader::suspend_leader),
+    scenario("lost-all-kept", next_life::all_directories),
+    scenario("lost-one-directory", next_life::one_directory_lost),
+    scenario("hostile", hostile::hostile),
+    scenario("small-node", small_node::small_node),
+    scenario("far-apart", distance::far_apart),
+    scenario("partition", partition::partition).needs(Need::Namespaces),
 ];
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
 /// them can have the network.
 pub(crate) const WAITING: &[Scenario] = &[
-    Scenario { name: "refusals", needs_network: false, run: refusals::refusals },
-    Scenario { name: "lost-majority", needs_network: false, run: endings::lost_majority },
-    Scenario { name: "lost-all-late", needs_network: false, run: endings::lost_all_late },
-    Scenario { name: "vanished-host", needs_network: true, run: vanished_host::run },
-    Scenario {
-        name: "lost-two-directories",
-        needs_network: false,
-        run: endings::lost_two_directories,
-    },
+    scenario("refusals", refusals::refusals),
+    scenario("lost-majority", endings::lost_majority),
+    scenario("lost-all-late", endings::lost_all_late),
+    scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
+    scenario("lost-two-directories", endings::lost_two_directories),
 ];
 
 /// Longest allowed time without a grant after a fault.

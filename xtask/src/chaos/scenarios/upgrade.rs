@@ -1,10 +1,12 @@
-//! The nodes of a cluster are upgraded from the previous version, one after another.
+//! The nodes of a cluster are upgraded from a released commit, one after another. No request fails,
+//! and no lock is lost.
 
+use super::leader::STALL_TIME_MIN;
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin};
 use crate::chaos::client::{Answer, Connection};
 use crate::chaos::cluster::Cluster;
 use crate::chaos::workload::Workload;
-use crate::chaos::{Plan, previous};
+use crate::chaos::{Plan, released, stall};
 use crate::clock::now;
 use std::path::Path;
 use std::thread::sleep;
@@ -13,61 +15,115 @@ use ticketing_test_servers::wait_until;
 
 /// Time in which an admitted process would have become a voter.
 const REFUSAL_TIME: Duration = Duration::from_secs(2);
+/// A key that is held all the time, and its lease.
+const KEY: &str = "held";
+const LEASE_SECONDS: u8 = 250;
 
-/// The leader is upgraded first in one round, and last in the next.
-pub(super) fn upgrade(server: &Path, plan: Plan) -> Result<String, String> {
-    let previous = previous::server(server)?;
-    let mut gaps = Vec::new();
-    let mut outcomes = String::new();
-    for round in 0..plan.long_rounds.max(2) {
-        let outcome = upgrade_all(&previous, server, round % 2 == 0, &mut gaps);
-        outcomes = in_round(round, outcome)?;
-    }
-    let max = plan.limit(GAP_MAX);
-    Ok(format!("{}; {outcomes} in the last round", check_gaps(gaps, max, max)?))
+struct Upgrade<'a> {
+    previous: &'a Path,
+    current: &'a Path,
+    /// Whether the previous version knows withdrawals.
+    knows_withdrawals: bool,
+    plan: Plan,
 }
 
-fn upgrade_all(
-    previous: &Path,
-    current: &Path,
-    is_leader_first: bool,
-    gaps: &mut Vec<Duration>,
-) -> Result<String, String> {
-    let mut cluster = Cluster::new(previous, 3)?;
-    let leader = cluster.start_all()?;
-    let workload = Workload::start(&cluster);
-    sleep(LOAD_TIME);
-    let from = now();
-    let replace = |cluster: &mut Cluster, slot, program| {
-        cluster.use_server(program);
-        cluster.terminate(slot)?;
-        rejoin(cluster, slot)?;
+pub(super) fn from_first(server: &Path, plan: Plan) -> Result<String, String> {
+    let previous = &released::server(released::FIRST, plan.is_release)?;
+    Upgrade { previous, current: server, knows_withdrawals: false, plan }.run()
+}
+
+pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
+    let previous = &released::server(released::SECOND, plan.is_release)?;
+    Upgrade { previous, current: server, knows_withdrawals: true, plan }.run()
+}
+
+impl Upgrade<'_> {
+    /// The leader is upgraded first in one round, and last in the next. Four rounds try both with
+    /// and without state directories.
+    fn run(&self) -> Result<String, String> {
+        let mut gaps = Vec::new();
+        let mut outcomes = String::new();
+        for round in 0..self.plan.long_rounds.max(2) {
+            let has_state = matches!(round % 4, 0 | 3);
+            outcomes = in_round(round, self.upgrade_all(round % 2 == 0, has_state, &mut gaps))?;
+        }
+        let max = self.plan.limit(GAP_MAX);
+        Ok(format!("{}; {outcomes} in the last round", check_gaps(gaps, max, max)?))
+    }
+
+    fn upgrade_all(
+        &self,
+        is_leader_first: bool,
+        has_state: bool,
+        gaps: &mut Vec<Duration>,
+    ) -> Result<String, String> {
+        let Self { previous, current, knows_withdrawals, .. } = *self;
+        let mut cluster = Cluster::new(previous, 3)?;
+        if has_state {
+            cluster.keep_state();
+        }
+        let leader = cluster.start_all()?;
+        let token = cluster.acquire(KEY, LEASE_SECONDS)?;
+        let workload = Workload::start(&cluster);
         sleep(LOAD_TIME);
-        if program == current {
-            wait_healthy(cluster, slot)?;
+        let from = now();
+        let mut order = [leader, (leader + 1) % 3, (leader + 2) % 3];
+        if !is_leader_first {
+            order.reverse();
         }
-        confirms_withdrawals(cluster)
-    };
-    let mut order = [leader, (leader + 1) % 3, (leader + 2) % 3];
-    if !is_leader_first {
-        order.reverse();
-    }
-    // The second node goes back to the previous version and is upgraded again.
-    let steps =
-        [(order[0], current), (order[1], current), (order[1], previous), (order[1], current)];
-    for (slot, program) in steps {
-        if replace(&mut cluster, slot, program)? {
-            return Err("withdrawals are confirmed although a node does not know them".into());
+        // The second node goes back to the previous version and is upgraded again.
+        let steps =
+            [(order[0], current), (order[1], current), (order[1], previous), (order[1], current)];
+        for (slot, program) in steps {
+            self.replace(&mut cluster, &workload, slot, program)?;
+            if confirms_withdrawals(&cluster)? != knows_withdrawals {
+                return Err("withdrawals must be confirmed just if all nodes know them".into());
+            }
+        }
+        self.replace(&mut cluster, &workload, order[2], current)?;
+        let is_agreed = || confirms_withdrawals(&cluster) == Ok(true);
+        if !wait_until(REJOIN_TIME_MAX, is_agreed) {
+            return Err("withdrawals are not confirmed although all nodes know them".into());
+        }
+        gaps.push(workload.longest_gap(from));
+        if !knows_withdrawals {
+            refuse_previous(&mut cluster, order[0], previous, current)?;
+        }
+        match cluster.ask(|leader| leader.release(KEY, token))? {
+            Answer::Released => finish(&cluster, workload).map(|outcome| outcome.to_string()),
+            other => Err(format!("the lock was lost: its release was answered {other:?}")),
         }
     }
-    replace(&mut cluster, order[2], current)?;
-    let is_agreed = || confirms_withdrawals(&cluster) == Ok(true);
-    if !wait_until(REJOIN_TIME_MAX, is_agreed) {
-        return Err("withdrawals are not confirmed although all nodes know them".into());
+
+    /// Stops a node in order and starts this program in its place. Fails if a request does.
+    fn replace(
+        &self,
+        cluster: &mut Cluster,
+        workload: &Workload,
+        slot: usize,
+        program: &Path,
+    ) -> Result<(), String> {
+        let failure_count = workload.failures().len();
+        cluster.use_server(program);
+        let (replaced, stall) = stall::longest_during(|| {
+            cluster.terminate(slot)?;
+            rejoin(cluster, slot)?;
+            sleep(LOAD_TIME);
+            if program == self.current { wait_healthy(cluster, slot) } else { Ok(()) }
+        });
+        replaced?;
+        match workload.failures().get(failure_count) {
+            Some(failure) if stall >= STALL_TIME_MIN && !self.plan.stall.is_zero() => {
+                println!("the machine stood still for {stall:.0?}, which explains: {failure}");
+                Ok(())
+            }
+            Some(failure) => {
+                let program = program.display();
+                Err(format!("a request failed while slot {slot} changed to {program}: {failure}"))
+            }
+            None => Ok(()),
+        }
     }
-    gaps.push(workload.longest_gap(from));
-    refuse_previous(&mut cluster, order[0], previous, current)?;
-    finish(&cluster, workload).map(|outcome| outcome.to_string())
 }
 
 /// The operator waits for this before the next node is stopped.

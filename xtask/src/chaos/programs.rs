@@ -1,0 +1,44 @@
+//! Finds or builds the programs under test.
+
+use crate::process::run_cargo;
+use std::path::{Path, PathBuf};
+
+/// Names the server to test, like `--server`.
+const SERVER_VARIABLE: &str = "TICKETING_TEST_SERVER";
+
+/// Returns the server that the option or the variable names, or builds one.
+pub(super) fn server(option: Option<&Path>, is_release: bool) -> Result<PathBuf, String> {
+    match option.map(Path::to_owned).or_else(|| path_in(SERVER_VARIABLE)) {
+        Some(path) => existing(&path, &format!("--server or {SERVER_VARIABLE}")),
+        None => build(is_release),
+    }
+}
+
+pub(super) fn path_in(variable: &str) -> Option<PathBuf> {
+    std::env::var_os(variable).filter(|path| !path.is_empty()).map(PathBuf::from)
+}
+
+/// Returns the absolute path of a program that the user has named in `source`.
+pub(super) fn existing(path: &Path, source: &str) -> Result<PathBuf, String> {
+    path.canonicalize().map_err(|error| format!("{}: {error}; check {source}", path.display()))
+}
+
+/// Builds the server and the command line, and returns the path of the server.
+pub(super) fn build(is_release: bool) -> Result<PathBuf, String> {
+    let mut options =
+        vec!["build", "--quiet", "--package", "ticketing-server", "--package", "ticketing-cli"];
+    options.extend(is_release.then_some("--release"));
+    run_cargo(&options)?;
+    Ok(server_in(&target_directory()?, is_release))
+}
+
+pub(super) fn server_in(target: &Path, is_release: bool) -> PathBuf {
+    target.join(if is_release { "release" } else { "debug" }).join("ticketing-server")
+}
+
+pub(super) fn target_directory() -> Result<PathBuf, String> {
+    let executable =
+        std::env::current_exe().map_err(|error| format!("path of this program: {error}"))?;
+    let target = executable.parent().and_then(Path::parent);
+    Ok(target.ok_or("this program is not in a target directory")?.to_owned())
+}
