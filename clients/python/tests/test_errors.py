@@ -78,3 +78,10 @@ def test_a_failed_asyncio_call_keeps_no_local_variables(
         return weakref.ref(local)
 
     assert asyncio.run(main())() is None
+
+
+def test_an_error_takes_several_arguments_like_its_base_classes() -> None:
+    assert ticketing.ClosedError("closed", 7).args == ("closed", 7)
+    refused = ticketing.NotConnectedError(111, "refused")
+    assert (refused.errno, refused.strerror) == (111, "refused")
+    assert pickle.loads(pickle.dumps(refused)).args == (111, "refused")

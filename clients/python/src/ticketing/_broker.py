@@ -31,6 +31,7 @@ class BaseBroker:
         server_hostname: str | None = None,
         pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
         listener: Listener | None = None,
+        release_queue_limit: int | None = None,
     ) -> None:
         """Check the settings and connect in the background.
 
@@ -47,12 +48,19 @@ class BaseBroker:
                 the host of the address.
             pending_limit: number of acquires that may be pending: 1 to 16,384.
             listener: gets the events of connections, acquires and releases.
+            release_queue_limit: deprecated, and without effect: releases have no limit.
 
         Raises:
             InvalidInputError: a setting is invalid.
             RuntimeError: AsyncBroker was created without a running event loop.
 
         """
+        if release_queue_limit is not None:
+            warnings.warn(
+                "release_queue_limit has no effect, because releases have no limit; remove it",
+                DeprecationWarning,
+                stacklevel=2,
+            )
         self._settings = Settings.check(
             addresses,
             fingerprint=fingerprint,

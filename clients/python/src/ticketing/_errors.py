@@ -14,8 +14,8 @@ class TicketingError(Exception):
 
     _message: ClassVar[str] = ""
 
-    def __init__(self, message: str | None = None) -> None:
-        super().__init__(self._message if message is None else message)
+    def __init__(self, message: object = None, *details: object) -> None:
+        super().__init__(self._message if message is None else message, *details)
 
 
 class InvalidInputError(TicketingError, ValueError):

@@ -42,9 +42,15 @@ module Ticketing
     # @param pending_limit [Integer] how many acquires may be pending, 1-16,384. Interrupted ones do
     #   not count, unless the server is too old to withdraw them
     # @param listener [Listener, nil] gets the events of connections, calls and releases
+    # @param release_queue_limit [Integer, nil] deprecated, and without effect: releases have no limit
     # @raise [InvalidInputError] a setting is invalid
     def initialize(addresses, fingerprint: nil, token: nil, tls: false, server_name: nil,
-                   pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, timing: TIMING)
+                   pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, release_queue_limit: nil,
+                   timing: TIMING)
+      if release_queue_limit
+        warn "ticketing: release_queue_limit: is deprecated, because releases have no limit; remove it",
+             category: :deprecated
+      end
       @settings = Settings.new(
         addresses, fingerprint: fingerprint, token: token, tls: tls, server_name: server_name,
                    pending_limit: pending_limit, listener: listener
