@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Builds, lints and tests the JavaScript client.
-set -eu
+# Builds, lints and tests the JavaScript client, and checks that released programs still work with it.
+set -euo pipefail
 cd "$(dirname "$0")/../clients/javascript"
-command -v npm >/dev/null || { apt-get update -qq && apt-get install -y -qq nodejs npm; }
-npm ci --silent
+../../.ci/install/javascript.sh
+
 npm run --silent lint
+scripts/public-api.sh
 npm test
+../scripts/run_examples.py . test/released/*.md

@@ -1,7 +1,7 @@
 import tseslint from "typescript-eslint";
 
 export default tseslint.config(
-  { ignores: ["dist/", "node_modules/", "*.config.js", "scripts/", "driver/", "test/programs/"] },
+  { ignores: ["dist/", "node_modules/", "*.config.js", "scripts/build.mjs", "driver/", "test/programs/"] },
   ...tseslint.configs.strictTypeChecked,
   {
     languageOptions: { parserOptions: { project: "./tsconfig.test.json" } },

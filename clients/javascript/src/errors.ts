@@ -36,8 +36,11 @@ export class InvalidInputError extends TicketingError {
 export class ClientCapacityError extends TicketingError {
   readonly code = "ClientCapacity";
 
-  constructor(message = "too many calls are pending on this broker; wait for some to end or raise its limit") {
-    super(message);
+  constructor(
+    message = "too many calls are pending on this broker; wait for some to end or raise its limit",
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
   }
 }
 
@@ -53,8 +56,8 @@ export class CancelledError extends TicketingError {
 export class ClosedError extends TicketingError {
   readonly code = "Closed";
 
-  constructor(message = "the broker is closed; create a new one") {
-    super(message);
+  constructor(message = "the broker is closed; create a new one", options?: ErrorOptions) {
+    super(message, options);
   }
 }
 
@@ -122,8 +125,11 @@ export class RejectedError extends TicketingError {
 export class InsufficientLeaseError extends TicketingError {
   readonly code = "InsufficientLease";
 
-  constructor(message = "the lock was granted with too little lease left and is being released; ask for a longer lease") {
-    super(message);
+  constructor(
+    message = "the lock was granted with too little lease left and is being released; ask for a longer lease",
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
   }
 }
 
@@ -145,8 +151,9 @@ export class IndeterminateError extends TicketingError {
 
   constructor(
     message = "the acquire got no definite answer; do not enter the critical section: the lock may be held until its lease ends",
+    options?: ErrorOptions,
   ) {
-    super(message);
+    super(message, options);
   }
 }
 
@@ -154,8 +161,11 @@ export class IndeterminateError extends TicketingError {
 export class ReleaseUnconfirmedError extends TicketingError {
   readonly code = "ReleaseUnconfirmed";
 
-  constructor(message = "no answer to the release within 5 s; the lock ends with its lease at the latest") {
-    super(message);
+  constructor(
+    message = "no answer to the release within 5 s; the lock ends with its lease at the latest",
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
   }
 }
 
