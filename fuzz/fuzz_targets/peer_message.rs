@@ -4,4 +4,4 @@
 
 use libfuzzer_sys::fuzz_target;
 
-fuzz_target!(|bytes: &[u8]| ticketing_server::exercise_peer(bytes));
+fuzz_target!(|bytes: &[u8]| ticketing_engine::exercise_peer(bytes));

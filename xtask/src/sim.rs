@@ -26,7 +26,7 @@ pub(crate) const SIMULATIONS: [Simulation; 2] = [
     },
     Simulation {
         name: "cluster",
-        target: ["--package=ticketing-server", "--lib"],
+        target: ["--package=ticketing-engine", "--lib"],
         module: "cluster::simulation::",
     },
 ];

@@ -21,45 +21,27 @@
 //! # }
 //! ```
 
-mod admin_client;
-mod admin_place;
-mod calendar;
-mod check_command;
+mod admin;
 pub mod clock;
-mod cluster;
-mod cluster_command;
+mod commands;
 pub mod config;
-mod durable;
-pub mod engine;
-mod life_file;
 pub mod limits;
-mod lock_lines;
-mod locks_command;
-mod log;
-mod member_file;
-mod memory;
 pub mod net;
-mod output;
-mod peer;
+mod os;
 mod program;
-mod release_command;
-mod service_manager;
-mod signals;
-mod start_delay;
-mod state;
-mod status_command;
-mod system;
+mod storage;
 
-pub use memory::{CountingAllocator, MemorySize};
-pub use program::{definition, main};
-pub use state::StateError;
-pub use system::{is_signal_ignored, raise_file_limit};
-
-/// Feeds arbitrary peer input to a cluster node, for the fuzz target `peer_message`.
-///
-/// # Panics
-/// If the input breaks the node.
-#[cfg(fuzzing)]
-pub fn exercise_peer(bytes: &[u8]) {
-    peer::exercise::exercise(bytes);
+/// Everything between bytes and locks, without I/O.
+pub mod engine {
+    pub use ticketing_engine::requests::{
+        Backlog, BusyCount, BusyCounts, BusyLimit, Clients, Counters, Durability, EndReason,
+        Engine, EngineSettings, FinalState, Outgoing, Persisted, Turn,
+    };
 }
+
+pub use os::memory::{CountingAllocator, MemorySize};
+pub use os::system::{is_signal_ignored, raise_file_limit};
+pub use program::{definition, main};
+pub use storage::directory::StateError;
+#[cfg(fuzzing)]
+pub use ticketing_engine::exercise_peer;

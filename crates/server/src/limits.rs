@@ -4,20 +4,26 @@ use std::time::Duration;
 use ticketing_lock_core::limits as table;
 use ticketing_wire_codec::limits::{self as codec, REQUEST_SIZE_BYTES_MAX};
 
+pub use ticketing_engine::limits::{
+    BATCH_SIZE_BYTES, BOOTSTRAP_ROUND_TIME_MAX, CHECKSUM_EVERY_ENTRIES, CLIENT_SEARCH_STEP_COUNT,
+    DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, EARLIER_PROCESS_COUNT_MAX, ENTRIES_IN_FLIGHT_MAX,
+    FRAME_TIME_MAX, HAND_OVER_TIME_MAX, IN_FLIGHT_COUNT_DEFAULT, IN_FLIGHT_TOTAL_COUNT_MAX,
+    JOIN_REQUEST_PAUSE, KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, LEADERLESS_TIME_MAX,
+    LEASE_CONFIRMATION_TIME_MAX, LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, LEAVING_COUNT_PER_TURN_MAX,
+    LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX, ORPHAN_COUNT_MAX, PEER_STATUS_TIME_MAX,
+    PENDING_SIZE_BYTES_MAX, POOLED_BUFFER_COUNT_MAX, POOLED_BUFFER_SIZE_BYTES_MAX,
+    READY_LAG_ENTRIES_MAX, RECORD_MEMORY_SIZE_BYTES, RELIEF_PAUSE, REPORT_PAUSE,
+    SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX, SNAPSHOT_SLICE_NODE_COUNT,
+    STATUS_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN, TOKENS_PER_MILLISECOND, UNWRITTEN_SIZE_BYTES_MAX,
+    WAITERS_PER_KEY_DEFAULT,
+};
+
 /// Default of `TICKETING_MAX_CONNECTIONS`: most authenticated connections.
 pub const CONNECTION_COUNT_DEFAULT: u32 = 16_384;
 /// Largest value of that setting. The lock table supports no more sessions.
 pub const CONNECTION_COUNT_MAX: u32 = table::SESSION_COUNT_MAX;
 /// Default of `TICKETING_MAX_KEYS`: most keys held or waited for at once.
 pub const KEY_COUNT_DEFAULT: u32 = 4_000_000;
-/// Default of `TICKETING_MAX_WAITERS_PER_KEY`: most requests waiting for one key.
-pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
-/// Default of `TICKETING_MAX_IN_FLIGHT`: most unanswered requests of one connection. Slightly above
-/// the limit on pending requests in the official clients.
-pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
-/// Most unanswered requests of all connections together. Each takes a few hundred bytes, so the
-/// limits per connection and per key do not bound memory by themselves.
-pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 /// Largest value of `TICKETING_THREADS`.
 pub const THREAD_COUNT_MAX: u32 = 256;
 
@@ -50,11 +56,6 @@ pub const DESCRIPTOR_RESERVE_COUNT: u64 = 160 + HTTP_CONNECTION_COUNT_MAX as u64
 /// How long the server waits for a client during its whole handshake, TLS included. Protocol,
 /// "Connection".
 pub const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(5);
-/// Time limit from the first byte of a frame to its last. A network that fails for a few seconds
-/// must not cost a client its places in line. Protocol, "What ends a connection".
-pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
-/// How long a client may leave replies unread. Protocol, "What ends a connection".
-pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 /// How long a connection that the server ends stays open after the last reply. Closing it at once
 /// could reset it before the client has read the reply.
 pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
@@ -131,9 +132,6 @@ pub const FIRST_READS_SIZE_BYTES_MAX: usize = 8 * 1024 * 1024;
 pub const FIRST_READ_SIZE_BYTES_MIN: usize = 1024;
 /// Reads per poll of a connection before other tasks run. The second read usually finds nothing.
 pub const READS_PER_POLL_MAX: usize = 2;
-/// The server stops reading from a connection with this many unwritten reply bytes, and with any
-/// while memory is short.
-pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
 /// Largest kernel buffers of a client's socket, one for each direction. They hold the requests of a
 /// round trip even if that takes long. The kernel takes twice this.
 pub const SOCKET_BUFFER_SIZE_BYTES_MAX: usize = 256 * 1024;
@@ -144,15 +142,6 @@ pub const TLS_RECORD_SIZE_BYTES_MAX: usize = 16 * 1024;
 /// From this size on, the part of a TLS record that has arrived takes more memory than an idle
 /// connection has.
 pub const TLS_RECORD_PART_SIZE_BYTES_MIN: u64 = 4 * 1024;
-/// Most empty buffers kept for reuse by sessions.
-pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
-/// Larger buffers are freed instead of kept.
-pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
-/// Most expired deadlines handled while the engine's lock is held once.
-pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
-/// Most waiters of an ended connection that leave their queues while the engine's lock is held
-/// once. With the largest sets of keys that takes 2 ms.
-pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 /// Longest sleep of the timer task. No deadline is shorter, so a new one never has to wake it.
 pub const TIMER_SLEEP_MAX: Duration = Duration::from_secs(1);
 
@@ -175,8 +164,6 @@ pub const MEMORY_PAUSE: Duration = Duration::from_secs(1);
 pub const MEMORY_PAUSE_MIN: Duration = Duration::from_millis(100);
 /// Interval at which the server reads the limits of the system again.
 pub const MEMORY_LIMIT_PAUSE: Duration = Duration::from_secs(5);
-/// Pause after connections were ended to free memory, until they have freed it.
-pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 
 /// If deadlines are handled this late, each connection is read once more before a reply is written
 /// to it: clients may have disconnected meanwhile. Under full load the delay is below 1 ms.
@@ -218,65 +205,12 @@ const _: () = {
     assert!(TOKEN_BLOCK_SIZE > 4 * TOKEN_MARGIN);
 };
 
-/// Tokens for each millisecond of the clock. No server grants that many locks in a millisecond, so
-/// tokens that start at the clock stay behind it.
-pub const TOKENS_PER_MILLISECOND: u64 = 1 << 20;
-/// Number of tokens reserved per write to the state directory. At full load that is one write a
-/// minute. After a crash, the next start waits until the clock has passed the block, 64 ms.
-pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
-/// Tokens at the end of a block that are reserved for requests already waiting. No more can wait.
-pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
 /// Tokens stay below this, because databases store them as signed numbers. The clock gets there in
 /// the year 2248.
 pub const TOKEN_LIMIT: u64 = 1 << 63;
 /// Milliseconds from 1970 to 2025. A clock before that is wrong: this program was written later.
 pub const UNIX_MILLISECONDS_MIN: u64 = 1_735_689_600_000;
-/// How long a lease counts as used after it may have been granted for the last time. The longest
-/// one is recorded in the state directory, so this bounds the number of writes.
-pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
-/// Pause between two checks whether a shorter lease can be recorded.
-pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
-/// How long requests wait until a majority of the nodes has recorded a longer lease: the time for a
-/// disk, and for the way there and back. Then they are refused.
-pub const LEASE_CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
-pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
-/// Pending operations are split into log entries of about this size.
-pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
-/// The node stops reading from clients while this many bytes of operations are pending.
-pub const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
-/// Number of log entries between two checksums that the nodes compare.
-pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
-/// Most requests that a node remembers because they may hold a lock without a client. More than it
-/// can have in flight when it loses leadership.
-pub const ORPHAN_COUNT_MAX: usize = 65_536;
-/// After this time without a leader, a node checks whether a majority is missing. Elections take
-/// less.
-pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
-/// Memory that a further key takes at most, with the longest name and a share of what grows.
-pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
-/// A cluster admits so many keys whatever memory its nodes report. Connections and the log take
-/// memory too, so a node may report none although it has no locks.
-pub const KEY_COUNT_ALWAYS: usize = 256;
-/// Memory that a lock takes in a snapshot while that is being made.
-pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
-/// Interval at which a member reports to the others.
-pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
-/// Requests encoded into a snapshot per tick, so that serving continues. A million take 0.6 s.
-pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
-
-/// Interval at which a process that is not a member sends its status to all slots.
-pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
-/// A received status is valid for this long.
-pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
-/// Time limit for one round of bootstrapping a cluster.
-pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
-/// Most tokens that are granted in one life of an identity. The next one continues above them, even
-/// if the clocks were set back. A million locks per second take four years to use them up.
-pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
-/// A member without a leader ends if a majority of the slots has had new processes for this long.
-pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a node checks that it still owns its state directory.
 pub const DIRECTORY_CHECK_PAUSE: Duration = Duration::from_secs(5);
 /// A node sends nothing to its peers if its last successful check is older than this.
@@ -288,21 +222,9 @@ const _: () = assert!(
     OTHER_MACHINE_TIME.as_secs()
         > DIRECTORY_CHECK_TIME_MAX.as_secs() + DIRECTORY_CHECK_PAUSE.as_secs()
 );
-/// Interval at which a process asks the leader for admission.
-pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Earlier processes that a node names when it goes on after an orderly stop. It only counts those
-/// before them.
-pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
-/// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
-/// that is not committed.
-pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;
-/// The addresses of clients are left out of it if they take more: those of 600,000 sessions.
-pub const SAVED_CLIENTS_SIZE_BYTES_MAX: usize = 16 << 20;
 /// Time limit for saving the state of a stopped node. It comes after [`SHUTDOWN_TIME_MAX`], because
 /// clients that read nothing can use that up, and must not cost the node its locks.
 pub const SAVE_TIME_MAX: Duration = Duration::from_secs(10);
-/// Time limit for a planned stop to find a successor.
-pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
 /// Interval at which a planned stop checks whether leadership has been handed over.
 pub const HAND_OVER_PAUSE: Duration = Duration::from_millis(5);
 /// How long a stopping node still redirects requests before it closes its connections.
@@ -318,9 +240,6 @@ pub const ADMIN_REQUEST_SIZE_BYTES_MAX: u64 = 256;
 pub const ADMIN_REQUEST_TIME_MAX: Duration = Duration::from_millis(500);
 /// Time limit for writing a part of the answer.
 pub const ADMIN_WRITE_TIME_MAX: Duration = Duration::from_secs(1);
-/// Requests that are looked at for each new session, to find the former clients that still hold
-/// locks. Of the others, at most two are remembered for so many requests.
-pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 /// Keys or waiters that are read for an operator at a time. That takes 0.14 ms.
 pub const ADMIN_STEP_COUNT_PER_TURN: u32 = 256;
 /// Pause before more of them are read, so that a long list takes little from clients.
@@ -330,8 +249,6 @@ pub const ADMIN_RELEASE_TIME_MAX: Duration = Duration::from_secs(3);
 /// Interval at which it looks whether they have confirmed it.
 pub const ADMIN_POLL_PAUSE: Duration = Duration::from_millis(5);
 
-/// A follower is not ready if it is further behind than this many log entries.
-pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;
 /// A server is not alive if its I/O threads take longer to say how it is.
 pub const LIVENESS_TIME_MAX: Duration = Duration::from_secs(3);
 

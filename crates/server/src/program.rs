@@ -1,16 +1,16 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
+use crate::commands::{check, cluster, locks, release, status};
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
-use crate::log::Log;
-use crate::memory;
 use crate::net::{End, Server, StartError, runtime};
+use crate::os::log::Log;
+use crate::os::memory;
+use crate::os::service_manager;
+use crate::os::signals::{self, Signals};
+use crate::os::start_delay::report_delay;
+use crate::os::system::{ConnectionLimits, save_memory};
 use crate::raise_file_limit;
-use crate::service_manager;
-use crate::signals::{self, Signals};
-use crate::start_delay::report_delay;
-use crate::system::{ConnectionLimits, save_memory};
-use crate::{check_command, cluster_command, locks_command, release_command, status_command};
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::Display;
@@ -44,13 +44,13 @@ enum Command {
     /// nothing, and a running server may go on.
     Check,
     /// Create or show the identity of a cluster.
-    Cluster(cluster_command::Arguments),
+    Cluster(cluster::Arguments),
     /// Show who holds which keys of a running server, and who waits.
-    Locks(locks_command::Arguments),
+    Locks(locks::Arguments),
     /// Free a key of a running server whose holder does not release it. The holder is not told.
-    Release(release_command::Arguments),
+    Release(release::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
-    Status(status_command::Arguments),
+    Status(status::Arguments),
 }
 
 /// All commands and flags.
@@ -63,13 +63,13 @@ pub fn main() -> ExitCode {
     let Reading { arguments, faults } = config::read(std::env::args_os(), std::env::vars_os());
     let result = match arguments {
         Some(Arguments { command: Some(Command::Check), settings }) => {
-            check_command::run(&settings, &faults)
+            check::run(&settings, &faults)
         }
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
-            Some(Command::Cluster(command)) => cluster_command::run(&command, &settings),
-            Some(Command::Locks(command)) => locks_command::run(&command, &settings),
-            Some(Command::Release(command)) => release_command::run(&command, &settings),
-            Some(Command::Status(command)) => status_command::run(&command, &settings),
+            Some(Command::Cluster(command)) => cluster::run(&command, &settings),
+            Some(Command::Locks(command)) => locks::run(&command, &settings),
+            Some(Command::Release(command)) => release::run(&command, &settings),
+            Some(Command::Status(command)) => status::run(&command, &settings),
             Some(Command::Check) | None => run(&settings),
         },
         _ => {

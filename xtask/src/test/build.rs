@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 
 /// The slowest test targets, slowest first. They start first, so that none of them runs alone at
 /// the end.
-const SLOWEST: &[&str] = &["server", "judge", "ticketing_server", "ticketing-dist", "interop"];
+const SLOWEST: &[&str] =
+    &["server", "judge", "ticketing_engine", "ticketing_server", "ticketing-dist", "interop"];
 /// Test targets whose tests mostly wait for timeouts of the server.
 const WAITING: &[&str] = &["server"];
 /// How many tests such a target runs at the same time.

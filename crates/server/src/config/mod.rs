@@ -9,7 +9,7 @@ use crate::limits::{
     CONNECTION_COUNT_DEFAULT, CONNECTION_COUNT_MAX, IN_FLIGHT_COUNT_DEFAULT, KEY_COUNT_DEFAULT,
     THREAD_COUNT_MAX, WAITERS_PER_KEY_DEFAULT,
 };
-use crate::memory::MemorySize;
+use crate::os::memory::MemorySize;
 use clap::Parser;
 use std::net::SocketAddr;
 use std::path::PathBuf;

@@ -1,21 +1,23 @@
 //! Whether a server would start. The check changes nothing, and does not disturb a running server.
 
-use super::admin;
-use super::credentials::{Files, client_tls, client_tokens, peer_tls, peer_tokens};
-use super::{http, listener};
-use crate::calendar::date_and_time;
+use super::observe::admin;
+use super::observe::http;
+use super::transport::credentials::{Files, client_tls, client_tokens, peer_tls, peer_tokens};
+use super::transport::listener;
 use crate::clock::unix_milliseconds;
 use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
 use crate::limits::HELLO_WAIT_TIME_MAX;
-use crate::member_file::MemberFile;
+use crate::os::calendar::date_and_time;
+use crate::os::system::ConnectionLimits;
 use crate::raise_file_limit;
-use crate::state::{Start, StateDir, StateError};
-use crate::system::{ConnectionLimits, check_writable};
+use crate::storage::directory::StateError;
+use crate::storage::directory::check_state_dir;
+use crate::storage::member_file::MemberFile;
+use crate::storage::single::StateDir;
+use crate::storage::start::Start;
 use std::fmt::Display;
-use std::fs::{self, File};
 use std::io::{self, Read};
 use std::net::{SocketAddr, TcpStream};
-use std::path::Path;
 use ticketing_wire_codec::Hello;
 use ticketing_wire_codec::limits::HELLO_SIZE_BYTES;
 
@@ -158,43 +160,4 @@ fn is_ticketing(address: SocketAddr) -> bool {
         Ok(hello)
     };
     hello().is_ok_and(|hello| Hello::decode(&hello).is_ok())
-}
-
-/// Checks that the server can use the directory and its own files there, or create it.
-fn check_state_dir(path: &Path) -> Result<(), StateError> {
-    let fault = |error| StateError::Io(path.to_owned(), error);
-    // A link to nothing exists too: no directory can be created in its place.
-    let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
-    let existing = existing.unwrap_or(Path::new("."));
-    if !existing.is_dir() {
-        return Err(fault(io::ErrorKind::NotADirectory.into()));
-    }
-    check_writable(existing).map_err(fault)?;
-    if existing != path {
-        return Ok(());
-    }
-    for file in fs::read_dir(path).map_err(fault)? {
-        let file = file.map_err(fault)?;
-        if is_state_file(&file.file_name().to_string_lossy()) {
-            check_state_file(&file.path()).map_err(|error| StateError::Io(file.path(), error))?;
-        }
-    }
-    Ok(())
-}
-
-/// Whether a server uses a file of this name. Others, such as `lost+found`, do not matter.
-fn is_state_file(name: &str) -> bool {
-    let is_of_cluster = name.starts_with("life-") || name.starts_with("member-");
-    is_of_cluster || ["lock", "locks", "state", "state.new"].contains(&name)
-}
-
-/// A command that ran as another user may have left the file.
-fn check_state_file(path: &Path) -> io::Result<()> {
-    match fs::metadata(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
-        // Opening a pipe would wait for another process.
-        Ok(file) if !file.is_file() => Err(io::Error::other("not a regular file")),
-        Ok(_) => File::open(path).and_then(|_| check_writable(path)),
-    }
 }

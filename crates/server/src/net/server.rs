@@ -1,47 +1,45 @@
 //! The server from start to stop.
 
-use super::admin::{Admin, AdminError};
-use super::background::Background;
-use super::connection::{Connection, Ended};
-use super::credentials::{
-    ClientCredentials, CredentialError, Files, PACE, PeerCredentials, Reload,
-};
-use super::disk::Disk;
-use super::engines::Engines;
-use super::handshake::{ClientAcceptor, Refusal};
-use super::http::{self, Http};
-use super::linger::{self, Lingering};
-use super::listener::{self, ListenError};
-use super::outcomes::{self, Outcome};
-use super::peers::ownership::Ownership;
-use super::peers::{Peers, member};
-use super::runtime::start_lookup_thread;
+use super::clients::connection::{Connection, Ended};
+use super::clients::handshake::{ClientAcceptor, Refusal};
+use super::observe::admin::Admin;
+use super::observe::http::{self, Http};
+use super::peers::Peers;
+use super::persist::disk::Disk;
+use super::persist::member;
+use super::persist::ownership::Ownership;
+use super::persist::single::{report_active, single_server};
 use super::shared::Shared;
-use super::single::{report_active, single_server};
+use super::shared::engines::Engines;
+use super::shared::outcomes::{self, Outcome};
+use super::start_error::StartError;
 use super::stop::{StopLimits, end_sessions};
-use super::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
+use super::transport::background::Background;
+use super::transport::credentials::{ClientCredentials, Files, PACE, PeerCredentials, Reload};
+use super::transport::linger::{self, Lingering};
+use super::transport::listener;
+use super::transport::runtime::start_lookup_thread;
+use super::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
 use crate::clock::{Clock, unix_milliseconds};
-use crate::cluster::bootstrap::{BootstrapSettings, later};
-use crate::cluster::replicated::{Exit, NodeSettings};
-use crate::config::{ClusterConfig, ConfigError, Settings};
-use crate::engine::{Counters, EndReason, Engine, EngineSettings, Persisted};
-use crate::life_file::LifeFile;
+use crate::config::{ClusterConfig, Settings};
 use crate::limits::{
     HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, HANDSHAKE_TIME_MAX, LINGER_TIME_MAX, REDIRECT_TIME,
     SHUTDOWN_TIME_MAX, STOP_PATIENCE,
 };
-use crate::member_file::{MemberFile, Past};
-use crate::memory;
-use crate::state::{ClockError, StateError};
-use crate::system::ConnectionLimits;
+use crate::os::memory;
+use crate::os::system::ConnectionLimits;
+use crate::storage::epoch_file::LifeFile;
+use crate::storage::member_file::{MemberFile, Past};
 use base16ct::lower::encode_string as hex;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_auth::SINGLE_FINGERPRINT;
+use ticketing_engine::cluster::membership::bootstrap::{BootstrapSettings, later};
+use ticketing_engine::cluster::node::replicated::{Exit, NodeSettings};
+use ticketing_engine::requests::{Counters, EndReason, Engine, EngineSettings, Persisted};
 use ticketing_lock_core::{Instant, TableLimits};
 use ticketing_wire_codec::{Mode, Slot};
 use tokio::net::{TcpListener, TcpStream};
@@ -49,28 +47,6 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time;
 use tracing::{debug, error, info, warn};
-
-/// Why the server could not start.
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum StartError {
-    /// The admin socket cannot be used.
-    Admin(AdminError),
-    /// The system clock is wrong.
-    Clock(ClockError),
-    /// The settings are invalid.
-    Config(ConfigError),
-    /// A token or a certificate cannot be used.
-    Credentials(CredentialError),
-    /// An address cannot be used.
-    Listen(ListenError),
-    /// The operating system provides no random bytes.
-    Random,
-    /// The state directory cannot be used.
-    State(StateError),
-    /// The system refuses another thread.
-    Thread(io::Error),
-}
 
 /// A server that is listening but does not accept connections yet.
 pub struct Server {
@@ -420,27 +396,6 @@ impl fmt::Display for Server {
         }
     }
 }
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Admin(error) => error.fmt(f),
-            Self::Clock(error) => error.fmt(f),
-            Self::Config(error) => error.fmt(f),
-            Self::Credentials(error) => error.fmt(f),
-            Self::Listen(error) => error.fmt(f),
-            Self::Random => f.write_str(
-                "the operating system provides no random bytes; check that getrandom(2) is allowed",
-            ),
-            Self::State(error) => error.fmt(f),
-            Self::Thread(error) => {
-                write!(f, "cannot start a thread: {error}; raise the limit of processes")
-            }
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
 
 pub(super) fn engine_settings(
     settings: &Settings,

@@ -1,8 +1,8 @@
 //! The end of a server: clients get their replies, and the next server gets the locks.
 
-use super::disk::Disk;
-use super::linger::Lingering;
+use super::persist::disk::Disk;
 use super::shared::Shared;
+use super::transport::linger::Lingering;
 use crate::limits::STOP_READ_TIME_MAX;
 use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
@@ -76,11 +76,11 @@ async fn wait_for_sessions(
 
 #[cfg(test)]
 mod tests {
-    use super::super::engines::Engines;
+    use super::super::shared::engines::Engines;
     use super::*;
     use crate::clock::Clock;
-    use crate::engine::{Backlog, Engine, EngineSettings, Outgoing, Persisted};
     use std::net::{Ipv4Addr, SocketAddr};
+    use ticketing_engine::requests::{Backlog, Engine, EngineSettings, Outgoing, Persisted};
     use ticketing_lock_core::TableLimits;
     use tokio::sync::mpsc;
 

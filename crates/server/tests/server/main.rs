@@ -2,5 +2,6 @@
 
 mod certificate;
 mod process;
+mod public_paths;
 mod sockets;
 mod support;

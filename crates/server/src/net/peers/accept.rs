@@ -3,20 +3,20 @@
 use super::dial::set_socket_options;
 use super::frame::{read_frame, violation};
 use super::handshake::{self, Refusal};
-use super::{PeerStream, Peers, snapshot};
-use crate::net::socket::Socket;
-use crate::net::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
-use crate::net::{listener, tls};
-use crate::peer::convert::decode;
-use crate::peer::hello::{DialerHello, Purpose};
-use crate::peer::limits::{
+use super::limits::{
     LOGGED_REFUSAL_COUNT_MAX, LOGGED_REFUSAL_TIME, PEER_HANDSHAKE_TIME_MAX,
     UNAUTHENTICATED_PEER_COUNT_MAX,
 };
+use super::{PeerStream, Peers, snapshot};
+use crate::net::transport::socket::Socket;
+use crate::net::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
+use crate::net::transport::{listener, tls};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use ticketing_engine::peer::convert::decode;
+use ticketing_engine::peer::hello::{DialerHello, Purpose};
 use ticketing_lock_core::Instant;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
@@ -168,7 +168,7 @@ async fn read(peers: &Peers, slot: u8, incarnation: u64, stream: Box<dyn PeerStr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::bootstrap::later;
+    use ticketing_engine::cluster::membership::bootstrap::later;
 
     #[test]
     fn each_refusal_is_logged_once_per_address_and_period() {

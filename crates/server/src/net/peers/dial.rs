@@ -1,16 +1,16 @@
 //! The outgoing link to a peer.
 
 use super::handshake::{self, Refusal};
-use super::{PeerStream, Peers};
-use crate::peer::hello::{PeerProcess, Purpose, Verdict};
-use crate::peer::limits::{
+use super::limits::{
     PEER_HANDSHAKE_TIME_MAX, PEER_PROBE_COUNT, PEER_PROBE_PAUSE, PEER_UNACKNOWLEDGED_TIME_MAX,
     QUEUED_SIZE_BYTES_MAX, REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
+use super::{PeerStream, Peers};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
 use ticketing_auth::PeerTokens;
+use ticketing_engine::peer::hello::{PeerProcess, Purpose, Verdict};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tracing::{debug, info, warn};

@@ -1,10 +1,10 @@
 //! Reads the frames of links and snapshots.
 
-use crate::peer::convert::decode_head;
-use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use bytes::Bytes;
 use std::fmt;
 use std::io;
+use ticketing_engine::peer::convert::decode_head;
+use ticketing_engine::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use tokio::io::AsyncReadExt;
 
 /// A message that no correct node sends.

@@ -1,15 +1,15 @@
 //! Both sides of the handshake between nodes. Cluster protocol, "Handshake".
 
-use super::tls::certificate_fault;
 use super::{PeerStream, Peers};
-use crate::peer::hello::{
-    ACCEPTOR_HELLO_SIZE_BYTES, AcceptorHello, DIALER_HELLO_SIZE_BYTES, DialerHello, PEER_VERSION,
-    PeerProcess, Purpose, Verdict,
-};
+use crate::net::transport::peer_tls::certificate_fault;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
 use std::io;
 use ticketing_auth::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
+use ticketing_engine::peer::hello::{
+    ACCEPTOR_HELLO_SIZE_BYTES, AcceptorHello, DIALER_HELLO_SIZE_BYTES, DialerHello, PEER_VERSION,
+    PeerProcess, Purpose, Verdict,
+};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// The peer has closed the connection, for example because only one side uses TLS.

@@ -7,39 +7,35 @@ mod accept;
 mod dial;
 mod frame;
 mod handshake;
+mod limits;
 mod links;
-pub(super) mod member;
-pub(super) mod ownership;
 mod snapshot;
-mod tls;
 
-use super::background::Background;
-use super::credentials::PeerCredentials;
+use super::persist::ownership::{self, Ownership};
 use super::shared::Shared;
-use super::warning_limit::WarningLimit;
-use crate::cluster::replicated::{Exit, PeerViolation, Replicated};
-use crate::cluster::slots::Slots;
-use crate::cluster::status::NodeStatus;
-use crate::cluster::waiting::WaitReason;
+use super::transport::background::Background;
+use super::transport::credentials::PeerCredentials;
+use super::transport::warning_limit::WarningLimit;
 use crate::config::ClusterConfig;
-use crate::engine::Engine;
-use crate::member_file::MemberFile;
-use crate::peer::message::PeerMessage;
-use crate::state::StateError;
+use crate::storage::directory::StateError;
+use crate::storage::member_file::MemberFile;
 use links::Links;
-use ownership::Ownership;
 use std::fmt::Write as _;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_engine::cluster::health::status::NodeStatus;
+use ticketing_engine::cluster::membership::slots::Slots;
+use ticketing_engine::cluster::membership::waiting::WaitReason;
+use ticketing_engine::cluster::node::replicated::{Exit, PeerViolation, Replicated};
+use ticketing_engine::peer::message::PeerMessage;
+use ticketing_engine::requests::Engine;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tracing::{Level, error, info, warn};
-
-pub(crate) use tls::PeerTls;
 
 /// A byte stream between nodes, plain or over TLS.
 trait PeerStream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -50,14 +46,14 @@ const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
 /// Shared by all tasks for peers.
 pub(crate) struct Peers {
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     config: ClusterConfig,
     incarnation: u64,
     credentials: PeerCredentials,
     /// Compute the TLS handshakes, apart from those of clients.
     threads: Background,
-    file: Option<MemberFile>,
-    ownership: Option<Arc<Ownership>>,
+    pub(super) file: Option<MemberFile>,
+    pub(super) ownership: Option<Arc<Ownership>>,
     links: Links,
     /// For the warning about protocol violations, which a faulty peer repeats.
     violation_warning: WarningLimit,

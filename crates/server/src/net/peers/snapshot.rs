@@ -1,19 +1,18 @@
 //! Snapshot transfers. Each has its own connection, so that it does not delay heartbeats.
 
 use super::frame::read_frame;
+use super::limits::{SNAPSHOT_SILENCE_TIME_MAX, SNAPSHOT_TAKEN_TIME_MAX};
 use super::{PeerStream, Peers, dial};
-use crate::peer::assembly::Assembly;
-use crate::peer::convert::{encode_frame, snapshot_head};
-use crate::peer::fault::PeerFault;
-use crate::peer::hello::Purpose;
-use crate::peer::limits::{
-    CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES, SNAPSHOT_SILENCE_TIME_MAX, SNAPSHOT_TAKEN_TIME_MAX,
-};
-use crate::peer::wire::{SnapshotHead, kind};
 use bytes::Bytes;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_engine::peer::assembly::Assembly;
+use ticketing_engine::peer::convert::{encode_frame, snapshot_head};
+use ticketing_engine::peer::fault::PeerFault;
+use ticketing_engine::peer::hello::Purpose;
+use ticketing_engine::peer::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
+use ticketing_engine::peer::wire::{SnapshotHead, kind};
 use ticketing_raft_log::{Body, Message, SnapshotOutcome};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::JoinSet;
@@ -130,15 +129,15 @@ async fn within<T>(time_max: Duration, step: impl Future<Output = io::Result<T>>
 mod tests {
     use super::*;
     use crate::clock::Clock;
-    use crate::cluster::bootstrap::BootstrapSettings;
-    use crate::cluster::replicated::{NodeSettings, Replicated};
     use crate::config::{ClusterConfig, parse_slots};
-    use crate::engine::Engine;
-    use crate::net::credentials::{Current, PeerCredentials};
-    use crate::net::engines::Engines;
     use crate::net::shared::Shared;
-    use crate::peer::message::PeerMessage;
+    use crate::net::shared::engines::Engines;
+    use crate::net::transport::credentials::{Current, PeerCredentials};
     use ticketing_auth::{ClusterId, PeerTokens};
+    use ticketing_engine::cluster::membership::bootstrap::BootstrapSettings;
+    use ticketing_engine::cluster::node::replicated::{NodeSettings, Replicated};
+    use ticketing_engine::peer::message::PeerMessage;
+    use ticketing_engine::requests::Engine;
     use ticketing_lock_core::TableLimits;
     use ticketing_raft_log::{Membership, NodeId, SnapshotMeta};
 

@@ -1,0 +1,92 @@
+//! The memory of all nodes. Each node stores every lock, so the one with the least memory decides
+//! how many there can be. Only the leader refuses requests, before it proposes them: a command that
+//! is recorded takes effect on every node.
+
+use crate::cluster::node::replicated::Replicated;
+use crate::limits::{KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, RECORD_MEMORY_SIZE_BYTES};
+use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
+use ticketing_wire_codec::{Keys, Operation};
+
+/// What is known about the memory of each node.
+#[derive(Debug)]
+pub(crate) struct Capacity {
+    /// How much more memory the locks of this node may take.
+    pub(crate) own_bytes: usize,
+    /// The latest report of the process in each slot.
+    reported: Vec<Option<Room>>,
+}
+
+/// The room for locks in a node's memory.
+#[derive(Clone, Copy, Debug)]
+struct Room {
+    size_bytes: usize,
+    /// The load of the table at that time.
+    load: usize,
+}
+
+impl Room {
+    /// Whether the node has memory for so many more keys. It may have used some since its report.
+    fn fits(self, load: usize, key_count: usize) -> bool {
+        let growth = load.saturating_sub(self.load) + key_count;
+        growth.saturating_mul(KEY_MEMORY_SIZE_BYTES) <= self.size_bytes
+    }
+}
+
+impl Capacity {
+    pub(crate) fn new(slot_count: u8) -> Self {
+        Self { own_bytes: usize::MAX, reported: vec![None; usize::from(slot_count)] }
+    }
+
+    /// Forgets the report of a process that is gone.
+    pub(crate) fn forget(&mut self, slot: u8) {
+        self.reported[usize::from(slot)] = None;
+    }
+}
+
+impl Replicated {
+    /// Notes the room for locks in another node's memory. Its `load` may lag behind that of this
+    /// node.
+    pub(crate) fn note_room(&mut self, slot: u8, size_bytes: u64, load: Option<u64>) {
+        let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
+        let room = Room { size_bytes: size(size_bytes), load: load.map_or(self.load(), size) };
+        self.capacity.reported[usize::from(slot)] = Some(room);
+    }
+
+    /// The room for locks in this node's memory. A snapshot of them has to fit in too, and the log
+    /// for a node that is behind.
+    pub(crate) fn own_room_bytes(&self) -> usize {
+        let log = self.log.as_ref().map_or(0, |log| log.log_size_bytes());
+        let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log);
+        let snapshot = self.load().saturating_mul(RECORD_MEMORY_SIZE_BYTES);
+        self.capacity.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
+    }
+
+    /// Whether every node has memory for the request.
+    pub(crate) fn fits_everywhere(&self, operation: &Operation<'_>) -> bool {
+        let key_count = match acquired_key_count(operation) {
+            0 => return true,
+            count => count + self.replica.undecided_key_count,
+        };
+        let load = self.load();
+        if load + key_count <= KEY_COUNT_ALWAYS {
+            return true;
+        }
+        let own = Room { size_bytes: self.own_room_bytes(), load };
+        let others = self.capacity.reported.iter().flatten().copied();
+        others.chain([own]).all(|room| room.fits(load, key_count))
+    }
+
+    /// A measure of the table's size that is the same on all nodes. A key counts once for every
+    /// request that holds it or waits for it.
+    pub(crate) fn load(&self) -> usize {
+        self.replica.table.node_count()
+    }
+}
+
+pub(crate) fn acquired_key_count(operation: &Operation<'_>) -> usize {
+    match operation {
+        Operation::Acquire { keys: Keys::One(_), .. } => 1,
+        Operation::Acquire { keys: Keys::Set(set), .. } => set.len(),
+        Operation::Release { .. } => 0,
+    }
+}

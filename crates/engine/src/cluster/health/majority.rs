@@ -1,0 +1,198 @@
+//! Notices which nodes are missing, and says what that means.
+
+use crate::cluster::membership::bootstrap::later;
+use crate::cluster::membership::outlook::Outlook;
+use crate::cluster::membership::slots::Slots;
+use crate::cluster::node::replicated::Replicated;
+use crate::limits::{LEADERLESS_TIME_MAX, PEER_STATUS_TIME_MAX};
+use crate::peer::message::{PeerMessage, PeerStatus};
+use std::collections::BTreeSet;
+use std::fmt;
+use ticketing_lock_core::Instant;
+use ticketing_raft_log::NodeId;
+
+/// What this node knows about the others.
+#[derive(Debug)]
+pub(crate) struct Survey {
+    /// When this node or a member that it asked last knew a leader.
+    leader_known_at: Instant,
+    /// When this node last heard all voters.
+    complete_at: Instant,
+    /// When the process in each slot last said that it has no state of the cluster.
+    fresh_at: Vec<Option<Instant>>,
+    /// When the member in each slot last reported, if it knew no leader then.
+    leaderless_at: Vec<Option<Instant>>,
+    /// The slots whose members have last reported that they cannot write their state directories.
+    pub(crate) failing_disks: BTreeSet<u8>,
+}
+
+/// Why this member has had no leader for longer than elections take.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NoLeader {
+    /// Slots that do not answer.
+    silent: Vec<u8>,
+    /// Slots whose processes were started again without the locks.
+    fresh: Vec<u8>,
+    /// `None` if this node hears a majority. Then the others may have a leader.
+    outlook: Option<Outlook>,
+}
+
+/// Nodes that have been silent for a while, although the others are a majority.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Missing {
+    slots: Vec<u8>,
+    /// How many more nodes the cluster can lose.
+    spare_count: usize,
+}
+
+impl Survey {
+    pub(crate) fn new(slot_count: u8, now: Instant) -> Self {
+        let fresh_at = vec![None; usize::from(slot_count)];
+        Self {
+            leader_known_at: now,
+            complete_at: now,
+            leaderless_at: fresh_at.clone(),
+            fresh_at,
+            failing_disks: BTreeSet::new(),
+        }
+    }
+
+    /// Notes what a process says about itself.
+    pub(crate) fn receive(&mut self, slot: u8, message: &PeerMessage, now: Instant) {
+        match message {
+            PeerMessage::Status(PeerStatus::Fresh(_)) => {
+                self.fresh_at[usize::from(slot)] = Some(now);
+            }
+            PeerMessage::Status(PeerStatus::Member { leader_slot: Some(_), .. }) => {
+                self.leader_known_at = now;
+            }
+            PeerMessage::Report(report) => {
+                self.leaderless_at[usize::from(slot)] = report.leader_slot.is_none().then_some(now);
+                if report.is_disk_failing {
+                    self.failing_disks.insert(slot);
+                } else if report.question > 0 {
+                    self.failing_disks.remove(&slot);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes that the first election of a life begins. The time before it does not count.
+    pub(crate) const fn expect_leader(&mut self, now: Instant) {
+        self.leader_known_at = now;
+    }
+
+    /// Whether there has been no leader for longer than elections take.
+    pub(crate) fn is_leaderless(&self, now: Instant) -> bool {
+        now >= later(self.leader_known_at, LEADERLESS_TIME_MAX)
+    }
+
+    fn is_fresh(&self, slot: u8, now: Instant) -> bool {
+        is_recent(&self.fresh_at, slot, now)
+    }
+}
+
+fn is_recent(times: &[Option<Instant>], slot: u8, now: Instant) -> bool {
+    let at = times.get(usize::from(slot)).copied().flatten();
+    at.is_some_and(|at| now < later(at, PEER_STATUS_TIME_MAX))
+}
+
+impl Replicated {
+    /// The voters that this node should have heard lately, but has not.
+    pub(crate) fn absent_voters(&self) -> impl Iterator<Item = NodeId> {
+        let follows = self.leader_slot.is_some() && !self.is_leader();
+        let silent = self.log.iter().flat_map(|log| log.silent_voters());
+        silent.filter(move |node| !(follows && self.versions.is_quiet(node.slot())))
+    }
+
+    /// Notes whether there is a leader, and whether all voters are heard.
+    pub(crate) fn update_survey(&mut self, now: Instant) {
+        if self.leader_slot.is_some() {
+            self.survey.leader_known_at = now;
+        }
+        if self.absent_voters().next().is_none() {
+            self.survey.complete_at = now;
+        }
+    }
+
+    /// Whether the processes of all slots answer, too few of them are voters, and the cluster can
+    /// begin again. A crash during a replacement leaves it so: the new process is a member, but
+    /// cannot stand in for the voter that it was to replace.
+    pub(crate) fn is_stranded(&self, now: Instant) -> bool {
+        let own = &self.settings.bootstrap;
+        let lacks_voters = self.log.as_ref().is_some_and(|log| !log.hears_majority());
+        if !own.has_directory || !lacks_voters || !self.survey.is_leaderless(now) {
+            return false;
+        }
+        let (mut fresh_count, mut lost_directory_count) = (0, 0);
+        for slot in (0..own.slot_count).filter(|slot| *slot != own.slot) {
+            match self.bootstrap.fresh_status(slot, now) {
+                Some(status) if status.may_begin_again => {
+                    fresh_count += 1;
+                    lost_directory_count += u8::from(status.record.is_none());
+                }
+                None if is_recent(&self.survey.leaderless_at, slot, now) => {}
+                _ => return false,
+            }
+        }
+        fresh_count > 0 && lost_directory_count <= own.slot_count / 2
+    }
+
+    pub(crate) fn no_leader(&self, now: Instant) -> Option<NoLeader> {
+        let is_leaderless = self.leader_slot.is_none() && self.survey.is_leaderless(now);
+        let log = self.log.as_ref().filter(|_| is_leaderless)?;
+        let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
+        let (fresh, silent) = slots.into_iter().partition(|slot| self.survey.is_fresh(*slot, now));
+        let outlook = (!log.hears_majority()).then(|| self.outlook(now));
+        Some(NoLeader { silent, fresh, outlook })
+    }
+
+    pub(crate) fn missing(&self, now: Instant) -> Option<Missing> {
+        self.log.as_ref().filter(|log| log.hears_majority())?;
+        let slots: BTreeSet<_> = self.absent_voters().map(|node| node.slot()).collect();
+        if slots.is_empty() || now < later(self.survey.complete_at, LEADERLESS_TIME_MAX) {
+            return None;
+        }
+        let tolerated_count = (usize::from(self.settings.bootstrap.slot_count) - 1) / 2;
+        let spare_count = tolerated_count.saturating_sub(slots.len());
+        Some(Missing { slots: slots.into_iter().collect(), spare_count })
+    }
+}
+
+impl NoLeader {
+    pub const fn is_identity_over(&self) -> bool {
+        matches!(self.outlook, Some(Outlook::Over { .. }))
+    }
+}
+
+impl fmt::Display for NoLeader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { silent, fresh, outlook } = self;
+        f.write_str(match outlook {
+            Some(_) => "a majority of the nodes is missing, so no lock is granted or released: ",
+            None => "this node knows no leader, although it hears a majority of the nodes: ",
+        })?;
+        if !silent.is_empty() {
+            write!(f, "no answer from {}; ", Slots(silent))?;
+        }
+        if !fresh.is_empty() {
+            write!(f, "started again without the locks: {}; ", Slots(fresh))?;
+        }
+        match outlook {
+            Some(outlook) => outlook.fmt(f),
+            None => f.write_str("the logs of these nodes and of this one say why"),
+        }
+    }
+}
+
+impl fmt::Display for Missing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let slots = Slots(&self.slots);
+        match self.spare_count {
+            0 => write!(f, "missing {slots}: the service does not survive another loss"),
+            1 => write!(f, "missing {slots}: the service survives one more loss"),
+            count => write!(f, "missing {slots}: the service survives {count} more losses"),
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Liveness, divergence, capacity, round trips and the status of a node.
+
+pub(crate) mod capacity;
+pub(crate) mod divergence;
+pub(crate) mod majority;
+pub(crate) mod round_trips;
+pub mod status;

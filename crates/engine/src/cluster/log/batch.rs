@@ -1,0 +1,346 @@
+//! The operations of one log entry, as bytes.
+//!
+//! An entry is `version u8 = 1`, then operations: `kind u8` and fixed-width fields, unsigned
+//! big-endian. Keys are `count u8 · count × (size u8 · key)`. A malformed operation ends the entry,
+//! at the same place on every replica.
+
+use super::versions::VERSION_WITHDRAWALS;
+use crate::requests::clients::Client;
+use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
+use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
+
+const VERSION: u8 = 1;
+
+mod kind {
+    pub(crate) const ACQUIRE: u8 = 1;
+    pub(crate) const CLEAR_WAITERS: u8 = 2;
+    pub(crate) const CLOSE_SESSION: u8 = 3;
+    /// Not written any more.
+    pub(crate) const COMPARE: u8 = 4;
+    pub(crate) const CONFIGURE: u8 = 5;
+    pub(crate) const EXPIRE: u8 = 6;
+    pub(crate) const RAISE_TOKEN_FLOOR: u8 = 7;
+    pub(crate) const RECLAIM: u8 = 8;
+    pub(crate) const RELEASE: u8 = 9;
+    pub(crate) const TIME_OUT: u8 = 10;
+    pub(crate) const USE_VERSION: u8 = 11;
+    /// Since version 2, as is the next one.
+    pub(crate) const RECLAIM_REQUEST: u8 = 12;
+    pub(crate) const WITHDRAW: u8 = 13;
+    /// Since version 4.
+    pub(crate) const CLIENT: u8 = 14;
+}
+
+/// An entry under construction.
+#[derive(Debug)]
+pub(crate) struct Batch {
+    bytes: Vec<u8>,
+}
+
+impl Batch {
+    pub(crate) fn new() -> Self {
+        Self { bytes: vec![VERSION] }
+    }
+
+    /// Removes all operations and keeps the memory.
+    pub(crate) fn emptied(mut self) -> Self {
+        self.bytes.truncate(size_of_val(&VERSION));
+        self
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Appends a command in a form that replicas of this version of the protocol know.
+    pub(crate) fn push(&mut self, command: Command<'_>, version: u16) {
+        match command {
+            Command::Acquire { owner, wait_seconds, lease_seconds, keys } => {
+                self.bytes.push(kind::ACQUIRE);
+                self.owner(owner);
+                self.bytes.extend_from_slice(&[wait_seconds, lease_seconds]);
+                self.keys(keys);
+            }
+            Command::ClearWaiters => self.bytes.push(kind::CLEAR_WAITERS),
+            Command::CloseSession { session } => {
+                self.bytes.push(kind::CLOSE_SESSION);
+                self.u64(session.get());
+            }
+            Command::Configure { limits } => {
+                self.bytes.push(kind::CONFIGURE);
+                self.bytes.extend_from_slice(&limits.key_count_max.to_be_bytes());
+                self.bytes.extend_from_slice(&limits.waiters_per_key_max.to_be_bytes());
+            }
+            Command::Expire { token, key } => {
+                self.bytes.push(kind::EXPIRE);
+                self.u64(token);
+                self.keys(&[key]);
+            }
+            Command::RaiseTokenFloor { floor } => {
+                self.bytes.push(kind::RAISE_TOKEN_FLOOR);
+                self.u64(floor);
+            }
+            Command::Reclaim { owner, token } if version < VERSION_WITHDRAWALS => {
+                self.bytes.push(kind::RECLAIM);
+                self.u64(owner.session.get());
+                self.u64(token);
+            }
+            Command::Reclaim { owner, token } => {
+                self.bytes.push(kind::RECLAIM_REQUEST);
+                self.owner(owner);
+                self.u64(token);
+            }
+            Command::Release { owner, token, keys } => {
+                self.bytes.push(kind::RELEASE);
+                self.owner(owner);
+                self.u64(token);
+                self.keys(keys);
+            }
+            Command::TimeOut { arrival } => {
+                self.bytes.push(kind::TIME_OUT);
+                self.u64(arrival);
+            }
+            Command::Withdraw { owner, target } => {
+                assert!(version >= VERSION_WITHDRAWALS, "not understood by all replicas");
+                self.bytes.push(kind::WITHDRAW);
+                self.owner(owner);
+                self.owner(target);
+            }
+        }
+    }
+
+    /// Appends the agreement on a version of the protocol.
+    pub(crate) fn push_version(&mut self, version: u16) {
+        self.bytes.push(kind::USE_VERSION);
+        self.bytes.extend_from_slice(&version.to_be_bytes());
+    }
+
+    /// Appends the address of a session's client.
+    pub(crate) fn push_client(&mut self, client: Client) {
+        self.bytes.push(kind::CLIENT);
+        client.encode(&mut self.bytes);
+    }
+
+    fn u64(&mut self, value: u64) {
+        self.bytes.extend_from_slice(&value.to_be_bytes());
+    }
+
+    fn owner(&mut self, owner: Owner) {
+        self.u64(owner.session.get());
+        self.u64(owner.request_id);
+    }
+
+    fn keys(&mut self, keys: &[&[u8]]) {
+        self.bytes.push(keys.len() as u8);
+        for key in keys {
+            self.bytes.push(key.len() as u8);
+            self.bytes.extend_from_slice(key);
+        }
+    }
+}
+
+/// One operation, borrowed from its entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Operation<'a> {
+    /// The session with this index is now that of this client.
+    Client(Client),
+    Command(Command<'a>),
+    /// A checksum of a leader of an earlier version. It has no effect.
+    Compare,
+    /// All members know this version of the protocol.
+    UseVersion(u16),
+}
+
+/// Decodes the operations of an entry.
+pub(crate) struct Operations<'a> {
+    rest: &'a [u8],
+    keys: [&'a [u8]; SET_KEY_COUNT_MAX],
+}
+
+impl<'a> Operations<'a> {
+    /// An entry of an unknown version has no operations.
+    pub(crate) fn new(entry: &'a [u8]) -> Self {
+        let rest = match entry.split_first() {
+            Some((&VERSION, rest)) => rest,
+            _ => &[],
+        };
+        Self { rest, keys: [&[]; SET_KEY_COUNT_MAX] }
+    }
+
+    /// The next operation. `None` at the end of the entry or at a malformed operation.
+    pub(crate) fn next(&mut self) -> Option<Operation<'_>> {
+        let [kind] = self.array()?;
+        let command = match kind {
+            kind::ACQUIRE => {
+                let owner = self.owner()?;
+                let [wait_seconds, lease_seconds] = self.array()?;
+                let keys = self.keys()?;
+                Command::Acquire { owner, wait_seconds, lease_seconds, keys }
+            }
+            kind::CLEAR_WAITERS => Command::ClearWaiters,
+            kind::CLIENT => {
+                return Client::decode(self.take(Client::SIZE_BYTES)?).map(Operation::Client);
+            }
+            kind::CLOSE_SESSION => {
+                Command::CloseSession { session: SessionId::from_u64(self.u64()?) }
+            }
+            kind::COMPARE => {
+                self.take(2 * size_of::<u64>())?;
+                return Some(Operation::Compare);
+            }
+            kind::CONFIGURE => {
+                let key_count_max = u32::from_be_bytes(self.array()?);
+                let waiters_per_key_max = u32::from_be_bytes(self.array()?);
+                Command::Configure { limits: TableLimits { key_count_max, waiters_per_key_max } }
+            }
+            kind::EXPIRE => {
+                let token = self.u64()?;
+                Command::Expire { token, key: self.keys()?.first()? }
+            }
+            kind::RAISE_TOKEN_FLOOR => Command::RaiseTokenFloor { floor: self.u64()? },
+            kind::RECLAIM => {
+                let session = SessionId::from_u64(self.u64()?);
+                let owner = Owner { session, request_id: 0 };
+                Command::Reclaim { owner, token: self.u64()? }
+            }
+            kind::RECLAIM_REQUEST => Command::Reclaim { owner: self.owner()?, token: self.u64()? },
+            kind::RELEASE => {
+                let owner = self.owner()?;
+                let token = self.u64()?;
+                Command::Release { owner, token, keys: self.keys()? }
+            }
+            kind::TIME_OUT => Command::TimeOut { arrival: self.u64()? },
+            kind::USE_VERSION => {
+                return Some(Operation::UseVersion(u16::from_be_bytes(self.array()?)));
+            }
+            kind::WITHDRAW => Command::Withdraw { owner: self.owner()?, target: self.owner()? },
+            _ => return None,
+        };
+        Some(Operation::Command(command))
+    }
+
+    fn take(&mut self, size: usize) -> Option<&'a [u8]> {
+        let (taken, rest) = self.rest.split_at_checked(size)?;
+        self.rest = rest;
+        Some(taken)
+    }
+
+    fn array<const SIZE: usize>(&mut self) -> Option<[u8; SIZE]> {
+        self.take(SIZE)?.first_chunk().copied()
+    }
+
+    fn u64(&mut self) -> Option<u64> {
+        self.array().map(u64::from_be_bytes)
+    }
+
+    fn owner(&mut self) -> Option<Owner> {
+        let session = SessionId::from_u64(self.u64()?);
+        Some(Owner { session, request_id: self.u64()? })
+    }
+
+    fn keys(&mut self) -> Option<&[&'a [u8]]> {
+        let [count] = self.array()?;
+        let count = usize::from(count);
+        if count > SET_KEY_COUNT_MAX {
+            return None;
+        }
+        for at in 0..count {
+            let [size] = self.array()?;
+            self.keys[at] = self.take(usize::from(size))?;
+        }
+        Some(&self.keys[..count])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::log::versions::VERSION_FIRST;
+
+    fn commands() -> Vec<Command<'static>> {
+        let owner = Owner { session: SessionId::new(7, 3), request_id: u64::MAX };
+        let limits = TableLimits { key_count_max: 1, waiters_per_key_max: u32::MAX };
+        vec![
+            Command::Acquire { owner, wait_seconds: 255, lease_seconds: 1, keys: &[b"a", b"bb"] },
+            Command::ClearWaiters,
+            Command::CloseSession { session: owner.session },
+            Command::Configure { limits },
+            Command::Expire { token: 5, key: b"key" },
+            Command::RaiseTokenFloor { floor: u64::MAX },
+            Command::Reclaim { owner, token: 9 },
+            Command::Release { owner, token: 1, keys: &[b"a"] },
+            Command::TimeOut { arrival: 12 },
+            Command::Withdraw { owner, target: Owner { request_id: 3, ..owner } },
+        ]
+    }
+
+    fn client() -> Client {
+        Client::new(SessionId::from_u64(9), ([192, 0, 2, 1], 258).into())
+    }
+
+    fn entry() -> Vec<u8> {
+        let mut batch = Batch::new();
+        for command in commands() {
+            batch.push(command, VERSION_WITHDRAWALS);
+        }
+        batch.push_version(2);
+        batch.push_client(client());
+        [batch.bytes(), &[kind::COMPARE], &[4; 16]].concat()
+    }
+
+    #[test]
+    fn every_operation_round_trips() {
+        let entry = entry();
+        let mut operations = Operations::new(&entry);
+        for command in commands() {
+            assert_eq!(operations.next(), Some(Operation::Command(command)));
+        }
+        assert_eq!(operations.next(), Some(Operation::UseVersion(2)));
+        assert_eq!(operations.next(), Some(Operation::Client(client())));
+        assert_eq!(operations.next(), Some(Operation::Compare));
+        assert_eq!(operations.next(), None);
+    }
+
+    #[test]
+    fn a_truncated_or_unknown_entry_decodes_to_a_prefix_without_panicking() {
+        let entry = entry();
+        for end in 0..entry.len() {
+            let mut operations = Operations::new(&entry[..end]);
+            while operations.next().is_some() {}
+        }
+        assert_eq!(Operations::new(&[2, kind::CLEAR_WAITERS]).next(), None);
+        assert_eq!(Operations::new(&[VERSION, 99]).next(), None);
+        let too_many_keys = [&[VERSION, kind::EXPIRE][..], &[0; 8], &[17]].concat();
+        assert_eq!(Operations::new(&too_many_keys).next(), None);
+    }
+
+    #[test]
+    fn entry_bytes_are_stable() {
+        let mut batch = Batch::new();
+        batch.push(Command::RaiseTokenFloor { floor: 258 }, VERSION_FIRST);
+        batch.push(Command::Expire { token: 3, key: b"k" }, VERSION_FIRST);
+        let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
+        assert_eq!(batch.bytes(), bytes);
+
+        let mut batch = batch.emptied();
+        batch.push_client(client());
+        let parts = [&[1, 14][..], &[0; 7], &[9], &[0; 10], &[255, 255, 192, 0, 2, 1], &[1, 2]];
+        assert_eq!(batch.bytes(), parts.concat());
+    }
+
+    #[test]
+    fn a_replica_of_the_first_version_can_read_a_reclaim() {
+        let owner = Owner { session: SessionId::new(1, 0), request_id: 5 };
+        let mut batch = Batch::new();
+        batch.push(Command::Reclaim { owner, token: 2 }, VERSION_FIRST);
+        let bytes = batch.bytes();
+        assert_eq!(bytes, [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]);
+        let owner = Owner { request_id: 0, ..owner };
+        let command = Command::Reclaim { owner, token: 2 };
+        assert_eq!(Operations::new(bytes).next(), Some(Operation::Command(command)));
+    }
+}

@@ -1,0 +1,223 @@
+//! The state machine behind the log: the lock table that every node computes.
+
+use super::batch::{Operation, Operations};
+use super::orphans::Orphans;
+use super::versions::{VERSION_CLIENTS, VERSION_FIRST};
+use crate::cluster::leader::lease_record::{NO_TOKEN, first_promise};
+use crate::cluster::membership::lives::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
+use crate::cluster::node::replicated::NodeSettings;
+use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
+use crate::peer::message::Checksum;
+use crate::requests::Clients;
+use crate::requests::counters::{Counters, Counting};
+use crate::requests::promise::Promise;
+use crate::requests::replies::Cause;
+use bytes::Bytes;
+use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId};
+use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
+
+/// The result of an applied entry that this node proposed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Answer {
+    /// An effect of one of its commands.
+    Event(Cause, Event),
+    /// The entry is applied. All its events came before.
+    Done(ProposalId),
+}
+
+/// An effect of an entry, for tests.
+#[cfg(test)]
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Effect {
+    Granted { term: u64, index: u64, owner: ticketing_lock_core::Owner },
+    Withdrawn { index: u64, target: ticketing_lock_core::Owner },
+}
+
+/// A decoded snapshot.
+pub(crate) struct Image {
+    pub(crate) table: LockTable,
+    pub(crate) clients: Clients,
+    pub(crate) version: u16,
+}
+
+/// The replicated state of one node.
+#[derive(Debug)]
+pub(crate) struct Replica {
+    pub(crate) table: LockTable,
+    /// No decision depends on these, so replicas may forget clients at different times.
+    pub(crate) clients: Clients,
+    /// The time at which entries are applied, set by the driver.
+    pub(crate) now: Instant,
+    /// Results for the driver to route, in order.
+    pub(crate) answers: Vec<Answer>,
+    /// Checksums of the state for the driver to report, in order.
+    pub(crate) checksums: Vec<Checksum>,
+    /// The events of entries that this node has proposed, and of all others.
+    pub(crate) led: Counters,
+    pub(crate) followed: Counters,
+    /// Whether leases of the identity's last life may still run.
+    pub(crate) has_old_leases: bool,
+    /// The version of the protocol that all members know.
+    pub(crate) version: u16,
+    /// Connections that were named by a withdrawal on another one. Those of this node must end
+    /// before the driver reads from them again.
+    pub(crate) named_sessions: Vec<SessionId>,
+    /// Requests of this node that may hold a lock without a client.
+    pub(crate) orphans: Orphans,
+    /// What the state directory has recorded about leases.
+    pub(crate) promise: Promise,
+    /// Keys of the acquires that this node has admitted in its term and not applied yet.
+    pub(crate) undecided_key_count: usize,
+    hash_seed: [u8; 16],
+    snapshot: Vec<u8>,
+    /// Every grant and every withdrawal, so that tests can compare them with the replies.
+    #[cfg(test)]
+    pub(crate) effects: Vec<Effect>,
+}
+
+impl Replica {
+    pub(crate) fn new(settings: &NodeSettings) -> Self {
+        let hash_seed = settings.hash_seed;
+        Self {
+            table: LockTable::new(hash_seed, settings.table),
+            clients: Clients::default(),
+            now: Instant::from_nanos(0),
+            answers: Vec::new(),
+            checksums: Vec::new(),
+            led: Counters::default(),
+            followed: Counters::default(),
+            has_old_leases: false,
+            version: VERSION_FIRST,
+            named_sessions: Vec::new(),
+            orphans: Orphans::default(),
+            promise: first_promise(settings.bootstrap.has_directory),
+            undecided_key_count: 0,
+            hash_seed,
+            snapshot: Vec::new(),
+            #[cfg(test)]
+            effects: Vec::new(),
+        }
+    }
+
+    fn command(&mut self, command: Command<'_>, entry: &Applied<'_>) {
+        #[cfg(test)]
+        if let Command::Withdraw { target, .. } = command {
+            self.effects.push(Effect::Withdrawn { index: entry.index, target });
+        }
+        if let Command::Withdraw { owner, target } = command
+            && owner.session != target.session
+        {
+            self.named_sessions.push(target.session);
+        }
+        self.orphans.applied(&command);
+        if let Command::Acquire { wait_seconds, lease_seconds, keys, .. } = command {
+            self.undecided_key_count = self.undecided_key_count.saturating_sub(keys.len());
+            self.note_lease(wait_seconds, lease_seconds);
+        }
+        let may_end = self.has_old_leases && matches!(command, Command::Expire { .. });
+        let may_begin = matches!(command, Command::Acquire { owner: OLD_LEASES_OWNER, .. });
+        let cause = Cause::of(&command);
+        let is_own = entry.proposal.is_some();
+        let Self { table, answers, led, followed, .. } = self;
+        let mut answer = |event| {
+            #[cfg(test)]
+            if let Event::Granted { owner, .. } = event {
+                self.effects.push(Effect::Granted { term: entry.term, index: entry.index, owner });
+            }
+            if is_own && !matches!(event, Event::Expired { .. }) {
+                answers.push(Answer::Event(cause, event));
+            }
+        };
+        if may_begin || may_end {
+            // This lock belongs to no client, so it is not counted.
+            table.apply(command, self.now, &mut answer);
+            self.note_old_leases();
+        } else {
+            let counters = if is_own { led } else { followed };
+            table.apply(command, self.now, &mut Counting(counters, answer));
+        }
+    }
+
+    /// The next leader may have to grant the same lease, and must not have to wait for its disk.
+    fn note_lease(&mut self, wait_seconds: u8, lease_seconds: u8) {
+        if self.promise.is_limited() {
+            self.promise.note_use(wait_seconds, lease_seconds, self.now);
+            if !self.promise.covers(lease_seconds, NO_TOKEN) {
+                self.promise.want(lease_seconds);
+            }
+        }
+    }
+
+    fn note_old_leases(&mut self) {
+        self.has_old_leases = self.table.refuses(0, &[OLD_LEASES_KEY]);
+    }
+}
+
+impl StateMachine for Replica {
+    type Image = Image;
+
+    fn apply(&mut self, entry: Applied<'_>) {
+        let mut operations = Operations::new(entry.data);
+        while let Some(operation) = operations.next() {
+            match operation {
+                Operation::Client(client) => self.clients.add(client, &self.table),
+                Operation::Command(command) => self.command(command, &entry),
+                Operation::Compare => {}
+                Operation::UseVersion(version) => self.version = self.version.max(version),
+            }
+        }
+        if entry.index.is_multiple_of(CHECKSUM_EVERY_ENTRIES) {
+            self.checksums.push(Checksum { index: entry.index, history: self.table.history() });
+        }
+        if let Some(proposal) = entry.proposal {
+            self.answers.push(Answer::Done(proposal));
+        }
+    }
+
+    fn begin_snapshot(&mut self) {
+        self.snapshot.clear();
+        if self.version > VERSION_FIRST {
+            self.snapshot.extend_from_slice(&u32::from(self.version).to_be_bytes());
+        }
+        if self.version >= VERSION_CLIENTS {
+            let clients = self.clients.encode();
+            self.snapshot.extend_from_slice(&(clients.len() as u32).to_be_bytes());
+            self.snapshot.extend_from_slice(&clients);
+        }
+        self.table.begin_snapshot();
+    }
+
+    fn continue_snapshot(&mut self) -> Option<Bytes> {
+        let has_more = self.table.continue_snapshot(SNAPSHOT_SLICE_NODE_COUNT, &mut self.snapshot);
+        (!has_more).then(|| std::mem::take(&mut self.snapshot).into())
+    }
+
+    /// In the first version, this is a snapshot of the table, which begins with a 1. Later ones
+    /// begin with their version.
+    fn decode(&self, snapshot: &[u8]) -> Result<Image, SnapshotFault> {
+        let (first, rest) = split_number(snapshot)?;
+        let version = u16::try_from(first).map_err(|_| SnapshotFault)?;
+        let (clients, table) = if version >= VERSION_CLIENTS {
+            let (size, rest) = split_number(rest)?;
+            rest.split_at_checked(size as usize).ok_or(SnapshotFault)?
+        } else {
+            (&[][..], if version > VERSION_FIRST { rest } else { snapshot })
+        };
+        let table = LockTable::decode_snapshot(table, self.hash_seed, self.now);
+        let table = table.map_err(|_| SnapshotFault)?;
+        Ok(Image { table, clients: Clients::decode(clients), version })
+    }
+
+    fn install(&mut self, image: Image) {
+        self.table = image.table;
+        self.clients = image.clients;
+        self.version = image.version;
+        self.note_old_leases();
+        self.checksums.clear();
+    }
+}
+
+fn split_number(bytes: &[u8]) -> Result<(u32, &[u8]), SnapshotFault> {
+    let (number, rest) = bytes.split_first_chunk().ok_or(SnapshotFault)?;
+    Ok((u32::from_be_bytes(*number), rest))
+}

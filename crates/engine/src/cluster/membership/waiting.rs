@@ -1,0 +1,115 @@
+//! Why a process is not a member yet, in words for the operator.
+
+use super::outlook::Outlook;
+use super::slots::Slots;
+use std::fmt;
+
+/// Why a process is not a member yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WaitReason {
+    /// There are members, and they have not admitted this process yet.
+    Admission,
+    /// No node has the locks any more, and the bootstrap of the next life is under way.
+    BeginningAgain,
+    /// The same, but a state directory was last used on a machine that may still be running.
+    BeginningSoon,
+    /// All nodes are connected and the bootstrap is under way.
+    Bootstrapping,
+    /// No reachable process has cluster state, and some process must not bootstrap.
+    CannotBootstrap,
+    /// No reachable process has cluster state, and the processes that this one promised to
+    /// bootstrap with are gone. They may have bootstrapped without it.
+    MaybeBootstrapped,
+    /// This node cannot connect to these slots.
+    NoLink(Vec<u8>),
+    /// There are members, but they have had no leader for a while.
+    NoLeader(Outlook),
+    /// These slots have not sent their status.
+    NoStatus { slots: Vec<u8>, was_member: bool },
+    /// There is no leader, and the state directory has locks that this process cannot use.
+    SavedStateUnused,
+    /// No reachable process has cluster state, and these slots have no directory that remembers it.
+    TooFewDirectories { lost: Vec<u8> },
+    /// No reachable process has cluster state, and this slot was a member before.
+    WasMember,
+}
+
+impl WaitReason {
+    /// Whether an operator has to help.
+    pub const fn is_final(&self) -> bool {
+        self.is_identity_over() || matches!(self, Self::NoLeader(_) | Self::SavedStateUnused)
+    }
+
+    pub const fn is_identity_over(&self) -> bool {
+        matches!(
+            self,
+            Self::CannotBootstrap
+                | Self::MaybeBootstrapped
+                | Self::NoLeader(Outlook::Over { .. })
+                | Self::TooFewDirectories { .. }
+                | Self::WasMember
+        )
+    }
+}
+
+impl fmt::Display for WaitReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const NEW_IDENTITY: &str =
+            "this identity is over; create a new one with `ticketing-server cluster new`";
+        match self {
+            Self::Admission => f.write_str("not a member yet: asking the members for admission"),
+            Self::BeginningAgain => f.write_str(
+                "no node has the locks any more; beginning again, and waiting for the old leases",
+            ),
+            Self::BeginningSoon => f.write_str(
+                "no node has the locks any more; beginning again within a minute, because a state \
+                 directory comes from another machine or from before its restart",
+            ),
+            Self::Bootstrapping => {
+                f.write_str("all nodes are connected; bootstrapping the cluster")
+            }
+            Self::CannotBootstrap => write!(
+                f,
+                "no node has cluster state, and a node may not start the cluster for the first \
+                 time: its bootstrap window is over (`ticketing-server cluster show` says since \
+                 when), its slot was a member before, or it may have missed the bootstrap; \
+                 {NEW_IDENTITY}"
+            ),
+            Self::MaybeBootstrapped => write!(
+                f,
+                "no node has cluster state, and the processes that this one was about to \
+                 bootstrap with are gone and may have bootstrapped without it; if the cluster has \
+                 never granted a lock, restart this node within the window; otherwise \
+                 {NEW_IDENTITY}"
+            ),
+            Self::NoLink(slots) => write!(
+                f,
+                "cannot connect to {}; the log says why (compare TICKETING_CLUSTER_SLOTS on all \
+                 nodes)",
+                Slots(slots)
+            ),
+            Self::NoLeader(outlook) => write!(f, "the other nodes have no leader: {outlook}"),
+            Self::NoStatus { slots, was_member: true } => {
+                let outlook = Outlook::Unknown { has_directory: true };
+                write!(f, "no connection from {} yet: {outlook}", Slots(slots))
+            }
+            Self::NoStatus { slots, was_member: false } => write!(
+                f,
+                "no connection from {} yet; a node that runs logs the reason, or another process \
+                 uses this slot's address",
+                Slots(slots)
+            ),
+            Self::SavedStateUnused => f.write_str(
+                "there is no leader, and this process cannot use the locks in TICKETING_STATE_DIR; \
+                 start it with the version and the slot that saved them; to give them up instead, \
+                 empty the file member-* there and start it again",
+            ),
+            Self::TooFewDirectories { lost } => Outlook::Over { lost: lost.clone() }.fmt(f),
+            Self::WasMember => write!(
+                f,
+                "no node has cluster state, and TICKETING_STATE_DIR shows that this slot was a \
+                 member before; {NEW_IDENTITY}"
+            ),
+        }
+    }
+}

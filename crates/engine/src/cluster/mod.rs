@@ -1,0 +1,9 @@
+//! One cluster node, without I/O.
+
+pub mod health;
+pub(crate) mod leader;
+pub(crate) mod log;
+pub mod membership;
+pub mod node;
+#[cfg(test)]
+mod simulation;

@@ -1,0 +1,8 @@
+//! The node: events go in, effects come out.
+
+pub(crate) mod engine;
+pub mod replicated;
+pub(crate) mod reports;
+pub(crate) mod routing;
+pub mod saved;
+pub(crate) mod withdrawals;

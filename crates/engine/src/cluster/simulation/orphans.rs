@@ -1,0 +1,97 @@
+//! Connections that end while leadership moves. No lock may be left without a client.
+
+use super::withdrawals::acquire;
+use super::world::Simulation;
+use crate::requests::Outgoing;
+use ticketing_lock_core::SessionId;
+use ticketing_test_models::network::LinkState;
+
+/// Time until all nodes know a leader.
+const START_MICROSECONDS: u64 = 4_000_000;
+/// Time for an entry to be recorded and applied.
+const ENTRY_MICROSECONDS: u64 = 50_000;
+/// Time for the old leader to find the new one, and for its report. Much less than the lease.
+const REPORT_MICROSECONDS: u64 = 2_000_000;
+
+/// When the client's connection ends.
+#[derive(Clone, Copy, Debug)]
+enum End {
+    BeforeLeadershipEnds,
+    AfterLeadershipEnds,
+}
+
+impl Simulation {
+    fn close_session(&mut self, slot: u8, session: SessionId) {
+        let incarnation = self.slots[usize::from(slot)].as_ref().expect("lives").incarnation;
+        self.with(slot, incarnation, |process, now| {
+            process.engine.close(session, &Outgoing::default(), now);
+        });
+    }
+
+    /// Another node takes over from the leader, which then returns. The session ends meanwhile.
+    fn move_leadership(&mut self, first: u8, session: SessionId, end: End) {
+        if let End::BeforeLeadershipEnds = end {
+            self.close_session(first, session);
+        }
+        self.set_isolated(first, true);
+        let has_moved = self.run_until(|simulation| simulation.leader() != Some(first));
+        assert!(has_moved, "{end:?}: no other leader");
+        self.run(START_MICROSECONDS / 4);
+        if let End::AfterLeadershipEnds = end {
+            self.close_session(first, session);
+        }
+        self.set_isolated(first, false);
+        self.run(REPORT_MICROSECONDS);
+    }
+
+    /// Checks that another client gets the key of the session that has ended.
+    fn check_free(&mut self, what: &str) {
+        let leader = self.leader().expect("a leader");
+        let other = self.connect_to(leader);
+        let (_, mut replies) = self.turn_of(leader, other, &acquire());
+        let is_granted = self.run_until(|simulation| {
+            replies.extend(simulation.turn_of(leader, other, &[]).1);
+            replies.contains(&b'A') || replies.contains(&b'T')
+        });
+        assert!(is_granted && replies.contains(&b'A'), "{what}: the key is held: {replies:?}");
+    }
+}
+
+/// A cluster, its leader, and an extra session on the leader.
+pub(super) fn started(seed: u64) -> (Simulation, u8, SessionId) {
+    let mut simulation = Simulation::new(seed, 3);
+    simulation.run(START_MICROSECONDS);
+    let leader = simulation.leader().expect("a leader");
+    let session = simulation.connect_to(leader);
+    (simulation, leader, session)
+}
+
+#[test]
+fn a_grant_that_was_not_delivered_is_taken_back_by_the_next_leader() {
+    for seed in 0..3 {
+        for end in [End::BeforeLeadershipEnds, End::AfterLeadershipEnds] {
+            let (mut simulation, first, session) = started(seed);
+            let _ = simulation.turn_of(first, session, &acquire());
+            simulation.run(ENTRY_MICROSECONDS);
+            simulation.move_leadership(first, session, end);
+            simulation.check_free(&format!("seed {seed}, {end:?}"));
+        }
+    }
+}
+
+#[test]
+fn an_undecided_request_without_a_client_is_ended_by_the_next_leader() {
+    for seed in 0..3 {
+        for end in [End::BeforeLeadershipEnds, End::AfterLeadershipEnds] {
+            let (mut simulation, first, session) = started(seed);
+            // The others record the request, but the leader does not learn it.
+            for peer in (0..3).filter(|peer| *peer != first) {
+                simulation.world.set_link(peer, first, LinkState::Silent);
+            }
+            let _ = simulation.turn_of(first, session, &acquire());
+            simulation.run(ENTRY_MICROSECONDS);
+            simulation.move_leadership(first, session, end);
+            simulation.check_free(&format!("seed {seed}, {end:?}"));
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! What members have told each other, and have to stand by. A broken promise does harm only after
+//! further faults, so the promise itself is checked.
+
+use super::world::Simulation;
+use crate::cluster::log::versions::VERSION_CLIENTS;
+use crate::cluster::node::replicated::{Exit, Replicated};
+use crate::peer::message::PeerMessage;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use ticketing_lock_core::SessionId;
+use ticketing_raft_log::{Body, Message, NodeId, RaftLog, VoteKind};
+
+/// The keys of votes and admissions begin with a group and a member.
+#[derive(Default)]
+pub(super) struct Promises {
+    /// The candidate that a member has voted for, by term.
+    votes: BTreeMap<(u64, NodeId, u64), NodeId>,
+    /// The process for which a leader has reserved a node id.
+    admitted: BTreeMap<(u64, NodeId), u64>,
+    /// The clients that have connected since their cluster records addresses.
+    clients: BTreeMap<SessionId, SocketAddr>,
+}
+
+impl Promises {
+    pub(super) fn note_admissions(&mut self, locks: &Replicated) {
+        for (incarnation, node) in locks.leadership.iter().flat_map(|of_term| &of_term.admitted) {
+            self.admitted.insert((locks.group, *node), *incarnation);
+        }
+    }
+
+    /// Checks a message that arrives at the process `receiver`.
+    pub(super) fn check_message(&mut self, message: &PeerMessage, receiver: u64) {
+        match *message {
+            PeerMessage::Admitted { group, node, .. } => {
+                let meant = *self.admitted.entry((group, node)).or_insert(receiver);
+                assert_eq!(meant, receiver, "a process is told the id of another one");
+            }
+            PeerMessage::Raft { group, message: Message { from, to, term, ref body } }
+                if matches!(body, Body::VoteReply { kind: VoteKind::Real, granted: true, .. }) =>
+            {
+                let first = *self.votes.entry((group, from, term)).or_insert(to);
+                assert_eq!(first, to, "{from} votes twice in term {term}");
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn note_client(&mut self, locks: &Replicated, session: SessionId, at: SocketAddr) {
+        if locks.replica.version >= VERSION_CLIENTS {
+            self.clients.insert(session, at);
+        }
+    }
+
+    /// Checks that a replica knows the clients of its locks. Floods fill only later places.
+    pub(super) fn check_clients(&self, locks: &Replicated) {
+        locks.replica.table.visit_sessions(0, 100, |session| {
+            if let Some(address) = self.clients.get(&session) {
+                let known = locks.replica.clients.get(session).map(|client| client.address());
+                assert_eq!(known, Some(*address), "the client of a lock is not known");
+            }
+        });
+    }
+
+    /// Checks a member that goes on after a stop.
+    pub(super) fn check_resumed(&self, locks: Replicated) {
+        let log = locks.log.and_then(RaftLog::save).expect("is a member");
+        if let Some(vote) = self.votes.get(&(locks.group, log.id, log.term)) {
+            assert_eq!(log.vote, Some(*vote), "{} has forgotten its vote", log.id);
+        }
+    }
+}
+
+impl Simulation {
+    /// Checks that the slot's process has a reason to exit.
+    pub(super) fn check_exit(&self, slot: u8, exit: Exit) {
+        match exit {
+            Exit::Diverged(_) => {
+                assert!(self.is_corrupted(slot), "slot {slot} has the right state: {exit:?}");
+            }
+            Exit::Over => assert!(
+                !self.has_living_majority(slot),
+                "slot {slot} gives up, although a majority has the locks\n{}",
+                self.describe()
+            ),
+            Exit::Removed => {}
+        }
+    }
+
+    /// Whether most of the voters that the slot's process knows still run.
+    fn has_living_majority(&self, slot: u8) -> bool {
+        let locks = &self.slots[usize::from(slot)].as_ref().expect("lives").engine.locks;
+        let members = locks.log.as_ref().expect("is a member").membership();
+        let lives = |id: &&NodeId| {
+            let process = self.slots[usize::from(id.slot())].as_ref();
+            process.is_some_and(|process| process.engine.member() == Some((locks.group, **id)))
+        };
+        let has_majority = |list: &[NodeId]| 2 * list.iter().filter(lives).count() > list.len();
+        has_majority(&members.voters) && (!members.is_joint() || has_majority(&members.outgoing))
+    }
+}

@@ -1,0 +1,566 @@
+//! The simulated processes, links and clients.
+
+use super::ambushes::{LateAdmission, Stage};
+use super::client::Client;
+use super::conditions::Conditions;
+use super::event::Event;
+use super::invariants::Records;
+use super::promises::Promises;
+use super::severed::NO_CLIENT;
+use crate::cluster::log::replica::{Effect, Replica};
+use crate::cluster::node::replicated::Replicated;
+use crate::peer::convert::{decode, decode_head};
+use crate::peer::hello::PeerProcess;
+use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
+use crate::peer::message::{LeaseRecord, LifeRecord, PeerMessage};
+use crate::requests::Engine;
+use std::collections::{BTreeMap, BTreeSet};
+use ticketing_lock_core::{Instant, SessionId};
+use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
+use ticketing_test_models::network::{LinkState, World};
+
+const CLIENT_COUNT: usize = 6;
+/// Average interval between two actions of a client, in microseconds.
+pub(super) const CLIENT_PAUSE: u64 = 20_000;
+/// Longest time for the turns of other connections, before a request is proposed.
+pub(super) const PROPOSE_MICROSECONDS_MAX: u64 = 200;
+/// The bootstrap window, in microseconds.
+const WINDOW_MICROSECONDS: u64 = 900_000_000;
+/// No scenario takes this long, unless it waits for something that never happens.
+const RUN_MICROSECONDS_MAX: u64 = 1_500_000_000;
+
+/// The process in a slot.
+pub(super) struct Process {
+    pub(super) incarnation: u64,
+    pub(super) engine: Engine<Replicated>,
+    pub(super) started_at: u64,
+    /// The speed of its clock in percent.
+    pub(super) rate: u64,
+    pub(super) paused_until: u64,
+    pub(super) backlog: Vec<Event>,
+    /// The sessions of its clients.
+    pub(super) sessions: BTreeMap<usize, SessionId>,
+    /// The clients whose next request has to wait, and what they have sent since.
+    pub(super) stalled: BTreeMap<usize, Vec<u8>>,
+    /// The sessions whose clients are gone, with the same.
+    pub(super) severed: BTreeMap<SessionId, Option<Vec<u8>>>,
+    /// What it has recorded about leases, and whether the disk is busy with that.
+    pub(super) leases: LeaseRecord,
+    pub(super) is_recording: bool,
+    /// The applied index and the checksum that were last compared with those of other nodes.
+    pub(super) compared: (u64, u64),
+    pub(super) stage: Option<Stage>,
+    pub(super) late_admission: Option<LateAdmission>,
+    /// Requests that the network holds back until this process leads.
+    pub(super) late_requests: Vec<Event>,
+}
+
+impl Process {
+    /// The time on the process's own clock.
+    pub(super) fn local(&self, now: u64) -> Instant {
+        Instant::from_nanos((now - self.started_at) * 10 * self.rate)
+    }
+}
+
+pub(super) struct Simulation {
+    pub(super) world: World<Event>,
+    pub(super) slots: Vec<Option<Process>>,
+    pub(super) clients: Vec<Client>,
+    pub(super) trace: u64,
+    pub(super) is_faulting: bool,
+    /// The slot whose process is stopping.
+    pub(super) stopping: Option<u8>,
+    /// Since when there have been no faults.
+    pub(super) stable_since: u64,
+    /// Whether the clients only finish what they have started.
+    pub(super) is_closing: bool,
+    pub(super) incarnations: u64,
+    pub(super) arrivals: u64,
+    /// Whether nodes that are stopped go on later.
+    pub(super) has_state: bool,
+    /// The group ids of the identity's lives, in order.
+    pub(super) groups: Vec<u64>,
+    /// What the state directories have recorded. Without them, nothing survives a crash.
+    pub(super) directories: Option<Vec<Option<LifeRecord>>>,
+    /// The slots whose directories have recorded a promise, but no membership.
+    pub(super) only_promised: BTreeSet<u8>,
+    /// The token floor with which each group began.
+    pub(super) token_floors: BTreeMap<u64, u64>,
+    /// Replies in flight, by client.
+    pub(super) replies_in_flight: Vec<u32>,
+    /// The end of the bootstrap window.
+    pub(super) window: u64,
+    pub(super) seed: u64,
+    /// The first checksum seen at each applied index.
+    histories: BTreeMap<u64, u64>,
+    pub(super) records: Records,
+    pub(super) promises: Promises,
+    /// The members whose state was changed without an entry, each with its group.
+    pub(super) corrupted: Vec<(u64, NodeId)>,
+    pub(super) conditions: Conditions,
+}
+
+impl Simulation {
+    pub(super) fn new(seed: u64, slot_count: u8) -> Self {
+        Self::with_window(seed, slot_count, WINDOW_MICROSECONDS)
+    }
+
+    pub(super) fn with_window(seed: u64, slot_count: u8, window: u64) -> Self {
+        let mut simulation = Self {
+            world: World::new(seed ^ 0x5117, usize::from(slot_count)),
+            slots: (0..slot_count).map(|_| None).collect(),
+            clients: (0..CLIENT_COUNT).map(|at| Client::new(slot_count, at % 3 > 0)).collect(),
+            trace: 0,
+            is_faulting: false,
+            stopping: None,
+            stable_since: u64::MAX,
+            is_closing: false,
+            incarnations: 0,
+            arrivals: 0,
+            has_state: !seed.is_multiple_of(3),
+            groups: Vec::new(),
+            directories: None,
+            only_promised: BTreeSet::new(),
+            token_floors: BTreeMap::new(),
+            replies_in_flight: vec![0; CLIENT_COUNT],
+            window,
+            seed,
+            histories: BTreeMap::new(),
+            records: Records::default(),
+            promises: Promises::default(),
+            corrupted: Vec::new(),
+            conditions: Conditions::plain(slot_count),
+        };
+        for slot in 0..slot_count {
+            simulation.start(slot);
+        }
+        for client in 0..CLIENT_COUNT {
+            simulation.world.after(1_000 * client as u64, Event::Client { client });
+        }
+        simulation
+    }
+
+    pub(super) fn run(&mut self, duration: u64) {
+        let end = self.world.now + duration;
+        assert!(end < RUN_MICROSECONDS_MAX, "the scenario does not end");
+        while let Some(event) = self.world.next(end) {
+            self.trace = self.trace.rotate_left(5) ^ self.world.now.wrapping_mul(0x9E37_79B9);
+            self.handle(event);
+        }
+    }
+
+    /// The process in a slot, if it is still the one with this incarnation.
+    pub(super) fn process(&mut self, slot: u8, incarnation: u64) -> Option<&mut Process> {
+        self.slots[usize::from(slot)].as_mut().filter(|process| process.incarnation == incarnation)
+    }
+
+    /// The process in a slot, unless it is paused.
+    pub(super) fn running(&self, slot: u8) -> Option<&Process> {
+        self.slots[usize::from(slot)].as_ref().filter(|_| !self.is_paused(slot))
+    }
+
+    /// Calls a process at its own time, then delivers its output.
+    pub(super) fn with(
+        &mut self,
+        slot: u8,
+        incarnation: u64,
+        call: impl FnOnce(&mut Process, Instant),
+    ) {
+        let now = self.world.now;
+        if let Some(process) = self.process(slot, incarnation) {
+            let local = process.local(now);
+            call(process, local);
+            self.deliver_output(slot);
+        }
+    }
+
+    fn handle(&mut self, event: Event) {
+        if let Some((slot, incarnation)) = self.target(&event) {
+            let now = self.world.now;
+            let Some(process) = self.process(slot, incarnation) else { return };
+            if process.paused_until > now && !matches!(event, Event::Resume { .. }) {
+                process.backlog.push(event);
+                return;
+            }
+        }
+        match event {
+            Event::Timer { slot, incarnation } => self.run_timers(slot, incarnation),
+            Event::Propose { slot, incarnation } => {
+                self.with(slot, incarnation, |process, now| process.engine.propose(now));
+            }
+            Event::Client { client } => self.client(client),
+            Event::Request { slot, incarnation, client, session, bytes } => {
+                if self.is_connected(slot, incarnation, client, session) {
+                    self.request(slot, incarnation, client, session, &bytes);
+                } else {
+                    self.severed_request(slot, incarnation, session, &bytes);
+                }
+            }
+            Event::Replies { slot, incarnation, client, session, bytes } => {
+                self.replies_in_flight[client] -= 1;
+                let now = self.world.now;
+                if self.is_connected(slot, incarnation, client, session) {
+                    self.clients[client].receive(slot, &bytes, now);
+                    self.record(client);
+                    self.close_indeterminate(client);
+                    self.check_holders();
+                }
+            }
+            Event::Frames { epoch, from, incarnation, to, bytes } => {
+                self.frames(epoch, from, incarnation, to, &bytes);
+            }
+            Event::Snapshot { epoch, from, incarnation, group, message } => {
+                self.snapshot(epoch, from, incarnation, group, *message);
+            }
+            Event::SnapshotEnd { slot, incarnation, to, outcome } => {
+                self.with(slot, incarnation, |process, now| {
+                    process.engine.snapshot_sent(to, outcome, now);
+                });
+            }
+            Event::PeerClosed { slot, incarnation, peer, peer_incarnation } => {
+                self.with(slot, incarnation, |process, now| {
+                    process.engine.peer_closed(peer, peer_incarnation, now);
+                });
+            }
+            Event::Connect { slot } => self.connect_all(slot),
+            Event::Dial { from, to } => self.connect(from, to),
+            Event::Fault => self.fault(),
+            Event::Ambush { slot, stage } => self.ambush(slot, stage),
+            Event::Notice { slot, incarnation, session } => {
+                self.notice(slot, incarnation, session);
+            }
+            Event::Resume { slot, incarnation } => self.resume(slot, incarnation),
+            Event::Recorded { slot, incarnation, leases } => {
+                self.leases_recorded(slot, incarnation, leases);
+            }
+            Event::Heal { from, to } => self.heal_link(from, to),
+            Event::Stop { slot, incarnation } => self.continue_stop(slot, incarnation),
+            Event::Start { slot } => self.start(slot),
+            Event::GoOn { slot, saved } => self.start_from(slot, Some(&saved)),
+        }
+    }
+
+    /// Ends a pause, and handles what has arrived during it.
+    fn resume(&mut self, slot: u8, incarnation: u64) {
+        let Some(process) = self.process(slot, incarnation) else { return };
+        process.paused_until = 0;
+        for event in std::mem::take(&mut process.backlog) {
+            self.handle(event);
+        }
+    }
+
+    /// The process that has to be running to handle an event. The kernel buffers input from peers
+    /// while it is paused.
+    fn target(&self, event: &Event) -> Option<(u8, u64)> {
+        let to = match event {
+            Event::Frames { to, .. } => *to,
+            Event::Snapshot { message, .. } => message.to.slot(),
+            _ => return event.target_process(),
+        };
+        self.slots[usize::from(to)].as_ref().map(|process| (to, process.incarnation))
+    }
+
+    fn is_paused(&self, slot: u8) -> bool {
+        let process = self.slots[usize::from(slot)].as_ref();
+        process.is_some_and(|process| process.paused_until > self.world.now)
+    }
+
+    fn run_timers(&mut self, slot: u8, incarnation: u64) {
+        self.with(slot, incarnation, |process, now| process.engine.handle_timeouts(now));
+        let now = self.world.now;
+        if let Some(process) = self.process(slot, incarnation) {
+            let local = (now - process.started_at) * 10 * process.rate;
+            let next = process.engine.next_deadline().map_or(local, |next| next.as_nanos());
+            let wait = next.saturating_sub(local) / (10 * process.rate) + 1;
+            let wait = wait.min(10_000);
+            self.world.after(wait, Event::Timer { slot, incarnation });
+        }
+    }
+
+    /// Connects a slot with all others, as far as the network allows it.
+    fn connect_all(&mut self, slot: u8) {
+        for other in 0..self.slots.len() as u8 {
+            if other != slot {
+                self.connect(slot, other);
+                self.connect(other, slot);
+            }
+        }
+    }
+
+    fn connect(&mut self, from: u8, to: u8) {
+        // A paused process cannot complete a handshake, so try again later.
+        if self.is_paused(from) || self.is_paused(to) {
+            return self.world.after(100_000, Event::Dial { from, to });
+        }
+        let is_up = self.world.is_up(from, to) && self.world.is_up(to, from);
+        let dialer = self.slots[usize::from(from)].as_ref().map(|process| process.incarnation);
+        let acceptor = self.slots[usize::from(to)].as_ref().map(|process| PeerProcess {
+            incarnation: process.incarnation,
+            version: process.engine.locks.versions.own,
+        });
+        if let (true, Some(dialer), Some(acceptor)) = (is_up, dialer, acceptor) {
+            self.with(from, dialer, |process, _| process.engine.set_link(to, Some(acceptor)));
+            self.with(to, acceptor.incarnation, |process, _| {
+                process.engine.peer_connected(from, dialer)
+            });
+        }
+    }
+
+    fn frames(&mut self, epoch: u64, from: u8, incarnation: u64, to: u8, bytes: &[u8]) {
+        if !self.world.arrives(from, to, epoch) {
+            return;
+        }
+        let Some(target) = self.slots[usize::from(to)].as_ref().map(|p| p.incarnation) else {
+            return;
+        };
+        let mut rest = bytes;
+        while let Some((head, after)) = rest.split_first_chunk::<FRAME_HEAD_SIZE_BYTES>() {
+            let (kind, size) = decode_head(*head).expect("a node sends whole frames");
+            let (payload, after) = after.split_at(size);
+            rest = after;
+            let payload = bytes::Bytes::copy_from_slice(payload);
+            let message = decode(kind, payload).expect("a node sends valid messages");
+            self.promises.check_message(&message, target);
+            if matches!(message, PeerMessage::Admitted { .. }) && self.process(to, target).is_some()
+            {
+                self.deliver_admission(from, incarnation, to, message);
+            } else {
+                self.deliver(from, incarnation, (to, target), message);
+            }
+        }
+    }
+
+    /// Passes a message to the process with this slot and incarnation.
+    pub(super) fn deliver(
+        &mut self,
+        from: u8,
+        incarnation: u64,
+        (to, target): (u8, u64),
+        message: PeerMessage,
+    ) {
+        self.with(to, target, |process, now| {
+            let taken = process.engine.peer_message(from, incarnation, message, now);
+            taken.expect("not a protocol violation");
+        });
+    }
+
+    fn snapshot(&mut self, epoch: u64, from: u8, incarnation: u64, group: u64, message: Message) {
+        let to = message.to;
+        let target = self.slots[usize::from(to.slot())].as_ref().map(|p| p.incarnation);
+        let arrives = self.world.arrives(from, to.slot(), epoch);
+        let outcome = match target {
+            Some(target) if arrives => {
+                let message = PeerMessage::Raft { group, message };
+                self.deliver(from, incarnation, (to.slot(), target), message);
+                SnapshotOutcome::Sent
+            }
+            _ => SnapshotOutcome::Failed,
+        };
+        let slot = from;
+        self.world.after(1_000, Event::SnapshotEnd { slot, incarnation, to, outcome });
+    }
+
+    /// Delivers a process's output to peers and clients, and checks its state.
+    fn deliver_output(&mut self, slot: u8) {
+        let slot_count = self.slots.len() as u8;
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let incarnation = process.incarnation;
+        self.record_life(slot);
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        for to in 0..slot_count {
+            if process.engine.frames_size_bytes(to) > 0 {
+                let (from, bytes) = (slot, process.engine.take_frames(to, Vec::new()));
+                self.world.send(slot, to, |epoch| Event::Frames {
+                    epoch,
+                    from,
+                    incarnation,
+                    to,
+                    bytes,
+                });
+            }
+        }
+        if process.engine.has_proposals() {
+            let delay = self.world.random.below(PROPOSE_MICROSECONDS_MAX);
+            self.world.after(delay, Event::Propose { slot, incarnation });
+        }
+        self.promises.note_admissions(&process.engine.locks);
+        let exit = process.engine.exit();
+        if process.engine.has_snapshots() {
+            let snapshots = process.engine.take_snapshots();
+            self.send_snapshots(slot, incarnation, snapshots);
+        }
+        self.wake_sessions(slot);
+        self.note_effects(slot);
+        self.check_history(slot);
+        self.measure_memory(slot);
+        self.watch_stage(slot);
+        if let Some(exit) = exit {
+            self.check_exit(slot, exit);
+            // The process exits and is restarted.
+            self.crash(slot);
+        }
+    }
+
+    fn send_snapshots(&mut self, slot: u8, incarnation: u64, snapshots: Vec<(u64, Message)>) {
+        assert!(!self.is_corrupted(slot), "too many faults: a snapshot copies the wrong value");
+        for (group, message) in snapshots {
+            let to = message.to;
+            let up = self.world.is_up(slot, to.slot());
+            let message = Box::new(message);
+            if up {
+                self.world.send(slot, to.slot(), |epoch| Event::Snapshot {
+                    epoch,
+                    from: slot,
+                    incarnation,
+                    group,
+                    message,
+                });
+            } else {
+                let outcome = SnapshotOutcome::Failed;
+                self.world.after(500_000, Event::SnapshotEnd { slot, incarnation, to, outcome });
+            }
+        }
+    }
+
+    fn wake_sessions(&mut self, slot: u8) {
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let incarnation = process.incarnation;
+        for index in process.engine.drain_woken() {
+            let clients = process.sessions.iter().map(|(client, session)| (*client, *session));
+            let severed = process.severed.keys().map(|session| (NO_CLIENT, *session));
+            let woken = clients.chain(severed).find(|(_, session)| session.index() == index);
+            let Some((client, session)) = woken else { continue };
+            let delay = 1 + self.world.random.below(50);
+            let bytes = Vec::new();
+            self.world.after(delay, Event::Request { slot, incarnation, client, session, bytes });
+        }
+    }
+
+    fn note_effects(&mut self, slot: u8) {
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let locks = &mut process.engine.locks;
+        let life = life_base(&mut self.groups, locks.group);
+        if let Some(log) = locks.log.as_ref().filter(|log| log.role() == Role::Leader) {
+            self.records.leads(life + log.term(), process.incarnation);
+        }
+        assert!(locks.replica.version <= locks.versions.own, "slot {slot} is too old for its log");
+        if locks.replica.effects.is_empty() {
+            return;
+        }
+        for effect in locks.replica.effects.drain(..) {
+            match effect {
+                Effect::Granted { term, index, owner } => {
+                    self.records.granted(life + term, life + index, owner);
+                }
+                Effect::Withdrawn { index, target } => self.records.withdrawn(life + index, target),
+            }
+        }
+    }
+
+    fn check_history(&mut self, slot: u8) {
+        let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
+        let locks = &process.engine.locks;
+        let Some(log) = &locks.log else { return };
+        let (index, history) = (log.applied(), locks.replica.table.history());
+        let is_new = std::mem::replace(&mut process.compared, (index, history)) != (index, history);
+        if is_new
+            && let Some(leadership) = &locks.leadership
+            && leadership.in_flight.is_empty()
+            && locks.pending.is_empty()
+        {
+            let open: u32 = leadership.unanswered.values().map(|counts| counts.acquires).sum();
+            assert!(locks.replica.table.waiter_count() <= open as usize, "a waiter has no client");
+        }
+        if is_new && index > 0 && !self.corrupted.contains(&(locks.group, log.id())) {
+            let life = life_base(&mut self.groups, locks.group);
+            let first = *self.histories.entry(life + index).or_insert(history);
+            assert_eq!(first, history, "{} differs at index {index}", log.id());
+        }
+    }
+
+    /// Records the grants that a client has received and those that have ended.
+    pub(super) fn record(&mut self, client: usize) {
+        let client = &mut self.clients[client];
+        for held in client.reported.drain(..) {
+            self.records.reported(&held);
+        }
+        for held in client.ended.drain(..) {
+            self.records.ended(held);
+        }
+    }
+
+    /// Checks the invariants of all grants.
+    pub(super) fn check_records(&self) {
+        self.records.check(self.clients.iter().filter_map(Client::holding));
+    }
+
+    fn check_holders(&self) {
+        let now = self.world.now;
+        let holding: Vec<_> = self
+            .clients
+            .iter()
+            .filter_map(Client::holding)
+            .filter(|held| held.until > now)
+            .collect();
+        for (at, held) in holding.iter().enumerate() {
+            for other in &holding[..at] {
+                assert_eq!(held.keys & other.keys, 0, "two holders now: {held:?} and {other:?}");
+            }
+        }
+    }
+
+    pub(super) fn logs(&self) -> impl Iterator<Item = &RaftLog<Replica>> {
+        self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref())
+    }
+
+    pub(super) fn leader(&self) -> Option<u8> {
+        self.logs()
+            .filter(|log| log.role() == Role::Leader)
+            .max_by_key(|log| log.term())
+            .map(|log| log.id().slot())
+    }
+
+    /// The latest term that any node knows.
+    pub(super) fn term(&self) -> u64 {
+        self.logs().map(RaftLog::term).max().unwrap_or(0)
+    }
+
+    pub(super) fn granted_count(&self) -> u64 {
+        self.clients.iter().map(|client| client.granted_count).sum()
+    }
+
+    /// Restores both directions of a link and opens new connections.
+    pub(super) fn heal_link(&mut self, from: u8, to: u8) {
+        self.world.set_link(from, to, LinkState::Up);
+        self.break_link(from, to);
+        self.connect(from, to);
+        self.connect(to, from);
+    }
+
+    /// Closes the connections between two nodes. Both notice it.
+    pub(super) fn break_link(&mut self, one: u8, two: u8) {
+        for (slot, peer) in [(one, two), (two, one)] {
+            let own = self.slots[usize::from(slot)].as_ref().map(|process| process.incarnation);
+            let theirs = self.slots[usize::from(peer)].as_ref().map(|process| process.incarnation);
+            let state =
+                if self.world.is_up(slot, peer) { LinkState::Up } else { LinkState::Silent };
+            self.world.set_link(slot, peer, state);
+            if let (Some(incarnation), Some(peer_incarnation)) = (own, theirs) {
+                self.with(slot, incarnation, |process, now| {
+                    process.engine.set_link(peer, None);
+                    process.engine.peer_closed(peer, peer_incarnation, now);
+                });
+            }
+        }
+    }
+}
+
+/// What is added to the terms and indices of a life, so that they grow from life to life.
+fn life_base(groups: &mut Vec<u64>, group: u64) -> u64 {
+    let known = groups.iter().position(|known| *known == group);
+    let life = known.unwrap_or_else(|| {
+        groups.push(group);
+        groups.len() - 1
+    });
+    (life as u64) << 40
+}

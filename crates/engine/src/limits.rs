@@ -1,0 +1,106 @@
+//! Limits of the engine, with their units. Operators can change those named `DEFAULT`.
+
+use std::time::Duration;
+
+/// Default of `TICKETING_MAX_WAITERS_PER_KEY`: most requests waiting for one key.
+pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
+/// Default of `TICKETING_MAX_IN_FLIGHT`: most unanswered requests of one connection. Slightly above
+/// the limit on pending requests in the official clients.
+pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
+/// Most unanswered requests of all connections together. Each takes a few hundred bytes, so the
+/// limits per connection and per key do not bound memory by themselves.
+pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
+
+/// Time limit from the first byte of a frame to its last. A network that fails for a few seconds
+/// must not cost a client its places in line. Protocol, "What ends a connection".
+pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
+/// How long a client may leave replies unread. Protocol, "What ends a connection".
+pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The server stops reading from a connection with this many unwritten reply bytes, and with any
+/// while memory is short.
+pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
+/// Most empty buffers kept for reuse by sessions.
+pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
+/// Larger buffers are freed instead of kept.
+pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
+/// Most expired deadlines handled while the engine's lock is held once.
+pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
+/// Most waiters of an ended connection that leave their queues while the engine's lock is held
+/// once. With the largest sets of keys that takes 2 ms.
+pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
+
+/// Pause after connections were ended to free memory, until they have freed it.
+pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
+
+/// Tokens for each millisecond of the clock. No server grants that many locks in a millisecond, so
+/// tokens that start at the clock stay behind it.
+pub const TOKENS_PER_MILLISECOND: u64 = 1 << 20;
+/// Number of tokens reserved per write to the state directory. At full load that is one write a
+/// minute. After a crash, the next start waits until the clock has passed the block, 64 ms.
+pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
+/// Tokens at the end of a block that are reserved for requests already waiting. No more can wait.
+pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
+/// How long a lease counts as used after it may have been granted for the last time. The longest
+/// one is recorded in the state directory, so this bounds the number of writes.
+pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
+/// Pause between two checks whether a shorter lease can be recorded.
+pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
+/// How long requests wait until a majority of the nodes has recorded a longer lease: the time for a
+/// disk, and for the way there and back. Then they are refused.
+pub const LEASE_CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(2);
+/// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
+pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
+/// Pending operations are split into log entries of about this size.
+pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
+/// The node stops reading from clients while this many bytes of operations are pending.
+pub const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
+/// Number of log entries between two checksums that the nodes compare.
+pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
+/// Most requests that a node remembers because they may hold a lock without a client. More than it
+/// can have in flight when it loses leadership.
+pub const ORPHAN_COUNT_MAX: usize = 65_536;
+/// After this time without a leader, a node checks whether a majority is missing. Elections take
+/// less.
+pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
+/// Memory that a further key takes at most, with the longest name and a share of what grows.
+pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
+/// A cluster admits so many keys whatever memory its nodes report. Connections and the log take
+/// memory too, so a node may report none although it has no locks.
+pub const KEY_COUNT_ALWAYS: usize = 256;
+/// Memory that a lock takes in a snapshot while that is being made.
+pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
+/// Interval at which a member reports to the others.
+pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
+/// Requests encoded into a snapshot per tick, so that serving continues. A million take 0.6 s.
+pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
+/// Interval at which a process that is not a member sends its status to all slots.
+pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
+/// A received status is valid for this long.
+pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
+/// Time limit for one round of bootstrapping a cluster.
+pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
+/// Most tokens that are granted in one life of an identity. The next one continues above them, even
+/// if the clocks were set back. A million locks per second take four years to use them up.
+pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
+/// A member without a leader ends if a majority of the slots has had new processes for this long.
+pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
+/// Interval at which a process asks the leader for admission.
+pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
+/// Earlier processes that a node names when it goes on after an orderly stop. It only counts those
+/// before them.
+pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
+/// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
+/// that is not committed.
+pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;
+/// The addresses of clients are left out of it if they take more: those of 600,000 sessions.
+pub const SAVED_CLIENTS_SIZE_BYTES_MAX: usize = 16 << 20;
+/// Time limit for a planned stop to find a successor.
+pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// Requests that are looked at for each new session, to find the former clients that still hold
+/// locks. Of the others, at most two are remembered for so many requests.
+pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
+
+/// A follower is not ready if it is further behind than this many log entries.
+pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;

@@ -1,0 +1,433 @@
+//! Converts peer messages to frames and back. Decoding any bytes gives a message or a fault.
+
+use super::fault::PeerFault;
+use super::limits::{
+    ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
+    SMALL_FRAME_SIZE_BYTES_MAX,
+};
+use super::message::{
+    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, Lineage, MemberReport,
+    Orphan, PeerMessage, PeerStatus,
+};
+use super::scan;
+use super::wire::{self, kind};
+use crate::limits::EARLIER_PROCESS_COUNT_MAX;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Owner, SessionId};
+use ticketing_raft_log::limits::SLOT_COUNT_MAX;
+use ticketing_raft_log::{
+    Body, Entry, Membership, MembershipChange, Message, NodeId, Payload, SnapshotMeta, VoteKind,
+};
+
+/// Decodes a frame's header into type and payload size, and checks both.
+pub fn decode_head(head: [u8; FRAME_HEAD_SIZE_BYTES]) -> Result<(u8, usize), PeerFault> {
+    let [a, b, c, d, frame_kind] = head;
+    let size = u32::from_be_bytes([a, b, c, d]) as usize;
+    if size > size_max(frame_kind)? {
+        return Err(PeerFault::Size);
+    }
+    Ok((frame_kind, size))
+}
+
+/// The largest payload of a frame type.
+fn size_max(frame_kind: u8) -> Result<usize, PeerFault> {
+    match frame_kind {
+        kind::RAFT | kind::SNAPSHOT_CHUNK => Ok(FRAME_SIZE_BYTES_MAX),
+        kind::ADMITTED..=kind::SNAPSHOT_HEAD => Ok(SMALL_FRAME_SIZE_BYTES_MAX),
+        _ => Err(PeerFault::Type),
+    }
+}
+
+pub fn encode_frame(frame_kind: u8, payload: &impl prost::Message, out: &mut Vec<u8>) {
+    let size = payload.encoded_len();
+    let is_taken = size_max(frame_kind).is_ok_and(|size_max| size <= size_max);
+    assert!(is_taken, "a node sends no frame above the limit");
+    out.reserve(FRAME_HEAD_SIZE_BYTES + size);
+    out.extend_from_slice(&(size as u32).to_be_bytes());
+    out.push(frame_kind);
+    payload.encode_raw(out);
+}
+
+/// Appends the frame of a message. A Raft snapshot has none, because it is sent on its own
+/// connection; see [`snapshot_head`].
+pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
+    match message {
+        PeerMessage::Admitted { group, node, token_floor } => {
+            let admitted = wire::Admitted { group, node: node.get(), token_floor };
+            encode_frame(kind::ADMITTED, &admitted, out);
+        }
+        PeerMessage::Commit { round, incarnations, beginning } => {
+            encode_frame(kind::COMMIT, &round_to_wire(round, incarnations, beginning), out);
+        }
+        PeerMessage::GoesOn { group, node, earlier } => {
+            let (node, Lineage { named: earlier, omitted_count }) = (node.get(), earlier);
+            let status = wire::Status { group, node, earlier, omitted_count, ..Default::default() };
+            encode_frame(kind::STATUS, &status, out);
+        }
+        PeerMessage::Join => encode_frame(kind::JOIN, &wire::Empty {}, out),
+        PeerMessage::Prepare { round, incarnations, beginning } => {
+            encode_frame(kind::PREPARE, &round_to_wire(round, incarnations, beginning), out);
+        }
+        PeerMessage::Promise { round } => {
+            encode_frame(kind::PROMISE, &wire::Promise { round }, out);
+        }
+        PeerMessage::Raft { group, message } => {
+            if let Some(raft) = raft_to_wire(group, message) {
+                encode_frame(kind::RAFT, &raft, out);
+            }
+        }
+        PeerMessage::Removed { node } => {
+            encode_frame(kind::REMOVED, &wire::Removed { node: node.get() }, out);
+        }
+        PeerMessage::Report(report) => encode_frame(kind::STATUS, &report_to_wire(&report), out),
+        PeerMessage::Status(status) => encode_frame(kind::STATUS, &status_to_wire(status), out),
+    }
+}
+
+/// Decodes the payload of a frame.
+pub fn decode(frame_kind: u8, payload: bytes::Bytes) -> Result<PeerMessage, PeerFault> {
+    Ok(match frame_kind {
+        kind::ADMITTED => {
+            let wire::Admitted { group, node, token_floor } = read(payload)?;
+            PeerMessage::Admitted { group, node: node_id(node)?, token_floor }
+        }
+        kind::COMMIT => {
+            let (round, incarnations, beginning) = bootstrap_round(payload)?;
+            PeerMessage::Commit { round, incarnations, beginning }
+        }
+        kind::JOIN => {
+            let wire::Empty {} = read(payload)?;
+            PeerMessage::Join
+        }
+        kind::PREPARE => {
+            let (round, incarnations, beginning) = bootstrap_round(payload)?;
+            PeerMessage::Prepare { round, incarnations, beginning }
+        }
+        kind::PROMISE => PeerMessage::Promise { round: read::<wire::Promise>(payload)?.round },
+        kind::RAFT => {
+            if scan::entry_count(&payload)? > ENTRIES_PER_MESSAGE_MAX {
+                return Err(PeerFault::Payload);
+            }
+            let raft: wire::Raft = read(payload)?;
+            PeerMessage::Raft { group: raft.group, message: raft_from_wire(raft)? }
+        }
+        kind::REMOVED => {
+            PeerMessage::Removed { node: node_id(read::<wire::Removed>(payload)?.node)? }
+        }
+        kind::STATUS => status_from_wire(read(payload)?)?,
+        _ => return Err(PeerFault::Type),
+    })
+}
+
+pub(crate) fn read<M: prost::Message + Default>(payload: bytes::Bytes) -> Result<M, PeerFault> {
+    M::decode(payload).map_err(|_| PeerFault::Payload)
+}
+
+pub(crate) fn node_id(number: u64) -> Result<NodeId, PeerFault> {
+    NodeId::from_u64(number).ok_or(PeerFault::Payload)
+}
+
+/// Converts a list with at most one node for each slot.
+pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
+    if list.len() > SLOT_COUNT_MAX {
+        return Err(PeerFault::Payload);
+    }
+    list.iter().map(|number| node_id(*number)).collect()
+}
+
+fn status_to_wire(status: PeerStatus) -> wire::Status {
+    match status {
+        PeerStatus::Fresh(FreshStatus { may_bootstrap, may_begin_again, record }) => {
+            let LifeRecord { token_floor, leases } = record.unwrap_or_default();
+            wire::Status {
+                may_bootstrap,
+                may_begin_again,
+                token_floor,
+                joined: leases.joined,
+                lease_seconds_max: leases.seconds_max.into(),
+                ..wire::Status::default()
+            }
+        }
+        PeerStatus::Member { group, node, leader_slot } => wire::Status {
+            group,
+            node: node.get(),
+            leader_slot: leader_slot.map(u32::from),
+            ..wire::Status::default()
+        },
+    }
+}
+
+fn report_to_wire(report: &MemberReport) -> wire::Status {
+    let MemberReport { group, node, leader_slot, checksum, .. } = *report;
+    let MemberReport { question, answer, room_bytes, load, .. } = *report;
+    let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
+    let orphans = report.orphans.iter().map(orphan_to_wire).collect();
+    let report = wire::Report {
+        index,
+        history,
+        orphans,
+        question,
+        answer,
+        room_bytes,
+        load,
+        is_disk_failing: report.is_disk_failing,
+        lease_demand: report.lease_demand.map(limit_to_wire),
+        lease_confirmation: report.lease_confirmation.map(limit_to_wire),
+    };
+    let report = Some(report);
+    wire::Status { report, ..status_to_wire(PeerStatus::Member { group, node, leader_slot }) }
+}
+
+fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
+    let wire::Status { group, node, leader_slot, earlier, report, .. } = status;
+    if node == 0 {
+        let seconds_max = lease_seconds(status.lease_seconds_max)?;
+        let leases = LeaseRecord { joined: status.joined, seconds_max };
+        let record = LifeRecord { token_floor: status.token_floor, leases };
+        let fresh = FreshStatus {
+            may_bootstrap: status.may_bootstrap,
+            may_begin_again: status.may_begin_again,
+            record: Some(record).filter(|record| record.token_floor > 0),
+        };
+        return Ok(PeerMessage::Status(PeerStatus::Fresh(fresh)));
+    }
+    let node = node_id(node)?;
+    if !earlier.is_empty() {
+        let is_taken = earlier.len() <= EARLIER_PROCESS_COUNT_MAX;
+        let earlier = Lineage { named: earlier, omitted_count: status.omitted_count };
+        let goes_on = PeerMessage::GoesOn { group, node, earlier };
+        return if is_taken { Ok(goes_on) } else { Err(PeerFault::Payload) };
+    }
+    let slot = |slot: u32| {
+        let slot = u8::try_from(slot).ok().filter(|slot| usize::from(*slot) < SLOT_COUNT_MAX);
+        slot.ok_or(PeerFault::Payload)
+    };
+    let leader_slot = leader_slot.map(slot).transpose()?;
+    let Some(report) = report else {
+        return Ok(PeerMessage::Status(PeerStatus::Member { group, node, leader_slot }));
+    };
+    let wire::Report { index, history, orphans, question, answer, room_bytes, load, .. } = report;
+    Ok(PeerMessage::Report(MemberReport {
+        group,
+        node,
+        leader_slot,
+        checksum: (index > 0).then_some(Checksum { index, history }),
+        orphans: orphans.iter().map(orphan_from_wire).collect::<Result<_, _>>()?,
+        question,
+        answer,
+        room_bytes,
+        load,
+        is_disk_failing: report.is_disk_failing,
+        lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
+        lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
+    }))
+}
+
+fn limit_to_wire(LeaseLimit { term, number, seconds, joined }: LeaseLimit) -> wire::LeaseLimit {
+    wire::LeaseLimit { term, number, seconds: seconds.into(), joined }
+}
+
+fn limit_from_wire(limit: wire::LeaseLimit) -> Result<LeaseLimit, PeerFault> {
+    let wire::LeaseLimit { term, number, seconds, joined } = limit;
+    Ok(LeaseLimit { term, number, seconds: lease_seconds(seconds)?, joined })
+}
+
+fn orphan_to_wire(orphan: &Orphan) -> wire::Orphan {
+    let Orphan { owner: Owner { session, request_id }, token } = *orphan;
+    wire::Orphan { session: session.get(), request_id, token }
+}
+
+fn orphan_from_wire(orphan: &wire::Orphan) -> Result<Orphan, PeerFault> {
+    let wire::Orphan { session, request_id, token } = *orphan;
+    if request_id == 0 {
+        return Err(PeerFault::Payload);
+    }
+    let owner = Owner { session: SessionId::from_u64(session), request_id };
+    Ok(Orphan { owner, token })
+}
+
+fn round_to_wire(
+    round: u64,
+    incarnations: Vec<u64>,
+    Beginning { token_floor, old_lease_seconds }: Beginning,
+) -> wire::BootstrapRound {
+    let old_lease_seconds = old_lease_seconds.into();
+    wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds }
+}
+
+fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
+    let lease = u8::try_from(number).ok().filter(|lease| *lease <= LEASE_SECONDS_MAX);
+    lease.ok_or(PeerFault::Payload)
+}
+
+fn bootstrap_round(payload: bytes::Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
+    let wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds } =
+        read(payload)?;
+    let old_lease_seconds = lease_seconds(old_lease_seconds)?;
+    if incarnations.len() > SLOT_COUNT_MAX {
+        return Err(PeerFault::Payload);
+    }
+    Ok((round, incarnations, Beginning { token_floor, old_lease_seconds }))
+}
+
+fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {
+    let body = match message.body {
+        Body::Append { previous_index, previous_term, commit, entries } => {
+            let entries = entries.into_iter().map(entry_to_wire).collect();
+            wire::Body::Append(wire::Append { previous_index, previous_term, commit, entries })
+        }
+        Body::Appended { index, commit } => wire::Body::Appended(wire::Appended { index, commit }),
+        Body::AppendRefused { index, hint_index, hint_term, commit } => {
+            let refused = wire::AppendRefused { index, hint_index, hint_term, commit };
+            wire::Body::AppendRefused(refused)
+        }
+        Body::Heartbeat { commit, unneeded } => {
+            wire::Body::Heartbeat(wire::Heartbeat { commit, unneeded })
+        }
+        Body::HeartbeatReply { commit } => wire::Body::HeartbeatReply(wire::CommitOnly { commit }),
+        Body::Snapshot { .. } => return None,
+        Body::TimeoutNow => wire::Body::TimeoutNow(wire::Empty {}),
+        Body::Vote { kind, last_index, last_term, commit, commit_term } => {
+            let kind = vote_kind_to_wire(kind);
+            wire::Body::Vote(wire::Vote { kind, last_index, last_term, commit, commit_term })
+        }
+        Body::VoteReply { kind, granted, commit, commit_term } => {
+            let kind = vote_kind_to_wire(kind);
+            wire::Body::VoteReply(wire::VoteReply { kind, granted, commit, commit_term })
+        }
+    };
+    let (from, to) = (message.from.get(), message.to.get());
+    Some(wire::Raft { group, from, to, term: message.term, body: Some(body) })
+}
+
+fn raft_from_wire(raft: wire::Raft) -> Result<Message, PeerFault> {
+    let body = match raft.body.ok_or(PeerFault::Payload)? {
+        wire::Body::Append(append) => {
+            let entries = append.entries.into_iter().map(entry_from_wire);
+            Body::Append {
+                previous_index: append.previous_index,
+                previous_term: append.previous_term,
+                commit: append.commit,
+                entries: entries.collect::<Result<_, _>>()?,
+            }
+        }
+        wire::Body::Appended(wire::Appended { index, commit }) => Body::Appended { index, commit },
+        wire::Body::AppendRefused(refused) => {
+            let wire::AppendRefused { index, hint_index, hint_term, commit } = refused;
+            Body::AppendRefused { index, hint_index, hint_term, commit }
+        }
+        wire::Body::Heartbeat(wire::Heartbeat { commit, unneeded }) => {
+            Body::Heartbeat { commit, unneeded }
+        }
+        wire::Body::HeartbeatReply(wire::CommitOnly { commit }) => Body::HeartbeatReply { commit },
+        wire::Body::TimeoutNow(wire::Empty {}) => Body::TimeoutNow,
+        wire::Body::Vote(vote) => {
+            let wire::Vote { kind, last_index, last_term, commit, commit_term } = vote;
+            let kind = vote_kind_from_wire(kind)?;
+            Body::Vote { kind, last_index, last_term, commit, commit_term }
+        }
+        wire::Body::VoteReply(reply) => {
+            let wire::VoteReply { kind, granted, commit, commit_term } = reply;
+            Body::VoteReply { kind: vote_kind_from_wire(kind)?, granted, commit, commit_term }
+        }
+    };
+    Ok(Message { from: node_id(raft.from)?, to: node_id(raft.to)?, term: raft.term, body })
+}
+
+const fn vote_kind_to_wire(kind: VoteKind) -> u32 {
+    match kind {
+        VoteKind::Pre => 1,
+        VoteKind::Real => 2,
+        VoteKind::Transfer => 3,
+    }
+}
+
+const fn vote_kind_from_wire(kind: u32) -> Result<VoteKind, PeerFault> {
+    match kind {
+        1 => Ok(VoteKind::Pre),
+        2 => Ok(VoteKind::Real),
+        3 => Ok(VoteKind::Transfer),
+        _ => Err(PeerFault::Payload),
+    }
+}
+
+pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
+    let Entry { index, term, payload } = entry;
+    match payload {
+        Payload::Data(data) => wire::Entry { index, term, data, change: None },
+        Payload::Membership(change) => {
+            let change = Some(change_to_wire(change));
+            wire::Entry { index, term, data: bytes::Bytes::new(), change }
+        }
+    }
+}
+
+pub(crate) fn entry_from_wire(entry: wire::Entry) -> Result<Entry, PeerFault> {
+    let payload = match entry.change {
+        None => Payload::Data(entry.data),
+        Some(change) if entry.data.is_empty() => Payload::Membership(change_from_wire(&change)?),
+        Some(_) => return Err(PeerFault::Payload),
+    };
+    Ok(Entry { index: entry.index, term: entry.term, payload })
+}
+
+fn change_to_wire(change: MembershipChange) -> wire::Change {
+    let (kind, old, new) = match change {
+        MembershipChange::AddLearner(new) => (1, 0, new.get()),
+        MembershipChange::LeaveJoint => (2, 0, 0),
+        MembershipChange::RemoveLearner(old) => (3, old.get(), 0),
+        MembershipChange::Replace { old, new } => (4, old.get(), new.get()),
+    };
+    wire::Change { kind, old, new }
+}
+
+fn change_from_wire(change: &wire::Change) -> Result<MembershipChange, PeerFault> {
+    let wire::Change { kind, old, new } = *change;
+    Ok(match (kind, old, new) {
+        (1, 0, new) => MembershipChange::AddLearner(node_id(new)?),
+        (2, 0, 0) => MembershipChange::LeaveJoint,
+        (3, old, 0) => MembershipChange::RemoveLearner(node_id(old)?),
+        (4, old, new) => MembershipChange::Replace { old: node_id(old)?, new: node_id(new)? },
+        _ => return Err(PeerFault::Payload),
+    })
+}
+
+/// The first frame of a snapshot connection.
+pub fn snapshot_head(
+    group: u64,
+    message: &Message,
+    meta: &SnapshotMeta,
+    size: u64,
+) -> wire::SnapshotHead {
+    let numbers = |list: &[NodeId]| list.iter().map(|id| id.get()).collect();
+    wire::SnapshotHead {
+        group,
+        from: message.from.get(),
+        to: message.to.get(),
+        term: message.term,
+        index: meta.index,
+        index_term: meta.term,
+        voters: numbers(&meta.membership.voters),
+        outgoing: numbers(&meta.membership.outgoing),
+        learners: numbers(&meta.membership.learners),
+        generations: meta.membership.generations.to_vec(),
+        size,
+    }
+}
+
+/// The Raft message that a snapshot connection starts with. The state is still empty.
+pub(crate) fn snapshot_message(head: &wire::SnapshotHead) -> Result<Message, PeerFault> {
+    let membership = Membership {
+        voters: node_ids(&head.voters)?,
+        outgoing: node_ids(&head.outgoing)?,
+        learners: node_ids(&head.learners)?,
+        generations: head.generations.clone().try_into().map_err(|_| PeerFault::Payload)?,
+    };
+    let meta = SnapshotMeta { index: head.index, term: head.index_term, membership };
+    Ok(Message {
+        from: node_id(head.from)?,
+        to: node_id(head.to)?,
+        term: head.term,
+        body: Body::Snapshot { meta, data: bytes::Bytes::new() },
+    })
+}

@@ -1,0 +1,89 @@
+//! Counts the acquires that were answered `Busy`.
+
+use std::fmt;
+use ticketing_lock_core::{RefusedReason, SessionId};
+
+/// A limit at which acquires are answered `Busy`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BusyLimit {
+    /// Keys held or waited for.
+    Keys,
+    /// The memory that locks may take.
+    Memory,
+    /// Unanswered requests of one connection, or of all together.
+    Requests,
+    /// Requests that wait for one key.
+    Waiters,
+}
+
+/// The counts, by limit.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BusyCounts([BusyCount; BusyLimit::ALL.len()]);
+
+/// How often a limit was reached, and by which session last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BusyCount {
+    /// Acquires that were answered `Busy`.
+    pub count: u64,
+    /// The session of the last one.
+    pub last: Option<SessionId>,
+}
+
+impl BusyLimit {
+    /// All limits.
+    pub const ALL: [Self; 4] = [Self::Keys, Self::Memory, Self::Requests, Self::Waiters];
+
+    /// The limit behind a refusal of the lock table, if it was one.
+    #[doc(hidden)]
+    pub const fn of(reason: RefusedReason) -> Option<Self> {
+        match reason {
+            RefusedReason::Capacity => Some(Self::Keys),
+            RefusedReason::Malformed => None,
+            RefusedReason::Memory => Some(Self::Memory),
+            RefusedReason::Waiters => Some(Self::Waiters),
+        }
+    }
+}
+
+/// Names the limit and the remedy.
+impl fmt::Display for BusyLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Keys => {
+                "TICKETING_MAX_KEYS keys are held or waited for; raise it, or look for clients \
+                 that do not release"
+            }
+            Self::Memory => {
+                "the memory for locks is used up; raise the memory limit that the server has \
+                 logged last, or look for clients that do not release"
+            }
+            Self::Requests => {
+                "a connection has TICKETING_MAX_IN_FLIGHT unanswered requests; raise it, or let \
+                 the client open more connections"
+            }
+            Self::Waiters => {
+                "TICKETING_MAX_WAITERS_PER_KEY requests wait for one key; raise it, or spread the \
+                 work over more keys"
+            }
+        })
+    }
+}
+
+impl BusyCounts {
+    pub(crate) fn note(&mut self, limit: BusyLimit, session: SessionId) {
+        let BusyCount { count, last } = &mut self.0[limit as usize];
+        *count += 1;
+        *last = Some(session);
+    }
+
+    /// The count for all limits together.
+    #[doc(hidden)]
+    pub fn total(&self) -> u64 {
+        self.0.iter().map(|of_limit| of_limit.count).sum()
+    }
+
+    /// The count for a limit.
+    pub fn get(&self, limit: BusyLimit) -> BusyCount {
+        self.0[limit as usize]
+    }
+}

@@ -1,0 +1,231 @@
+//! The addresses of clients, until the last grant of each has ended.
+//!
+//! The lock table does not count the grants of a session, because every request would pay for that.
+//! Instead, each new session pays for a few steps of a search through the table. A client that has
+//! left is forgotten when a whole search has not found it.
+
+use crate::limits::CLIENT_SEARCH_STEP_COUNT;
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use ticketing_lock_core::{LockTable, SessionId};
+
+/// Returns the address of a session's client, if it is known.
+pub type AddressOf<'a> = &'a dyn Fn(SessionId) -> Option<SocketAddr>;
+
+/// A session and the address of its client, as in the log and on disk. An IPv4 address is mapped to
+/// an IPv6 address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Client {
+    session: [u8; 8],
+    ip: [u8; 16],
+    port: [u8; 2],
+}
+
+impl Client {
+    pub(crate) const SIZE_BYTES: usize = size_of::<Self>();
+
+    pub(crate) fn new(session: SessionId, address: SocketAddr) -> Self {
+        let ip = match address.ip() {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        let (session, port) = (session.get().to_be_bytes(), address.port().to_be_bytes());
+        Self { session, ip: ip.octets(), port }
+    }
+
+    /// Reads a client from the beginning of `bytes`. `None` if there are too few.
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (&session, rest) = bytes.split_first_chunk()?;
+        let (&ip, rest) = rest.split_first_chunk()?;
+        Some(Self { session, ip, port: *rest.first_chunk()? })
+    }
+
+    pub(crate) fn encode(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.session);
+        out.extend_from_slice(&self.ip);
+        out.extend_from_slice(&self.port);
+    }
+
+    const fn session(self) -> SessionId {
+        SessionId::from_u64(u64::from_be_bytes(self.session))
+    }
+
+    pub(crate) fn address(self) -> SocketAddr {
+        SocketAddr::new(Ipv6Addr::from(self.ip).to_canonical(), u16::from_be_bytes(self.port))
+    }
+}
+
+/// The clients of a lock table.
+#[derive(Clone, Debug, Default)]
+pub struct Clients {
+    /// The last session with each index. Only these can get further grants.
+    last: Vec<Option<Client>>,
+    /// Earlier sessions that the search has found, or that have ended since it began.
+    kept: BTreeMap<SessionId, Client>,
+    /// Earlier sessions that it has not found yet.
+    sought: BTreeMap<SessionId, Client>,
+    /// Where in the table the search goes on.
+    place: u32,
+}
+
+impl Clients {
+    /// Adds a new session, and goes on with the search.
+    pub(crate) fn add(&mut self, client: Client, table: &LockTable) {
+        self.insert(client);
+        if !self.sought.is_empty() {
+            let found = |session| self.kept.extend(self.sought.remove_entry(&session));
+            if let Some(place) = table.visit_sessions(self.place, CLIENT_SEARCH_STEP_COUNT, found) {
+                self.place = place;
+                return;
+            }
+        }
+        self.sought = std::mem::take(&mut self.kept);
+        self.restart_search();
+    }
+
+    /// Forgets the last session that had the index of this one, even if it still holds a lock.
+    pub(crate) fn forget_predecessor(&mut self, session: SessionId) {
+        self.last.get_mut(session.index() as usize).and_then(Option::take);
+    }
+
+    /// Must be called when the requests of the table have changed their places.
+    pub(crate) const fn restart_search(&mut self) {
+        self.place = 0;
+    }
+
+    pub(crate) fn get(&self, session: SessionId) -> Option<Client> {
+        let last = self.last.get(session.index() as usize).copied().flatten();
+        let earlier = || self.kept.get(&session).or_else(|| self.sought.get(&session)).copied();
+        last.filter(|last| last.session() == session).or_else(earlier)
+    }
+
+    /// Returns all clients one after another. The last ones with their indices come last.
+    #[doc(hidden)]
+    pub fn encode(&self) -> Vec<u8> {
+        let earlier = self.sought.values().chain(self.kept.values());
+        let mut bytes = Vec::new();
+        earlier.chain(self.last.iter().flatten()).for_each(|client| client.encode(&mut bytes));
+        bytes
+    }
+
+    /// Accepts any bytes.
+    #[doc(hidden)]
+    pub fn decode(bytes: &[u8]) -> Self {
+        let mut clients = Self::default();
+        let all = bytes.chunks(Client::SIZE_BYTES).filter_map(Client::decode);
+        all.for_each(|client| clients.insert(client));
+        clients
+    }
+
+    fn insert(&mut self, client: Client) {
+        let index = client.session().index() as usize;
+        if self.last.len() <= index {
+            self.last.resize(index + 1, None);
+        }
+        if let Some(before) = self.last[index].replace(client).filter(|before| *before != client) {
+            self.kept.insert(before.session(), before);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ticketing_lock_core::{Command, Instant, Owner, TableLimits};
+
+    const NOW: Instant = Instant::from_nanos(0);
+
+    /// Each client takes the index of the one before.
+    fn client(number: u32) -> Client {
+        Client::new(SessionId::new(0, number.into()), (number.to_be_bytes(), 80).into())
+    }
+
+    struct Rig {
+        table: LockTable,
+        clients: Clients,
+    }
+
+    impl Rig {
+        fn new() -> Self {
+            let limits = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: 1 };
+            Self { table: LockTable::new([1; 16], limits), clients: Clients::default() }
+        }
+
+        fn connect(&mut self, numbers: impl Iterator<Item = u32>) {
+            numbers.for_each(|number| self.clients.add(client(number), &self.table));
+        }
+
+        fn connect_and_hold(&mut self, numbers: impl Iterator<Item = u32>) {
+            for number in numbers {
+                self.connect([number].into_iter());
+                let owner = Owner { session: client(number).session(), request_id: 1 };
+                let keys: &[&[u8]] = &[&number.to_be_bytes()];
+                let acquire = Command::Acquire { owner, wait_seconds: 0, lease_seconds: 9, keys };
+                self.table.apply(acquire, NOW, &mut |_| {});
+            }
+        }
+
+        fn release(&mut self, numbers: impl Iterator<Item = u32>) {
+            for number in numbers {
+                let owner = Owner { session: client(number).session(), request_id: 1 };
+                self.table.apply(Command::Withdraw { owner, target: owner }, NOW, &mut |_| {});
+            }
+        }
+
+        fn knows(&self, number: u32) -> bool {
+            self.clients.get(client(number).session()) == Some(client(number))
+        }
+
+        fn count(&self) -> usize {
+            self.clients.encode().len() / Client::SIZE_BYTES
+        }
+    }
+
+    #[test]
+    fn a_client_is_known_until_its_last_grant_ends_however_many_others_come() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..20_000);
+        rig.connect(20_000..40_000);
+        assert!((0..20_000).all(|number| rig.knows(number)));
+        assert!(rig.count() < 21_000, "{}", rig.count());
+
+        rig.release(1..20_000);
+        rig.connect(40_000..41_000);
+        assert!(rig.knows(0) && rig.knows(40_999));
+        assert!(!(1..40_000).any(|number| rig.knows(number)));
+    }
+
+    #[test]
+    fn a_search_misses_no_holder_that_has_moved() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..10_000);
+        rig.release(0..9_999);
+        while rig.clients.place == 0 || rig.clients.kept.contains_key(&client(9_999).session()) {
+            rig.connect([10_000 + rig.clients.place].into_iter());
+        }
+        rig.table.shrink();
+        rig.clients.restart_search();
+        rig.connect(30_000..30_010);
+        assert!(rig.knows(9_999));
+    }
+
+    #[test]
+    fn a_copy_keeps_sessions_that_hold_nothing_yet() {
+        let mut rig = Rig::new();
+        rig.connect_and_hold(0..3);
+        let idle = Client::new(SessionId::new(7, 1), ([9; 16], 1).into());
+        rig.clients.add(idle, &rig.table);
+        rig.clients = Clients::decode(&rig.clients.encode());
+        rig.connect(3..100);
+        assert!((0..3).all(|number| rig.knows(number)));
+        assert_eq!(rig.clients.get(idle.session()), Some(idle));
+    }
+
+    #[test]
+    fn addresses_of_both_families_come_back() {
+        for address in ["192.0.2.1:5000", "[2001:db8::1]:65535"] {
+            let client = Client::new(SessionId::new(1, 2), address.parse().expect("valid"));
+            assert_eq!(client.address().to_string(), address);
+        }
+    }
+}

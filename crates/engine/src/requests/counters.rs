@@ -1,0 +1,110 @@
+//! What an engine counts. The events of the lock table are counted here and nowhere else, for a
+//! single server and for a cluster.
+
+use super::busy::BusyCounts;
+use super::histogram::Histogram;
+use ticketing_lock_core::{Event, EventSink};
+use ticketing_wire_codec::Operation;
+
+/// Counters for the status, metrics, the log and tests. In a cluster, an event counts on the node
+/// that has proposed its command, so the counts of all nodes can be added.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counters {
+    /// Grants taken back because their connection could not receive them, or by an operator.
+    pub reclaimed: u64,
+    /// Expired leases.
+    pub expired: u64,
+    /// Granted acquires.
+    pub granted: u64,
+    /// Requests that are waiting now.
+    pub in_flight: u64,
+    /// Open sessions.
+    pub sessions: usize,
+    /// Acquires that were answered `Busy`.
+    pub busy: BusyCounts,
+    /// Acquires whose wait ended, or that were withdrawn while they waited.
+    #[doc(hidden)]
+    pub timed_out: u64,
+    /// Waiters that left with their connection, their server or their leader.
+    #[doc(hidden)]
+    pub dropped: u64,
+    /// Releases that ended a grant.
+    #[doc(hidden)]
+    pub released: u64,
+    /// Releases that found no such grant.
+    #[doc(hidden)]
+    pub not_held: u64,
+    /// Requests that were answered `GroupMismatch`.
+    #[doc(hidden)]
+    pub group_mismatch: u64,
+    /// Requests that this server could not serve, by reason.
+    #[doc(hidden)]
+    pub unavailable: Unavailable,
+    /// How long grants have lasted.
+    #[doc(hidden)]
+    pub holds: Histogram,
+    /// How long waiters have waited for their grants.
+    #[doc(hidden)]
+    pub queued_waits: Histogram,
+}
+
+/// Requests that were redirected or refused, because this server or node did not serve them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Unavailable {
+    pub acquires: u64,
+    pub releases: u64,
+}
+
+/// Counts events on their way to another sink.
+pub(crate) struct Counting<'a, S>(pub(crate) &'a mut Counters, pub(crate) S);
+
+impl Counters {
+    /// The waits of all granted acquires. Those for free keys are added here, not for each request.
+    #[doc(hidden)]
+    pub fn waits(&self) -> Histogram {
+        self.queued_waits.filled_to(self.granted)
+    }
+}
+
+impl Unavailable {
+    pub fn note(&mut self, operation: &Operation<'_>) {
+        match operation {
+            Operation::Acquire { .. } => self.acquires += 1,
+            Operation::Release { .. } => self.releases += 1,
+        }
+    }
+}
+
+impl<S: EventSink> EventSink for Counting<'_, S> {
+    // Every caller knows its event, so only the increment is left.
+    #[inline(always)]
+    fn event(&mut self, event: Event) {
+        let Self(counters, next) = self;
+        match event {
+            Event::Expired { .. } => counters.expired += 1,
+            Event::Granted { .. } => counters.granted += 1,
+            Event::GroupMismatch { .. } => counters.group_mismatch += 1,
+            Event::NotHeld { .. } => counters.not_held += 1,
+            Event::Released { .. } => counters.released += 1,
+            Event::TimedOut { .. } => counters.timed_out += 1,
+            Event::WaiterDropped { .. } => counters.dropped += 1,
+            // Most refusals happen before the lock table, so `BusyCounts` has all of them.
+            Event::Queued { .. } | Event::Refused { .. } | Event::Withdrawn { .. } => {}
+        }
+        next.event(event);
+    }
+
+    #[inline]
+    fn waited(&mut self, nanoseconds: u64) {
+        self.0.queued_waits.record(nanoseconds);
+    }
+
+    #[inline]
+    fn held(&mut self, nanoseconds: u64) {
+        self.0.holds.record(nanoseconds);
+    }
+
+    fn reclaimed(&mut self) {
+        self.0.reclaimed += 1;
+    }
+}

@@ -1,0 +1,231 @@
+//! The locks of a single server: requests take effect at once.
+
+use super::clients::Clients;
+use super::command::{with_command, withdrawn_by};
+use super::counters::Counting;
+use super::locks::{Admission, Inspect, Locks};
+use super::promise::{Durability, Persisted, Promise};
+use super::replies::{Cause, Current, Replies};
+use super::sessions::Sessions;
+use super::{Counters, EndReason, EngineSettings};
+use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX};
+use std::time::Duration;
+use ticketing_lock_core::{Command, Instant, LockTable, Owner, SessionId};
+use ticketing_wire_codec::limits::TOKEN_MIN;
+use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
+
+/// What a stopped server leaves to its successor.
+#[derive(Debug)]
+pub struct FinalState {
+    /// The longest lease lately, and the last token.
+    pub persisted: Persisted,
+    /// How long the leases of this server's own predecessor may still run.
+    pub lease_time_left: Duration,
+    /// All grants. There are no waiters any more.
+    pub table: LockTable,
+    /// The clients that hold them.
+    pub clients: Clients,
+    /// When it stopped, on the clock of the table.
+    pub stopped_at: Instant,
+}
+
+/// The lock table of a single server and the limits for its grants.
+#[derive(Debug)]
+pub struct Local {
+    table: LockTable,
+    counters: Counters,
+    token_last: u64,
+    active_from: Instant,
+    promise: Promise,
+    is_stopped: bool,
+}
+
+impl Local {
+    /// Continues with the grants in `table`.
+    #[doc(hidden)]
+    pub fn new(settings: &EngineSettings, mut table: LockTable) -> Self {
+        // Lower numbers in a release are the request ids of withdrawals.
+        let floor = settings.token_floor.max(TOKEN_MIN).max(table.token_last());
+        let now = Instant::from_nanos(0);
+        for command in
+            [Command::Configure { limits: settings.table }, Command::RaiseTokenFloor { floor }]
+        {
+            table.apply(command, now, &mut |_| {});
+        }
+        Self {
+            table,
+            counters: Counters::default(),
+            token_last: floor,
+            active_from: settings.active_from,
+            promise: Promise::new(settings.persisted, settings.active_from),
+            is_stopped: false,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn wanted(&self) -> Option<Persisted> {
+        self.promise.wanted(self.token_last)
+    }
+
+    #[doc(hidden)]
+    pub fn set_durability(&mut self, durability: Durability) {
+        self.promise.set_durability(durability);
+    }
+
+    #[doc(hidden)]
+    pub fn lease_limit(&self) -> Option<u8> {
+        self.promise.lease_limit(self.token_last)
+    }
+
+    /// Takes the grants out. Nothing can be granted or released afterwards.
+    #[doc(hidden)]
+    pub fn take_final_state(&mut self, clients: Clients, now: Instant) -> FinalState {
+        assert!(self.is_stopped, "the table must not change any more");
+        let empty = LockTable::new([0; 16], self.table.limits());
+        FinalState {
+            persisted: self.promise.last(self.token_last),
+            lease_time_left: self.time_to_active(now),
+            table: std::mem::replace(&mut self.table, empty),
+            clients,
+            stopped_at: now,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn time_to_active(&self, now: Instant) -> Duration {
+        now.until(self.active_from)
+    }
+
+    #[inline]
+    fn apply<'o>(
+        &mut self,
+        sessions: &mut Sessions,
+        current: Option<&mut Current<'o>>,
+        command: Command<'_>,
+        now: Instant,
+    ) {
+        let Self { table, counters, token_last, .. } = self;
+        let cause = Cause::of(&command);
+        let mut replies = Counting(counters, Replies { sessions, token_last, current, cause });
+        table.apply(command, now, &mut replies);
+    }
+
+    /// Whether a request gets its answer at once and no grant.
+    fn refuses(&self, operation: &Operation<'_>) -> bool {
+        let mut is_refused = false;
+        let owner = Owner { session: SessionId::from_u64(0), request_id: 0 };
+        with_command(owner, *operation, |command| {
+            if let Command::Acquire { wait_seconds, keys, .. } = command {
+                is_refused = self.table.refuses(wait_seconds, keys);
+            }
+        });
+        is_refused
+    }
+}
+
+impl Inspect for Local {
+    fn table(&self) -> &LockTable {
+        &self.table
+    }
+}
+
+impl Locks for Local {
+    fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply> {
+        let code = ErrorCode::NotActive;
+        let is_active = now >= self.active_from && !self.is_stopped;
+        (!is_active).then_some(Reply::Refused { request_id, code })
+    }
+
+    #[inline]
+    fn set_memory_left(&mut self, bytes: usize) {
+        self.table.set_memory_left(bytes);
+    }
+
+    fn shrink(&mut self, bytes_left: usize) -> bool {
+        self.table.shrink_if_sparse(bytes_left)
+    }
+
+    fn admit(&mut self, operation: &Operation<'_>) -> Admission {
+        let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
+        // Only a grant needs the disk.
+        if self.promise.covers(lease_seconds, self.token_last) || self.refuses(operation) {
+            Admission::Now
+        } else {
+            self.promise.want(lease_seconds)
+        }
+    }
+
+    #[inline]
+    fn execute(
+        &mut self,
+        sessions: &mut Sessions,
+        current: &mut Current<'_>,
+        owner: Owner,
+        operation: Operation<'_>,
+        now: Instant,
+    ) {
+        if let Some(target) = withdrawn_by(&operation) {
+            if target.session != owner.session && sessions.is_open(target.session) {
+                self.drop_waiters(sessions, target.session, now);
+                sessions.end(target.session, EndReason::Withdrawn);
+            }
+            let command = Command::Withdraw { owner, target };
+            return self.apply(sessions, Some(current), command, now);
+        }
+        let before = (self.token_last, sessions.in_flight_count());
+        with_command(owner, operation, |command| self.apply(sessions, Some(current), command, now));
+        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
+            && self.promise.is_limited()
+            && before != (self.token_last, sessions.in_flight_count())
+        {
+            self.promise.note_use(wait_seconds, lease_seconds, now);
+        }
+    }
+
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool {
+        let Self { table, counters, token_last, .. } = self;
+        let cause = Cause::Other;
+        let mut replies =
+            Counting(counters, Replies { sessions, token_last, current: None, cause });
+        table.drop_newest_waiters(session, LEAVING_COUNT_PER_TURN_MAX, now, &mut replies)
+    }
+
+    fn reclaim(
+        &mut self,
+        sessions: &mut Sessions,
+        owner: Owner,
+        token: Option<Token>,
+        now: Instant,
+    ) {
+        // A single server knows the result of every request.
+        let Some(token) = token else { return };
+        let command = Command::Reclaim { owner, token: token.get() };
+        self.apply(sessions, None, command, now);
+    }
+
+    fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
+        let Self { table, counters, token_last, .. } = self;
+        let cause = Cause::Other;
+        let mut replies =
+            Counting(counters, Replies { sessions, token_last, current: None, cause });
+        table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut replies);
+        self.promise.review(|| self.table.longest_lease(), now);
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        self.table.next_deadline()
+    }
+
+    fn stop(&mut self, sessions: &mut Sessions, now: Instant) {
+        self.is_stopped = true;
+        self.apply(sessions, None, Command::ClearWaiters, now);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped
+    }
+
+    fn counters(&self) -> Counters {
+        self.counters
+    }
+}

@@ -1,0 +1,356 @@
+//! The engine: everything between bytes and locks, without I/O.
+//!
+//! The caller owns the sockets and the clock. It passes in connections, their input and the time.
+//! It gets back reply bytes, the sessions whose connections have to be polled, and the next
+//! deadline.
+
+mod busy;
+pub mod clients;
+pub mod command;
+pub(crate) mod counters;
+mod deadlines;
+pub mod histogram;
+mod intake;
+pub(crate) mod local;
+pub(crate) mod locks;
+mod operator;
+mod outgoing;
+pub(crate) mod promise;
+mod relief;
+pub(crate) mod replies;
+pub(crate) mod sessions;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use crate::limits::{DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
+use local::Local;
+use locks::Locks;
+use sessions::Sessions;
+use std::fmt;
+use std::time::Duration;
+use ticketing_lock_core::{Instant, LockTable, Owner, SessionId, TableLimits};
+use ticketing_wire_codec::RequestFault;
+
+pub use busy::{BusyCount, BusyCounts, BusyLimit};
+pub use clients::Clients;
+pub use counters::Counters;
+pub use local::FinalState;
+pub use outgoing::Outgoing;
+pub use promise::{Durability, Persisted};
+
+/// The configuration of an engine.
+#[derive(Clone, Copy, Debug)]
+pub struct EngineSettings {
+    /// Most sessions at once.
+    pub connection_count_max: u32,
+    /// Most waiting requests of one session.
+    pub in_flight_count_max: u32,
+    /// The capacity of the lock table.
+    pub table: TableLimits,
+    /// A secret for hashing keys, which clients choose.
+    pub hash_seed: [u8; 16],
+    /// Every granted token is larger.
+    pub token_floor: u64,
+    /// The limits that the state directory has recorded.
+    pub persisted: Persisted,
+    /// Before this time requests are answered `NotActive`.
+    pub active_from: Instant,
+}
+
+/// What a connection does after a turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum Turn {
+    /// Write the replies, then close.
+    End(EndReason),
+    /// Write the replies and go on reading.
+    Serve,
+    /// Write the replies, and read nothing until the session is woken.
+    Stall,
+}
+
+/// Why the server ends a connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EndReason {
+    /// This node has copied the state of another one. What it had read from the connection may no
+    /// longer be valid.
+    Behind,
+    /// The client did not read its replies in time. The rest of them is not written.
+    DrainTime,
+    /// The client violated the protocol.
+    Fault(RequestFault),
+    /// A request was not completed in time.
+    FrameTime,
+    /// The server needs the memory of the replies that the client has not read, or of a request
+    /// that it has not completed. The rest of the replies is not written.
+    Memory,
+    /// The server is stopping.
+    Shutdown,
+    /// The server is stopping, and the client does not read its replies. The rest of them is not
+    /// written.
+    ShutdownTime,
+    /// The client has withdrawn a request of this connection over another one. The rest of the
+    /// replies is not written.
+    Withdrawn,
+}
+
+impl EndReason {
+    /// Whether the replies that are left are written before the connection ends.
+    #[doc(hidden)]
+    pub const fn flushes(self) -> bool {
+        !matches!(self, Self::DrainTime | Self::Memory | Self::ShutdownTime | Self::Withdrawn)
+    }
+}
+
+impl fmt::Display for EndReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::DrainTime => {
+                let seconds = DRAIN_TIME_MAX.as_secs();
+                write!(f, "client read no replies for {seconds} s; check whether it is blocked")
+            }
+            Self::Fault(fault) => write!(f, "{fault}; use a client of this protocol version"),
+            Self::FrameTime => {
+                let seconds = FRAME_TIME_MAX.as_secs();
+                write!(
+                    f,
+                    "client did not complete a request within {seconds} s; check whether it is \
+                     blocked or uses another protocol"
+                )
+            }
+            Self::Behind => f.write_str("this node has caught up with the cluster; connect again"),
+            Self::Memory => f.write_str(
+                "memory is short, and the client has not read its replies or not completed a \
+                 request; check whether it is blocked, or raise the server's memory limit",
+            ),
+            Self::Shutdown => f.write_str("the server is stopping"),
+            Self::ShutdownTime => {
+                f.write_str("the server is stopping, and the client does not read its replies")
+            }
+            Self::Withdrawn => f.write_str("the client has replaced this connection"),
+        }
+    }
+}
+
+/// The state of a connection's unwritten replies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backlog {
+    /// There are some, and the socket has just accepted bytes or the first ones were queued. The
+    /// drain deadline restarts.
+    Moving,
+    /// Everything is written.
+    None,
+}
+
+/// The engine, over local locks (a single server) or replicated ones.
+#[derive(Debug)]
+pub struct Engine<L = Local> {
+    pub(crate) sessions: Sessions,
+    pub(crate) locks: L,
+    connection_count_max: usize,
+    in_flight_count_max: u32,
+    /// When sessions may be ended again to free memory.
+    relieved_until: Instant,
+}
+
+impl Engine {
+    /// An engine with local locks.
+    pub fn new(settings: &EngineSettings) -> Self {
+        let table = LockTable::new(settings.hash_seed, settings.table);
+        Self::continuing(settings, table, Clients::default())
+    }
+
+    /// An engine that goes on with the grants of a stopped one.
+    pub fn continuing(settings: &EngineSettings, table: LockTable, clients: Clients) -> Self {
+        let EngineSettings { connection_count_max, in_flight_count_max, .. } = *settings;
+        let locks = Local::new(settings, table);
+        let mut engine = Self::over(locks, connection_count_max, in_flight_count_max);
+        engine.sessions.clients = clients;
+        engine
+    }
+
+    /// The limits to record in the state directory next, if the current ones no longer suffice.
+    pub fn wanted(&self) -> Option<Persisted> {
+        self.locks.wanted()
+    }
+
+    /// Notes the state of the state directory and wakes stalled sessions.
+    pub fn set_durability(&mut self, durability: Durability) {
+        self.locks.set_durability(durability);
+        self.sessions.wake_stalled();
+    }
+
+    /// How long requests are still answered `NotActive`.
+    pub fn time_to_active(&self, now: Instant) -> Duration {
+        self.locks.time_to_active(now)
+    }
+
+    /// While the state directory cannot be written: the longest lease that is still granted, or 0
+    /// if none is.
+    pub fn lease_limit(&self) -> Option<u8> {
+        self.locks.lease_limit()
+    }
+
+    /// Takes the grants out for a successor.
+    ///
+    /// # Panics
+    /// If [`Self::shut_down`] was not called before.
+    pub fn take_final_state(&mut self, now: Instant) -> FinalState {
+        self.locks.take_final_state(std::mem::take(&mut self.sessions.clients), now)
+    }
+}
+
+#[expect(private_bounds, reason = "`Locks` is internal to this crate")]
+impl<L: Locks> Engine<L> {
+    /// An engine with these locks.
+    #[doc(hidden)]
+    pub fn over(locks: L, connection_count_max: u32, in_flight_count_max: u32) -> Self {
+        let sessions = Sessions::new();
+        let connection_count_max = connection_count_max as usize;
+        let relieved_until = Instant::from_nanos(0);
+        Self { sessions, locks, connection_count_max, in_flight_count_max, relieved_until }
+    }
+
+    /// Reserves a session for a new connection, whose hello contains its id. `random` distinguishes
+    /// it from all others, also from those of other processes. `None` if there are too many.
+    pub fn reserve(&mut self, random: u64) -> Option<SessionId> {
+        self.sessions.reserve(self.locks.distinction(random))
+    }
+
+    /// Gives up a reserved session whose connection did not authenticate.
+    pub fn cancel(&mut self, session: SessionId) {
+        self.sessions.cancel(session);
+    }
+
+    /// Opens a reserved session, whose connection has authenticated. Returns `false` at the limit.
+    pub fn open(&mut self, session: SessionId) -> bool {
+        if self.sessions.open_count() >= self.connection_count_max {
+            return false;
+        }
+        self.sessions.open(session);
+        self.locks.session_opened(&mut self.sessions, session);
+        true
+    }
+
+    /// Processes what the connection has read, which may be nothing. Appends to `out` all replies
+    /// for the session, including those posted since its last turn. They are in the order in which
+    /// they were decided, because clients conclude from it when a lock was granted.
+    pub fn turn(
+        &mut self,
+        session: SessionId,
+        input: &[u8],
+        now: Instant,
+        out: &mut Vec<u8>,
+    ) -> Turn {
+        self.sessions.fetch(session, out);
+        let turn = match self.sessions.get(session).ending {
+            Some(reason) => {
+                if self.sessions.waiting_count(session) > 0
+                    && self.locks.drop_waiters(&mut self.sessions, session, now)
+                {
+                    self.sessions.wake(session.index());
+                }
+                if reason == EndReason::Shutdown && self.locks.is_stopped() {
+                    // What has arrived is refused, so that the client knows that it can ask again.
+                    let _ = self.process_input(session, input, now, out);
+                }
+                Turn::End(reason)
+            }
+            None => self.process_input(session, input, now, out),
+        };
+        self.sessions.fetch(session, out);
+        turn
+    }
+
+    /// Notes whether replies are waiting to be written.
+    pub fn set_backlog(&mut self, session: SessionId, backlog: Backlog, now: Instant) {
+        self.sessions.set_backlog(session, backlog, now);
+    }
+
+    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
+    /// more. Then other sessions should have their turns before the next call.
+    pub fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
+        self.locks.drop_waiters(&mut self.sessions, session, now)
+    }
+
+    /// Closes the session. In the same step its waiters leave their queues, and every grant that
+    /// the socket has not taken completely passes to the next waiter.
+    pub fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
+        while self.locks.drop_waiters(&mut self.sessions, session, now) {}
+        let unfetched = self.sessions.close(session);
+        let undelivered = outgoing.undelivered().chain(outgoing::undelivered(&unfetched, 0));
+        let undelivered: Vec<_> = undelivered.collect();
+        // The lock table finds the newest grants first.
+        for (request_id, token) in undelivered.into_iter().rev() {
+            let owner = Owner { session, request_id: request_id.get() };
+            self.locks.reclaim(&mut self.sessions, owner, token, now);
+        }
+        self.sessions.recycle(unfetched);
+    }
+
+    /// Handles a bounded number of expired deadlines. If more are left, the next deadline is due.
+    pub fn handle_timeouts(&mut self, now: Instant) {
+        self.locks.handle_timeouts(&mut self.sessions, now);
+        let mut count = 0;
+        while count < DUE_COUNT_PER_TURN_MAX
+            && let Some((session, reason)) = self.sessions.pop_overdue(now)
+        {
+            count += 1 + self.sessions.waiting_count(session);
+            self.end(session, reason, now);
+        }
+    }
+
+    /// Restarts the deadlines of incomplete frames and unread replies after the whole process was
+    /// paused, because that delay was not the clients'. Leases and waits are measured in real time
+    /// and are not extended.
+    pub fn restart_deadlines(&mut self, now: Instant) {
+        self.sessions.restart_deadlines(now);
+    }
+
+    /// The earliest deadline.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.locks.next_deadline().into_iter().chain(self.sessions.next_deadline()).min()
+    }
+
+    /// Ends every session after its replies. A single server answers all waiters. No new session
+    /// can be opened.
+    pub fn shut_down(&mut self, now: Instant) {
+        self.connection_count_max = 0;
+        self.locks.stop(&mut self.sessions, now);
+        for session in self.sessions.ids() {
+            self.end(session, EndReason::Shutdown, now);
+        }
+    }
+
+    /// Ends the sessions whose clients have not read all replies yet. The rest is not written.
+    /// Returns their number.
+    pub fn abandon_unread(&mut self) -> usize {
+        let unread = self.sessions.unread();
+        unread.iter().for_each(|session| self.sessions.end(*session, EndReason::ShutdownTime));
+        unread.len()
+    }
+
+    /// The indexes of the sessions whose connections have to be polled. Each is returned once until
+    /// its next turn.
+    pub fn drain_woken(&mut self) -> std::vec::Drain<'_, u32> {
+        self.sessions.drain_woken()
+    }
+
+    /// The current counters.
+    pub fn counters(&self) -> Counters {
+        Counters {
+            in_flight: self.sessions.in_flight_count(),
+            sessions: self.sessions.open_count(),
+            busy: self.sessions.busy,
+            unavailable: self.sessions.unavailable,
+            ..self.locks.counters()
+        }
+    }
+
+    /// Drops the session's waiters, and wakes its connection to write the replies and close. If it
+    /// has many, the rest of them leave in the turns that follow.
+    fn end(&mut self, session: SessionId, reason: EndReason, now: Instant) {
+        self.locks.drop_waiters(&mut self.sessions, session, now);
+        self.sessions.end(session, reason);
+    }
+}

@@ -1,0 +1,47 @@
+//! What an operator can see and do.
+
+use super::Engine;
+use super::clients::Client;
+use super::locks::{Inspect, Locks};
+use std::net::SocketAddr;
+use ticketing_lock_core::{Instant, LockTable, SessionId};
+use ticketing_wire_codec::Token;
+
+#[expect(private_bounds, reason = "`Locks` is internal to this crate")]
+impl<L: Inspect + Locks> Engine<L> {
+    /// The lock table, for reading.
+    #[doc(hidden)]
+    pub fn table(&self) -> &LockTable {
+        self.locks.table()
+    }
+
+    /// The address of a session's client, if it is known.
+    #[doc(hidden)]
+    pub fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
+        let recorded = || self.locks.recorded_clients()?.get(session);
+        self.sessions.clients.get(session).or_else(recorded).map(Client::address)
+    }
+
+    /// Notes the address of a new session's client. Those of former clients count as memory of the
+    /// locks, so no further one is kept while `is_memory_short`.
+    #[doc(hidden)]
+    pub fn note_client(&mut self, session: SessionId, address: SocketAddr, is_memory_short: bool) {
+        if is_memory_short {
+            self.sessions.clients.forget_predecessor(session);
+        }
+        self.sessions.clients.add(Client::new(session, address), self.locks.table());
+    }
+
+    /// Ends the grant that holds this key with this token, as if its reply had not reached the
+    /// client. In a cluster it ends once a majority has recorded that. Returns the client's
+    /// session, or `None` if there is no such grant.
+    #[doc(hidden)]
+    pub fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {
+        let holder = self.locks.table().key_state(key, now)?.holder?;
+        if holder.token != token.get() {
+            return None;
+        }
+        self.locks.reclaim(&mut self.sessions, holder.owner, Some(token), now);
+        Some(holder.owner.session)
+    }
+}

@@ -1,0 +1,49 @@
+//! What a server tells an operator about its locks. Each of these is a line of JSON.
+
+use serde::{Deserialize, Serialize};
+use std::net::SocketAddr;
+
+/// A key that is held or waited for.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct KeyLine {
+    pub(crate) key: String,
+    /// `None` while the first waiter also needs another key, which is not free.
+    pub(crate) holder: Option<HolderLine>,
+    pub(crate) waiters: u32,
+}
+
+/// The grant that holds a key.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct HolderLine {
+    #[serde(with = "token_text")]
+    pub(crate) token: u64,
+    /// `None` if this server does not know it.
+    pub(crate) client: Option<SocketAddr>,
+    pub(crate) held_ms: u64,
+    pub(crate) lease_left_ms: u64,
+    /// Number of keys that the grant holds.
+    pub(crate) keys: u8,
+}
+
+/// A request that waits for a key.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct WaiterLine {
+    pub(crate) client: Option<SocketAddr>,
+    pub(crate) waited_ms: u64,
+    pub(crate) wait_left_ms: u64,
+    /// Number of keys that it waits for.
+    pub(crate) keys: u8,
+}
+
+/// Many programs read a number in JSON as a floating-point one, which is too short for a token.
+mod token_text {
+    use serde::{Deserialize, Deserializer, Serializer, de};
+
+    pub(crate) fn serialize<S: Serializer>(token: &u64, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(token)
+    }
+
+    pub(crate) fn deserialize<'a, D: Deserializer<'a>>(deserializer: D) -> Result<u64, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(de::Error::custom)
+    }
+}

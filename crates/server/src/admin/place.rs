@@ -1,0 +1,106 @@
+//! Where the admin socket is if no setting names a path: in a directory that only this user can
+//! open. The commands find it there without any setting too.
+
+use crate::config::Settings;
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind};
+use std::net::Ipv4Addr;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::path::{Path, PathBuf};
+
+/// The socket of the packaged service, as in `packaging/ticketing-server.service`.
+pub(crate) const SERVICE_SOCKET: &str = "/run/ticketing/admin";
+
+/// The name of the socket of a server with the default address.
+const DEFAULT_NAME: &str = "5225";
+
+/// The path for a server with these settings. `None` if the system chooses its port.
+pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
+    let address = settings.listen.first().filter(|address| address.port() != 0)?;
+    // No two servers can have these with one port, so the commands need not know which it is.
+    let is_usual =
+        [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
+    let name = if is_usual { address.port().to_string() } else { address.to_string() };
+    Some(std::env::temp_dir().join(format!("ticketing-{}", user_id())).join(name))
+}
+
+/// The socket that a command should use if no setting names one: this user's, or that of the
+/// service, unless another address was asked for. Only the system can make a file there.
+pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
+    let is_service = own.ends_with(DEFAULT_NAME) && !own.exists() && service.exists();
+    if is_service { service.to_owned() } else { own }
+}
+
+/// Creates the directory of this path, unless it exists.
+///
+/// # Errors
+/// If there is none, or if it is not private.
+pub(crate) fn prepare(path: &Path) -> io::Result<()> {
+    let directory = path.parent().unwrap_or(path);
+    match DirBuilder::new().mode(0o700).create(directory) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+        _ => check(path),
+    }
+}
+
+/// Checks that only this user can open the directory of this path. Another one may have made it,
+/// to be taken for the server.
+///
+/// # Errors
+/// If there is none, or if it is not private.
+pub(crate) fn check(path: &Path) -> io::Result<()> {
+    let directory = fs::symlink_metadata(path.parent().unwrap_or(path))?;
+    if directory.is_dir() && directory.uid() == user_id() && directory.mode() & 0o077 == 0 {
+        return Ok(());
+    }
+    let reason = "the directory is not this user's, or others can open it";
+    Err(io::Error::new(ErrorKind::PermissionDenied, reason))
+}
+
+fn user_id() -> u32 {
+    // SAFETY: the call has no preconditions and cannot fail.
+    unsafe { libc::geteuid() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    #[test]
+    fn the_service_is_found_unless_this_user_has_a_server() {
+        let home = tempfile::tempdir().expect("a directory");
+        let default = default_path(&Settings::parse_from(["server"])).expect("a port");
+        let own = home.path().join(default.file_name().expect("a name"));
+        let service = home.path().join("service");
+        assert_eq!(find(own.clone(), &service), own, "for the message");
+        fs::write(&service, "").expect("the directory is ours");
+        assert_eq!(find(own.clone(), &service), service);
+        let other = home.path().join("5226");
+        assert_eq!(find(other.clone(), &service), other, "the service has another address");
+        fs::write(&own, "").expect("the directory is ours");
+        assert_eq!(find(own.clone(), &service), own);
+    }
+
+    #[test]
+    fn the_unit_has_the_socket_where_it_is_looked_for() {
+        let unit = include_str!("../../../../packaging/ticketing-server.service");
+        assert!(unit.contains(&format!("TICKETING_ADMIN_SOCKET={SERVICE_SOCKET}\n")));
+    }
+
+    #[test]
+    fn only_a_private_directory_is_used() {
+        let home = tempfile::tempdir().expect("a directory");
+        let (own, link) = (home.path().join("own"), home.path().join("link"));
+        let socket = own.join("5225");
+        assert!(check(&socket).is_err());
+        prepare(&socket).expect("it can be made");
+        prepare(&socket).expect("it is private");
+        symlink(&own, &link).expect("the directory is ours");
+        assert!(prepare(&link.join("5225")).is_err(), "another user may own the link");
+        fs::set_permissions(&own, fs::Permissions::from_mode(0o710)).expect("it is ours");
+        assert!(prepare(&socket).is_err());
+        assert!(check(&socket).is_err());
+    }
+}

@@ -1,0 +1,106 @@
+//! Asks a running server over its admin socket.
+
+use crate::admin::place::{self, SERVICE_SOCKET};
+use crate::config::Settings;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Time limit for each part of the answer.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+/// Larger than any status.
+const STATUS_SIZE_BYTES_MAX: u64 = 64 * 1024;
+
+/// The admin socket of a server.
+pub(crate) struct AdminSocket(PathBuf);
+
+impl AdminSocket {
+    /// The socket of the server with these settings.
+    ///
+    /// # Errors
+    /// If there is none, or if another user could have made it.
+    pub(crate) fn of(settings: &Settings) -> Result<Self, String> {
+        if let Some(path) = &settings.admin_socket {
+            return Ok(Self(path.clone()));
+        }
+        let Some(path) = place::default_path(settings) else {
+            return Err("TICKETING_ADMIN_SOCKET: not set; use the path that is set for the \
+                        server, or the server's TICKETING_LISTEN"
+                .into());
+        };
+        let socket = Self(place::find(path, Path::new(SERVICE_SOCKET)));
+        if socket.0 != Path::new(SERVICE_SOCKET) {
+            place::check(&socket.0).map_err(|error| socket.explain(&error))?;
+        }
+        Ok(socket)
+    }
+
+    /// Sends a request, which is a line or nothing, and returns the answer.
+    ///
+    /// # Errors
+    /// If no server listens on the socket.
+    fn ask(&self, request: &str) -> io::Result<UnixStream> {
+        let mut stream = UnixStream::connect(&self.0)?;
+        stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
+        stream.write_all(request.as_bytes())?;
+        // Tells the server that nothing follows. It may have answered and closed already.
+        let _ = stream.shutdown(Shutdown::Write);
+        Ok(stream)
+    }
+
+    /// Returns the lines of the status.
+    ///
+    /// # Errors
+    /// If no server answers.
+    pub(crate) fn status(&self) -> io::Result<String> {
+        let mut text = String::new();
+        self.ask("")?.take(STATUS_SIZE_BYTES_MAX).read_to_string(&mut text)?;
+        Ok(text)
+    }
+
+    /// Sends a request and passes each line of the answer to `take`.
+    ///
+    /// # Errors
+    /// If the answer is incomplete, or the reason for which the server refuses the request.
+    pub(crate) fn ask_for_lines(
+        &self,
+        request: &str,
+        mut take: impl FnMut(&str) -> serde_json::Result<()>,
+    ) -> Result<(), String> {
+        let answer = self.ask(request).map_err(|error| self.explain(&error))?;
+        for line in BufReader::new(answer).lines() {
+            let line = line.map_err(|error| self.explain(&error))?;
+            match line.as_str() {
+                "end" => return Ok(()),
+                "" => {}
+                line if line.starts_with('{') => take(line)
+                    .map_err(|error| format!("{error}; use the program of the server's version"))?,
+                line if line.starts_with("mode ") => {
+                    return Err("the server is too busy, or of an earlier version; try again, or \
+                                restart it with this version"
+                        .into());
+                }
+                refusal => return Err(refusal.into()),
+            }
+        }
+        Err("the server has ended before its answer was complete; try again".into())
+    }
+
+    /// Adds what to do about an error of [`Self::status`].
+    pub(crate) fn explain(&self, error: &io::Error) -> String {
+        let path = self.0.display();
+        if error.kind() == io::ErrorKind::WouldBlock {
+            return format!(
+                "TICKETING_ADMIN_SOCKET: {path}: the server does not answer; its log says whether \
+                 it waits for a disk"
+            );
+        }
+        format!(
+            "TICKETING_ADMIN_SOCKET: {path}: {error}; check that the server runs, and use its user \
+             and its settings for this command: TICKETING_LISTEN and TMPDIR, or \
+             TICKETING_ADMIN_SOCKET if it has one"
+        )
+    }
+}

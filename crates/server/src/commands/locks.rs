@@ -1,0 +1,262 @@
+//! `ticketing-server locks`: shows who holds which keys, and who waits.
+
+use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
+use crate::commands::admin_client::AdminSocket;
+use crate::commands::output::{print, print_list};
+use crate::config::Settings;
+use clap::ValueEnum;
+use serde::Serialize;
+use std::cmp::{Ordering, Reverse};
+use std::io::{IsTerminal, Write, stderr, stdout};
+use std::net::SocketAddr;
+use std::process::ExitCode;
+use std::thread::sleep;
+use std::time::Duration;
+use ticketing_wire_codec::check_key;
+
+/// Interval between two lists of `--watch`.
+const WATCH_PAUSE: Duration = Duration::from_secs(1);
+/// Default of `--limit` with `--watch`, so that a list fits on a screen.
+const WATCH_LIMIT: usize = 20;
+/// Keys beyond the limit are dropped when the list has at least this length.
+const KEPT_COUNT_MIN: usize = 4_096;
+/// Moves to the top left corner of a terminal and clears the screen.
+const CLEAR: &str = "\x1b[H\x1b[2J";
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// A key, to see who waits for it, or the beginning of several keys.
+    #[arg(value_parser = parse_key)]
+    key: Option<String>,
+    /// List all keys that begin with KEY, even if KEY itself is in use.
+    #[arg(long, requires = "key")]
+    prefix: bool,
+    /// Order of the list.
+    #[arg(long, value_enum, default_value_t = Order::Key)]
+    sort: Order,
+    /// Show only the first COUNT lines.
+    #[arg(long, value_name = "COUNT")]
+    limit: Option<usize>,
+    /// Show a new list every second, with 20 lines unless --limit says otherwise.
+    #[arg(long, conflicts_with = "json")]
+    watch: bool,
+    /// Print a line of JSON for each key. With a single key, one for each of its waiters follows.
+    #[arg(long)]
+    json: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum Order {
+    /// By name.
+    Key,
+    /// The longest line first.
+    Waiters,
+    /// The key that has been held longest first.
+    Age,
+}
+
+/// What there is to show.
+enum Locks {
+    /// The keys of a list.
+    Keys(Vec<KeyLine>),
+    /// One key, and its waiters in order.
+    Queue(KeyLine, Vec<WaiterLine>),
+}
+
+/// Parses a key, or the beginning of one.
+pub(crate) fn parse_key(text: &str) -> Result<String, &'static str> {
+    match check_key(text.as_bytes()) {
+        Ok(()) => Ok(text.to_owned()),
+        Err(_) => Err("a key has 1 to 128 bytes, and neither spaces nor line breaks"),
+    }
+}
+
+pub(crate) fn run(
+    arguments: &Arguments,
+    settings: &Settings,
+) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let socket = AdminSocket::of(settings)?;
+    loop {
+        let locks = arguments.read(&socket)?;
+        if !arguments.watch {
+            print_list(&if arguments.json { locks.json()? } else { locks.table() })?;
+            warn_unless_ready(&socket);
+            return Ok(ExitCode::SUCCESS);
+        }
+        let clear = if stdout().is_terminal() { CLEAR } else { "" };
+        print(&format!("{clear}{}", locks.table()))?;
+        warn_unless_ready(&socket);
+        sleep(WATCH_PAUSE);
+    }
+}
+
+/// After a crash, clients may hold keys that the server does not know. A node without a leader does
+/// not learn of changes.
+fn warn_unless_ready(socket: &AdminSocket) {
+    let status = socket.status().unwrap_or_default();
+    if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {
+        let warning = "this list may be out of date or incomplete, because the server is not ready";
+        let _ = writeln!(stderr(), "ticketing-server: {warning}: {reason}");
+    }
+}
+
+impl Arguments {
+    fn limit(&self) -> usize {
+        self.limit.unwrap_or(if self.watch { WATCH_LIMIT } else { usize::MAX })
+    }
+
+    fn read(&self, socket: &AdminSocket) -> Result<Locks, String> {
+        if let Some(key) = self.key.as_ref().filter(|_| !self.prefix)
+            && let Some(locks) = self.read_queue(socket, key)?
+        {
+            return Ok(locks);
+        }
+        let mut keys = Vec::new();
+        let request = format!("keys {}\n", self.key.as_deref().unwrap_or_default());
+        socket.ask_for_lines(&request, |line| {
+            keys.push(serde_json::from_str(line)?);
+            if keys.len() / 2 >= self.limit().max(KEPT_COUNT_MIN) {
+                self.sort(&mut keys);
+            }
+            Ok(())
+        })?;
+        self.sort(&mut keys);
+        Ok(Locks::Keys(keys))
+    }
+
+    /// Returns `None` if the key is free.
+    fn read_queue(&self, socket: &AdminSocket, key: &str) -> Result<Option<Locks>, String> {
+        let (mut state, mut waiters) = (None, Vec::new());
+        socket.ask_for_lines(&format!("queue {key}\n"), |line| {
+            if state.is_none() {
+                state = Some(serde_json::from_str(line)?);
+            } else if waiters.len() < self.limit() {
+                waiters.push(serde_json::from_str(line)?);
+            }
+            Ok(())
+        })?;
+        Ok(state.map(|state| Locks::Queue(state, waiters)))
+    }
+
+    /// Sorts the keys and drops those beyond the limit.
+    fn sort(&self, keys: &mut Vec<KeyLine>) {
+        keys.sort_unstable_by(|a, b| self.sort.compare(a, b));
+        keys.truncate(self.limit());
+    }
+}
+
+impl Order {
+    fn compare(self, a: &KeyLine, b: &KeyLine) -> Ordering {
+        let held = |line: &KeyLine| line.holder.as_ref().map(|holder| holder.held_ms);
+        let order = match self {
+            Self::Key => Ordering::Equal,
+            Self::Waiters => Reverse(a.waiters).cmp(&Reverse(b.waiters)),
+            Self::Age => Reverse(held(a)).cmp(&Reverse(held(b))),
+        };
+        order.then_with(|| a.key.cmp(&b.key))
+    }
+}
+
+impl Locks {
+    fn json(&self) -> serde_json::Result<String> {
+        match self {
+            Self::Keys(keys) => json_lines(keys),
+            Self::Queue(key, waiters) => Ok(json_lines(&[key])? + &json_lines(waiters)?),
+        }
+    }
+
+    fn table(&self) -> String {
+        match self {
+            Self::Keys(keys) if keys.is_empty() => "no such key is held or waited for\n".into(),
+            Self::Keys(keys) => key_table(keys),
+            Self::Queue(key, waiters) if waiters.is_empty() => key_table(std::slice::from_ref(key)),
+            Self::Queue(key, waiters) => {
+                format!("{}\n{}", key_table(std::slice::from_ref(key)), waiter_table(waiters))
+            }
+        }
+    }
+}
+
+fn json_lines(lines: &[impl Serialize]) -> serde_json::Result<String> {
+    let mut text = String::new();
+    for line in lines {
+        text += &serde_json::to_string(line)?;
+        text.push('\n');
+    }
+    Ok(text)
+}
+
+fn key_table(lines: &[KeyLine]) -> String {
+    let header = ["KEY", "TOKEN", "CLIENT", "HELD", "LEFT", "KEYS", "WAITERS"];
+    table(header, lines, |KeyLine { key, holder, waiters }| {
+        // A terminal would obey control characters.
+        let key = key.chars().map(|c| if c.is_control() { '\u{fffd}' } else { c }).collect();
+        let waiters = waiters.to_string();
+        let Some(holder) = holder else {
+            let none = || "-".to_owned();
+            return [key, none(), none(), none(), none(), none(), waiters];
+        };
+        let HolderLine { token, client, held_ms, lease_left_ms, keys } = holder;
+        let (held, left) = (seconds(*held_ms), seconds(*lease_left_ms));
+        [key, token.to_string(), address(*client), held, left, keys.to_string(), waiters]
+    })
+}
+
+fn waiter_table(lines: &[WaiterLine]) -> String {
+    table(["WAITING CLIENT", "WAITED", "LEFT", "KEYS"], lines, |line| {
+        let (waited, left) = (seconds(line.waited_ms), seconds(line.wait_left_ms));
+        [address(line.client), waited, left, line.keys.to_string()]
+    })
+}
+
+fn address(client: Option<SocketAddr>) -> String {
+    client.map_or("-".into(), |address| address.to_string())
+}
+
+fn seconds(milliseconds: u64) -> String {
+    format!("{}.{}s", milliseconds / 1_000, milliseconds % 1_000 / 100)
+}
+
+/// Aligns the cells of all lines. They are made twice, because a list may have a million lines.
+fn table<const COUNT: usize, T>(
+    header: [&str; COUNT],
+    lines: &[T],
+    cells: impl Fn(&T) -> [String; COUNT],
+) -> String {
+    let mut widths = header.map(str::len);
+    for line in lines {
+        for (width, cell) in widths.iter_mut().zip(cells(line)) {
+            *width = cell.chars().count().max(*width);
+        }
+    }
+    let mut text = String::new();
+    let mut add = |cells: [String; COUNT]| {
+        for (cell, width) in cells.iter().zip(widths) {
+            text += &format!("{cell:width$}  ");
+        }
+        text.truncate(text.trim_end_matches(' ').len());
+        text.push('\n');
+    };
+    add(header.map(str::to_owned));
+    lines.iter().for_each(|line| add(cells(line)));
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_are_as_wide_as_their_longest_cell() {
+        let lines = [("a", 10_000), ("longer", 5)];
+        let cells = |(name, number): &(&str, u32)| [(*name).to_owned(), number.to_string()];
+        let text = "X       Y\na       10000\nlonger  5\n";
+        assert_eq!(table(["X", "Y"], &lines, cells), text);
+    }
+
+    #[test]
+    fn control_characters_of_a_key_do_not_reach_the_terminal() {
+        let line = KeyLine { key: "a\x1b[2J\0".into(), holder: None, waiters: 1 };
+        assert!(!key_table(&[line]).contains(['\x1b', '\0']));
+    }
+}

@@ -1,0 +1,29 @@
+//! `ticketing-server release`: frees a key whose holder does not.
+
+use crate::commands::admin_client::AdminSocket;
+use crate::commands::locks::parse_key;
+use crate::commands::output::print;
+use crate::config::Settings;
+use std::num::NonZeroU64;
+use std::process::ExitCode;
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The key to free. If it was granted in a set, the whole set is freed.
+    #[arg(value_parser = parse_key)]
+    key: String,
+    /// The token that `ticketing-server locks` shows for the key. If the key has another holder by
+    /// now, nothing changes.
+    #[arg(long, value_name = "FENCING_TOKEN")]
+    token: NonZeroU64,
+}
+
+pub(crate) fn run(
+    Arguments { key, token }: &Arguments,
+    settings: &Settings,
+) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let request = format!("release {key} {token}\n");
+    AdminSocket::of(settings)?.ask_for_lines(&request, |_| Ok(()))?;
+    print(&format!("{} released\n", key.escape_debug()))?;
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,194 @@
+//! Client handshake: optional TLS, then hello, proof and verdict. Protocol, "Connection".
+
+use super::connection::Session;
+use crate::limits::TLS_PLACE_COUNT;
+use crate::net::shared::Shared;
+use crate::net::shared::outcomes::Outcome;
+use crate::net::transport::background::Background;
+use crate::net::transport::credentials::ClientCredentials;
+use crate::net::transport::linger::Lingering;
+use crate::net::transport::socket::Socket;
+use crate::net::transport::stream::Transport;
+use crate::net::transport::tls::{self, refuses_certificate};
+use crate::net::transport::unauthenticated::Place;
+use ring::rand::{SecureRandom, SystemRandom};
+use rustls::AlertDescription;
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use ticketing_engine::requests::command::nonce;
+use ticketing_wire_codec::limits::PROOF_SIZE_BYTES;
+use ticketing_wire_codec::{Hello, Mode, VERDICT_ACCEPTED, VERDICT_REFUSED, proof_message};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tracing::debug;
+
+/// Accepts the connections of clients.
+pub(crate) struct ClientAcceptor {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) credentials: ClientCredentials,
+    /// Compute the TLS handshakes.
+    pub(crate) threads: Background,
+    pub(crate) random: SystemRandom,
+    pub(crate) lingering: Lingering,
+    /// The mode in the hello.
+    pub(crate) mode: Mode,
+    /// The fingerprint that proofs have to cover.
+    pub(crate) fingerprint: [u8; 32],
+}
+
+/// Why a handshake failed.
+pub(crate) enum Refusal {
+    /// The client does not accept the server's certificate.
+    Certificate(AlertDescription),
+    /// A newer connection has taken the place.
+    Displaced,
+    /// The connection failed.
+    Io(io::Error),
+    /// Memory is short.
+    Memory,
+    /// The transport is left to be closed gracefully.
+    Proof(Transport),
+    Time,
+    Tls(io::Error),
+    /// The limit of authenticated connections is reached.
+    TooMany,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Certificate(alert) => write!(
+                f,
+                "the client refuses the certificate in TICKETING_TLS_CERT: {alert:?}; renew it if \
+                 it has expired, or let the client trust its authority"
+            ),
+            Self::Displaced => f.write_str(
+                "there are too many connections without a token; if the address belongs to no \
+                 client, let a firewall limit its connections",
+            ),
+            Self::Io(error) => write!(
+                f,
+                "the connection failed: {error}; if a client reports an error, check that both \
+                 sides use TLS or neither"
+            ),
+            Self::Memory => f.write_str(
+                "memory is short; raise the memory limit that the server has logged last, or \
+                 lower TICKETING_MAX_CONNECTIONS or TICKETING_MAX_KEYS",
+            ),
+            Self::Proof(_) => f.write_str(
+                "wrong token or replayed proof; give the client a token from TICKETING_TOKEN or \
+                 TICKETING_TOKEN_FILE",
+            ),
+            Self::Time => f.write_str(
+                "the handshake timed out; if a client reports an error, check that both sides use \
+                 TLS or neither",
+            ),
+            Self::Tls(error) => write!(
+                f,
+                "the TLS handshake failed: {error}; check that the client uses TLS 1.2 or 1.3"
+            ),
+            Self::TooMany => f.write_str(
+                "TICKETING_MAX_CONNECTIONS connections are open; raise it, or let clients share \
+                 connections",
+            ),
+        }
+    }
+}
+
+impl From<io::Error> for Refusal {
+    fn from(error: io::Error) -> Self {
+        let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+        match (tls, error.kind()) {
+            (Some(rustls::Error::AlertReceived(alert)), _) if refuses_certificate(*alert) => {
+                Self::Certificate(*alert)
+            }
+            (Some(_), _) | (None, io::ErrorKind::InvalidData) => Self::Tls(error),
+            (None, io::ErrorKind::TimedOut) => Self::Time,
+            (None, _) => Self::Io(error),
+        }
+    }
+}
+
+impl ClientAcceptor {
+    /// Authenticates a connection within the time limit and opens its session.
+    pub(crate) async fn accept(
+        &self,
+        stream: TcpStream,
+        peer: SocketAddr,
+        place: &mut Place,
+    ) -> Result<(Transport, Session), Refusal> {
+        let socket = Socket::new(stream)?;
+        let mut transport = match self.credentials.tls() {
+            None => Transport::Plain(socket),
+            Some(config) => {
+                // Boxed because it is large and needed for TLS only.
+                let accept = tls::accept(config, socket, &self.threads, place, TLS_PLACE_COUNT);
+                Transport::tls(Box::pin(accept).await?)
+            }
+        };
+        transport.socket().renew_allowance();
+        let authenticated = place.wait(self.authenticate(&mut transport.stream(), peer)).await??;
+        transport.socket().lift_allowance();
+        let Some(session) = authenticated else { return Err(Refusal::Proof(transport)) };
+        transport.socket().watch_host()?;
+        self.shared.outcomes.count(Outcome::HandshakeAccepted);
+        Ok((transport, session))
+    }
+
+    /// Returns `None` if the proof is wrong.
+    async fn authenticate<S>(
+        &self,
+        stream: &mut S,
+        peer: SocketAddr,
+    ) -> Result<Option<Session>, Refusal>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let random = self.random()?;
+        let mut session = Session::reserve(&self.shared, random[0]).ok_or(Refusal::TooMany)?;
+        let hello = Hello { mode: self.mode, nonce: nonce(session.id(), random[1]) };
+        stream.write_all(&hello.encode()).await?;
+        stream.flush().await?;
+        let mut proof = [0; PROOF_SIZE_BYTES];
+        stream.read_exact(&mut proof).await?;
+        if !self.credentials.tokens().verify(&proof_message(&hello, &self.fingerprint), &proof) {
+            stream.write_all(&[VERDICT_REFUSED]).await?;
+            return Ok(None);
+        }
+        // At the limit the connection closes without a verdict: a refusal would mean a wrong token.
+        if !session.open(peer) {
+            return Err(Refusal::TooMany);
+        }
+        stream.write_all(&[VERDICT_ACCEPTED]).await?;
+        stream.flush().await?;
+        Ok(Some(session))
+    }
+
+    /// Counts a failed handshake.
+    pub(crate) fn note(&self, peer: SocketAddr, refusal: &Refusal) {
+        debug!(%peer, %refusal, "connection refused");
+        let outcome = match refusal {
+            Refusal::Certificate(_) => Outcome::HandshakeCertificate,
+            Refusal::Displaced => Outcome::HandshakeDisplaced,
+            Refusal::Memory => Outcome::HandshakeMemory,
+            // Health checks and port scans do this all the time.
+            Refusal::Io(_) => return self.shared.outcomes.count(Outcome::HandshakeDisconnected),
+            Refusal::Proof(_) => Outcome::HandshakeToken,
+            Refusal::Time => Outcome::HandshakeTime,
+            Refusal::Tls(_) => Outcome::HandshakeTls,
+            Refusal::TooMany => Outcome::HandshakeTooMany,
+        };
+        self.shared.outcomes.refuse(outcome, Some(peer), refusal);
+    }
+
+    fn random(&self) -> io::Result<[u64; 2]> {
+        let mut bytes = [0; 16];
+        self.random
+            .fill(&mut bytes)
+            .map_err(|_| io::Error::other("no random bytes; check that getrandom(2) is allowed"))?;
+        let number = u128::from_ne_bytes(bytes);
+        Ok([number as u64, (number >> 64) as u64])
+    }
+}

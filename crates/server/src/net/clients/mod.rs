@@ -1,0 +1,4 @@
+//! The connections of clients.
+
+pub(crate) mod connection;
+pub(crate) mod handshake;

@@ -1,0 +1,252 @@
+//! Requests of operators. Each connection to the admin socket carries one line, such as
+//! `keys order-`. The answer has a line of JSON for each key or waiter, and then `end` or a reason
+//! why nothing was done, which never begins with a key. An empty line says that the server is still
+//! looking. Without a request, the answer is the status.
+
+use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
+use crate::limits::{
+    ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX,
+    ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, ADMIN_WRITE_TIME_MAX,
+};
+use crate::net::shared::Shared;
+use serde::Serialize;
+use std::io;
+use std::time::Duration;
+use ticketing_engine::cluster::membership::lives::is_of_clients;
+use ticketing_engine::requests::clients::AddressOf;
+use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
+use ticketing_raft_log::Role;
+use ticketing_wire_codec::Token;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::UnixStream;
+use tokio::time::{sleep, timeout};
+use tracing::info;
+
+#[derive(Debug, PartialEq, Eq)]
+enum Request<'a> {
+    /// All keys that begin with this text.
+    Keys(&'a str),
+    /// One key, and then its waiters in order.
+    Queue(&'a str),
+    /// Ends a grant.
+    Release(&'a str, Token),
+    Status,
+}
+
+impl<'a> Request<'a> {
+    /// Keys contain neither spaces nor line feeds. A line without its end may be incomplete.
+    fn parse(line: &'a str) -> Option<Self> {
+        if line.is_empty() {
+            return Some(Self::Status);
+        }
+        let words: Vec<_> = line.strip_suffix('\n')?.split(' ').collect();
+        match words[..] {
+            ["keys", prefix] => Some(Self::Keys(prefix)),
+            ["queue", key] => Some(Self::Queue(key)),
+            ["release", key, token] => {
+                Some(Self::Release(key, token.parse().ok().and_then(Token::new)?))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Reads one request and answers it.
+pub(super) async fn answer(
+    mut stream: UnixStream,
+    shared: &Shared,
+    status: impl FnOnce() -> String,
+) -> io::Result<()> {
+    let line = read_line(&mut stream).await?;
+    let end = match Request::parse(&line) {
+        Some(Request::Status) => return write(&mut stream, status().as_bytes()).await,
+        Some(Request::Keys(_) | Request::Queue(_)) if !knows_locks(shared) => {
+            Err("this node has not joined the cluster yet, so it does not know who holds which \
+                 locks; ask another one"
+                .into())
+        }
+        Some(Request::Keys(prefix)) => send_keys(&mut stream, shared, prefix).await.map(Ok)?,
+        Some(Request::Queue(key)) => send_queue(&mut stream, shared, key).await.map(Ok)?,
+        Some(Request::Release(key, token)) => release(&stream, shared, key, token).await,
+        None => Err("the server does not know this request; use a program of its version".into()),
+    };
+    write(&mut stream, format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
+}
+
+/// Programs of earlier versions send nothing, and do not close their side either.
+async fn read_line(stream: &mut UnixStream) -> io::Result<String> {
+    let mut line = Vec::new();
+    let mut reader = BufReader::new(stream.take(ADMIN_REQUEST_SIZE_BYTES_MAX));
+    if let Ok(result) = timeout(ADMIN_REQUEST_TIME_MAX, reader.read_until(b'\n', &mut line)).await {
+        result?;
+    }
+    String::from_utf8(line).map_err(io::Error::other)
+}
+
+async fn write(stream: &mut UnixStream, bytes: &[u8]) -> io::Result<()> {
+    timeout(ADMIN_WRITE_TIME_MAX, stream.write_all(bytes)).await?
+}
+
+/// Sends these lines.
+async fn send(stream: &mut UnixStream, lines: &[impl Serialize]) -> io::Result<()> {
+    let mut text = Vec::new();
+    for line in lines {
+        serde_json::to_writer(&mut text, line)?;
+        text.push(b'\n');
+    }
+    if lines.is_empty() {
+        text.push(b'\n');
+    }
+    write(stream, &text).await
+}
+
+/// Without a majority, a member still knows what was recorded before.
+fn knows_locks(shared: &Shared) -> bool {
+    let status = shared.cluster(|engine, now| engine.status(now));
+    let log = status.map(|status| status.log);
+    log.is_none_or(|log| log.is_some_and(|log| log.role != Role::Learner))
+}
+
+async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io::Result<()> {
+    let _places = shared.places.read().await;
+    let mut place = Some(0);
+    while let Some(from) = place {
+        let mut lines = Vec::new();
+        place = shared.read_locks(|table, address_of, now| {
+            let visit = |state: KeyState<'_>| {
+                if is_of_clients(&state) {
+                    lines.push(key_line(&state, address_of));
+                }
+            };
+            table.visit_keys(prefix.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
+        });
+        send(stream, &lines).await?;
+        sleep(ADMIN_TURN_PAUSE).await;
+    }
+    Ok(())
+}
+
+async fn send_queue(stream: &mut UnixStream, shared: &Shared, key: &str) -> io::Result<()> {
+    let first = shared.read_locks(|table, address_of, now| {
+        table.key_state(key.as_bytes(), now).map(|state| key_line(&state, address_of))
+    });
+    // Waiters that have come since then would lack the line of their key.
+    let Some(first) = first else { return Ok(()) };
+    send(stream, &[first]).await?;
+    let _places = shared.places.read().await;
+    let mut place = Some(QueuePlace::default());
+    while let Some(from) = place {
+        let mut lines = Vec::new();
+        place = shared.read_locks(|table, address_of, now| {
+            let visit = |waiter: Waiter| lines.push(waiter_line(&waiter, address_of));
+            table.visit_waiters(key.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
+        });
+        send(stream, &lines).await?;
+        sleep(ADMIN_TURN_PAUSE).await;
+    }
+    Ok(())
+}
+
+fn key_line(state: &KeyState<'_>, address_of: AddressOf<'_>) -> KeyLine {
+    let holder = state.holder.map(|Holder { owner, token, key_count, held, lease_left }| {
+        let client = address_of(owner.session);
+        let (held_ms, lease_left_ms) = (milliseconds(held), milliseconds(lease_left));
+        HolderLine { token, client, held_ms, lease_left_ms, keys: key_count }
+    });
+    let key = String::from_utf8_lossy(state.key).into_owned();
+    KeyLine { key, holder, waiters: state.waiter_count }
+}
+
+fn waiter_line(waiter: &Waiter, address_of: AddressOf<'_>) -> WaiterLine {
+    WaiterLine {
+        client: address_of(waiter.owner.session),
+        waited_ms: milliseconds(waiter.waited),
+        wait_left_ms: milliseconds(waiter.wait_left),
+        keys: waiter.key_count,
+    }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    time.as_millis() as u64
+}
+
+/// Ends a grant and waits until the key is free or has its next holder.
+async fn release(
+    stream: &UnixStream,
+    shared: &Shared,
+    key: &str,
+    token: Token,
+) -> Result<(), String> {
+    if shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten().is_some() {
+        return Err("this node is not ready, so nothing was released; ask a node that is".into());
+    }
+    let number = token.get();
+    let Some(session) = shared.free(key.as_bytes(), token) else {
+        return Err(format!(
+            "the key {key} is not held with token {number}, so nothing was released; \
+             `ticketing-server locks {key}` shows who holds it now"
+        ));
+    };
+    let client = shared.peer(session).map(tracing::field::display);
+    let user = stream.peer_cred().ok();
+    let (uid, pid) = (user.map(|user| user.uid()), user.and_then(|user| user.pid()));
+    info!(key, token = number, client, uid, pid, "an operator has released a lock");
+    let is_held = || {
+        shared.read_locks(|table, _, now| {
+            let holder = table.key_state(key.as_bytes(), now).and_then(|state| state.holder);
+            holder.is_some_and(|holder| holder.token == number)
+        })
+    };
+    let ended = async {
+        while is_held() {
+            sleep(ADMIN_POLL_PAUSE).await;
+        }
+    };
+    timeout(ADMIN_RELEASE_TIME_MAX, ended).await.map_err(|_| {
+        format!(
+            "a majority of the nodes has not confirmed the release of {key} yet; it takes effect \
+             when they do"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::Clock;
+    use crate::net::shared::engines::Engines;
+    use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
+    use ticketing_lock_core::TableLimits;
+
+    /// A key that is free at first may have waiters when its queue is read.
+    #[tokio::test]
+    async fn the_queue_of_a_free_key_is_not_read() {
+        let clock = Clock::start();
+        let engine = Engine::new(&EngineSettings {
+            connection_count_max: 1,
+            in_flight_count_max: 1,
+            table: TableLimits { key_count_max: 1, waiters_per_key_max: 1 },
+            hash_seed: [7; 16],
+            token_floor: 1,
+            persisted: Persisted::UNLIMITED,
+            active_from: clock.now(),
+        });
+        let shared = Shared::new(Engines::Single(Box::new(engine)), clock);
+        let (mut stream, _operator) = UnixStream::pair().expect("a pair of sockets");
+        let _no_reading = shared.places.write().await;
+        let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut stream, &shared, "k")).await;
+        assert!(matches!(sent, Ok(Ok(()))));
+    }
+
+    #[test]
+    fn only_a_complete_request_is_read() {
+        let token = Token::new(12).expect("not zero");
+        assert_eq!(Request::parse(""), Some(Request::Status));
+        assert_eq!(Request::parse("keys \n"), Some(Request::Keys("")));
+        assert_eq!(Request::parse("queue k\n"), Some(Request::Queue("k")));
+        assert_eq!(Request::parse("release k 12\n"), Some(Request::Release("k", token)));
+        for line in ["release k 1", "release k 0\n", "release k\n", "release k 12 3\n", "keys"] {
+            assert_eq!(Request::parse(line), None, "{line:?}");
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! HTTP connections. Each carries one request. So the limits on their number, their rate and their
+//! time also limit the work for requests.
+
+use super::routes::Site;
+use crate::limits::{
+    ACCEPT_PAUSE, HTTP_ACCEPT_PAUSE, HTTP_CLOSE_PAUSE, HTTP_CONNECTION_COUNT_MAX,
+    HTTP_HEAD_SIZE_BYTES_MAX, HTTP_TIME_MAX,
+};
+use crate::net::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
+use hyper::Request;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use socket2::SockRef;
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+use tracing::debug;
+
+/// Accepts connections for ever. At the limit, the source with the most of them loses one.
+pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
+    let connections = UnauthenticatedConnections::new(HTTP_CONNECTION_COUNT_MAX, HTTP_TIME_MAX);
+    loop {
+        match listener.accept().await {
+            Ok((stream, peer)) => {
+                if let Some(place) = connections.enter(peer.into()) {
+                    tokio::spawn(serve(stream, peer, place, Arc::clone(site)));
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
+            Err(error) => {
+                // The listener for clients has the same trouble, and warns of it.
+                debug!(%error, "cannot accept HTTP connections; trying again");
+                sleep(ACCEPT_PAUSE).await;
+            }
+        }
+        sleep(HTTP_ACCEPT_PAUSE).await;
+    }
+}
+
+async fn serve(
+    mut stream: TcpStream,
+    peer: SocketAddr,
+    (place, displaced): (Place, Displaced),
+    site: Arc<Site>,
+) {
+    let (place, site) = (&Mutex::new(place), &site);
+    let respond = service_fn(move |request: Request<_>| async move {
+        let (head, _) = request.into_parts();
+        let response = place.lock().await.wait_for_server(site.respond(&head, peer)).await;
+        // Many responses are due at once when a status arrives. An I/O thread that waits for this
+        // processor goes first.
+        std::thread::yield_now();
+        Ok::<_, Infallible>(response)
+    });
+    let exchange = async {
+        let _ = stream.set_nodelay(true);
+        let connection = http1::Builder::new()
+            .keep_alive(false)
+            .half_close(true)
+            .max_buf_size(HTTP_HEAD_SIZE_BYTES_MAX)
+            .serve_connection(TokioIo::new(&mut stream), respond);
+        if let Err(error) = connection.await {
+            debug!(%peer, %error, "HTTP connection ended");
+        }
+        // The response takes memory in the kernel until the peer has received it. So the connection
+        // keeps its place until it has ended in both directions.
+        let _ = stream.read_u8().await;
+        while stream.peer_addr().is_ok() {
+            sleep(HTTP_CLOSE_PAUSE).await;
+        }
+    };
+    tokio::select! {
+        () = exchange => return,
+        () = sleep(HTTP_TIME_MAX) => {}
+        _ = displaced => {}
+    }
+    // A reset frees that memory at once.
+    let _ = SockRef::from(&stream).set_linger(Some(Duration::ZERO));
+}

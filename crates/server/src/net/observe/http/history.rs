@@ -1,0 +1,161 @@
+//! The last minutes, for the live page. Samples and events are the differences between one status
+//! and the next, so requests do no work for them.
+
+use crate::limits::{PAGE_EVENT_COUNT_MAX, PAGE_EVENT_MERGE_TIME, PAGE_SAMPLE_COUNT_MAX};
+use crate::net::observe::status::Status;
+use serde::Serialize;
+use std::collections::VecDeque;
+use ticketing_engine::requests::Counters;
+use ticketing_engine::requests::histogram::Histogram;
+
+#[derive(Debug, Default, Serialize)]
+pub(super) struct History {
+    /// Oldest first.
+    samples: VecDeque<Sample>,
+    /// Newest first.
+    events: VecDeque<Event>,
+    #[serde(skip)]
+    last: Option<Status>,
+}
+
+#[derive(Debug, Serialize)]
+struct Sample {
+    unix_ms: u64,
+    duration_ms: u64,
+    grants: u64,
+    timeouts: u64,
+    refusals: u64,
+    expiries: u64,
+    waiters: usize,
+    wait_median_seconds: Option<f64>,
+    wait_p99_seconds: Option<f64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Event {
+    /// When it last happened.
+    unix_ms: u64,
+    kind: Kind,
+    count: u64,
+    text: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Kind {
+    Expiry,
+    Leader,
+    Readiness,
+    Refusal,
+}
+
+impl History {
+    pub(super) fn record(&mut self, now: &Status) {
+        let Some(before) = self.last.replace(now.clone()) else { return };
+        let sample = Sample::between(&before, now);
+        let unix_ms = now.unix_milliseconds;
+        let mut add = |kind, count, text: &str| {
+            if count > 0 {
+                self.add(Event { unix_ms, kind, count, text: text.to_owned() });
+            }
+        };
+        add(Kind::Expiry, sample.expiries, "leases expired");
+        for ((outcome, count), (_, earlier)) in now.outcomes.iter().zip(&before.outcomes) {
+            if let Some(text) = outcome.summary() {
+                add(Kind::Refusal, count.saturating_sub(*earlier), text);
+            }
+        }
+        match leader(now) {
+            same if same == leader(&before) => {}
+            Some((slot, term)) => {
+                add(Kind::Leader, 1, &format!("slot {slot} leads in term {term}"))
+            }
+            None => add(Kind::Leader, 1, "no leader"),
+        }
+        match (before.waiting_for(), now.waiting_for()) {
+            (None, Some(_)) => add(Kind::Readiness, 1, "not ready"),
+            (Some(_), None) => add(Kind::Readiness, 1, "ready"),
+            _ => {}
+        }
+        if self.samples.len() == PAGE_SAMPLE_COUNT_MAX {
+            self.samples.pop_front();
+        }
+        self.samples.push_back(sample);
+    }
+
+    /// What happens all the time takes one line, so that it does not displace rare events.
+    fn add(&mut self, mut event: Event) {
+        let since = event.unix_ms.saturating_sub(PAGE_EVENT_MERGE_TIME.as_millis() as u64);
+        let goes_on = |earlier: &Event| earlier.text == event.text && earlier.unix_ms >= since;
+        if matches!(event.kind, Kind::Expiry | Kind::Refusal)
+            && let Some(at) = self.events.iter().position(goes_on)
+            && let Some(earlier) = self.events.remove(at)
+        {
+            event.count += earlier.count;
+        }
+        self.events.push_front(event);
+        self.events.truncate(PAGE_EVENT_COUNT_MAX);
+    }
+}
+
+impl Sample {
+    fn between(before: &Status, now: &Status) -> Self {
+        let growth = |count: fn(&Counters) -> u64| {
+            let total = |status| of_all_leaders(status).map(count).sum::<u64>();
+            total(now).saturating_sub(total(before))
+        };
+        let waits = |status| {
+            of_all_leaders(status).fold(Histogram::default(), |sum, more| sum + more.waits())
+        };
+        let waits = waits(now) - waits(before);
+        let wait_seconds = |share| waits.quantile(share).map(|time| time.as_secs_f64());
+        Self {
+            unix_ms: now.unix_milliseconds,
+            duration_ms: now.uptime.saturating_sub(before.uptime).as_millis() as u64,
+            grants: growth(|counters| counters.granted),
+            timeouts: growth(|counters| counters.timed_out),
+            refusals: growth(|counters| counters.busy.total()),
+            expiries: growth(|counters| counters.expired),
+            waiters: now.waiter_count,
+            wait_median_seconds: wait_seconds(0.5),
+            wait_p99_seconds: wait_seconds(0.99),
+        }
+    }
+}
+
+/// The page of a follower shows the work of the whole cluster too.
+fn of_all_leaders(status: &Status) -> impl Iterator<Item = &Counters> {
+    status.node.iter().map(|node| &node.followed).chain([&status.counters])
+}
+
+/// The leader's slot, and its term.
+fn leader(status: &Status) -> Option<(u8, u64)> {
+    let log = status.node.as_ref()?.log.as_ref()?;
+    Some((log.leader?.slot(), log.term))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    fn status(second: u64, expired: u64) -> Status {
+        let mut status = Status::default();
+        (status.unix_milliseconds, status.uptime) = (1_000 * second, Duration::from_secs(second));
+        status.counters.expired = expired;
+        status
+    }
+
+    #[test]
+    fn what_goes_on_is_one_event_and_the_history_is_bounded() {
+        let mut history = History::default();
+        (0..=1_000).for_each(|second| history.record(&status(second, 2 * second)));
+        assert_eq!(history.samples.len(), PAGE_SAMPLE_COUNT_MAX);
+        assert!(history.samples.iter().all(|each| (each.expiries, each.duration_ms) == (2, 1_000)));
+        assert_eq!(history.events.iter().map(|event| event.count).collect::<Vec<_>>(), [2_000]);
+
+        (1..100).for_each(|hour| history.record(&status(3_600 * hour, 2_000 + hour)));
+        assert_eq!(history.events.len(), PAGE_EVENT_COUNT_MAX);
+        assert_eq!((history.events[0].unix_ms, history.events[0].count), (99 * 3_600_000, 1));
+    }
+}

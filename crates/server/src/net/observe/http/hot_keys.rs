@@ -1,0 +1,132 @@
+//! The longest lines and the oldest holders. They are looked for only while a page asks for them.
+
+use super::observer::OnRequest;
+use crate::limits::{
+    ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
+    PAGE_SEARCH_PAUSE, PAGE_WAITING_COUNT_MAX,
+};
+use crate::net::shared::Shared;
+use serde::Serialize;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use ticketing_engine::cluster::membership::lives::is_of_clients;
+use ticketing_engine::requests::clients::AddressOf;
+use ticketing_lock_core::KeyState;
+use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::time::{sleep, timeout};
+
+pub(super) struct Search {
+    task: OnRequest<Arc<HotKeys>>,
+    waiting: Semaphore,
+}
+
+#[derive(Clone, Debug, Default, Serialize)]
+pub(super) struct HotKeys {
+    longest_lines: Vec<HotKey>,
+    oldest_holders: Vec<HotKey>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+struct HotKey {
+    key: Option<String>,
+    client: Option<SocketAddr>,
+    waiters: u32,
+    held_ms: Option<u64>,
+    lease_left_ms: Option<u64>,
+}
+
+impl Search {
+    /// Must be called within the runtime of the I/O threads.
+    pub(super) fn start(shared: Arc<Shared>) -> Self {
+        let (requests, mut requested) = mpsc::channel(1);
+        let (publisher, results) = watch::channel(Arc::default());
+        tokio::spawn(async move {
+            loop {
+                match timeout(PAGE_KEYS_AGE_MAX, requested.recv()).await {
+                    Ok(Some(())) => {
+                        publisher.send_replace(Arc::new(HotKeys::find(&shared).await));
+                        sleep(PAGE_SEARCH_PAUSE).await;
+                    }
+                    Ok(None) => return,
+                    Err(_) => drop(publisher.send_replace(Arc::default())),
+                }
+            }
+        });
+        Self {
+            task: OnRequest { requests, results },
+            waiting: Semaphore::new(PAGE_WAITING_COUNT_MAX),
+        }
+    }
+
+    /// The result of a new search. With very many keys or pages, it is that of the last one.
+    pub(super) async fn result(&self) -> HotKeys {
+        if let Ok(_place) = self.waiting.try_acquire() {
+            let _ = timeout(2 * PAGE_SEARCH_PAUSE, self.task.next()).await;
+        }
+        let last = Arc::clone(&self.task.results.borrow());
+        Arc::unwrap_or_clone(last)
+    }
+}
+
+impl HotKeys {
+    async fn find(shared: &Shared) -> Self {
+        let mut found = Self::default();
+        let mut place = Some(0);
+        while let Some(from) = place {
+            place = shared.read_locks(|table, address_of, now| {
+                let visit = |state: KeyState<'_>| found.add_line(&state, address_of);
+                table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
+            });
+            sleep(ADMIN_TURN_PAUSE).await;
+        }
+        found.oldest_holders = shared.read_locks(|table, address_of, now| {
+            let oldest = table.oldest_grants(now).filter(is_of_clients).take(PAGE_KEY_COUNT_MAX);
+            oldest.map(|state| HotKey::new(&state, address_of)).collect()
+        });
+        found
+    }
+
+    fn add_line(&mut self, state: &KeyState<'_>, address_of: AddressOf<'_>) {
+        let rank = self.longest_lines.partition_point(|line| line.waiters >= state.waiter_count);
+        if rank < PAGE_KEY_COUNT_MAX {
+            self.longest_lines.insert(rank, HotKey::new(state, address_of));
+            self.longest_lines.truncate(PAGE_KEY_COUNT_MAX);
+        }
+    }
+
+    pub(super) fn remove_names(&mut self) {
+        for hot in self.longest_lines.iter_mut().chain(&mut self.oldest_holders) {
+            (hot.key, hot.client) = (None, None);
+        }
+    }
+}
+
+impl HotKey {
+    fn new(state: &KeyState<'_>, address_of: AddressOf<'_>) -> Self {
+        Self {
+            key: Some(String::from_utf8_lossy(state.key).into_owned()),
+            client: state.holder.and_then(|holder| address_of(holder.owner.session)),
+            waiters: state.waiter_count,
+            held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
+            lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::task::{Context, Waker};
+
+    #[tokio::test]
+    async fn only_a_few_pages_wait_for_a_search() {
+        let (requests, _requested) = mpsc::channel(1);
+        let (_publisher, results) = watch::channel(Arc::default());
+        let waiting = Semaphore::new(PAGE_WAITING_COUNT_MAX);
+        let search = Search { task: OnRequest { requests, results }, waiting };
+        let mut pages: Vec<_> = (0..50).map(|_| Box::pin(search.result())).collect();
+        let mut context = Context::from_waker(Waker::noop());
+        pages.retain_mut(|page| page.as_mut().poll(&mut context).is_pending());
+        assert_eq!(pages.len(), PAGE_WAITING_COUNT_MAX);
+    }
+}

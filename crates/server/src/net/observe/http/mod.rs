@@ -1,0 +1,75 @@
+//! The HTTP listener: metrics, probes and the live page.
+//!
+//! It has a thread of its own, with a low priority. That thread never takes the engine's lock,
+//! because it may be interrupted for long. It asks an I/O thread for what it needs.
+
+mod connections;
+mod history;
+mod hot_keys;
+mod live;
+mod metrics;
+mod observer;
+mod page;
+mod routes;
+
+use crate::limits::{HTTP_BACKLOG, HTTP_RECEIVE_SIZE_BYTES};
+use crate::net::shared::Shared;
+use crate::net::transport::background::lower_priority;
+use crate::net::transport::credentials::CredentialStatus;
+use crate::net::transport::listener::{self, ListenError};
+use crate::net::transport::runtime::runtime;
+use routes::Site;
+use socket2::SockRef;
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::{Arc, mpsc};
+use std::{io, thread};
+use tokio::net::TcpListener;
+use tokio::sync::oneshot;
+
+pub(crate) const SETTING: &str = "TICKETING_HTTP_LISTEN";
+
+/// A running listener. It ends when this is dropped.
+pub(crate) struct Http {
+    pub(crate) address: SocketAddr,
+    _running: oneshot::Sender<Infallible>,
+}
+
+/// Binds the address.
+pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
+    let listener = listener::bind(address).map_err(|error| error.for_setting(SETTING))?;
+    // Both limit the kernel's memory for connections that wait. The server works without that too.
+    let _ = SockRef::from(&listener).set_recv_buffer_size(HTTP_RECEIVE_SIZE_BYTES);
+    let _ = SockRef::from(&listener).listen(HTTP_BACKLOG);
+    Ok(listener)
+}
+
+impl Http {
+    /// Starts the thread. Must be called within the runtime of the I/O threads.
+    pub(crate) fn start(
+        listener: TcpListener,
+        shared: &Arc<Shared>,
+        credentials: Arc<CredentialStatus>,
+    ) -> io::Result<Self> {
+        let (address, listener) = (listener.local_addr()?, listener.into_std()?);
+        let site = Arc::new(Site::new(shared, credentials));
+        let (running, ended) = oneshot::channel();
+        let (report, started) = mpsc::channel();
+        thread::Builder::new().name("http".into()).spawn(move || {
+            let serve = async {
+                let listener = TcpListener::from_std(listener)?;
+                let _ = report.send(Ok(()));
+                lower_priority();
+                tokio::select! {
+                    () = connections::accept(listener, &site) => {}
+                    () = site.record_history() => {}
+                    _ = ended => {}
+                }
+                Ok(())
+            };
+            let _ = report.send(runtime(1).and_then(|runtime| runtime.block_on(serve)));
+        })?;
+        started.recv().map_err(io::Error::other)??;
+        Ok(Self { address, _running: running })
+    }
+}

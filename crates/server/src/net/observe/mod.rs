@@ -1,0 +1,5 @@
+//! What operators see: the status, the admin socket and HTTP.
+
+pub(crate) mod admin;
+pub(crate) mod http;
+pub(crate) mod status;

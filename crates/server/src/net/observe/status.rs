@@ -1,0 +1,177 @@
+//! The state of the server at one moment. `ticketing-server status`, the probes, the metrics and
+//! the live page all show this, so they cannot disagree.
+
+use crate::clock::unix_milliseconds;
+use crate::net::persist::disk::NO_SPACE;
+use crate::net::shared::Shared;
+use crate::net::shared::outcomes::Outcome;
+use crate::net::transport::credentials::{CredentialFacts, CredentialStatus};
+use crate::os::{log, memory};
+use std::fmt;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
+use ticketing_engine::requests::Counters;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Status {
+    pub(crate) unix_milliseconds: u64,
+    pub(crate) start_unix_milliseconds: u64,
+    pub(crate) uptime: Duration,
+    /// `None` on a single server.
+    pub(crate) node: Option<NodeStatus>,
+    /// Keys that are held or waited for.
+    pub(crate) key_count: usize,
+    pub(crate) waiter_count: usize,
+    pub(crate) counters: Counters,
+    pub(crate) outcomes: Vec<(Outcome, u64)>,
+    pub(crate) memory: memory::Usage,
+    pub(crate) dropped_line_count: u64,
+    grant_count: usize,
+    /// How long a single server still waits for its predecessor's leases.
+    time_to_active: Duration,
+    /// While the state directory cannot be written: the longest lease that is granted.
+    lease_limit: Option<u8>,
+    /// Lines about links to other nodes and about disk space.
+    fault_lines: String,
+    credentials: CredentialFacts,
+}
+
+impl Status {
+    /// Takes a few microseconds, however many locks there are.
+    pub(crate) fn read(shared: &Shared, credentials: &CredentialStatus) -> Self {
+        let node = shared.cluster(|engine, now| engine.status(now));
+        let (key_count, grant_count, waiter_count) = match &node {
+            Some(node) => (node.key_count, node.grant_count, node.waiter_count),
+            None => shared.read_locks(|table, _, _| {
+                (table.key_count(), table.grant_count(), table.waiter_count())
+            }),
+        };
+        let mut fault_lines = shared.link_faults.text();
+        if shared.is_disk_full.load(Ordering::Relaxed) {
+            fault_lines += &format!("fault {NO_SPACE}\n");
+        }
+        for slot in node.iter().flat_map(|node| &node.failing_disks) {
+            fault_lines += &format!("fault slot {slot} cannot write its TICKETING_STATE_DIR\n");
+        }
+        shared.update_outcomes();
+        Self {
+            unix_milliseconds: unix_milliseconds(),
+            start_unix_milliseconds: shared.start_unix_milliseconds,
+            uptime: Duration::from_nanos(shared.now().as_nanos()),
+            node,
+            key_count,
+            waiter_count,
+            counters: shared.counters(),
+            outcomes: shared.outcomes.counts().collect(),
+            memory: memory::usage(),
+            dropped_line_count: log::dropped_line_count(),
+            grant_count,
+            time_to_active: shared.time_to_active(),
+            lease_limit: shared.lease_limit(),
+            fault_lines,
+            credentials: credentials.facts(),
+        }
+    }
+
+    pub(crate) fn mode(&self) -> &'static str {
+        if self.node.is_some() { "cluster" } else { "single" }
+    }
+
+    /// Why the server is not ready for clients. `None` if it is.
+    pub(crate) fn waiting_for(&self) -> Option<String> {
+        match &self.node {
+            _ if self.lease_limit == Some(0) => Some(DISK_FAULT.to_owned()),
+            Some(node) => node.waiting_for(),
+            None if self.time_to_active.is_zero() => None,
+            None => {
+                let seconds = self.time_to_active.as_secs_f64();
+                Some(format!("the predecessor's leases, {seconds:.1} s"))
+            }
+        }
+    }
+
+    /// Whether the server is ready and needs no operator. Only then may a node be stopped.
+    fn is_healthy(&self) -> bool {
+        self.waiting_for().is_none()
+            && self.faults().next().is_none()
+            && self.node.as_ref().is_none_or(NodeStatus::is_cluster_whole)
+    }
+
+    /// What needs an operator, although the server may be ready.
+    pub(crate) fn faults(&self) -> impl Iterator<Item = String> {
+        let lines = self.fault_lines.lines().chain(self.credentials.text.lines());
+        let faults = lines.filter_map(|line| line.strip_prefix("fault ")).map(str::to_owned);
+        faults.chain(self.lease_limit_line())
+    }
+
+    /// The setting of each certificate, and the time until its end. It is negative afterwards.
+    pub(crate) fn certificate_seconds_left(&self) -> impl Iterator<Item = (&'static str, i64)> {
+        let now = (self.unix_milliseconds / 1_000) as i64;
+        let ends = self.credentials.ends_unix_seconds.iter();
+        ends.map(move |(setting, end)| (*setting, *end as i64 - now))
+    }
+
+    fn lease_limit_line(&self) -> Option<String> {
+        let seconds = self.lease_limit.filter(|seconds| *seconds > 0)?;
+        Some(format!("lease_limit {seconds} s: cannot write TICKETING_STATE_DIR"))
+    }
+}
+
+/// Lines of `name value`. The second line says whether the server is ready.
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let waiting_for = self.waiting_for();
+        writeln!(f, "mode {}\nready {}", self.mode(), waiting_for.is_none())?;
+        writeln!(f, "healthy {}", self.is_healthy())?;
+        if let Some(node) = &self.node {
+            write_role(f, node)?;
+        }
+        if let Some(reason) = waiting_for {
+            writeln!(f, "waiting_for {reason}")?;
+        }
+        if let Some(line) = self.lease_limit_line() {
+            writeln!(f, "{line}")?;
+        }
+        if let Some(node) = &self.node {
+            write_members(f, node)?;
+        }
+        writeln!(f, "locks {}\nwaiters {}", self.grant_count, self.waiter_count)?;
+        writeln!(f, "sessions {}\nin_flight {}", self.counters.sessions, self.counters.in_flight)?;
+        let memory::Usage { used_bytes, left_for_locks_bytes, .. } = self.memory;
+        writeln!(f, "memory_megabytes {}", used_bytes / 1_000_000)?;
+        writeln!(f, "memory_left_for_locks_megabytes {}", left_for_locks_bytes / 1_000_000)?;
+        writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
+        f.write_str(&self.fault_lines)?;
+        for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
+            writeln!(f, "{} {count}", outcome.name())?;
+        }
+        f.write_str(&self.credentials.text)
+    }
+}
+
+fn write_role(f: &mut fmt::Formatter<'_>, node: &NodeStatus) -> fmt::Result {
+    let Some(log) = &node.log else { return writeln!(f, "role none") };
+    let leader = node.leader_slot().map_or("none".into(), |slot| slot.to_string());
+    writeln!(f, "role {}\nslot {}", node.role().name(), node.slot)?;
+    writeln!(f, "generation {}", log.id.generation())?;
+    writeln!(f, "term {}\nleader_slot {leader}", log.term)?;
+    writeln!(f, "committed {}\napplied {}", log.committed, log.applied)?;
+    writeln!(f, "checksum {:016x}\nreplacing {}", node.checksum, log.is_joint)
+}
+
+fn write_members(f: &mut fmt::Formatter<'_>, node: &NodeStatus) -> fmt::Result {
+    let Some(log) = &node.log else { return Ok(()) };
+    if let Some(missing) = &node.missing {
+        writeln!(f, "{missing}")?;
+    }
+    for member in &log.members {
+        let (slot, generation) = (member.id.slot(), member.id.generation());
+        write!(f, "member slot={slot} generation={generation} voter={}", member.is_voter)?;
+        if let (Some(matched), Some(is_heard)) = (member.matched, member.is_heard) {
+            write!(f, " lag={} heard={is_heard}", log.last.saturating_sub(matched))?;
+        }
+        writeln!(f)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,151 @@
+//! Writes the state directory on a thread of its own, so that the engine never waits for the disk.
+//!
+//! The thread exists from the start. Later the system may refuse a new one, and a running server
+//! must not end because of that.
+
+use crate::limits::{
+    DISK_RETRY_PAUSE, DISK_SPACE_PAUSE, DISK_SPACE_STEP_SIZE_BYTES, DISK_TIME_MAX,
+};
+use crate::net::shared::Shared;
+use crate::storage::directory::StateError;
+use crate::storage::single::StateDir;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::sync::mpsc::{Sender, channel};
+use std::thread;
+use ticketing_engine::requests::{Durability, FinalState, Persisted};
+use tokio::sync::oneshot;
+use tokio::time::{self, Instant};
+use tracing::{error, info, warn};
+
+pub(crate) const NO_ANSWER: &str = "the disk does not answer";
+
+/// For the log and the status.
+pub(crate) const NO_SPACE: &str = "no space in TICKETING_STATE_DIR for the locks that are held; \
+                                   free some, or the next restart waits as after a crash";
+
+type Job = Box<dyn FnOnce(&StateDir) + Send>;
+
+/// The thread that writes the state directory. It ends with the last clone.
+#[derive(Clone, Debug)]
+pub(crate) struct Disk {
+    jobs: Sender<Job>,
+    first: Persisted,
+}
+
+impl Disk {
+    /// Starts the thread. `first` are the limits to record before anything is granted.
+    pub(crate) fn start(state: StateDir, first: Persisted) -> Result<Self, StateError> {
+        let (jobs, queue) = channel::<Job>();
+        let run = move || queue.into_iter().for_each(|job| job(&state));
+        thread::Builder::new().name("disk".into()).spawn(run).map_err(StateError::Thread)?;
+        Ok(Self { jobs, first })
+    }
+
+    /// Records the first limits, then new ones whenever the engine needs them. Records them again
+    /// if the files were removed.
+    pub(crate) async fn persist_wanted(self, shared: Arc<Shared>) {
+        let mut is_failing = false;
+        let (mut first, mut recorded) = (Some(self.first), self.first);
+        loop {
+            while let Some(wanted) = first.or_else(|| shared.wanted()) {
+                let written = pin!(self.run(move |state| state.write_running(wanted)));
+                let result = in_time(written, || fail(&shared, &mut is_failing, NO_ANSWER)).await;
+                if let Err(error) = result {
+                    fail(&shared, &mut is_failing, &error.to_string());
+                    time::sleep(DISK_RETRY_PAUSE).await;
+                    continue;
+                }
+                (first, recorded) = (None, wanted);
+                shared.set_durability(Durability::Written(wanted));
+                if std::mem::take(&mut is_failing) {
+                    info!("TICKETING_STATE_DIR can be written again");
+                }
+            }
+            let notified = time::timeout(crate::limits::DISK_LOOK_PAUSE, shared.disk.notified());
+            if notified.await.is_err() {
+                let is_lost = pin!(self.run(StateDir::is_lost));
+                let is_lost = in_time(is_lost, || fail(&shared, &mut is_failing, NO_ANSWER)).await;
+                first = (is_lost || is_failing).then_some(recorded);
+            }
+        }
+    }
+
+    /// Keeps space for the locks that are held, so that a server can be restarted on a full disk.
+    pub(crate) async fn keep_space(self, shared: Arc<Shared>) {
+        let mut kept = 0;
+        loop {
+            time::sleep(DISK_SPACE_PAUSE).await;
+            let needed = shared.read_locks(|table, _, _| table.saved_size_max()) as u64;
+            // More for the locks that are granted until the next check.
+            let wanted = (needed + needed / 2).next_multiple_of(DISK_SPACE_STEP_SIZE_BYTES);
+            let result = if wanted <= kept {
+                Ok(kept)
+            } else {
+                self.run(move |state| match state.keep_space(wanted) {
+                    Ok(()) => Ok(wanted),
+                    Err(_) => state.keep_space(needed).map(|()| needed),
+                })
+                .await
+            };
+            let was_full = shared.is_disk_full.swap(result.is_err(), Ordering::Relaxed);
+            match result {
+                Ok(size) => {
+                    kept = size;
+                    if was_full {
+                        info!("TICKETING_STATE_DIR has space for the locks again");
+                    }
+                }
+                Err(error) if !was_full => error!(%error, "{NO_SPACE}"),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Records the locks of a stopped server for the next one.
+    pub(crate) async fn record_stop(&self, stopped: FinalState, until: Instant) {
+        let locks = stopped.table.grant_count();
+        let written = self.run(move |state| state.write_stopped(&stopped));
+        let reason = match time::timeout_at(until, written).await {
+            Ok(Ok(())) => return info!(locks, "locks recorded for the next start"),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => NO_ANSWER.to_owned(),
+        };
+        warn!(locks, reason, "locks not recorded; the next start waits as after a crash");
+    }
+
+    /// Runs a job on the thread, after all earlier ones.
+    async fn run<T: Send + 'static>(&self, job: impl FnOnce(&StateDir) -> T + Send + 'static) -> T {
+        let (sender, receiver) = oneshot::channel();
+        let job = move |state: &StateDir| {
+            // The result is not needed if the server has stopped meanwhile.
+            let _ = sender.send(job(state));
+        };
+        let queued = self.jobs.send(Box::new(job));
+        assert!(queued.is_ok(), "the thread runs as long as there is a sender");
+        receiver.await.expect("the thread runs every job")
+    }
+}
+
+/// Waits for a write, and calls `report_delay` if it takes too long.
+pub(crate) async fn in_time<T>(
+    mut written: Pin<&mut impl Future<Output = T>>,
+    report_delay: impl FnOnce(),
+) -> T {
+    match time::timeout(DISK_TIME_MAX, &mut written).await {
+        Ok(result) => result,
+        Err(_) => {
+            report_delay();
+            written.await
+        }
+    }
+}
+
+/// Lets the engine refuse what needs the disk. Logs only the first failure in a row.
+pub(crate) fn fail(shared: &Shared, is_failing: &mut bool, reason: &str) {
+    shared.set_durability(Durability::Failing);
+    if !std::mem::replace(is_failing, true) {
+        error!(reason, "cannot write TICKETING_STATE_DIR; longer leases are refused");
+    }
+}

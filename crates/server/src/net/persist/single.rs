@@ -1,0 +1,113 @@
+//! The engine of a single server, and what it takes over from its predecessor.
+
+use super::disk::Disk;
+use crate::clock::{Clock, unique_unix_millisecond};
+use crate::config::Settings;
+use crate::net::server::engine_settings;
+use crate::net::shared::Shared;
+use crate::net::shared::engines::Engines;
+use crate::net::start_error::StartError;
+use crate::storage::single::{Predecessor, RunEnd, StateDir};
+use crate::storage::start::Start;
+use std::sync::Arc;
+use ticketing_engine::requests::{Engine, Persisted};
+use tokio::time;
+use tracing::{error, info, warn};
+
+/// Creates the engine, and opens the state directory if one is configured. From then on, what the
+/// previous run left there is used up.
+pub(crate) fn single_server(
+    settings: &Settings,
+    clock: Clock,
+) -> Result<(Arc<Shared>, Option<Disk>), StartError> {
+    let mut engine_settings = engine_settings(settings, clock.now())?;
+    let (state, mut predecessor) = match &settings.state_dir {
+        None => (None, None),
+        Some(path) => {
+            let opened = StateDir::open(path, engine_settings.hash_seed, clock.now());
+            let (state, predecessor) = opened.map_err(StartError::State)?;
+            if predecessor.is_none() {
+                warn!("{}", StateDir::describe_new(path));
+            }
+            (Some(state), predecessor)
+        }
+    };
+    let start =
+        Start::after(predecessor.as_ref(), unique_unix_millisecond()).map_err(StartError::Clock)?;
+    report(&start, predecessor.as_ref());
+    engine_settings.token_floor = start.token_floor;
+    engine_settings.active_from = clock.now().after(start.wait);
+    let has_locks = predecessor.as_ref().is_some_and(|predecessor| predecessor.table.is_some());
+    let clients = state.as_ref().filter(|_| has_locks).map(StateDir::clients).unwrap_or_default();
+    let disk = match state {
+        None => None,
+        Some(state) => {
+            let persisted = start.persisted(predecessor.as_ref());
+            state.begin(persisted).map_err(StartError::State)?;
+            // Without tokens, nothing is granted until the disk has these limits.
+            engine_settings.persisted = Persisted { token_ceiling: start.token_floor, ..persisted };
+            Some(Disk::start(state, persisted).map_err(StartError::State)?)
+        }
+    };
+    let engine = match predecessor.as_mut().and_then(|predecessor| predecessor.table.take()) {
+        Some(table) => Engine::continuing(&engine_settings, table, clients),
+        None => Engine::new(&engine_settings),
+    };
+    Ok((Arc::new(Shared::new(Engines::Single(Box::new(engine)), clock)), disk))
+}
+
+/// Logs the end of the wait for the predecessor's leases.
+pub(crate) async fn report_active(shared: Arc<Shared>) {
+    let wait = shared.time_to_active();
+    if !wait.is_zero() {
+        time::sleep(wait).await;
+        info!("active: the predecessor's leases are over");
+    }
+}
+
+fn report(start: &Start, predecessor: Option<&Predecessor>) {
+    let Some(predecessor) = predecessor else { return };
+    let seconds = predecessor.lease_time_left.as_secs_f64();
+    if predecessor.end == RunEnd::Unknown {
+        error!(
+            seconds,
+            "the state file in TICKETING_STATE_DIR is missing, damaged or from another version; \
+             not active until the longest possible lease is over"
+        );
+    } else if seconds > 0.0 {
+        info!(seconds, "not active until the predecessor's leases are over");
+    }
+    if let Some(table) = &predecessor.table {
+        info!(locks = table.grant_count(), "locks of the predecessor taken over");
+    }
+    if !start.lead.is_zero() {
+        warn!(
+            seconds = start.lead.as_secs_f64(),
+            "fencing tokens are ahead of the system clock, because it was set back or an earlier \
+             version crashed; keep TICKETING_STATE_DIR, at least until the clock has caught up"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[test]
+    fn a_run_that_ends_before_its_first_write_still_leaves_the_longest_lease() {
+        let root = tempfile::tempdir().expect("a directory");
+        let opened = StateDir::open(root.path(), [7; 16], Clock::start().now());
+        let (state, _) = opened.expect("a directory of our own");
+        let persisted = Persisted { lease_seconds_max: 250, token_ceiling: 1 << 60 };
+        state.write_running(persisted).expect("written");
+        drop(state);
+
+        let path = root.path().to_str().expect("text");
+        let settings = Settings::parse_from(["ticketing-server", "--state-dir", path]);
+        let (shared, _disk) = single_server(&settings, Clock::start()).expect("it starts");
+        shared.shut_down();
+        let stopped = shared.take_final_state().expect("a single server");
+        assert_eq!(stopped.persisted.lease_seconds_max, 250);
+    }
+}

@@ -1,0 +1,180 @@
+//! One type for both engines. It is matched once per turn, not once per request.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+use ticketing_engine::cluster::node::replicated::Replicated;
+use ticketing_engine::requests::{
+    Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
+};
+use ticketing_lock_core::{Instant, LockTable, SessionId};
+use ticketing_wire_codec::Token;
+
+pub(crate) enum Engines {
+    Cluster(Box<Engine<Replicated>>),
+    Single(Box<Engine>),
+}
+
+macro_rules! either {
+    ($self:expr, $engine:ident => $call:expr) => {
+        match $self {
+            Engines::Cluster($engine) => $call,
+            Engines::Single($engine) => $call,
+        }
+    };
+}
+
+impl Engines {
+    pub(crate) fn reserve(&mut self, random: u64) -> Option<SessionId> {
+        either!(self, engine => engine.reserve(random))
+    }
+
+    pub(crate) fn cancel(&mut self, session: SessionId) {
+        either!(self, engine => engine.cancel(session));
+    }
+
+    pub(crate) fn open(&mut self, session: SessionId) -> bool {
+        either!(self, engine => engine.open(session))
+    }
+
+    pub(crate) fn turn(
+        &mut self,
+        session: SessionId,
+        input: &[u8],
+        now: Instant,
+        out: &mut Vec<u8>,
+    ) -> Turn {
+        either!(self, engine => engine.turn(session, input, now, out))
+    }
+
+    #[inline]
+    pub(crate) fn set_memory_left(&mut self, bytes: usize) {
+        either!(self, engine => engine.set_memory_left(bytes));
+    }
+
+    pub(crate) fn shrink(&mut self, bytes_left: usize) {
+        either!(self, engine => engine.shrink(bytes_left));
+    }
+
+    pub(crate) fn relieve(&mut self, excess_bytes: usize, now: Instant) {
+        either!(self, engine => engine.relieve(excess_bytes, now));
+    }
+
+    pub(crate) fn set_backlog(&mut self, session: SessionId, backlog: Backlog, now: Instant) {
+        either!(self, engine => engine.set_backlog(session, backlog, now));
+    }
+
+    pub(crate) fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
+        either!(self, engine => engine.leave_queues(session, now))
+    }
+
+    pub(crate) fn set_large_part(
+        &mut self,
+        session: SessionId,
+        has_large_part: bool,
+        now: Instant,
+    ) {
+        either!(self, engine => engine.set_large_part(session, has_large_part, now));
+    }
+
+    pub(crate) fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
+        either!(self, engine => engine.close(session, outgoing, now));
+    }
+
+    pub(crate) fn handle_timeouts(&mut self, now: Instant) {
+        either!(self, engine => engine.handle_timeouts(now));
+    }
+
+    pub(crate) fn restart_deadlines(&mut self, now: Instant) {
+        either!(self, engine => engine.restart_deadlines(now));
+    }
+
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        either!(self, engine => engine.next_deadline())
+    }
+
+    pub(crate) fn shut_down(&mut self, now: Instant) {
+        either!(self, engine => engine.shut_down(now));
+    }
+
+    pub(crate) fn abandon_unread(&mut self) -> usize {
+        either!(self, engine => engine.abandon_unread())
+    }
+
+    pub(crate) fn drain_woken(&mut self) -> std::vec::Drain<'_, u32> {
+        either!(self, engine => engine.drain_woken())
+    }
+
+    pub(crate) fn table(&self) -> &LockTable {
+        either!(self, engine => engine.table())
+    }
+
+    pub(crate) fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
+        either!(self, engine => engine.client_address(session))
+    }
+
+    pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, is_short: bool) {
+        either!(self, engine => engine.note_client(session, address, is_short));
+    }
+
+    pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {
+        either!(self, engine => engine.free(key, token, now))
+    }
+
+    pub(crate) fn counters(&self) -> Counters {
+        either!(self, engine => engine.counters())
+    }
+
+    /// Whether the state directory has to record something.
+    pub(crate) fn wants_disk(&self) -> bool {
+        match self {
+            Self::Cluster(engine) => engine.leases_to_record().is_some(),
+            Self::Single(engine) => engine.wanted().is_some(),
+        }
+    }
+
+    /// The limits that a single server has to record next.
+    pub(crate) fn wanted(&self) -> Option<Persisted> {
+        match self {
+            Self::Cluster(_) => None,
+            Self::Single(engine) => engine.wanted(),
+        }
+    }
+
+    /// How long a single server still waits for its predecessor's leases.
+    pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
+        match self {
+            Self::Cluster(_) => Duration::ZERO,
+            Self::Single(engine) => engine.time_to_active(now),
+        }
+    }
+
+    pub(crate) fn set_durability(&mut self, durability: Durability) {
+        match self {
+            Self::Cluster(engine) => engine.set_lease_durability(durability),
+            Self::Single(engine) => engine.set_durability(durability),
+        }
+    }
+
+    /// While the state directory cannot be written: the longest lease that is granted.
+    pub(crate) fn lease_limit(&self) -> Option<u8> {
+        match self {
+            Self::Cluster(engine) => engine.recorded_lease_limit(),
+            Self::Single(engine) => engine.lease_limit(),
+        }
+    }
+
+    /// Takes the grants of a stopped single server out.
+    pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
+        match self {
+            Self::Cluster(_) => None,
+            Self::Single(engine) => Some(engine.take_final_state(now)),
+        }
+    }
+
+    pub(crate) fn cluster(&mut self) -> Option<&mut Engine<Replicated>> {
+        match self {
+            Self::Cluster(engine) => Some(engine),
+            Self::Single(_) => None,
+        }
+    }
+}

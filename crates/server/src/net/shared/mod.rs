@@ -1,0 +1,469 @@
+//! The engine behind its lock, and the wakers of the tasks that use it.
+
+pub(crate) mod engines;
+pub(crate) mod link_faults;
+pub(crate) mod outcomes;
+pub(crate) mod turns;
+
+use super::shared::engines::Engines;
+use super::shared::link_faults::LinkFaults;
+use super::shared::outcomes::Outcomes;
+use super::shared::turns::Turns;
+use crate::clock::{Clock, unix_milliseconds};
+use crate::limits::{
+    PROCESS_PAUSE_TIME_MIN, READ_SIZE_BYTES, SOCKET_DELAY_TIME_MIN, TIMER_SLEEP_MAX,
+};
+use crate::os::memory;
+use std::cell::{Cell, RefCell};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::Waker;
+use std::time::Duration;
+use ticketing_engine::cluster::node::replicated::Replicated;
+use ticketing_engine::requests::clients::AddressOf;
+use ticketing_engine::requests::{
+    Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
+};
+use ticketing_lock_core::{Instant, LockTable, SessionId};
+use ticketing_raft_log::limits::SLOT_COUNT_MAX;
+use ticketing_wire_codec::Token;
+
+/// The engine, shared by all tasks.
+pub(crate) struct Shared {
+    state: Mutex<State>,
+    clock: Clock,
+    pub(crate) start_unix_milliseconds: u64,
+    /// How often deadlines were handled late by [`SOCKET_DELAY_TIME_MIN`] or more.
+    delay_count: AtomicU32,
+    pub(crate) turns: Turns,
+    pub(crate) outcomes: Outcomes,
+    pub(crate) link_faults: LinkFaults,
+    /// Notified when the engine needs other limits in the state directory.
+    pub(crate) disk: tokio::sync::Notify,
+    /// Whether the state directory has too little space for the locks that are held.
+    pub(crate) is_disk_full: AtomicBool,
+    /// Notified when there are frames for a peer, by slot.
+    pub(crate) peers: [tokio::sync::Notify; SLOT_COUNT_MAX],
+    /// Notified when a leader has something to propose.
+    pub(crate) proposals: tokio::sync::Notify,
+    /// Notified when there are snapshots to send.
+    pub(crate) snapshots_ready: tokio::sync::Notify,
+    /// Notified when a cluster node has to exit.
+    pub(crate) exit: tokio::sync::Notify,
+    /// Held for reading while the locks are listed in pieces. They must keep their places so long.
+    pub(crate) places: tokio::sync::RwLock<()>,
+}
+
+struct State {
+    engine: Engines,
+    /// The waker of each connection's task, by session index.
+    session_wakers: Vec<Option<Waker>>,
+    /// No deadline expires before this.
+    due_at: Instant,
+    /// When expired deadlines were last handled.
+    timeouts_handled_at: Instant,
+}
+
+/// The buffers of an I/O thread. A task uses them within one poll only.
+pub(crate) struct Scratch {
+    /// Input from the socket.
+    pub(crate) input: Box<[u8]>,
+    /// Replies to write.
+    pub(crate) out: Vec<u8>,
+    /// Tasks to wake after the lock is released.
+    wakers: Vec<Waker>,
+}
+
+thread_local! {
+    static SCRATCH: RefCell<Scratch> = RefCell::new(Scratch {
+        input: vec![0; READ_SIZE_BYTES].into_boxed_slice(),
+        out: Vec::new(),
+        wakers: Vec::new(),
+    });
+    /// The memory for tasks to wake after a change outside of a turn.
+    static WAKERS: Cell<Vec<Waker>> = const { Cell::new(Vec::new()) };
+}
+
+/// Runs a function with this thread's buffers.
+pub(crate) fn with_scratch<T>(use_them: impl FnOnce(&mut Scratch) -> T) -> T {
+    SCRATCH.with_borrow_mut(use_them)
+}
+
+impl Shared {
+    pub(crate) fn new(engine: Engines, clock: Clock) -> Self {
+        let due_at = clock.now();
+        let session_wakers = Vec::new();
+        let state = State { engine, session_wakers, due_at, timeouts_handled_at: due_at };
+        Self {
+            state: Mutex::new(state),
+            clock,
+            start_unix_milliseconds: unix_milliseconds(),
+            delay_count: AtomicU32::new(0),
+            turns: Turns::new(),
+            outcomes: Outcomes::default(),
+            link_faults: LinkFaults::default(),
+            disk: tokio::sync::Notify::new(),
+            is_disk_full: AtomicBool::new(false),
+            peers: Default::default(),
+            proposals: tokio::sync::Notify::new(),
+            snapshots_ready: tokio::sync::Notify::new(),
+            exit: tokio::sync::Notify::new(),
+            places: tokio::sync::RwLock::new(()),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Instant {
+        self.clock.now()
+    }
+
+    /// Changes when the process was delayed. What clients did meanwhile may be unread then.
+    pub(crate) fn delay_count(&self) -> u32 {
+        self.delay_count.load(Ordering::Relaxed)
+    }
+
+    /// Reserves a session. `None` at the limit.
+    pub(crate) fn reserve(&self, random: u64) -> Option<SessionId> {
+        self.lock().engine.reserve(random)
+    }
+
+    /// Gives up a reserved session.
+    pub(crate) fn cancel(&self, session: SessionId) {
+        self.lock().engine.cancel(session);
+    }
+
+    /// Opens a reserved session of the client at this address. Returns `false` at the limit.
+    pub(crate) fn open(&self, session: SessionId, peer: SocketAddr) -> bool {
+        let mut state = self.lock();
+        let index = session.index() as usize;
+        if state.session_wakers.len() <= index {
+            state.session_wakers.resize(index + 1, None);
+        }
+        state.engine.note_client(session, peer, memory::left_for_locks_bytes() == 0);
+        let is_open = state.engine.open(session);
+        if is_open {
+            self.turns.note_opened();
+        }
+        is_open
+    }
+
+    /// The address of a session's client, if it is still known.
+    pub(crate) fn peer(&self, session: SessionId) -> Option<SocketAddr> {
+        self.lock().engine.client_address(session)
+    }
+
+    /// Reads the locks, and the addresses of their clients. All requests wait until it is done.
+    pub(crate) fn read_locks<T>(
+        &self,
+        read: impl FnOnce(&LockTable, AddressOf<'_>, Instant) -> T,
+    ) -> T {
+        let state = self.lock();
+        read(
+            state.engine.table(),
+            &|session| state.engine.client_address(session),
+            self.clock.now(),
+        )
+    }
+
+    /// Ends the grant that holds this key with this token. Returns its session, if there is one.
+    pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<SessionId> {
+        self.change(|state, now| state.engine.free(key, token, now))
+    }
+
+    /// Sets the waker of the session's connection task.
+    pub(crate) fn set_waker(&self, session: SessionId, task: &Waker) {
+        self.lock().session_wakers[session.index() as usize] = Some(task.clone());
+    }
+
+    /// Runs one turn of a session with the first `input_size` bytes of the input buffer.
+    pub(crate) fn turn(
+        &self,
+        session: SessionId,
+        input_size: usize,
+        scratch: &mut Scratch,
+    ) -> Turn {
+        let Scratch { input, out, wakers } = scratch;
+        let mut state = self.lock();
+        // Read with the lock held, so that the engine never sees time go backwards.
+        let now = self.clock.now();
+        // Under full load the timer task may run late, so every turn handles expired deadlines too.
+        self.handle_due(&mut state, now);
+        state.engine.set_memory_left(memory::left_for_locks_bytes());
+        let turn = state.engine.turn(session, &input[..input_size], now, out);
+        let excess_bytes = memory::excess_bytes();
+        if excess_bytes > 0 {
+            state.engine.relieve(excess_bytes, now);
+        }
+        state.collect(wakers);
+        let wants_disk = turn == Turn::Stall || state.engine.wants_disk();
+        self.notify_peers(&mut state);
+        drop(state);
+        if wants_disk {
+            self.disk.notify_one();
+        }
+        wakers.drain(..).for_each(Waker::wake);
+        turn
+    }
+
+    /// Notes whether replies are waiting to be written.
+    pub(crate) fn set_backlog(&self, session: SessionId, backlog: Backlog) {
+        let mut state = self.lock();
+        let now = self.clock.now();
+        state.engine.set_backlog(session, backlog, now);
+    }
+
+    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
+    /// more.
+    pub(crate) fn leave_queues(&self, session: SessionId) -> bool {
+        self.change(|state, now| state.engine.leave_queues(session, now))
+    }
+
+    /// Notes whether a large part of a TLS record takes memory.
+    pub(crate) fn set_large_part(&self, session: SessionId, has_large_part: bool) {
+        let mut state = self.lock();
+        let now = self.clock.now();
+        state.engine.set_large_part(session, has_large_part, now);
+    }
+
+    pub(crate) fn close(&self, session: SessionId, outgoing: &Outgoing) {
+        self.turns.note_closed();
+        self.change(|state, now| {
+            state.session_wakers[session.index() as usize] = None;
+            state.engine.close(session, outgoing, now);
+        });
+    }
+
+    /// Handles expired deadlines and returns the time until the next one.
+    pub(crate) fn handle_timeouts(&self) -> Duration {
+        let (sleep, wants_disk) = self.change(|state, now| {
+            self.handle_due(state, now);
+            (now.until(state.due_at), state.engine.wants_disk())
+        });
+        if wants_disk {
+            self.disk.notify_one();
+        }
+        sleep
+    }
+
+    /// Connections see the new count before a grant that follows from a deadline, because they
+    /// receive it under the same lock.
+    #[inline]
+    fn handle_due(&self, state: &mut State, now: Instant) {
+        if state.handle_timeouts(now) >= SOCKET_DELAY_TIME_MIN {
+            self.delay_count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Gives back the memory of locks that have ended, if memory is short.
+    pub(crate) fn shrink(&self) {
+        if let Ok(_places) = self.places.try_write() {
+            self.change(|state, _| state.engine.shrink(memory::left_for_locks_bytes()));
+        }
+    }
+
+    /// Ends every session.
+    pub(crate) fn shut_down(&self) {
+        self.change(|state, now| state.engine.shut_down(now));
+    }
+
+    /// Ends the sessions whose clients do not read, after [`Self::shut_down`]. Returns how many.
+    pub(crate) fn abandon_unread(&self) -> usize {
+        self.change(|state, _| state.engine.abandon_unread())
+    }
+
+    pub(crate) fn wanted(&self) -> Option<Persisted> {
+        self.lock().engine.wanted()
+    }
+
+    pub(crate) fn set_durability(&self, durability: Durability) {
+        self.change(|state, _| state.engine.set_durability(durability));
+    }
+
+    /// Takes the grants out for a successor. `None` on a cluster node.
+    pub(crate) fn take_final_state(&self) -> Option<FinalState> {
+        self.change(|state, now| state.engine.take_final_state(now))
+    }
+
+    pub(crate) fn counters(&self) -> Counters {
+        self.lock().engine.counters()
+    }
+
+    /// How long a single server still waits for its predecessor's leases.
+    pub(crate) fn time_to_active(&self) -> Duration {
+        let state = self.lock();
+        state.engine.time_to_active(self.clock.now())
+    }
+
+    /// While the state directory cannot be written: the longest lease that is granted.
+    pub(crate) fn lease_limit(&self) -> Option<u8> {
+        self.lock().engine.lease_limit()
+    }
+
+    /// Calls the engine of a cluster node. `None` on a single server.
+    pub(crate) fn cluster<T>(
+        &self,
+        change: impl FnOnce(&mut Engine<Replicated>, Instant) -> T,
+    ) -> Option<T> {
+        self.change(|state, now| {
+            state.engine.set_memory_left(memory::left_for_locks_bytes());
+            state.engine.cluster().map(|engine| change(engine, now))
+        })
+    }
+
+    #[inline]
+    fn notify_peers(&self, state: &mut State) {
+        if let Some(engine) = state.engine.cluster() {
+            for (slot, peer) in (0_u8..).zip(&self.peers) {
+                if engine.frames_size_bytes(slot) > 0 {
+                    peer.notify_one();
+                }
+            }
+            if engine.has_proposals() {
+                self.proposals.notify_one();
+            }
+            if engine.has_snapshots() {
+                self.snapshots_ready.notify_one();
+            }
+            if engine.exit().is_some() {
+                self.exit.notify_one();
+            }
+        }
+    }
+
+    /// Changes the state outside of a turn and wakes the tasks that have to react.
+    fn change<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
+        let mut wakers = WAKERS.take();
+        let mut state = self.lock();
+        let now = self.clock.now();
+        let result = change(&mut state, now);
+        state.collect(&mut wakers);
+        self.notify_peers(&mut state);
+        drop(state);
+        wakers.drain(..).for_each(Waker::wake);
+        WAKERS.set(wakers);
+        result
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        // A panic ends the process (see `main`), so the lock is poisoned only while it exits.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Handles expired deadlines. Returns how late that is.
+    #[inline]
+    fn handle_timeouts(&mut self, now: Instant) -> Duration {
+        if now < self.due_at {
+            return Duration::ZERO;
+        }
+        // Every turn and the timer task get here, so a long delay means a paused process.
+        let delay = self.due_at.max(self.timeouts_handled_at).until(now);
+        if delay >= PROCESS_PAUSE_TIME_MIN {
+            self.engine.restart_deadlines(now);
+        }
+        self.timeouts_handled_at = now;
+        self.engine.handle_timeouts(now);
+        let sleep = Instant::from_nanos(now.as_nanos() + TIMER_SLEEP_MAX.as_nanos() as u64);
+        self.due_at = self.engine.next_deadline().map_or(sleep, |next| next.min(sleep));
+        delay
+    }
+
+    fn collect(&mut self, wakers: &mut Vec<Waker>) {
+        let Self { engine, session_wakers, .. } = self;
+        for index in engine.drain_woken() {
+            // Without a waker the task has not started yet. Its first poll takes a turn anyway.
+            wakers.extend(session_wakers[index as usize].clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::{DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
+    use ticketing_engine::requests::EngineSettings;
+    use ticketing_lock_core::TableLimits;
+    use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
+    use ticketing_wire_codec::{RequestId, encode_acquire};
+
+    const START: Instant = Instant::from_nanos(1_000_000_000);
+
+    fn after(milliseconds: u64) -> Instant {
+        Instant::from_nanos(START.as_nanos() + milliseconds * 1_000_000)
+    }
+
+    fn acquire(number: u64) -> Vec<u8> {
+        let id = RequestId::new(number).expect("not zero");
+        let key = number.to_string();
+        let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
+        encode_acquire(&mut buffer, id, 0, 1, key.as_bytes()).expect("valid").to_vec()
+    }
+
+    /// A state in which one session has an incomplete frame since `START`.
+    fn begun() -> State {
+        let engine = Engine::new(&EngineSettings {
+            connection_count_max: 2,
+            in_flight_count_max: 1,
+            table: TableLimits { key_count_max: 100_000, waiters_per_key_max: 1 },
+            hash_seed: [7; 16],
+            token_floor: 1,
+            persisted: Persisted::UNLIMITED,
+            active_from: START,
+        });
+        let engine = Engines::Single(Box::new(engine));
+        let mut state =
+            State { engine, session_wakers: vec![], due_at: START, timeouts_handled_at: START };
+        state.handle_timeouts(START);
+        turn(&mut state, &acquire(1)[..5]);
+        state
+    }
+
+    fn turn(state: &mut State, input: &[u8]) {
+        let session = state.engine.reserve(0).expect("room");
+        assert!(state.engine.open(session));
+        let _ = state.engine.turn(session, input, START, &mut Vec::new());
+    }
+
+    fn is_woken_at(state: &mut State, milliseconds: u64) -> bool {
+        state.handle_timeouts(after(milliseconds));
+        state.engine.drain_woken().len() > 0
+    }
+
+    #[test]
+    fn a_frame_deadline_is_met_when_timers_are_in_time() {
+        let mut state = begun();
+        let frame = FRAME_TIME_MAX.as_millis() as u64;
+        // A delay that is normal on a busy machine.
+        let is_late = |milliseconds| milliseconds % 1_000 == 400;
+        for milliseconds in (0..frame).filter(|at| is_late(*at)) {
+            assert!(!is_woken_at(&mut state, milliseconds));
+        }
+        assert!(is_woken_at(&mut state, frame));
+    }
+
+    #[test]
+    fn a_process_pause_restarts_the_frame_deadline() {
+        let mut state = begun();
+        let frame = FRAME_TIME_MAX.as_millis() as u64;
+        assert!(!is_woken_at(&mut state, 10 * frame));
+        for milliseconds in (0..frame).step_by(1_000) {
+            assert!(!is_woken_at(&mut state, 10 * frame + milliseconds));
+        }
+        assert!(is_woken_at(&mut state, 11 * frame));
+    }
+
+    #[test]
+    fn a_backlog_of_timeouts_is_not_a_process_pause() {
+        let mut state = begun();
+        let frames: Vec<u8> = (2..60 * DUE_COUNT_PER_TURN_MAX as u64).flat_map(acquire).collect();
+        turn(&mut state, &frames);
+        state.engine.drain_woken();
+        let frame = FRAME_TIME_MAX.as_millis() as u64;
+        for milliseconds in (1_200..frame).step_by(400) {
+            assert!(!is_woken_at(&mut state, milliseconds));
+        }
+        assert!(state.due_at < after(1_201), "leases are still due");
+        assert!(is_woken_at(&mut state, frame));
+    }
+}

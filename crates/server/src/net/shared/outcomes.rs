@@ -1,0 +1,259 @@
+//! Counts how connections begin and end, and which requests are refused. The log says each kind of
+//! refusal within a second, then at most once per period, with the number, an example and the
+//! remedy. So it explains what clients see, but no client can fill a disk with it.
+
+use super::Shared;
+use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use ticketing_engine::requests::{BusyCount, BusyLimit};
+use ticketing_lock_core::Instant;
+use tracing::warn;
+
+/// What happened to a connection or a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    BusyKeys,
+    BusyMemory,
+    BusyRequests,
+    BusyWaiters,
+    EndedDrainTime,
+    EndedFrameTime,
+    EndedMemory,
+    EndedViolation,
+    HandshakeAccepted,
+    HandshakeCertificate,
+    HandshakeDisconnected,
+    HandshakeDisplaced,
+    HandshakeMemory,
+    HandshakeTime,
+    HandshakeTls,
+    HandshakeToken,
+    HandshakeTooMany,
+}
+
+impl Outcome {
+    pub(crate) const ALL: [Self; 17] = [
+        Self::BusyKeys,
+        Self::BusyMemory,
+        Self::BusyRequests,
+        Self::BusyWaiters,
+        Self::EndedDrainTime,
+        Self::EndedFrameTime,
+        Self::EndedMemory,
+        Self::EndedViolation,
+        Self::HandshakeAccepted,
+        Self::HandshakeCertificate,
+        Self::HandshakeDisconnected,
+        Self::HandshakeDisplaced,
+        Self::HandshakeMemory,
+        Self::HandshakeTime,
+        Self::HandshakeTls,
+        Self::HandshakeToken,
+        Self::HandshakeTooMany,
+    ];
+
+    /// The name in the status.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::BusyKeys => "busy_keys",
+            Self::BusyMemory => "busy_memory",
+            Self::BusyRequests => "busy_requests",
+            Self::BusyWaiters => "busy_waiters",
+            Self::EndedDrainTime => "ended_unread_replies",
+            Self::EndedFrameTime => "ended_incomplete_request",
+            Self::EndedMemory => "ended_for_memory",
+            Self::EndedViolation => "ended_violation",
+            Self::HandshakeAccepted => "handshake_accepted",
+            Self::HandshakeCertificate => "handshake_certificate_refused",
+            Self::HandshakeDisconnected => "handshake_disconnected",
+            Self::HandshakeDisplaced => "handshake_displaced",
+            Self::HandshakeMemory => "handshake_no_memory",
+            Self::HandshakeTime => "handshake_timed_out",
+            Self::HandshakeTls => "handshake_tls_failed",
+            Self::HandshakeToken => "handshake_wrong_token",
+            Self::HandshakeTooMany => "handshake_too_many_connections",
+        }
+    }
+
+    /// A refusal in a few words, for the live page. `None` for what is normal.
+    pub(crate) const fn summary(self) -> Option<&'static str> {
+        Some(match self {
+            Self::BusyKeys => "acquires refused at TICKETING_MAX_KEYS",
+            Self::BusyMemory => "acquires refused for lack of memory",
+            Self::BusyRequests => "acquires refused at TICKETING_MAX_IN_FLIGHT",
+            Self::BusyWaiters => "acquires refused at TICKETING_MAX_WAITERS_PER_KEY",
+            Self::EndedDrainTime => "connections ended: replies were not read",
+            Self::EndedFrameTime => "connections ended: a request was not completed",
+            Self::EndedMemory => "connections ended for lack of memory",
+            Self::EndedViolation => "connections ended: the protocol was violated",
+            Self::HandshakeAccepted | Self::HandshakeDisconnected => return None,
+            Self::HandshakeCertificate => "connections failed: the certificate was not accepted",
+            Self::HandshakeDisplaced => "connections refused: too many handshakes at once",
+            Self::HandshakeMemory => "connections refused for lack of memory",
+            Self::HandshakeTime => "connections refused: the handshake took too long",
+            Self::HandshakeTls => "connections refused: the TLS handshake failed",
+            Self::HandshakeToken => "connections refused: wrong token",
+            Self::HandshakeTooMany => "connections refused at TICKETING_MAX_CONNECTIONS",
+        })
+    }
+}
+
+impl From<BusyLimit> for Outcome {
+    fn from(limit: BusyLimit) -> Self {
+        match limit {
+            BusyLimit::Keys => Self::BusyKeys,
+            BusyLimit::Memory => Self::BusyMemory,
+            BusyLimit::Requests => Self::BusyRequests,
+            BusyLimit::Waiters => Self::BusyWaiters,
+        }
+    }
+}
+
+/// The number of each outcome since the start.
+#[derive(Debug, Default)]
+pub(crate) struct Outcomes([Tally; Outcome::ALL.len()]);
+
+#[derive(Debug, Default)]
+struct Tally {
+    count: AtomicU64,
+    /// The first one since the last log line.
+    example: Mutex<Option<Example>>,
+}
+
+#[derive(Debug)]
+struct Example {
+    peer: Option<SocketAddr>,
+    reason: String,
+}
+
+impl Outcomes {
+    /// Counts an outcome that is not worth a log line.
+    pub(crate) fn count(&self, outcome: Outcome) {
+        self.0[outcome as usize].count.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Counts a refusal. `reason` says what happened and what to do.
+    pub(crate) fn refuse(
+        &self,
+        outcome: Outcome,
+        peer: Option<SocketAddr>,
+        reason: &dyn fmt::Display,
+    ) {
+        self.count(outcome);
+        self.0[outcome as usize].set_example(peer, reason);
+    }
+
+    /// Takes over the engine's count for a limit.
+    pub(crate) fn set_busy(&self, limit: BusyLimit, count: u64, peer: Option<SocketAddr>) {
+        let tally = &self.0[Outcome::from(limit) as usize];
+        if tally.count.fetch_max(count, Ordering::Relaxed) < count {
+            tally.set_example(peer, &limit);
+        }
+    }
+
+    /// The outcomes so far, with their numbers.
+    pub(crate) fn counts(&self) -> impl Iterator<Item = (Outcome, u64)> + '_ {
+        let count = |outcome: Outcome| self.0[outcome as usize].count.load(Ordering::Relaxed);
+        Outcome::ALL.into_iter().map(move |outcome| (outcome, count(outcome)))
+    }
+}
+
+impl Tally {
+    fn set_example(&self, peer: Option<SocketAddr>, reason: &dyn fmt::Display) {
+        let mut example = self.example.lock().unwrap_or_else(PoisonError::into_inner);
+        // Formatting the reason costs more than the rest, and is done once per log line.
+        example.get_or_insert_with(|| Example { peer, reason: reason.to_string() });
+    }
+
+    fn take_example(&self) -> Option<Example> {
+        self.example.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
+/// When an outcome was logged last, and its number at that time.
+#[derive(Clone, Copy, Debug, Default)]
+struct Logged {
+    at: Option<Instant>,
+    count: u64,
+}
+
+impl Logged {
+    /// The number to log now. `None` if there is nothing new, or if it is too early.
+    fn due(&mut self, count: u64, now: Instant) -> Option<u64> {
+        let is_early = self.at.is_some_and(|at| at.until(now) < REFUSAL_LOG_PAUSE);
+        if is_early || count == self.count {
+            return None;
+        }
+        let before = std::mem::replace(self, Self { at: Some(now), count });
+        Some(count - before.count)
+    }
+}
+
+/// Logs refusals for ever.
+pub(crate) async fn log_refusals(shared: Arc<Shared>) {
+    let mut logged = [Logged::default(); Outcome::ALL.len()];
+    loop {
+        tokio::time::sleep(REFUSAL_LOOK_PAUSE).await;
+        shared.update_outcomes();
+        let now = shared.now();
+        for (outcome, total) in shared.outcomes.counts() {
+            let Some(count) = logged[outcome as usize].due(total, now) else { continue };
+            let Some(example) = shared.outcomes.0[outcome as usize].take_example() else {
+                continue;
+            };
+            let Example { peer, reason } = example;
+            let peer = peer.map_or("disconnected".into(), |peer| peer.to_string());
+            warn!(count, peer, "{}: {reason}", subject(outcome));
+        }
+    }
+}
+
+const fn subject(outcome: Outcome) -> &'static str {
+    match outcome {
+        Outcome::BusyKeys | Outcome::BusyMemory | Outcome::BusyRequests | Outcome::BusyWaiters => {
+            "answered Busy"
+        }
+        Outcome::EndedDrainTime
+        | Outcome::EndedFrameTime
+        | Outcome::EndedMemory
+        | Outcome::EndedViolation => "connection ended",
+        _ => "connection refused",
+    }
+}
+
+impl Shared {
+    /// Adds what the engine has counted to the outcomes.
+    pub(crate) fn update_outcomes(&self) {
+        let busy = self.counters().busy;
+        for limit in BusyLimit::ALL {
+            let BusyCount { count, last } = busy.get(limit);
+            self.outcomes.set_busy(limit, count, last.and_then(|session| self.peer(session)));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_outcome_is_logged_at_once_and_then_once_per_period() {
+        let at = |seconds: u64| Instant::from_nanos(seconds * 1_000_000_000);
+        let period = REFUSAL_LOG_PAUSE.as_secs();
+        let mut logged = Logged::default();
+        assert_eq!(logged.due(0, at(1)), None);
+        assert_eq!(logged.due(3, at(2)), Some(3));
+        assert_eq!(logged.due(2_000, at(3)), None);
+        assert_eq!(logged.due(2_000, at(2 + period)), Some(1_997));
+        assert_eq!(logged.due(2_000, at(9 * period)), None);
+        assert_eq!(logged.due(2_001, at(9 * period)), Some(1));
+    }
+
+    #[test]
+    fn outcomes_are_indexed_by_their_position() {
+        assert!(Outcome::ALL.iter().enumerate().all(|(at, outcome)| *outcome as usize == at));
+    }
+}

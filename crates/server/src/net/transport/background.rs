@@ -1,0 +1,212 @@
+//! Threads for the computations of handshakes. A signature takes milliseconds, in which an I/O
+//! thread would serve thousands of requests.
+
+use super::fair_queue::{FairQueue, Turn};
+use super::source::Source;
+use crate::limits::BACKGROUND_THREAD_COUNT_MAX;
+use std::future::Future;
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread;
+use tokio::sync::{Notify, oneshot};
+
+/// Threads of low priority. Sources take turns in their queue. The threads end when this is
+/// dropped.
+pub(crate) struct Background(Arc<Jobs>);
+
+type Job = Box<dyn FnOnce() + Send>;
+
+#[derive(Default)]
+struct Jobs {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    queue: FairQueue<Job>,
+    is_closed: bool,
+}
+
+/// A job that is removed from the queue if its result is no longer wanted.
+struct Queued<'a> {
+    jobs: &'a Jobs,
+    turn: Turn,
+}
+
+impl Background {
+    /// Threads for TLS handshakes. There are none without TLS.
+    pub(crate) fn for_tls(name: &str, is_on: bool) -> io::Result<Self> {
+        let processor_count = thread::available_parallelism().map_or(1, usize::from);
+        let thread_count = (processor_count / 2).clamp(1, BACKGROUND_THREAD_COUNT_MAX);
+        Self::start(name, if is_on { thread_count } else { 0 })
+    }
+
+    fn start(name: &str, thread_count: usize) -> io::Result<Self> {
+        let background = Self(Arc::default());
+        for _ in 0..thread_count {
+            let jobs = Arc::clone(&background.0);
+            thread::Builder::new().name(name.into()).spawn(move || {
+                lower_priority();
+                jobs.work();
+            })?;
+        }
+        Ok(background)
+    }
+
+    /// Runs a function on one of the threads.
+    async fn run<T: Send + 'static>(
+        &self,
+        source: Source,
+        compute: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
+        let (sender, result) = oneshot::channel();
+        let job = move || {
+            // Fails if the connection was closed in the meantime.
+            let _ = sender.send(compute());
+        };
+        let turn = self.0.lock().queue.push(source, Box::new(job));
+        self.0.changed.notify_one();
+        let _queued = Queued { jobs: &self.0, turn };
+        result.await.expect("every job in the queue is run")
+    }
+}
+
+impl Drop for Background {
+    fn drop(&mut self) {
+        self.0.lock().is_closed = true;
+        self.0.changed.notify_all();
+    }
+}
+
+impl Jobs {
+    fn work(&self) {
+        loop {
+            let is_idle = |state: &mut State| state.queue.is_empty() && !state.is_closed;
+            let waited = self.changed.wait_while(self.lock(), is_idle);
+            let job = waited.unwrap_or_else(PoisonError::into_inner).queue.pop();
+            let Some(job) = job else { return };
+            job();
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Queued<'_> {
+    fn drop(&mut self) {
+        let job = self.jobs.lock().queue.remove(self.turn);
+        // The lock is free again before the job closes its socket.
+        drop(job);
+    }
+}
+
+/// Other systems have one priority for the whole process.
+pub(crate) fn lower_priority() {
+    #[cfg(target_os = "linux")]
+    // SAFETY: the call changes only the priority of this thread. Lowering it is always allowed.
+    unsafe {
+        libc::nice(crate::limits::BACKGROUND_NICENESS)
+    };
+}
+
+/// A future that computes for a long time when it is polled. The threads poll it, while the task
+/// that owns it only waits.
+pub(crate) struct Offloaded<T> {
+    future: Option<Pin<Box<dyn Future<Output = T> + Send>>>,
+    wakeup: Arc<Wakeup>,
+}
+
+#[derive(Default)]
+struct Wakeup(Notify);
+
+impl Wake for Wakeup {
+    fn wake(self: Arc<Self>) {
+        self.0.notify_one();
+    }
+}
+
+impl<T: Send + 'static> Offloaded<T> {
+    pub(crate) fn new(future: impl Future<Output = T> + Send + 'static) -> Self {
+        Self { future: Some(Box::pin(future)), wakeup: Arc::default() }
+    }
+
+    /// Polls the future once on one of the threads. `None` if it has to wait for I/O. Must not be
+    /// called again after it was cancelled or has returned the result.
+    pub(crate) async fn step(&mut self, threads: &Background, source: Source) -> Option<T> {
+        let mut future = self.future.take().expect("neither complete nor cancelled");
+        let waker = Waker::from(Arc::clone(&self.wakeup));
+        let poll = move || {
+            let polled = future.as_mut().poll(&mut Context::from_waker(&waker));
+            (future, polled)
+        };
+        let (future, polled) = threads.run(source, poll).await;
+        match polled {
+            Poll::Ready(result) => Some(result),
+            Poll::Pending => {
+                self.future = Some(future);
+                None
+            }
+        }
+    }
+
+    /// Waits until the next step can make progress.
+    pub(crate) async fn ready(&mut self) {
+        self.wakeup.0.notified().await;
+    }
+
+    /// Completes the future, however long it waits.
+    pub(crate) async fn complete(mut self, threads: &Background, source: Source) -> T {
+        loop {
+            if let Some(result) = self.step(threads, source).await {
+                return result;
+            }
+            self.ready().await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::SocketAddr;
+    use std::sync::mpsc::channel;
+
+    fn source() -> Source {
+        SocketAddr::from(([192, 0, 2, 1], 1)).into()
+    }
+
+    #[tokio::test]
+    async fn a_future_is_polled_on_the_threads_until_it_is_complete() {
+        let threads = Background::start("test", 1).expect("a thread");
+        let (sender, receiver) = oneshot::channel();
+        let name = || thread::current().name().map(str::to_owned);
+        let mut future = Offloaded::new(async move {
+            let number: u32 = receiver.await.expect("sent");
+            (number, name())
+        });
+        assert_eq!(future.step(&threads, source()).await, None);
+        sender.send(7).expect("the future waits");
+        assert_eq!(future.complete(&threads, source()).await, (7, Some("test".into())));
+    }
+
+    #[tokio::test]
+    async fn a_job_leaves_the_queue_with_its_connection() {
+        let threads = Background::start("test", 1).expect("a thread");
+        let (go, wait) = channel::<()>();
+        let busy = threads.run(source(), move || wait.recv());
+        let queued = threads.run(source(), || panic!("this connection is gone"));
+        let mut context = Context::from_waker(Waker::noop());
+        let (mut busy, mut queued) = (Box::pin(busy), Box::pin(queued));
+        assert!(busy.as_mut().poll(&mut context).is_pending());
+        assert!(queued.as_mut().poll(&mut context).is_pending());
+        drop(queued);
+        go.send(()).expect("the job waits");
+        busy.await.expect("sent");
+        threads.run(source(), || {}).await;
+    }
+}

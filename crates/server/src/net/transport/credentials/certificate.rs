@@ -1,0 +1,177 @@
+//! The names, the start and the end of a certificate.
+
+use crate::limits::CERTIFICATE_NOTICE_DAYS;
+use crate::os::calendar::{DAY_SECONDS, date};
+use rustls::pki_types::{CertificateDer, DnsName, ServerName, UnixTime};
+use std::fmt;
+use std::ops::Range;
+use std::time::Duration;
+use webpki::{EndEntityCert, Error, KeyUsage};
+
+/// A name that no certificate is for.
+const NO_NAME: &str = "no-name.invalid";
+
+/// What operators need to know about a certificate.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Certificate {
+    names: Vec<String>,
+    /// When it is valid itself. A client may not need the others of its chain.
+    own_unix_seconds: Range<u64>,
+    /// When the first certificate of its chain ends. From then on, others may refuse it.
+    pub(super) end_unix_seconds: u64,
+}
+
+impl Certificate {
+    /// Reads the certificate at the start of a chain.
+    ///
+    /// # Errors
+    /// If it is not a certificate that TLS can use.
+    pub(crate) fn read(chain: &[CertificateDer<'_>]) -> Result<Self, Error> {
+        let (first, others) = chain.split_first().ok_or(Error::BadDer)?;
+        let first = EndEntityCert::try_from(first)?;
+        let own_unix_seconds = start(&first)..end(&first)?;
+        let others =
+            others.iter().filter_map(|other| end(&EndEntityCert::try_from(other).ok()?).ok());
+        let end_unix_seconds = others.fold(own_unix_seconds.end, u64::min);
+        Ok(Self { names: names(&first)?, own_unix_seconds, end_unix_seconds })
+    }
+
+    /// A certificate without names.
+    #[cfg(test)]
+    pub(super) fn lasting(start_unix_seconds: u64, end_unix_seconds: u64) -> Self {
+        Self {
+            names: Vec::new(),
+            own_unix_seconds: start_unix_seconds..end_unix_seconds,
+            end_unix_seconds,
+        }
+    }
+
+    /// Whole days until the end, rounded up. 0 after the end.
+    fn days_left(&self, now_unix_seconds: u64) -> u64 {
+        self.end_unix_seconds.saturating_sub(now_unix_seconds).div_ceil(DAY_SECONDS)
+    }
+
+    /// Whether the certificate has ended.
+    pub(crate) fn has_ended(&self, now_unix_seconds: u64) -> bool {
+        self.days_left(now_unix_seconds) == 0
+    }
+
+    /// Why every client refuses the certificate at this time, if all do.
+    pub(super) fn refusal(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        if now_unix_seconds >= self.own_unix_seconds.end {
+            Some("the certificate has ended, and others refuse it; replace its files")
+        } else if now_unix_seconds < self.own_unix_seconds.start {
+            Some("the certificate is not valid yet, and others refuse it; wait, or check the clock")
+        } else {
+            None
+        }
+    }
+
+    /// Why some or all clients refuse it.
+    pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&'static str> {
+        let of_chain = "a later certificate of the chain has ended; replace it, or remove it if \
+                        clients do not need it";
+        self.refusal(now_unix_seconds).or(self.has_ended(now_unix_seconds).then_some(of_chain))
+    }
+
+    /// How many notices of its end are due by now. Each is given once.
+    pub(crate) fn notice_count(&self, now_unix_seconds: u64) -> usize {
+        let days_left = self.days_left(now_unix_seconds);
+        CERTIFICATE_NOTICE_DAYS.iter().filter(|days| days_left <= **days).count()
+    }
+
+    /// The facts, as `name=value` pairs.
+    pub(crate) fn describe(&self, now_unix_seconds: u64) -> impl fmt::Display {
+        let (end, days_left) = (date(self.end_unix_seconds), self.days_left(now_unix_seconds));
+        let ends = if self.has_ended(now_unix_seconds) { "ended" } else { "ends" };
+        format!("{ends}={end} days_left={days_left} names={}", self.names.join(","))
+    }
+}
+
+// The library shows these facts only in the errors of its checks, so these functions make a check
+// that fails. In return, the dates and names are read by the code that judges those of peers.
+
+/// When the certificate begins, in Unix seconds.
+fn start(certificate: &EndEntityCert<'_>) -> u64 {
+    let always = UnixTime::since_unix_epoch(Duration::ZERO);
+    let usage = KeyUsage::server_auth();
+    match certificate.verify_for_usage(&[], &[], &[], always, usage, None, None) {
+        Err(Error::CertNotValidYet { not_before, .. }) => not_before.as_secs(),
+        _ => 0,
+    }
+}
+
+/// When the certificate ends, in Unix seconds.
+fn end(certificate: &EndEntityCert<'_>) -> Result<u64, Error> {
+    let never = UnixTime::since_unix_epoch(Duration::MAX);
+    let usage = KeyUsage::server_auth();
+    match certificate.verify_for_usage(&[], &[], &[], never, usage, None, None) {
+        Err(Error::CertExpired { not_after, .. }) => Ok(not_after.as_secs()),
+        Err(error) => Err(error),
+        Ok(_) => Err(Error::UnknownIssuer),
+    }
+}
+
+/// The hosts and addresses that the certificate is for.
+fn names(certificate: &EndEntityCert<'_>) -> Result<Vec<String>, Error> {
+    let name = DnsName::try_from(NO_NAME).expect("a valid name");
+    match certificate.verify_is_valid_for_subject_name(&ServerName::DnsName(name)) {
+        // Each has the form `DnsName("a.example")` or `IpAddress(192.0.2.1)`.
+        Err(Error::CertNotValidForName(context)) => Ok(context
+            .presented
+            .iter()
+            .map(|name| name.split(['(', ')']).nth(1).unwrap_or(name).trim_matches('"').to_owned())
+            .collect()),
+        Err(error) => Err(error),
+        Ok(()) => Ok(Vec::new()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
+    /// 2030-03-01 00:00:00 UTC.
+    const END: u64 = 1_898_553_600;
+
+    fn certificate(names: &[&str], year: i32, month: u8) -> CertificateDer<'static> {
+        let names: Vec<_> = names.iter().map(|name| (*name).to_owned()).collect();
+        let mut params = CertificateParams::new(names).expect("names");
+        params.not_before = date_time_ymd(year - 1, month, 1);
+        params.not_after = date_time_ymd(year, month, 1);
+        let key = KeyPair::generate().expect("a key");
+        params.self_signed(&key).expect("a certificate").der().clone()
+    }
+
+    #[test]
+    fn names_and_end_are_read() {
+        let chain =
+            [certificate(&["a.example", "*.b.example", "192.0.2.1", "2001:db8::1"], 2030, 3)];
+        let read = Certificate::read(&chain).expect("a certificate");
+        assert_eq!(
+            read.describe(END - DAY_SECONDS - 1).to_string(),
+            "ends=2030-03-01 days_left=2 names=a.example,*.b.example,192.0.2.1,2001:db8::1"
+        );
+        assert!(read.describe(END).to_string().starts_with("ended=2030-03-01 days_left=0 "));
+        let start = END - 365 * DAY_SECONDS;
+        let is_refused = [start - 1, start, END - 1, END].map(|now| read.fault(now).is_some());
+        assert_eq!(is_refused, [true, false, false, true]);
+        let longer = [certificate(&["a"], 2031, 1), certificate(&["authority"], 2030, 3)];
+        let longer = Certificate::read(&longer).expect("certificates");
+        assert_eq!(longer.end_unix_seconds, END);
+        assert!(longer.fault(END).is_some() && longer.refusal(END).is_none());
+        assert!(Certificate::read(&[b"junk".to_vec().into()]).is_err());
+    }
+
+    #[test]
+    fn the_end_is_announced_30_7_and_1_days_before_and_when_it_has_come() {
+        let certificate = Certificate::lasting(0, END);
+        let notices = |days_before: u64| certificate.notice_count(END - days_before * DAY_SECONDS);
+        assert_eq!([31, 30, 8, 7, 2, 1].map(notices), [0, 1, 1, 2, 2, 3]);
+        assert_eq!(certificate.notice_count(END - 1), 3);
+        assert!(!certificate.has_ended(END - 1));
+        assert_eq!([END, END + 1].map(|now| certificate.notice_count(now)), [4, 4]);
+        assert!(certificate.has_ended(END));
+    }
+}

@@ -1,0 +1,62 @@
+//! What new connections authenticate with: tokens and certificates. Their files are read again
+//! while the server runs, so every handshake asks for the current values.
+
+mod certificate;
+mod files;
+mod reload;
+mod sources;
+
+use crate::net::transport::peer_tls::PeerTls;
+use rustls::ServerConfig;
+use std::sync::{Arc, Mutex, PoisonError};
+use ticketing_auth::{PeerTokens, TokenSet};
+
+pub(crate) use certificate::Certificate;
+pub(crate) use files::{Facts, Files, Made, ReadFile};
+pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
+pub use sources::CredentialError;
+pub(crate) use sources::{client_tls, client_tokens, peer_tls, peer_tokens};
+
+/// For the connections of clients.
+pub(crate) type ClientCredentials = Credentials<TokenSet, ServerConfig>;
+/// For the connections between nodes.
+pub(crate) type PeerCredentials = Credentials<PeerTokens, PeerTls>;
+
+/// The accepted tokens, and the TLS configuration if there is one.
+pub(crate) struct Credentials<Tokens, Tls> {
+    tokens: Arc<Current<Tokens>>,
+    tls: Option<Arc<Current<Tls>>>,
+}
+
+impl<Tokens, Tls> Credentials<Tokens, Tls> {
+    pub(crate) fn new(tokens: Arc<Current<Tokens>>, tls: Option<Arc<Current<Tls>>>) -> Self {
+        Self { tokens, tls }
+    }
+
+    /// The tokens in force.
+    pub(crate) fn tokens(&self) -> Arc<Tokens> {
+        self.tokens.get()
+    }
+
+    /// The TLS configuration in force. `None` if connections are not encrypted.
+    pub(crate) fn tls(&self) -> Option<Arc<Tls>> {
+        self.tls.as_ref().map(|tls| tls.get())
+    }
+}
+
+/// A value that can be replaced. Those who have the old one may finish with it.
+pub(crate) struct Current<T>(Mutex<Arc<T>>);
+
+impl<T> Current<T> {
+    pub(crate) fn new(value: T) -> Arc<Self> {
+        Arc::new(Self(Mutex::new(Arc::new(value))))
+    }
+
+    fn get(&self) -> Arc<T> {
+        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn set(&self, value: T) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(value);
+    }
+}

@@ -1,0 +1,127 @@
+//! Which files the settings name, and what is made of them.
+
+use super::{ClientCredentials, Current, Facts, Files, Made, PeerCredentials, ReadFile};
+use crate::config::Settings;
+use crate::net::transport::peer_tls::PeerTls;
+use crate::net::transport::tls::{self, TlsError};
+use rustls::ServerConfig;
+use std::fmt;
+use std::sync::Arc;
+use ticketing_auth::{PeerTokens, TokenError, TokenSet};
+
+/// A token or a certificate that cannot be used.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum CredentialError {
+    /// A certificate or its key.
+    Tls(TlsError),
+    /// A token or its file.
+    Token(TokenError),
+}
+
+impl fmt::Display for CredentialError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tls(error) => error.fmt(f),
+            Self::Token(error) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for CredentialError {}
+
+impl From<TlsError> for CredentialError {
+    fn from(error: TlsError) -> Self {
+        Self::Tls(error)
+    }
+}
+
+impl From<TokenError> for CredentialError {
+    fn from(error: TokenError) -> Self {
+        Self::Token(error)
+    }
+}
+
+impl ClientCredentials {
+    /// Reads what the settings name.
+    ///
+    /// # Errors
+    /// If it cannot be used. The message says what to do.
+    pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
+        Ok(Self::new(client_tokens(settings, files)?, client_tls(settings, files)?))
+    }
+}
+
+impl PeerCredentials {
+    /// Reads what the settings name.
+    ///
+    /// # Errors
+    /// If it cannot be used. The message says what to do.
+    pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
+        Ok(Self::new(peer_tokens(settings, files)?, peer_tls(settings, files)?))
+    }
+}
+
+pub(crate) fn client_tokens(
+    settings: &Settings,
+    files: &mut Files,
+) -> Result<Arc<Current<TokenSet>>, CredentialError> {
+    match (&settings.token, &settings.token_file) {
+        (Some(token), _) => {
+            Ok(Current::new(TokenSet::from_value("TICKETING_TOKEN", token.reveal())?))
+        }
+        (None, Some(path)) => files.open("TICKETING_TOKEN_FILE", &[path], |files| {
+            let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
+            Ok(Made { facts: Facts::Tokens(value.count()), value })
+        }),
+        (None, None) => Ok(Current::new(TokenSet::none())),
+    }
+}
+
+pub(crate) fn client_tls(
+    settings: &Settings,
+    files: &mut Files,
+) -> Result<Option<Arc<Current<ServerConfig>>>, CredentialError> {
+    let (Some(cert), Some(key)) = (&settings.tls_cert, &settings.tls_key) else { return Ok(None) };
+    let make = |files: &[ReadFile]| Ok(tls::server_config(&files[0], &files[1])?);
+    files.open("TICKETING_TLS_CERT", &[cert, key], make).map(Some)
+}
+
+pub(crate) fn peer_tokens(
+    settings: &Settings,
+    files: &mut Files,
+) -> Result<Arc<Current<PeerTokens>>, CredentialError> {
+    let name = "TICKETING_PEER_TOKEN";
+    match (&settings.peer_token, &settings.peer_token_file) {
+        (None, Some(path)) => files.open("TICKETING_PEER_TOKEN_FILE", &[path], |files| {
+            let value = PeerTokens::from_content(&files[0].path, lines(&files[0])?)?;
+            Ok(Made { facts: Facts::Tokens(value.count()), value })
+        }),
+        // The cluster's settings are refused before if there is neither.
+        (token, _) => {
+            let token = token.as_ref().map_or("", |token| token.reveal());
+            Ok(Current::new(PeerTokens::from_value(name, token)?))
+        }
+    }
+}
+
+pub(crate) fn peer_tls(
+    settings: &Settings,
+    files: &mut Files,
+) -> Result<Option<Arc<Current<PeerTls>>>, CredentialError> {
+    let Settings { peer_tls_cert, peer_tls_key, peer_tls_ca, .. } = settings;
+    let (Some(cert), Some(key), Some(authority)) = (peer_tls_cert, peer_tls_key, peer_tls_ca)
+    else {
+        return Ok(None);
+    };
+    let make = |files: &[ReadFile]| Ok(PeerTls::new(&files[0], &files[1], &files[2])?);
+    files.open("TICKETING_PEER_TLS_CERT", &[cert, key, authority], make).map(Some)
+}
+
+/// The content of a token file.
+fn lines(file: &ReadFile) -> Result<&[u8], TokenError> {
+    file.content.as_deref().map_err(|reason| TokenError::FileUnreadable {
+        path: file.path.clone(),
+        reason: reason.clone(),
+    })
+}

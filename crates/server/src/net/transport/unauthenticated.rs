@@ -1,0 +1,334 @@
+//! Connections that have not authenticated yet. Their number and memory are limited, and a new one
+//! displaces another one. So strangers cannot keep clients out, whether they are silent or busy.
+
+use super::source::Source;
+use crate::os::memory;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::Future;
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+
+/// The connections of one kind.
+#[derive(Debug)]
+pub(crate) struct UnauthenticatedConnections {
+    places: Mutex<Places>,
+    count_max: usize,
+    /// A place stands for the memory of a silent connection.
+    place_count_max: usize,
+    /// How long the server waits for a peer during the whole handshake.
+    time_max: Duration,
+}
+
+/// What a connection takes, until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Place {
+    connections: Arc<UnauthenticatedConnections>,
+    source: Source,
+    standing: Standing,
+    time_left: Duration,
+}
+
+/// Ends, with an error, when the connection is displaced.
+pub(crate) type Displaced = oneshot::Receiver<Infallible>;
+
+#[derive(Debug, Default)]
+struct Places {
+    connection_count: usize,
+    used_count: usize,
+    last_step: u64,
+    sources: BTreeMap<Source, OfSource>,
+    /// The last one loses a connection first.
+    ranks: BTreeMap<Rank, Source>,
+}
+
+/// The number of connections of a source, and the one that is displaced first. Every step happens
+/// once, so ranks are unique.
+type Rank = (usize, Reverse<Standing>);
+
+#[derive(Debug, Default)]
+struct OfSource {
+    place_count: usize,
+    /// The first one is displaced first.
+    connections: BTreeMap<Standing, Entry>,
+}
+
+#[derive(Debug)]
+struct Entry {
+    place_count: usize,
+    /// Dropping it tells the connection's task to end.
+    _displaced: oneshot::Sender<Infallible>,
+}
+
+/// Connections are displaced in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    /// The server has been waiting for the peer since this step.
+    Idle(u64),
+    /// The peer has been waiting for the server since this step.
+    Busy(Reverse<u64>),
+}
+
+impl UnauthenticatedConnections {
+    pub(crate) fn new(count_max: usize, time_max: Duration) -> Arc<Self> {
+        let place_count_max = memory::unauthenticated_place_count();
+        // The other half is for the TLS state of those that wait for no signature any more.
+        let count_max = count_max.min(place_count_max / 2);
+        Arc::new(Self { places: Mutex::default(), count_max, place_count_max, time_max })
+    }
+
+    /// Gives a new connection a place. `None` if it would displace one of its own source that waits
+    /// for the server.
+    pub(crate) fn enter(self: &Arc<Self>, source: Source) -> Option<(Place, Displaced)> {
+        self.enter_if(source, || true)
+    }
+
+    /// The same for a connection that needs memory too. If there is none, it displaces another one
+    /// even while there are free places.
+    pub(crate) fn enter_if(
+        self: &Arc<Self>,
+        source: Source,
+        has_memory: impl FnOnce() -> bool,
+    ) -> Option<(Place, Displaced)> {
+        let mut places = self.lock();
+        let is_full = places.connection_count >= self.count_max
+            || places.used_count >= self.place_count_max
+            || !has_memory();
+        if is_full && !places.make_room_for(source) {
+            return None;
+        }
+        let (sender, displaced) = oneshot::channel();
+        let standing = Standing::Idle(places.step());
+        places.change(source, |of_source| {
+            of_source.insert(standing, Entry { place_count: 1, _displaced: sender });
+        });
+        let (connections, time_left) = (Arc::clone(self), self.time_max);
+        Some((Place { connections, source, standing, time_left }, displaced))
+    }
+
+    /// Displaces one connection to free its descriptor. Returns `false` if there is none.
+    pub(crate) fn displace_one(&self) -> bool {
+        self.lock().displace_one()
+    }
+
+    pub(crate) fn displace_all(&self) {
+        *self.lock() = Places::default();
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Places> {
+        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Place {
+    pub(crate) const fn source(&self) -> Source {
+        self.source
+    }
+
+    /// Waits for the peer, as long as it has time left. Then the error is [`ErrorKind::TimedOut`].
+    pub(crate) async fn wait<T>(&mut self, peer: impl Future<Output = T>) -> io::Result<T> {
+        let begun = Instant::now();
+        let result = timeout(self.time_left, peer).await;
+        self.time_left = self.time_left.saturating_sub(begun.elapsed());
+        result.map_err(|_| ErrorKind::TimedOut.into())
+    }
+
+    /// Waits for the server itself. The peer loses no time by it, and is displaced last.
+    pub(crate) async fn wait_for_server<T>(&mut self, work: impl Future<Output = T>) -> T {
+        self.stand(|step| Standing::Busy(Reverse(step)));
+        let result = work.await;
+        self.stand(Standing::Idle);
+        result
+    }
+
+    /// Takes this many places from now on, and displaces others for them.
+    pub(crate) fn grow_to(&mut self, place_count: usize) {
+        let mut places = self.connections.lock();
+        places.change(self.source, |of_source| {
+            if let Some(entry) = of_source.remove(self.standing) {
+                of_source.insert(self.standing, Entry { place_count, ..entry });
+            }
+        });
+        while places.used_count > self.connections.place_count_max && places.displace_one() {}
+    }
+
+    fn stand(&mut self, standing: impl FnOnce(u64) -> Standing) {
+        let mut places = self.connections.lock();
+        let before = std::mem::replace(&mut self.standing, standing(places.step()));
+        places.change(self.source, |of_source| {
+            // There is no entry if the connection was displaced, and its task is about to end.
+            if let Some(entry) = of_source.remove(before) {
+                of_source.insert(self.standing, entry);
+            }
+        });
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut places = self.connections.lock();
+        places.change(self.source, |of_source| of_source.remove(self.standing));
+    }
+}
+
+impl Places {
+    fn step(&mut self) -> u64 {
+        self.last_step += 1;
+        self.last_step
+    }
+
+    fn make_room_for(&mut self, newcomer: Source) -> bool {
+        let is_behind_its_own = matches!(
+            self.ranks.last_key_value(),
+            Some(((_, Reverse(Standing::Busy(_))), source)) if *source == newcomer
+        );
+        !is_behind_its_own && self.displace_one()
+    }
+
+    /// The source with the most connections loses one: the one that has been silent for the longest
+    /// time, or the newest one if all wait for the server.
+    fn displace_one(&mut self) -> bool {
+        let Some((&(_, Reverse(first)), &source)) = self.ranks.last_key_value() else {
+            return false;
+        };
+        self.change(source, |of_source| of_source.remove(first)).is_some()
+    }
+
+    /// Changes the connections of a source, and updates what depends on them.
+    fn change<T>(&mut self, source: Source, change: impl FnOnce(&mut OfSource) -> T) -> T {
+        let of_source = self.sources.entry(source).or_default();
+        let (place_count, rank) = (of_source.place_count, of_source.rank());
+        self.connection_count -= of_source.connections.len();
+        let result = change(of_source);
+        self.connection_count += of_source.connections.len();
+        self.used_count = self.used_count - place_count + of_source.place_count;
+        let new_rank = of_source.rank();
+        if new_rank != rank {
+            rank.and_then(|rank| self.ranks.remove(&rank));
+            new_rank.and_then(|rank| self.ranks.insert(rank, source));
+        }
+        if new_rank.is_none() {
+            self.sources.remove(&source);
+        }
+        result
+    }
+}
+
+impl OfSource {
+    fn rank(&self) -> Option<Rank> {
+        let (first, _) = self.connections.first_key_value()?;
+        Some((self.connections.len(), Reverse(*first)))
+    }
+
+    fn insert(&mut self, standing: Standing, entry: Entry) {
+        self.place_count += entry.place_count;
+        self.connections.insert(standing, entry);
+    }
+
+    fn remove(&mut self, standing: Standing) -> Option<Entry> {
+        let entry = self.connections.remove(&standing)?;
+        self.place_count -= entry.place_count;
+        Some(entry)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::SocketAddr;
+    use tokio::sync::oneshot::error::TryRecvError;
+
+    fn source(number: u8) -> Source {
+        SocketAddr::from(([192, 0, 2, number], 1)).into()
+    }
+
+    fn connections(count_max: usize) -> Arc<UnauthenticatedConnections> {
+        UnauthenticatedConnections::new(count_max, Duration::from_secs(5))
+    }
+
+    fn is_displaced((_, displaced): &mut (Place, Displaced)) -> bool {
+        displaced.try_recv() == Err(TryRecvError::Closed)
+    }
+
+    #[test]
+    fn the_source_with_the_most_places_loses_its_most_silent_connection() {
+        let connections = connections(4);
+        let mut client = connections.enter(source(1)).expect("a free place");
+        let mut flood: Vec<_> =
+            (0..3).map(|_| connections.enter(source(2)).expect("a free place")).collect();
+        flood[0].0.stand(Standing::Idle);
+        let mut newcomer = connections.enter(source(3)).expect("a place of the flood");
+        assert!(is_displaced(&mut flood[1]), "it was silent for longer than the first");
+        flood.push(connections.enter(source(2)).expect("a place of its own source"));
+        assert!(is_displaced(&mut flood[2]));
+        assert!(!is_displaced(&mut client) && !is_displaced(&mut newcomer));
+        assert!(!is_displaced(&mut flood[0]) && !is_displaced(&mut flood[3]));
+    }
+
+    #[test]
+    fn a_connection_that_waits_for_the_server_gives_way_only_to_other_sources() {
+        let connections = connections(2);
+        let mut busy = [(); 2].map(|()| connections.enter(source(1)).expect("a free place"));
+        for (place, _) in &mut busy {
+            place.stand(|step| Standing::Busy(Reverse(step)));
+        }
+        assert!(connections.enter(source(1)).is_none());
+        assert!(!busy.iter_mut().any(is_displaced));
+        let _other = connections.enter(source(2)).expect("a place of the largest source");
+        assert!(is_displaced(&mut busy[1]) && !is_displaced(&mut busy[0]), "the newest goes");
+    }
+
+    #[test]
+    fn without_memory_a_new_connection_takes_the_place_of_another_one() {
+        let connections = connections(3);
+        assert!(connections.enter_if(source(1), || false).is_none());
+        let mut flood = [(); 2].map(|()| connections.enter(source(1)).expect("a free place"));
+        let client = connections.enter_if(source(2), || false).expect("a place of the flood");
+        assert_eq!(flood.each_mut().map(is_displaced), [true, false]);
+        let _third = connections.enter_if(source(2), || true).expect("a free place");
+        let replaces = || panic!("it needs no more memory than the one that it displaces");
+        let _other = connections.enter_if(source(3), replaces).expect("a place");
+        drop(client);
+    }
+
+    #[test]
+    fn places_are_counted_by_size_and_become_free() {
+        let (places, time_max) = (Mutex::default(), Duration::from_secs(5));
+        let limited =
+            UnauthenticatedConnections { places, count_max: 9, place_count_max: 4, time_max };
+        let connections = Arc::new(limited);
+        let mut silent = [(); 3].map(|()| connections.enter(source(1)).expect("a free place"));
+        let mut large = connections.enter(source(2)).expect("a free place");
+        large.0.grow_to(3);
+        assert_eq!(silent.each_mut().map(is_displaced), [true, true, false]);
+        drop((silent, large));
+        let places = connections.lock();
+        assert_eq!((places.used_count, places.connection_count), (0, 0));
+        assert!(places.sources.is_empty() && places.ranks.is_empty());
+    }
+
+    #[tokio::test]
+    async fn only_waiting_for_the_peer_takes_its_time() {
+        let (mut place, _displaced) = connections(1).enter(source(1)).expect("a free place");
+        let pause = || tokio::time::sleep(Duration::from_millis(2));
+        let before = place.time_left;
+        place.wait_for_server(pause()).await;
+        assert_eq!(place.time_left, before);
+        place.wait(pause()).await.expect("time left");
+        assert!(place.time_left < before);
+        place.time_left = Duration::ZERO;
+        assert!(place.wait(std::future::pending::<()>()).await.is_err());
+    }
+
+    #[test]
+    fn one_connection_each_from_many_sources_leave_in_the_order_of_their_silence() {
+        let connections = connections(3);
+        let mut all = [3, 1, 2].map(|n| connections.enter(source(n)).expect("a free place"));
+        let _newcomer = connections.enter(source(4)).expect("a place");
+        assert_eq!(all.each_mut().map(is_displaced), [true, false, false]);
+    }
+}

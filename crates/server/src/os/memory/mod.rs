@@ -1,0 +1,200 @@
+//! How much memory the server may still use.
+//!
+//! The system tells how much every limit leaves, kernel memory and other processes included.
+//! Between two measurements, the server's own allocations count. A process has one memory, so this
+//! module has global state; the engine gets the numbers as arguments.
+
+mod counting;
+mod files;
+mod limits;
+mod size;
+
+use crate::limits::{
+    CONNECTION_KERNEL_SIZE_BYTES, MEMORY_ALWAYS_SIZE_BYTES, MEMORY_LIMIT_PAUSE, MEMORY_PAUSE,
+    MEMORY_PAUSE_MIN, MEMORY_RESERVE_DIVISOR, MEMORY_RESERVE_SIZE_BYTES_MAX, PLACE_SIZE_BYTES,
+    SOCKET_BUFFER_SIZE_BYTES_MAX, SOCKET_BUFFER_SIZE_BYTES_MIN, STRANGERS_RESERVE_DIVISOR,
+    UNAUTHENTICATED_PLACE_COUNT_MAX,
+};
+use crate::os::system::return_freed_memory;
+use counting::allocated_bytes;
+use files::Files;
+use limits::Limit;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tracing::info;
+
+pub use counting::CountingAllocator;
+pub use size::MemorySize;
+
+/// Empty until they are read.
+static LIMITS: Mutex<Vec<Limit>> = Mutex::new(Vec::new());
+/// What the locks leave to everything else. 0 without a limit.
+static RESERVE_BYTES: AtomicUsize = AtomicUsize::new(0);
+/// The number of allocated bytes at which the memory is used up, as of the last measurement.
+static CEILING_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
+/// How many more connections there are than at the last measurement.
+static UNMEASURED_CONNECTION_COUNT: AtomicUsize = AtomicUsize::new(0);
+
+/// Reads the limits of the system, or uses the operator's instead. Without this call the memory is
+/// not limited.
+pub(crate) fn set_limit(setting: Option<MemorySize>) {
+    match setting {
+        Some(size) => use_limits(vec![Limit::set(size.bytes())]),
+        None => use_limits_of_system(),
+    }
+    measure();
+}
+
+/// Keeps the limits that were read last if they cannot be read now.
+fn use_limits_of_system() {
+    if let Some(all) = Files::look(Limit::all) {
+        use_limits(all);
+    }
+}
+
+fn use_limits(all: Vec<Limit>) {
+    let Some(smallest) = all.iter().min_by_key(|limit| limit.size_bytes) else { return };
+    if limit_bytes() != Some(smallest.size_bytes) {
+        info!(megabytes = smallest.size_bytes / 1_000_000, set_by = %smallest, "memory limit");
+    }
+    let reserve = (smallest.size_bytes / MEMORY_RESERVE_DIVISOR).min(MEMORY_RESERVE_SIZE_BYTES_MAX);
+    RESERVE_BYTES.store(reserve, Relaxed);
+    *limits() = all;
+}
+
+/// Asks the system how much memory is left.
+pub(crate) fn measure() {
+    let (allocated, all) = (allocated_bytes(), limits().clone());
+    let least = |files: &Files<'_>| all.iter().flat_map(|limit| limit.left_bytes(files)).min();
+    if let Some(left) = Files::look(least).flatten() {
+        UNMEASURED_CONNECTION_COUNT.store(0, Relaxed);
+        CEILING_BYTES.store(allocated.saturating_add(left), Relaxed);
+    }
+}
+
+/// Measures again and again, more often while memory is short. `shrink` frees what the locks do
+/// not need. The limits of the system may change too, for example when a container is resized.
+pub(crate) async fn watch(shrink: impl Fn()) {
+    let mut limits_age = Duration::ZERO;
+    loop {
+        if limits_age >= MEMORY_LIMIT_PAUSE && limits().iter().any(Limit::is_of_system) {
+            limits_age = Duration::ZERO;
+            use_limits_of_system();
+        }
+        shrink();
+        measure();
+        if excess_bytes() > 0 {
+            return_freed_memory();
+            measure();
+        }
+        let pause = if excess_bytes() > 0 { MEMORY_PAUSE_MIN } else { MEMORY_PAUSE };
+        tokio::time::sleep(pause).await;
+        limits_age += pause;
+    }
+}
+
+/// Whether there is memory for a new connection.
+pub(crate) fn admits_connection() -> bool {
+    excess_bytes() == 0
+}
+
+/// What the kernel needs for an open connection. It counts until the next measurement includes it,
+/// or until a connection is closed.
+#[derive(Debug)]
+pub(crate) struct ConnectionMemory(());
+
+impl ConnectionMemory {
+    pub(crate) fn take() -> Self {
+        UNMEASURED_CONNECTION_COUNT.fetch_add(1, Relaxed);
+        let less = |ceiling: usize| Some(ceiling.saturating_sub(CONNECTION_KERNEL_SIZE_BYTES));
+        let _ = CEILING_BYTES.fetch_update(Relaxed, Relaxed, less);
+        Self(())
+    }
+}
+
+impl Drop for ConnectionMemory {
+    fn drop(&mut self) {
+        let fewer = |count: usize| count.checked_sub(1);
+        if UNMEASURED_CONNECTION_COUNT.fetch_update(Relaxed, Relaxed, fewer).is_ok() {
+            let more = |ceiling: usize| Some(ceiling.saturating_add(CONNECTION_KERNEL_SIZE_BYTES));
+            let _ = CEILING_BYTES.fetch_update(Relaxed, Relaxed, more);
+        }
+    }
+}
+
+/// How many places there are for unauthenticated connections. Their memory is part of what the
+/// locks leave, so they cannot use up all of it.
+pub(crate) fn unauthenticated_place_count() -> usize {
+    let size = limit_bytes().map_or(usize::MAX, |_| reserve_bytes());
+    (size / STRANGERS_RESERVE_DIVISOR / PLACE_SIZE_BYTES).min(UNAUTHENTICATED_PLACE_COUNT_MAX)
+}
+
+/// The size of the kernel's buffers for a connection. Control groups of version 2 count them.
+pub(crate) fn socket_buffer_size_bytes() -> usize {
+    let size = limit_bytes().map_or(usize::MAX, |_| reserve_bytes() / 512);
+    size.clamp(SOCKET_BUFFER_SIZE_BYTES_MIN, SOCKET_BUFFER_SIZE_BYTES_MAX)
+}
+
+/// The memory of the process, for its status.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Usage {
+    /// What the server has allocated.
+    pub(crate) used_bytes: usize,
+    /// The smallest limit, if one is known.
+    pub(crate) limit_bytes: Option<usize>,
+    pub(crate) left_for_locks_bytes: usize,
+}
+
+pub(crate) fn usage() -> Usage {
+    Usage {
+        used_bytes: allocated_bytes(),
+        limit_bytes: limit_bytes(),
+        left_for_locks_bytes: left_for_locks_bytes(),
+    }
+}
+
+/// How many more bytes the locks may take.
+pub(crate) fn left_for_locks_bytes() -> usize {
+    let allocated = allocated_bytes();
+    let ceiling = CEILING_BYTES.load(Relaxed);
+    ceiling.saturating_sub(reserve_bytes()).max(always_bytes()).saturating_sub(allocated)
+}
+
+/// The same while the locks of the last run are loaded. They may take a little more memory than
+/// before, because it grows in other steps.
+pub(crate) fn left_for_saved_locks_bytes() -> usize {
+    let left = || {
+        let usable = CEILING_BYTES.load(Relaxed).saturating_sub(reserve_bytes() / 2);
+        usable.max(always_bytes()).saturating_sub(allocated_bytes())
+    };
+    if left() < reserve_bytes() {
+        // The file with the locks counts, too, until the kernel has to drop it from its cache.
+        measure();
+    }
+    left()
+}
+
+/// How many bytes connections use beyond half of what the locks leave to them.
+pub(crate) fn excess_bytes() -> usize {
+    let usable = CEILING_BYTES.load(Relaxed).saturating_sub(reserve_bytes() / 2);
+    allocated_bytes().saturating_sub(usable.max(always_bytes()))
+}
+
+/// What the server may allocate even if other processes have used up the memory.
+fn always_bytes() -> usize {
+    reserve_bytes().min(MEMORY_ALWAYS_SIZE_BYTES)
+}
+
+fn reserve_bytes() -> usize {
+    RESERVE_BYTES.load(Relaxed)
+}
+
+fn limit_bytes() -> Option<usize> {
+    limits().iter().map(|limit| limit.size_bytes).min()
+}
+
+fn limits() -> MutexGuard<'static, Vec<Limit>> {
+    LIMITS.lock().unwrap_or_else(PoisonError::into_inner)
+}

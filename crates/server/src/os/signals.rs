@@ -1,0 +1,55 @@
+//! The signals that a server handles.
+
+use crate::os::system::{has_terminal, ignore_signal, is_signal_ignored};
+use std::future::poll_fn;
+use std::io;
+use std::task::Poll;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+pub(crate) struct Signals {
+    /// Any of them has tokens and certificates read again.
+    pub(crate) reload: Vec<Signal>,
+}
+
+impl Signals {
+    /// Handles requests to reload from now on, so that none ends a service that is still starting.
+    /// SIGHUP is one, unless it comes from a terminal that closes. That stops the server if `nohup`
+    /// does not protect it.
+    ///
+    /// # Errors
+    /// If the system refuses another file descriptor.
+    pub(crate) fn listen() -> io::Result<Self> {
+        let hangup = SignalKind::hangup();
+        let stops_on_hangup = has_terminal() && !is_signal_ignored(hangup.as_raw_value());
+        let reload = if stops_on_hangup { Vec::new() } else { vec![signal(hangup)?] };
+        Ok(Self { reload })
+    }
+
+    /// Returns the signals that stop the server. Before the first call, they end it at once.
+    ///
+    /// # Errors
+    /// If the system refuses another file descriptor.
+    pub(crate) fn listen_for_stops(&self) -> io::Result<Vec<Signal>> {
+        let mut stop = vec![signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?];
+        if self.reload.is_empty() {
+            stop.push(signal(SignalKind::hangup())?);
+        }
+        Ok(stop)
+    }
+}
+
+/// Ignores requests to reload until [`Signals::listen`]. Nothing has been read yet.
+pub(crate) fn ignore_early_reloads() {
+    if !has_terminal() {
+        ignore_signal(SignalKind::hangup().as_raw_value());
+    }
+}
+
+/// Waits for any of the signals. Never completes if there are none.
+pub(crate) async fn any(signals: &mut [Signal]) {
+    poll_fn(|context| {
+        let is_there = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
+        if is_there { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+}

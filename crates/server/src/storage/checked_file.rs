@@ -1,0 +1,323 @@
+//! Files that survive a crash: written in one step, with a checksum at the end.
+
+use crate::os::system::allocate;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, Write};
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+/// Size of the BLAKE3 hash after the content.
+const CHECKSUM_SIZE_BYTES: usize = blake3::OUT_LEN;
+/// Disks write sectors of at least this size.
+const SECTOR_SIZE_BYTES: usize = 512;
+/// A file is written under its name and this ending, then renamed.
+const NEW: &str = "new";
+
+/// A file that cannot be used.
+#[derive(Debug)]
+pub(crate) enum ReadError {
+    /// The checksum does not match the content.
+    Damaged(PathBuf),
+    Io(PathBuf, io::Error),
+}
+
+impl fmt::Display for ReadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Damaged(path) => write!(f, "{} is damaged", path.display()),
+            Self::Io(path, error) => write!(f, "{}: {error}", path.display()),
+        }
+    }
+}
+
+impl std::error::Error for ReadError {}
+
+/// A content that a disk writes, with its checksum, completely or not at all.
+pub(crate) type Sector = [u8; SECTOR_SIZE_BYTES - CHECKSUM_SIZE_BYTES];
+
+/// Replaces a file by what `write` writes, however much that is. After a crash it has either the
+/// old content or the new one.
+pub(crate) fn replace_with(
+    file: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<()> {
+    let new = file.with_extension(NEW);
+    let written = write_with(&new, write).and_then(|writer| writer.sync_all());
+    written.and_then(|()| fs::rename(&new, file)).inspect_err(|_| {
+        // It may be large, and the disk may be full.
+        let _ = fs::remove_file(&new);
+    })?;
+    // Makes the new name durable.
+    File::open(parent(file))?.sync_all()
+}
+
+/// Writes a file without waiting for the disk. Later processes can read it at once. If the machine
+/// crashes soon, its content may be damaged. To prevent that, sync the result.
+pub(crate) fn write_with(
+    file: &Path,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> io::Result<File> {
+    // The names of keys may be confidential.
+    let mut options = File::options();
+    // What the file already has of the disk stays its own until the end.
+    let writer = options.write(true).create(true).truncate(false).mode(0o600).open(file)?;
+    let mut content = Checked::new(writer);
+    write(&mut content)?;
+    let Checked { inner: mut writer, hasher } = content;
+    writer.write_all(hasher.finalize().as_bytes())?;
+    let size = writer.stream_position()?;
+    writer.set_len(size)?;
+    Ok(writer)
+}
+
+/// Reserves disk space, so that [`write_with`] can write this many bytes on a full disk. The file
+/// has no valid content until then.
+pub(crate) fn reserve(file: &Path, size_bytes: u64) -> io::Result<()> {
+    let mut options = File::options();
+    let file = options.write(true).create(true).truncate(false).mode(0o600).open(file)?;
+    allocate(&file, size_bytes + CHECKSUM_SIZE_BYTES as u64)
+}
+
+/// The same for a file that exists and has a content of this size. Syncing the data of the result
+/// is the fastest durable write, because nothing but one sector has changed. A longer file is cut.
+pub(crate) fn overwrite(file: &Path, content: &Sector) -> io::Result<File> {
+    let writer = File::options().write(true).open(file)?;
+    let sector = [&content[..], blake3::hash(content).as_bytes()].concat();
+    writer.write_all_at(&sector, 0)?;
+    // Cutting a file that has the right size would wait for the file system's journal.
+    if writer.metadata()?.len() > SECTOR_SIZE_BYTES as u64 {
+        writer.set_len(SECTOR_SIZE_BYTES as u64)?;
+    }
+    Ok(writer)
+}
+
+/// Overwrites a file and waits for the disk. That needs no free space, unless the file is missing.
+pub(crate) fn store_sector(file: &Path, content: &Sector) -> io::Result<()> {
+    match overwrite(file, content) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => replace(file, content),
+        written => written?.sync_data(),
+    }
+}
+
+/// Reads what [`overwrite`] has written. `None` if there is no file. Whatever follows is ignored.
+pub(crate) fn read_sector(file: &Path) -> Result<Option<Sector>, ReadError> {
+    let Some(reader) = open(file)? else { return Ok(None) };
+    let mut bytes = Vec::with_capacity(SECTOR_SIZE_BYTES);
+    let read = reader.take(SECTOR_SIZE_BYTES as u64).read_to_end(&mut bytes);
+    read.map_err(|error| ReadError::Io(file.to_owned(), error))?;
+    let sector = bytes.split_last_chunk().and_then(|(content, checksum)| {
+        let is_whole = blake3::hash(content) == *checksum;
+        Sector::try_from(content).ok().filter(|_| is_whole)
+    });
+    sector.map(Some).ok_or_else(|| ReadError::Damaged(file.to_owned()))
+}
+
+/// Reads a file in pieces, however large it is. `None` if there is none. What `read` returns is
+/// dropped if the checksum does not match, so `read` has to cope with any content.
+pub(crate) fn read_with<T>(
+    file: &Path,
+    read: impl FnOnce(&mut dyn Read) -> io::Result<T>,
+) -> Result<Option<T>, ReadError> {
+    let failed = |error| ReadError::Io(file.to_owned(), error);
+    let Some(reader) = open(file)? else { return Ok(None) };
+    let size = reader.metadata().map_err(failed)?.len();
+    let Some(content_size) = size.checked_sub(CHECKSUM_SIZE_BYTES as u64) else {
+        return Err(ReadError::Damaged(file.to_owned()));
+    };
+    let mut content = Checked::new(reader.take(content_size));
+    let value = read(&mut content).map_err(|error| match error.kind() {
+        io::ErrorKind::UnexpectedEof => ReadError::Damaged(file.to_owned()),
+        _ => failed(error),
+    })?;
+    io::copy(&mut content, &mut io::sink()).map_err(failed)?;
+    let Checked { inner, hasher } = content;
+    let mut checksum = Vec::new();
+    inner.into_inner().read_to_end(&mut checksum).map_err(failed)?;
+    if checksum != hasher.finalize().as_bytes() {
+        return Err(ReadError::Damaged(file.to_owned()));
+    }
+    Ok(Some(value))
+}
+
+/// Computes the checksum of what is written or read.
+struct Checked<T> {
+    inner: T,
+    hasher: blake3::Hasher,
+}
+
+impl<T> Checked<T> {
+    fn new(inner: T) -> Self {
+        Self { inner, hasher: blake3::Hasher::new() }
+    }
+}
+
+impl<T: Read> Read for Checked<T> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let size = self.inner.read(buffer)?;
+        self.hasher.update(&buffer[..size]);
+        Ok(size)
+    }
+}
+
+impl<T: Write> Write for Checked<T> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let size = self.inner.write(bytes)?;
+        self.hasher.update(&bytes[..size]);
+        Ok(size)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
+    }
+}
+
+fn open(file: &Path) -> Result<Option<File>, ReadError> {
+    match File::open(file) {
+        Ok(reader) => Ok(Some(reader)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(ReadError::Io(file.to_owned(), error)),
+    }
+}
+
+/// Creates a directory and its parents durably: every directory that got a new entry is synced.
+pub(crate) fn create_directory(path: &Path) -> io::Result<()> {
+    let parents = parents_to_write(path);
+    fs::create_dir_all(path)?;
+    parents.iter().try_for_each(|parent| File::open(parent)?.sync_all())
+}
+
+/// The directories that get a new entry when `path` is created.
+fn parents_to_write(path: &Path) -> Vec<PathBuf> {
+    let names = path.ancestors().filter(|part| part.file_name().is_some());
+    let missing = names.take_while(|name| !name.exists());
+    missing.map(|name| parent(name).to_owned()).collect()
+}
+
+fn parent(path: &Path) -> &Path {
+    match path.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        _ => Path::new("."),
+    }
+}
+
+/// Replaces a file by a short content.
+pub(crate) fn replace(file: &Path, content: &[u8]) -> io::Result<()> {
+    replace_with(file, |writer| writer.write_all(content))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    fn read(file: &Path) -> Result<Option<Vec<u8>>, ReadError> {
+        read_with(file, |reader| {
+            let mut content = Vec::new();
+            reader.read_to_end(&mut content)?;
+            Ok(content)
+        })
+    }
+
+    #[test]
+    fn a_file_has_the_last_content() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        assert_eq!(read(&file).expect("no file"), None);
+        for content in [&b"one"[..], b"", b"0123456789"] {
+            replace(&file, content).expect("written");
+            assert_eq!(read(&file).expect("whole"), Some(content.to_owned()));
+        }
+    }
+
+    #[test]
+    fn only_the_owner_can_read_a_file() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        replace(&file, b"content").expect("written");
+        let mode = fs::metadata(&file).expect("written").permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+    }
+
+    #[test]
+    fn a_sector_is_overwritten_in_place() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        let sector = |byte: u8| [byte; SECTOR_SIZE_BYTES - CHECKSUM_SIZE_BYTES];
+        let error = overwrite(&file, &sector(1)).expect_err("no file");
+        assert_eq!(error.kind(), io::ErrorKind::NotFound);
+        replace(&file, &sector(1)).expect("written");
+        overwrite(&file, &sector(2)).and_then(|file| file.sync_data()).expect("written");
+        assert_eq!(read(&file).expect("whole"), Some(sector(2).to_vec()));
+    }
+
+    #[test]
+    fn a_file_keeps_reserved_space_until_it_is_written() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        replace(&file, b"old").expect("written");
+        reserve(&file, 1_000_000).expect("enough space");
+        assert!(fs::metadata(&file).expect("there").len() > 1_000_000);
+        assert!(reserve(&file, 1 << 62).is_err());
+        write_with(&file, |writer| writer.write_all(b"new")).expect("written");
+        assert_eq!(read(&file).expect("whole"), Some(b"new".to_vec()));
+    }
+
+    #[test]
+    fn every_damage_is_detected() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        replace(&file, b"content").expect("written");
+        let good = fs::read(&file).expect("written");
+        let cuts = (0..good.len()).map(|end| good[..end].to_owned());
+        let flips = (0..good.len()).map(|at| {
+            let mut bytes = good.clone();
+            bytes[at] ^= 1;
+            bytes
+        });
+        for bytes in cuts.chain(flips) {
+            fs::write(&file, &bytes).expect("written");
+            let error = read(&file).expect_err("damaged");
+            assert!(matches!(error, ReadError::Damaged(_)), "{error}");
+        }
+    }
+
+    #[test]
+    fn overwriting_a_sector_removes_what_was_appended() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        let sector = [1; SECTOR_SIZE_BYTES - CHECKSUM_SIZE_BYTES];
+        replace(&file, &sector).expect("written");
+        let mut appended = File::options().append(true).open(&file).expect("there");
+        appended.write_all(b"\n").expect("written");
+        overwrite(&file, &sector).expect("written");
+        assert_eq!(read(&file).expect("whole"), Some(sector.to_vec()));
+    }
+
+    #[test]
+    fn a_failed_write_keeps_the_old_content_and_leaves_nothing_else() {
+        let root = tempfile::tempdir().expect("a directory");
+        let file = root.path().join("numbers");
+        replace(&file, b"old").expect("written");
+        let full = |writer: &mut dyn Write| {
+            writer.write_all(b"new")?;
+            Err(io::ErrorKind::StorageFull.into())
+        };
+        assert!(replace_with(&file, full).is_err());
+        assert_eq!(read(&file).expect("whole"), Some(b"old".to_vec()));
+        assert_eq!(fs::read_dir(root.path()).expect("our own").count(), 1);
+    }
+
+    #[test]
+    fn parents_of_new_directories_are_synced() {
+        let root = tempfile::tempdir().expect("a directory");
+        let root = root.path();
+        let (path, parents) = (root.join("a/b"), [root.join("a"), root.to_owned()]);
+        assert_eq!(parents_to_write(&path), parents);
+        create_directory(&path).expect("a directory of our own");
+        assert!(path.is_dir());
+        assert!(parents_to_write(&path).is_empty());
+        assert_eq!(parents_to_write(Path::new("not-there")), [Path::new(".")]);
+        assert!(parents_to_write(Path::new("/")).is_empty());
+    }
+}

@@ -1,0 +1,114 @@
+//! The state directory as a whole: its lock, its errors, and whether a server can use it.
+
+use super::checked_file::create_directory;
+use crate::os::system::check_writable;
+use std::fs::{self, File, TryLockError};
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+pub(super) const FILE_NAME_LOCK: &str = "lock";
+
+/// The state directory cannot be used.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum StateError {
+    /// Another server uses the directory.
+    InUse(PathBuf),
+    /// Reading or writing failed.
+    Io(PathBuf, io::Error),
+    /// The locks in this file need more memory than there is.
+    Memory(PathBuf),
+    /// The thread that writes it cannot be started.
+    Thread(io::Error),
+}
+
+impl fmt::Display for StateError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("TICKETING_STATE_DIR: ")?;
+        match self {
+            Self::InUse(path) => write!(
+                f,
+                "{} is in use by another server; stop that server, or give each server a directory \
+                 of its own",
+                path.display()
+            ),
+            Self::Io(path, error) => write!(
+                f,
+                "{}: {error}; use a directory that the server can write to, and keep the files \
+                 in it: they say which locks may be held",
+                path.display()
+            ),
+            Self::Memory(path) => write!(
+                f,
+                "{}: the locks of the last run need more memory than this server may use; raise \
+                 TICKETING_MEMORY_LIMIT or the limit of the container, or remove this file to give \
+                 the locks up: the next server then waits until their leases are over",
+                path.display()
+            ),
+            Self::Thread(error) => {
+                write!(f, "cannot start a thread: {error}; raise the limit of processes")
+            }
+        }
+    }
+}
+
+impl std::error::Error for StateError {}
+
+/// Creates the directory if there is none, and locks it until the file is dropped.
+///
+/// # Errors
+/// If the directory cannot be used, or another server uses it.
+pub(crate) fn lock(path: &Path) -> Result<File, StateError> {
+    let in_path = |error| StateError::Io(path.to_owned(), error);
+    create_directory(path).map_err(in_path)?;
+    let lock = File::options()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(path.join(FILE_NAME_LOCK))
+        .map_err(in_path)?;
+    lock.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => StateError::InUse(path.to_owned()),
+        TryLockError::Error(error) => in_path(error),
+    })?;
+    Ok(lock)
+}
+
+/// Checks that the server can use the directory and its own files there, or create it.
+pub(crate) fn check_state_dir(path: &Path) -> Result<(), StateError> {
+    let fault = |error| StateError::Io(path.to_owned(), error);
+    // A link to nothing exists too: no directory can be created in its place.
+    let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
+    let existing = existing.unwrap_or(Path::new("."));
+    if !existing.is_dir() {
+        return Err(fault(io::ErrorKind::NotADirectory.into()));
+    }
+    check_writable(existing).map_err(fault)?;
+    if existing != path {
+        return Ok(());
+    }
+    for file in fs::read_dir(path).map_err(fault)? {
+        let file = file.map_err(fault)?;
+        if is_state_file(&file.file_name().to_string_lossy()) {
+            check_state_file(&file.path()).map_err(|error| StateError::Io(file.path(), error))?;
+        }
+    }
+    Ok(())
+}
+
+/// Whether a server uses a file of this name. Others, such as `lost+found`, do not matter.
+fn is_state_file(name: &str) -> bool {
+    let is_of_cluster = name.starts_with("life-") || name.starts_with("member-");
+    is_of_cluster || ["lock", "locks", "state", "state.new"].contains(&name)
+}
+
+/// A command that ran as another user may have left the file.
+fn check_state_file(path: &Path) -> io::Result<()> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+        // Opening a pipe would wait for another process.
+        Ok(file) if !file.is_file() => Err(io::Error::other("not a regular file")),
+        Ok(_) => File::open(path).and_then(|_| check_writable(path)),
+    }
+}

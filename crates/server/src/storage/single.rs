@@ -1,0 +1,314 @@
+//! The state directory: what a single server has to know about its predecessor so that no key has
+//! two holders.
+//!
+//! The file `state` has a few lines of text ([`head`]): limits for the grants of the last run, and
+//! whether it was stopped. It is a single sector, which is overwritten in place, so that a start
+//! waits for the disk as shortly as possible. If the run was stopped, the file `locks` has the
+//! locks that were held, and `clients` the addresses of their holders.
+
+use super::directory::{FILE_NAME_LOCK, StateError, lock};
+use super::state_file::{Head, RunState};
+use crate::os::memory;
+use crate::storage::checked_file::{self, ReadError};
+use std::cell::RefCell;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use ticketing_engine::requests::{Clients, FinalState, Persisted};
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Instant, Loader, LockTable, SnapshotFault, lease_time};
+use tracing::warn;
+
+const FILE_NAME: &str = "state";
+const FILE_NAME_CLIENTS: &str = "clients";
+const FILE_NAME_LOCKS: &str = "locks";
+/// Size of the pieces in which the locks are read.
+const PIECE_SIZE_BYTES: usize = 64 * 1024;
+/// The content of the lock file once there is a state file.
+const LOCK_NOTE: &str =
+    "A Ticketing server uses this directory. Do not remove or copy its files.\n";
+
+/// An open state directory, locked against other servers.
+#[derive(Debug)]
+pub(crate) struct StateDir {
+    path: PathBuf,
+    /// Replaced if the directory was.
+    lock: RefCell<File>,
+}
+
+/// What the directory says about the previous run.
+#[derive(Debug)]
+pub(crate) struct Predecessor {
+    /// The limits that held for its grants.
+    pub(crate) persisted: Persisted,
+    /// The locks that were held when it was stopped.
+    pub(crate) table: Option<LockTable>,
+    /// How long other leases may still run from now on.
+    pub(crate) lease_time_left: Duration,
+    pub(crate) end: RunEnd,
+}
+
+/// How the previous run ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RunEnd {
+    Crashed,
+    Stopped,
+    /// There was a run, but its file is missing, damaged or from another version.
+    Unknown,
+}
+
+impl Predecessor {
+    /// Nothing is known, so the longest possible lease may have just begun.
+    const UNKNOWN: Self = Self {
+        persisted: Persisted { lease_seconds_max: LEASE_SECONDS_MAX, token_ceiling: 0 },
+        table: None,
+        lease_time_left: lease_time(LEASE_SECONDS_MAX),
+        end: RunEnd::Unknown,
+    };
+
+    /// The locks were lost, but not the tokens.
+    fn without_locks(token_ceiling: u64) -> Self {
+        let persisted = Persisted { token_ceiling, ..Self::UNKNOWN.persisted };
+        Self { persisted, ..Self::UNKNOWN }
+    }
+
+    fn new(head: Head, table: Option<LockTable>) -> Self {
+        let Head { persisted, run_state } = head;
+        let (end, lease_time_left) = match run_state {
+            RunState::Running => (RunEnd::Crashed, lease_time(persisted.lease_seconds_max)),
+            RunState::Clean(milliseconds) => (RunEnd::Stopped, Duration::from_millis(milliseconds)),
+        };
+        Self { persisted, table, lease_time_left, end }
+    }
+}
+
+impl StateDir {
+    /// Opens the directory, creates it if it does not exist, and reads what the previous run left.
+    /// `None` before the first run. The leases of the locks that it left go on at `now`.
+    ///
+    /// # Errors
+    /// If the directory cannot be used. The message says what to do.
+    pub(crate) fn open(
+        path: &Path,
+        hash_seed: [u8; 16],
+        now: Instant,
+    ) -> Result<(Self, Option<Predecessor>), StateError> {
+        let in_path = |error| StateError::Io(path.to_owned(), error);
+        let state = Self { path: path.to_owned(), lock: RefCell::new(lock(path)?) };
+        let predecessor = match read(path, Loader::new(hash_seed, now))? {
+            Some(predecessor) => Some(predecessor),
+            // The file was removed.
+            None if state.is_marked().map_err(in_path)? => Some(Predecessor::UNKNOWN),
+            None => None,
+        };
+        Ok((state, predecessor))
+    }
+
+    /// Whether a server uses the directory now.
+    pub(crate) fn is_in_use(path: &Path) -> bool {
+        let lock = File::open(path.join(FILE_NAME_LOCK));
+        lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    }
+
+    /// Whether an earlier run has left its state there.
+    pub(crate) fn has_state(path: &Path) -> bool {
+        path.join(FILE_NAME).exists()
+    }
+
+    /// Whether no earlier run has left anything there. The file system that has its state may not
+    /// be mounted.
+    pub(crate) fn is_new(path: &Path) -> bool {
+        let lock = path.join(FILE_NAME_LOCK).metadata();
+        !Self::has_state(path) && !lock.is_ok_and(|lock| lock.len() > 0)
+    }
+
+    /// What an operator has to know about a new directory.
+    pub(crate) fn describe_new(path: &Path) -> String {
+        format!(
+            "TICKETING_STATE_DIR: {}: no record of an earlier run, so locks are granted at once; \
+             if there was one, mount its disk first",
+            path.display()
+        )
+    }
+
+    /// Records that a server runs, so that no later process takes the same locks over again. If the
+    /// machine crashes, this may be lost until [`Self::write_running`] has returned.
+    ///
+    /// # Errors
+    /// If the write fails. What was recorded before still holds.
+    pub(crate) fn begin(&self, persisted: Persisted) -> Result<(), StateError> {
+        self.keep_lock()?;
+        let head = Head { persisted, run_state: RunState::Running };
+        let written = match checked_file::overwrite(&self.file(), &head.sector()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.create(&head),
+            written => written.map(drop),
+        };
+        written.and_then(|()| self.mark()).map_err(|error| self.fault(error))
+    }
+
+    /// Records durably that a server runs, and its limits.
+    ///
+    /// # Errors
+    /// If the write fails. What was recorded before still holds.
+    pub(crate) fn write_running(&self, persisted: Persisted) -> Result<(), StateError> {
+        self.keep_lock()?;
+        let head = Head { persisted, run_state: RunState::Running };
+        let written = checked_file::store_sector(&self.file(), &head.sector());
+        written.and_then(|()| self.mark()).map_err(|error| self.fault(error))
+    }
+
+    /// Records which locks are held after an orderly stop. The next start does not have to wait for
+    /// the disk. If the machine crashes before that, the files may be damaged.
+    ///
+    /// # Errors
+    /// If the write fails. The next start then assumes a crash.
+    pub(crate) fn write_stopped(&self, stopped: &FinalState) -> Result<(), StateError> {
+        let FinalState { persisted, lease_time_left, table, clients, stopped_at } = stopped;
+        // If the files were removed, the next start must know of this run even if the rest fails.
+        self.begin(*persisted)?;
+        let milliseconds = lease_time_left.as_nanos().div_ceil(1_000_000) as u64;
+        let head = Head { persisted: *persisted, run_state: RunState::Clean(milliseconds) };
+        let save =
+            |writer: &mut dyn Write| table.save(*stopped_at, |piece| writer.write_all(piece));
+        checked_file::write_with(&self.path.join(FILE_NAME_LOCKS), save)
+            .and_then(|_| checked_file::overwrite(&self.file(), &head.sector()))
+            .map_err(|error| self.fault(error))?;
+        // Only operators need the addresses, so a full disk may lose them.
+        let save = |writer: &mut dyn Write| writer.write_all(&clients.encode());
+        let _ = checked_file::write_with(&self.path.join(FILE_NAME_CLIENTS), save);
+        Ok(())
+    }
+
+    /// The clients of the last stop, as far as they can be read. Those of an earlier one do no
+    /// harm, because no session has the id of another.
+    pub(crate) fn clients(&self) -> Clients {
+        let mut bytes = Vec::new();
+        let file = self.path.join(FILE_NAME_CLIENTS);
+        let read = checked_file::read_with(&file, |reader| reader.read_to_end(&mut bytes));
+        read.map(|_| Clients::decode(&bytes)).unwrap_or_default()
+    }
+
+    /// Keeps disk space for the locks of [`Self::write_stopped`], so that it works on a full disk.
+    ///
+    /// # Errors
+    /// If there is not enough space.
+    pub(crate) fn keep_space(&self, size_bytes: u64) -> Result<(), StateError> {
+        checked_file::reserve(&self.path.join(FILE_NAME_LOCKS), size_bytes)
+            .map_err(|error| self.fault(error))
+    }
+
+    /// Whether files were removed or replaced while the server ran.
+    pub(crate) fn is_lost(&self) -> bool {
+        !Self::has_state(&self.path) || !self.has_lock().unwrap_or(false)
+    }
+
+    fn has_lock(&self) -> io::Result<bool> {
+        let own = self.lock.borrow().metadata()?;
+        let is_own = |file: fs::Metadata| (file.dev(), file.ino()) == (own.dev(), own.ino());
+        Ok(fs::metadata(self.path.join(FILE_NAME_LOCK)).is_ok_and(is_own))
+    }
+
+    /// Locks the directory again if it was emptied or replaced while the server ran.
+    fn keep_lock(&self) -> Result<(), StateError> {
+        if !self.has_lock().map_err(|error| self.fault(error))? {
+            self.lock.replace(lock(&self.path)?);
+            warn!("TICKETING_STATE_DIR was emptied or replaced; its files are written again");
+        }
+        Ok(())
+    }
+
+    fn create(&self, head: &Head) -> io::Result<()> {
+        checked_file::replace_with(&self.file(), |writer| writer.write_all(&head.sector()))
+    }
+
+    /// Notes that there is a state file, so that its loss is noticed.
+    fn mark(&self) -> io::Result<()> {
+        if self.is_marked()? {
+            Ok(())
+        } else {
+            self.lock.borrow_mut().write_all(LOCK_NOTE.as_bytes())
+        }
+    }
+
+    fn fault(&self, error: io::Error) -> StateError {
+        StateError::Io(self.path.clone(), error)
+    }
+
+    fn file(&self) -> PathBuf {
+        self.path.join(FILE_NAME)
+    }
+
+    fn is_marked(&self) -> io::Result<bool> {
+        Ok(self.lock.borrow().metadata()?.len() > 0)
+    }
+}
+
+/// Reads what the previous run left. `None` if there is no state file.
+fn read(path: &Path, loader: Loader) -> Result<Option<Predecessor>, StateError> {
+    let file = path.join(FILE_NAME);
+    let head = match checked_file::read_sector(&file) {
+        Ok(None) => return Ok(None),
+        Ok(Some(sector)) => Head::read(&sector),
+        Err(ReadError::Damaged(_)) => {
+            let head = read_without_checksum(&file).map_err(|error| StateError::Io(file, error))?;
+            let predecessor = head.map(|head| Predecessor::new(head, None));
+            return Ok(Some(predecessor.unwrap_or(Predecessor::UNKNOWN)));
+        }
+        Err(ReadError::Io(file, error)) => return Err(StateError::Io(file, error)),
+    };
+    let Some(head) = head else { return Ok(Some(Predecessor::UNKNOWN)) };
+    if head.run_state == RunState::Running {
+        return Ok(Some(Predecessor::new(head, None)));
+    }
+    let table =
+        match checked_file::read_with(&path.join(FILE_NAME_LOCKS), |reader| load(reader, loader)) {
+            Ok(table) => table.flatten(),
+            Err(ReadError::Damaged(_)) => None,
+            Err(ReadError::Io(file, error)) if error.kind() == io::ErrorKind::OutOfMemory => {
+                return Err(StateError::Memory(file));
+            }
+            Err(ReadError::Io(file, error)) => return Err(StateError::Io(file, error)),
+        };
+    // After a crash of the machine, the file may be that of an earlier run.
+    let table = table.filter(|table| table.token_last() == head.persisted.token_ceiling);
+    Ok(Some(match table {
+        Some(table) => Predecessor::new(head, Some(table)),
+        None => Predecessor::without_locks(head.persisted.token_ceiling),
+    }))
+}
+
+/// Loads the locks. `None` if they are not valid. Fails if there is too little memory.
+fn load(reader: &mut dyn Read, mut loader: Loader) -> io::Result<Option<LockTable>> {
+    let mut reader = BufReader::with_capacity(PIECE_SIZE_BYTES, reader);
+    loop {
+        let piece = reader.fill_buf()?;
+        if piece.is_empty() {
+            let mut table = loader.finish().ok();
+            // Clients would fill room beyond the limit, and the next start would need still more.
+            if let Some(table) = table.as_mut().filter(|_| memory::left_for_locks_bytes() == 0) {
+                table.give_back_room();
+            }
+            return Ok(table);
+        }
+        loader.set_memory_left(memory::left_for_saved_locks_bytes());
+        match loader.push(piece) {
+            Ok(()) => {}
+            Err(SnapshotFault::Memory) => return Err(io::ErrorKind::OutOfMemory.into()),
+            Err(_) => return Ok(None),
+        }
+        let size = piece.len();
+        reader.consume(size);
+    }
+}
+
+/// Reads the format of the first version, which had neither a checksum nor locks.
+fn read_without_checksum(file: &Path) -> io::Result<Option<Head>> {
+    let mut reader = BufReader::new(File::open(file)?);
+    let head = Head::read_first_version(&mut reader)?;
+    Ok(if reader.fill_buf()?.is_empty() { head } else { None })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,310 @@
+//! Tests of the state directory.
+
+use super::*;
+use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
+use crate::storage::start::Start;
+use std::fs;
+use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
+
+/// The ceiling is the last token of [`stopped`].
+const PROMISE: Persisted = Persisted { lease_seconds_max: 60, token_ceiling: 1 << 61 };
+const NOW: Instant = Instant::from_nanos(1);
+
+fn reopen(path: &Path) -> (StateDir, Option<Predecessor>) {
+    StateDir::open(path, [7; 16], NOW).expect("a directory of our own")
+}
+
+/// The end of a run that holds this number of locks.
+fn stopped(lock_count: u64) -> FinalState {
+    let limits = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: 1 };
+    let mut table = LockTable::new([7; 16], limits);
+    let floor = PROMISE.token_ceiling - lock_count;
+    table.apply(Command::RaiseTokenFloor { floor }, NOW, &mut |_| {});
+    for number in 0..lock_count {
+        let owner = Owner { session: SessionId::new(0, 0), request_id: number + 1 };
+        let keys: &[&[u8]] = &[&number.to_be_bytes()];
+        let acquire = Command::Acquire { owner, wait_seconds: 0, lease_seconds: 60, keys };
+        table.apply(acquire, NOW, &mut |_| {});
+    }
+    let lease_time_left = Duration::from_nanos(7_000_000_001);
+    let clients = Clients::default();
+    FinalState { persisted: PROMISE, lease_time_left, table, clients, stopped_at: NOW }
+}
+
+#[test]
+fn a_crash_costs_the_longest_lease_and_a_stop_leaves_the_locks() {
+    let root = tempfile::tempdir().expect("a directory");
+    let path = root.path().join("not/there/yet");
+    let (state, predecessor) = reopen(&path);
+    assert!(predecessor.is_none());
+    state.write_running(PROMISE).expect("written");
+    drop(state);
+
+    let (state, predecessor) = reopen(&path);
+    let crashed = predecessor.expect("a run");
+    assert_eq!((crashed.persisted, crashed.end), (PROMISE, RunEnd::Crashed));
+    assert_eq!(crashed.lease_time_left, lease_time(60));
+    let stopped = stopped(10_000);
+    state.write_stopped(&stopped).expect("written");
+    drop(state);
+
+    let predecessor = reopen(&path).1.expect("a run");
+    assert_eq!((predecessor.persisted, predecessor.end), (PROMISE, RunEnd::Stopped));
+    assert_eq!(predecessor.lease_time_left, Duration::from_millis(7_001));
+    let table = predecessor.table.expect("locks");
+    assert_eq!(table.digest(), stopped.table.digest());
+}
+
+#[test]
+fn two_servers_cannot_share_a_directory() {
+    let root = tempfile::tempdir().expect("a directory");
+    let _first = reopen(root.path());
+    let error = StateDir::open(root.path(), [7; 16], NOW).expect_err("in use");
+    assert!(matches!(error, StateError::InUse(_)), "{error}");
+    assert!(error.to_string().contains("TICKETING_STATE_DIR"));
+}
+
+/// What happens to a directory while a server uses it.
+const LOSSES: [fn(&Path); 4] = [
+    |path| fs::remove_file(path.join(FILE_NAME)).expect("there"),
+    |path| {
+        for file in fs::read_dir(path).expect("there").flatten() {
+            fs::remove_file(file.path()).expect("there");
+        }
+    },
+    |path| fs::remove_dir_all(path).expect("there"),
+    |path| {
+        let old = tempfile::tempdir_in(path.parent().expect("ours")).expect("a directory");
+        fs::rename(path, old.path().join("old")).expect("there");
+        fs::create_dir(path).expect("made");
+    },
+];
+
+#[test]
+fn a_running_server_restores_files_that_were_removed() {
+    for (number, lose) in LOSSES.iter().enumerate() {
+        let root = tempfile::tempdir().expect("a directory");
+        let path = root.path().join("state");
+        let (state, _) = reopen(&path);
+        state.begin(PROMISE).expect("written");
+        lose(&path);
+        state.write_running(PROMISE).expect("written");
+        let error = StateDir::open(&path, [7; 16], NOW).expect_err("in use");
+        assert!(matches!(error, StateError::InUse(_)), "loss {number}: {error}");
+        drop(state);
+        let (state, crashed) = reopen(&path);
+        assert_eq!(crashed.expect("a run").end, RunEnd::Crashed, "loss {number}");
+
+        lose(&path);
+        state.write_stopped(&stopped(2)).expect("written");
+        drop(state);
+        assert_eq!(reopen(&path).1.expect("a run").end, RunEnd::Stopped, "loss {number}");
+        fs::remove_file(path.join(FILE_NAME)).expect("there");
+        assert_eq!(reopen(&path).1.expect("a run").end, RunEnd::Unknown, "loss {number}");
+    }
+}
+
+#[test]
+fn a_server_whose_directory_was_taken_over_does_not_write_to_it() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (first, _) = reopen(root.path());
+    first.begin(PROMISE).expect("written");
+    LOSSES[1](root.path());
+    let (second, _) = reopen(root.path());
+    let persisted = Persisted { lease_seconds_max: 250, ..PROMISE };
+    second.begin(persisted).expect("written");
+    for result in [first.write_running(PROMISE), first.write_stopped(&stopped(2))] {
+        let error = result.expect_err("in use");
+        assert!(matches!(error, StateError::InUse(_)), "{error}");
+    }
+    drop(second);
+    assert_eq!(reopen(root.path()).1.expect("a run").persisted, persisted);
+}
+
+#[test]
+fn without_a_usable_file_the_longest_possible_lease_may_have_begun() {
+    let root = tempfile::tempdir().expect("a directory");
+    let file = root.path().join(FILE_NAME);
+    let (state, _) = reopen(root.path());
+    state.begin(PROMISE).expect("written");
+    let running = fs::read(&file).expect("written");
+    state.write_stopped(&stopped(2)).expect("written");
+    let stopped = fs::read(&file).expect("written");
+    drop(state);
+    checked_file::replace(&file, b"ticketing-server state 3\n").expect("written");
+    // `None` stands for no file.
+    let mut contents = vec![None, Some(fs::read(&file).expect("written"))];
+    for good in [running, stopped] {
+        for at in (0..good.len()).step_by(7) {
+            let mut flipped = good.clone();
+            flipped[at] ^= 1;
+            contents.extend([Some(good[..at].to_owned()), Some(flipped)]);
+        }
+    }
+    for content in contents {
+        match content {
+            None => fs::remove_file(&file),
+            Some(content) => fs::write(&file, content),
+        }
+        .expect("the directory is ours");
+        let predecessor = reopen(root.path()).1.expect("a run");
+        assert_eq!(predecessor.end, RunEnd::Unknown);
+        assert_eq!(predecessor.lease_time_left, lease_time(LEASE_SECONDS_MAX));
+    }
+}
+
+#[test]
+fn a_line_that_was_appended_to_the_state_file_does_no_harm() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (state, _) = reopen(root.path());
+    state.begin(PROMISE).expect("written");
+    state.write_stopped(&stopped(2)).expect("written");
+    drop(state);
+    let file = root.path().join(FILE_NAME);
+    let content = [fs::read(&file).expect("written"), b"\n".to_vec()].concat();
+    fs::write(&file, content).expect("the directory is ours");
+    assert_eq!(reopen(root.path()).1.expect("a run").end, RunEnd::Stopped);
+}
+
+#[test]
+fn locks_of_another_run_are_not_taken_over() {
+    let root = tempfile::tempdir().expect("a directory");
+    let locks = root.path().join(FILE_NAME_LOCKS);
+    let (state, _) = reopen(root.path());
+    state.begin(PROMISE).expect("written");
+    state.write_stopped(&stopped(2)).expect("written");
+    let old = fs::read(&locks).expect("written");
+    let mut next = stopped(3);
+    next.table.apply(Command::RaiseTokenFloor { floor: 1 << 62 }, NOW, &mut |_| {});
+    next.persisted.token_ceiling = 1 << 62;
+    state.write_stopped(&next).expect("written");
+    drop(state);
+    assert_eq!(reopen(root.path()).1.expect("a run").end, RunEnd::Stopped);
+    let damaged = [&old[..40], &[9], &old[41..]].concat();
+    for content in [&old, &damaged] {
+        fs::write(&locks, content).expect("the directory is ours");
+        assert_eq!(reopen(root.path()).1.expect("a run").end, RunEnd::Unknown);
+    }
+    fs::remove_file(&locks).expect("there");
+    assert_eq!(reopen(root.path()).1.expect("a run").end, RunEnd::Unknown);
+}
+
+#[test]
+fn tokens_grow_without_the_locks_even_if_the_clock_was_set_back() {
+    let root = tempfile::tempdir().expect("a directory");
+    let (state, _) = reopen(root.path());
+    state.begin(PROMISE).expect("written");
+    state.write_stopped(&stopped(2)).expect("written");
+    drop(state);
+    fs::remove_file(root.path().join(FILE_NAME_LOCKS)).expect("there");
+    let predecessor = reopen(root.path()).1.expect("a run");
+    assert_eq!(predecessor.lease_time_left, lease_time(LEASE_SECONDS_MAX));
+    for clock in [0, UNIX_MILLISECONDS_MIN] {
+        let start = Start::after(Some(&predecessor), clock).expect("the file has the tokens");
+        assert_eq!(start.token_floor, PROMISE.token_ceiling);
+    }
+}
+
+/// What the first version wrote. It had no checksum.
+#[test]
+fn the_first_format_is_still_read() {
+    let root = tempfile::tempdir().expect("a directory");
+    let read = |lease: &str, ceiling: &str, end: &str| {
+        let text = format!(
+            "ticketing-server state 1\nlease_seconds_max {lease}\ntoken_ceiling {ceiling}\n{end}\n"
+        );
+        fs::write(root.path().join(FILE_NAME), text).expect("written");
+        let Predecessor { persisted, lease_time_left, end, .. } =
+            reopen(root.path()).1.expect("a run");
+        (persisted.token_ceiling, lease_time_left, end)
+    };
+    assert_eq!(read("30", "77", "running"), (77, lease_time(30), RunEnd::Crashed));
+    let left = Duration::from_millis(1_500);
+    assert_eq!(read("30", "77", "clean 1500"), (77, left, RunEnd::Stopped));
+    // No server has written these.
+    let limit = TOKEN_LIMIT.to_string();
+    for (lease, ceiling, end) in [
+        ("251", "77", "running"),
+        ("30", &limit, "running"),
+        ("30", "18446744073709551615", "running"),
+        ("30", "77", "clean 281251"),
+        ("30", "77", "running\nmore"),
+    ] {
+        assert_eq!(read(lease, ceiling, end).2, RunEnd::Unknown, "{lease} {ceiling} {end}");
+    }
+}
+
+fn crashed(token_ceiling: u64) -> Predecessor {
+    let persisted = Persisted { lease_seconds_max: 0, token_ceiling };
+    Predecessor { persisted, table: None, lease_time_left: Duration::ZERO, end: RunEnd::Crashed }
+}
+
+/// What an operator or a fault does between two runs.
+#[test]
+fn tokens_grow_whatever_happens_to_the_state_directory() {
+    // The file, if there is one, and the last token of all runs.
+    let (mut file, mut last) = (None, 0);
+    let mut clock = UNIX_MILLISECONDS_MIN;
+    for step in 0..4_000_u64 {
+        let predecessor = match step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 {
+            // The directory is switched off for this run, and the old file stays.
+            0 => None,
+            // The file was removed or damaged.
+            1 => {
+                file = None;
+                Some(Predecessor::UNKNOWN)
+            }
+            _ => file.map(crashed),
+        };
+        clock += 1;
+        let start = Start::after(predecessor.as_ref(), clock).expect("a clock that is right");
+        assert!(start.token_floor >= last, "step {step}");
+        assert_eq!(start.lead, Duration::ZERO, "tokens never stay ahead of the clock");
+        // Most runs crash soon, as in a crash loop.
+        let wait = if predecessor.as_ref().is_some_and(|known| known.end == RunEnd::Unknown) {
+            Duration::ZERO
+        } else {
+            start.wait
+        };
+        assert!(wait <= Duration::from_millis(TOKEN_BLOCK_SIZE / TOKENS_PER_MILLISECOND));
+        clock += wait.as_millis() as u64;
+        last = start.token_floor + TOKENS_PER_MILLISECOND - 1;
+        if step.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 61 != 0 {
+            file = Some(start.persisted(predecessor.as_ref()).token_ceiling);
+        }
+    }
+}
+
+#[test]
+fn tokens_go_on_above_the_earlier_ones_when_the_clock_was_set_back() {
+    let hour = 3_600_000;
+    let mut known = crashed((UNIX_MILLISECONDS_MIN + hour) * TOKENS_PER_MILLISECOND);
+    let mut leads = Vec::new();
+    for crash in 0..100 {
+        // The machine is so fast that no time passes between the waits.
+        let clock = UNIX_MILLISECONDS_MIN + crash * 64;
+        let start = Start::after(Some(&known), clock).expect("the clock is not needed");
+        assert_eq!(start.token_floor, known.persisted.token_ceiling);
+        leads.push(start.lead);
+        known = crashed(start.persisted(Some(&known)).token_ceiling);
+    }
+    assert!(leads[0] > Duration::from_secs(3_500));
+    assert!(leads.iter().all(|lead| *lead <= leads[0]), "crashes do not add up");
+}
+
+#[test]
+fn a_clock_that_cannot_be_right_is_refused_unless_a_state_file_has_the_tokens() {
+    let too_late = TOKEN_LIMIT / TOKENS_PER_MILLISECOND;
+    for clock in [0, UNIX_MILLISECONDS_MIN - 1, too_late, u64::MAX] {
+        for unknown in [None, Some(Predecessor::UNKNOWN)] {
+            let error = Start::after(unknown.as_ref(), clock).expect_err("a wrong clock");
+            assert!(error.to_string().contains("set the clock"), "{error}");
+        }
+        let start = Start::after(Some(&crashed(1 << 61)), clock).expect("the file is enough");
+        assert_eq!(start.token_floor, 1 << 61);
+    }
+    for clock in [UNIX_MILLISECONDS_MIN, too_late - 1] {
+        let start = Start::after(None, clock).expect("a possible clock");
+        assert_eq!(start.token_floor, clock * TOKENS_PER_MILLISECOND);
+    }
+}
