@@ -2,7 +2,7 @@
 
 use crate::error::{TokenError, TokenFault};
 use crate::limits::{TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
-use crate::token_set::{check_line_breaks, parse_lines};
+use crate::token_set::{check_line_breaks, parse_lines, read_lines};
 use std::fmt;
 use std::path::Path;
 
@@ -35,6 +35,14 @@ impl PeerTokens {
         derive_key(value.as_bytes())
             .map(|key| Self { keys: vec![key] })
             .map_err(|fault| TokenError::Value { name: name.to_owned(), fault })
+    }
+
+    /// Reads the tokens from a file with one token per line, newest first.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be read, is empty or too large, or contains an invalid token.
+    pub fn from_file(path: &Path) -> Result<Self, TokenError> {
+        read_lines(path).and_then(|content| Self::from_content(path, &content))
     }
 
     /// Reads the tokens from the content of a file with one token per line, newest first. Error
@@ -118,6 +126,18 @@ mod tests {
         assert_eq!(tokens.verify(PeerSide::Dialer, b"hellos", &proof), Some(0));
         assert_eq!(tokens.verify(PeerSide::Acceptor, b"hellos", &proof), None);
         assert_eq!(tokens.verify(PeerSide::Dialer, b"hellot", &proof), None);
+    }
+
+    #[test]
+    fn tokens_are_read_from_a_file() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("tokens");
+        let missing = PeerTokens::from_file(&path).expect_err("no file");
+        assert!(matches!(missing, TokenError::FileUnreadable { .. }), "{missing}");
+        std::fs::write(&path, "the newest peer token\nan older peer token\n").expect("written");
+        let proof = tokens("an older peer token").prove(0, PeerSide::Dialer, b"hellos");
+        let read = PeerTokens::from_file(&path).expect("two tokens");
+        assert_eq!(read.verify(PeerSide::Dialer, b"hellos", &proof), Some(1));
     }
 
     #[test]

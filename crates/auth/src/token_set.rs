@@ -87,7 +87,7 @@ pub(crate) fn check_line_breaks(bytes: &[u8]) -> Result<(), TokenFault> {
     Ok(())
 }
 
-fn read_lines(path: &Path) -> Result<Vec<u8>, TokenError> {
+pub(crate) fn read_lines(path: &Path) -> Result<Vec<u8>, TokenError> {
     read_bounded(path).map_err(|error| TokenError::FileUnreadable {
         path: path.to_owned(),
         reason: error.to_string(),
