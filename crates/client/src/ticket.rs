@@ -19,16 +19,16 @@ use tokio::time::sleep_until;
 /// reporting the outcome. A ticket keeps the broker open.
 #[must_use = "dropping a ticket releases the lock"]
 pub struct Ticket {
-    held: Held,
+    held: Arc<Held>,
 }
 
 /// A held lock on a set of keys, under one token. See [`Ticket`].
 #[must_use = "dropping a ticket releases the lock"]
 pub struct TicketSet {
-    held: Held,
+    held: Arc<Held>,
 }
 
-/// The common part of both tickets.
+/// The common part of both tickets. The future of a release shares it.
 struct Held {
     anchor: Arc<Anchor>,
     grant: Grant,
@@ -49,7 +49,7 @@ macro_rules! ticket_methods {
     ($name:ident) => {
         impl $name {
             pub(crate) fn new(anchor: Arc<Anchor>, grant: Grant) -> Self {
-                Self { held: Held { anchor, grant, release: Mutex::new(Release::None) } }
+                Self { held: Arc::new(Held { anchor, grant, release: Mutex::new(Release::None) }) }
             }
 
             /// The fencing token, larger than every token granted before in the same
@@ -111,14 +111,18 @@ macro_rules! ticket_methods {
             /// Releases the lock and waits up to 5 s for a definite answer.
             ///
             /// If the future is dropped, the release continues in the background. A released ticket
-            /// can be released again: that returns the same answer and sends nothing.
+            /// can be released again: that returns the same answer and sends nothing. The future
+            /// can outlive the ticket, as in `tokio::spawn(ticket.release())`.
             ///
             /// # Errors
             /// [`Error::ReleaseUnconfirmed`] after 5 s without a definite answer.
             /// [`Error::Rejected`] or [`Error::Closed`] if the lock was not released. After each of
             /// them, `release` can be called again. Otherwise the lock ends with its lease.
-            pub async fn release(&self) -> Result<ReleaseOutcome, Error> {
-                self.held.release().await
+            pub fn release(
+                &self,
+            ) -> impl Future<Output = Result<ReleaseOutcome, Error>> + Send + use<> {
+                let held = Arc::clone(&self.held);
+                async move { held.release().await }
             }
         }
 

@@ -58,6 +58,31 @@ async fn an_acquire_that_select_drops_is_withdrawn() {
     assert_eq!(request.withdrawal().map(|withdrawn| withdrawn.request_id), Some(acquire.id));
 }
 
+#[tokio::test]
+async fn a_spawned_release_outlives_its_ticket_and_is_sent_once() {
+    let (broker, mut requests) = connected().await;
+    let ticket = broker.acquire("free", AcquireOptions::new()).await.expect("granted");
+    let task = tokio::spawn(ticket.release());
+    drop(ticket);
+    assert_eq!(task.await.expect("no panic"), Ok(ReleaseOutcome::Released));
+    broker.close().await;
+    let mut release_count = 0;
+    while let Ok(request) = requests.try_recv() {
+        release_count += usize::from(!request.kind.is_acquire());
+    }
+    assert_eq!(release_count, 1);
+}
+
+#[tokio::test]
+async fn a_release_that_is_dropped_before_it_runs_still_ends_the_lock_of_a_dropped_ticket() {
+    let (broker, mut requests) = connected().await;
+    let ticket = broker.acquire_set(["free"], AcquireOptions::new()).await.expect("granted");
+    let release = ticket.release();
+    drop((ticket, release));
+    let kinds = [requests.recv().await, requests.recv().await].map(|r| r.expect("sent").kind);
+    assert_eq!(kinds.map(|kind| kind.is_acquire()), [true, false]);
+}
+
 #[test]
 fn the_threads_of_a_blocking_program_share_a_broker() {
     let runtime = Runtime::new().expect("a runtime");
