@@ -58,6 +58,10 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = parse)]
     pub(crate) grace: Option<Duration>,
 
+    /// Leave TICKETING_TOKEN in the command's environment, so that it can take locks itself.
+    #[arg(long)]
+    pub(crate) pass_token: bool,
+
     #[command(flatten)]
     pub(crate) settings: Settings,
 

@@ -91,3 +91,10 @@ fn run(messages: &Messages) -> ExitCode {
         failure.code.into()
     })
 }
+
+/// The examples of the client's released READMEs compile. They are here because the client's
+/// published package has no files from outside its folder.
+#[cfg(doctest)]
+#[doc = include_str!("../../../compatibility/examples/37c7201.md")]
+#[doc = include_str!("../../../compatibility/examples/672a9c0.md")]
+struct ReleasedExamples;

@@ -5,6 +5,7 @@ use crate::clock;
 use crate::duration::write;
 use crate::exit::{self, Failure, USAGE};
 use crate::messages::Messages;
+use crate::settings::FENCING_TOKEN_VARIABLE;
 use crate::signals::Signals;
 use crate::supervise::{Deadlines, KILL_MARGIN, Supervisor};
 use std::convert::Infallible;
@@ -39,11 +40,12 @@ pub(crate) async fn run(lock: Lock, messages: &Messages) -> Result<ExitCode, Fai
         Err(error) => {
             // Closing waits for the release of a grant that came too late.
             broker.close().await;
-            return Err(error.into());
+            return Err(lock.settings.explain(error));
         }
     };
     let deadlines = Deadlines::new(ticket.valid_before().into(), grace);
-    let supervisor = Supervisor { deadlines, signals: &mut signals, messages };
+    let supervisor =
+        Supervisor { deadlines, signals: &mut signals, messages, passes_token: lock.pass_token };
     let end = supervisor.run(&lock.command, variables(&ticket)).await;
     if end.is_over {
         release(&ticket, messages).await;
@@ -87,7 +89,7 @@ fn variables(ticket: &TicketSet) -> [(&'static str, String); 2] {
     let now = clock::unix_now();
     let valid_before = (now + ticket.remaining()).as_millis();
     [
-        ("TICKETING_FENCING_TOKEN", ticket.token().to_string()),
+        (FENCING_TOKEN_VARIABLE, ticket.token().to_string()),
         ("TICKETING_VALID_BEFORE", valid_before.to_string()),
     ]
 }

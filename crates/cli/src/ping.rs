@@ -24,7 +24,7 @@ pub(crate) async fn run(ping: Ping) -> Result<ExitCode, Failure> {
 async fn measure(ping: &Ping, broker: &Broker) -> Result<(), Failure> {
     let key = format!("ticketing-ping-{}-{}", std::process::id(), clock::unix_now().as_nanos());
     let options = AcquireOptions::new().wait(Duration::ZERO).lease(LEASE);
-    broker.ready(READY_LIMIT).await?;
+    broker.ready(READY_LIMIT).await.map_err(|error| ping.settings.explain(error))?;
     let mut times = Vec::new();
     for index in 0..ping.count {
         if index > 0 {

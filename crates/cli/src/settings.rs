@@ -6,10 +6,12 @@ use std::env;
 use std::ffi::OsStr;
 use std::path::PathBuf;
 use ticketing_auth::TokenSet;
-use ticketing_client::{Broker, Tls};
+use ticketing_client::{Broker, Error, Tls};
 
 /// Holds the token. There is no flag for it, because other users can see command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
+/// Set for the command of `ticketing lock`.
+pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]
@@ -91,7 +93,23 @@ impl Settings {
                 ));
             }
         };
-        Ok(builder.tls(tls).build()?)
+        builder.tls(tls).build().map_err(|error| self.explain(error))
+    }
+
+    /// Adds the remedy if a token is missing because an outer `ticketing lock` has kept it.
+    pub(crate) fn explain(&self, error: Error) -> Failure {
+        let needs_token = match &error {
+            // The client refuses an address beyond loopback before it connects.
+            Error::InvalidInput { .. } => error.to_string().contains(" without a token: "),
+            error => *error == Error::Unauthorized,
+        };
+        let has_token = self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some();
+        let mut failure = Failure::from(error);
+        if needs_token && !has_token && env::var_os(FENCING_TOKEN_VARIABLE).is_some() {
+            failure.problem +=
+                "; the outer `ticketing lock` passes TICKETING_TOKEN on only with --pass-token";
+        }
+        failure
     }
 
     /// Refuses contradictory settings, which would give less security than the user expects.

@@ -19,7 +19,7 @@ pub(crate) const KILL_MARGIN: Duration = Duration::from_millis(100);
 const KILLED_WINDOW: Duration = Duration::from_secs(1);
 
 /// Variables with tokens, of this program and of a server that shares its environment. The command
-/// does not get them, because its own children and its crash reports would have them too.
+/// does not get them by default, because its children and its crash reports would have them too.
 const SECRETS: [&str; 2] = [TOKEN_VARIABLE, "TICKETING_PEER_TOKEN"];
 
 /// When the command gets TERM and KILL.
@@ -58,13 +58,15 @@ pub(crate) struct Supervisor<'a> {
     pub(crate) deadlines: Deadlines,
     pub(crate) signals: &'a mut Signals,
     pub(crate) messages: &'a Messages,
+    /// Whether the command gets the client token.
+    pub(crate) passes_token: bool,
 }
 
 impl Supervisor<'_> {
     /// Runs the command, then ends the processes that it left behind.
     pub(crate) async fn run(self, command: &[OsString], variables: [(&str, String); 2]) -> End {
         sys::adopt_orphans();
-        match start(command, variables) {
+        match start(command, variables, self.passes_token) {
             Ok(child) => self.watch(child).await,
             Err(failure) => End { status: Err(failure), is_over: true },
         }
@@ -170,10 +172,14 @@ impl Supervisor<'_> {
 }
 
 /// Starts the command in a new process group.
-fn start(command: &[OsString], variables: [(&str, String); 2]) -> Result<Child, Failure> {
+fn start(
+    command: &[OsString],
+    variables: [(&str, String); 2],
+    passes_token: bool,
+) -> Result<Child, Failure> {
     let (program, arguments) = command.split_first().expect("the command line requires one");
     let mut command = Command::new(program);
-    for name in SECRETS {
+    for name in SECRETS.into_iter().filter(|name| !passes_token || *name != TOKEN_VARIABLE) {
         command.env_remove(name);
     }
     command.args(arguments).envs(variables).process_group(0);
@@ -199,7 +205,7 @@ mod tests {
         sys::adopt_orphans();
         let script = "(trap '' TERM; exec sleep 300) & exit 5";
         let variables = [("A", String::new()), ("B", String::new())];
-        let child = start(&["sh", "-c", script].map(OsString::from), variables);
+        let child = start(&["sh", "-c", script].map(OsString::from), variables, false);
         let child = child.expect("it runs");
         let id = child.id().and_then(|id| i32::try_from(id).ok()).expect("it was not waited for");
         // SAFETY: plain numbers, and a status that is not asked for.
@@ -210,7 +216,12 @@ mod tests {
         let messages = Messages::start().expect("a thread");
         let mut signals = Signals::listen().expect("signals");
         let deadlines = Deadlines::new(Instant::now() + FAR, FAR / 2);
-        let supervisor = Supervisor { deadlines, signals: &mut signals, messages: &messages };
+        let supervisor = Supervisor {
+            deadlines,
+            signals: &mut signals,
+            messages: &messages,
+            passes_token: false,
+        };
         let end = supervisor.watch(child).await;
         let failure = end.status.expect_err("the test has reaped it");
         assert_eq!(failure.code, INTERNAL);

@@ -7,7 +7,7 @@ use command::{
     PATIENCE, code, end, is_gone, output, program, signal, started, stderr, stdout, ticketing,
 };
 use std::io::Write;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -48,9 +48,10 @@ async fn the_command_runs_with_its_input_output_variables_and_exit_code() {
     assert_eq!((&*requests[1].keys, requests[1].token), (&["k".to_owned()][..], Some(41)));
 }
 
-#[tokio::test]
-async fn the_command_does_not_inherit_tokens() {
-    const TOKEN: &str = "a token of this test";
+const TOKEN: &str = "a token of this test";
+
+/// Starts a server that requires the token and grants everything.
+async fn server_with_token() -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port");
     let address = listener.local_addr().expect("bound");
     tokio::spawn(async move {
@@ -63,7 +64,47 @@ async fn the_command_does_not_inherit_tokens() {
             });
         }
     });
-    let mut command = ticketing(address, &["lock", "k", "--", "env"]);
+    address
+}
+
+#[tokio::test]
+async fn a_nested_call_gets_the_token_with_the_flag_that_its_message_names() {
+    let address = server_with_token().await;
+    let program = env!("CARGO_BIN_EXE_ticketing");
+    let nested = |flags: &[&str], inner: &[&str]| {
+        let mut command =
+            ticketing(address, &[&["lock", "a"], flags, &["--", program], inner].concat());
+        command.env("TICKETING_TOKEN", TOKEN).env("TICKETING_PEER_TOKEN", "that of the nodes");
+        output(command)
+    };
+    let passed = nested(&["--pass-token"], &["lock", "b", "--", "env"]).await;
+    assert_eq!(code(&passed), 0, "{passed:?}");
+    assert!(!stdout(&passed).contains(TOKEN), "{passed:?}");
+
+    let mut command = ticketing(address, &["lock", "a", "--pass-token", "--", "env"]);
+    command.env("TICKETING_TOKEN", TOKEN).env("TICKETING_PEER_TOKEN", "that of the nodes");
+    let shown = output(command).await;
+    assert!(stdout(&shown).contains(TOKEN) && !stdout(&shown).contains("PEER"), "{shown:?}");
+
+    // This address leads to the same server, but is not a loopback address.
+    let open = format!("0.0.0.0:{}", address.port());
+    let inner: [(&[&str], i32); 3] = [
+        (&["lock", "b", "--", "true"], 77),
+        (&["ping"], 77),
+        (&["ping", "--addresses", &open], 64),
+    ];
+    for (inner, expected) in inner {
+        let refused = nested(&[], inner).await;
+        assert_eq!(code(&refused), expected, "{refused:?}");
+        assert!(stderr(&refused).contains("only with --pass-token"), "{refused:?}");
+    }
+    let alone = output(ticketing(address, &["lock", "b", "--", "true"])).await;
+    assert!(code(&alone) == 77 && !stderr(&alone).contains("--pass-token"), "{alone:?}");
+}
+
+#[tokio::test]
+async fn the_command_does_not_inherit_tokens() {
+    let mut command = ticketing(server_with_token().await, &["lock", "k", "--", "env"]);
     command.env("TICKETING_TOKEN", TOKEN).env("TICKETING_PEER_TOKEN", TOKEN);
     let output = output(command).await;
     assert_eq!(code(&output), 0, "{output:?}");
