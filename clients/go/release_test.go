@@ -124,6 +124,10 @@ func TestLateAnswerToAnEarlierAttemptCounts(t *testing.T) {
 	done := release(background, ticket)
 	first := next(t, requests)
 	second := next(t, requests)
+	// Each connection has a reader of its own, so a third attempt can arrive before the second.
+	for deadline := time.Now().Add(testTimeout); second.from == first.from && time.Now().Before(deadline); {
+		second = next(t, requests)
+	}
 	if second.Token != 41 || second.from == first.from {
 		t.Fatalf("second attempt %+v", second.Request)
 	}
