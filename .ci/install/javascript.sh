@@ -1,14 +1,8 @@
 #!/usr/bin/env bash
-# Installs the JavaScript client's tools and builds it. Several checks use this build side by side.
+# The JavaScript client's tools, and its build, which several checks use side by side.
 set -euo pipefail
-cd "$(dirname "$0")/../../clients/javascript"
+. "$(dirname "$0")/../lib/install.sh"
 
-if ! hash npm 2>/dev/null; then
-  apt-get update -qq
-  apt-get install -y -qq nodejs npm
-fi
-if ! hash openssl 2>/dev/null; then
-  apt-get update -qq
-  apt-get install -y -qq openssl
-fi
-scripts/prepare.sh
+program npm npm
+program openssl openssl
+"$(dirname "$0")/../../clients/javascript/scripts/prepare.sh"
