@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# Builds the handbook with mdBook, and follows every link and anchor within it.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+.ci/install/book.sh
+PATH="${CI_TOOLS:-$PWD/target/ci-tools}/book/bin:$PATH"
+work=$(mktemp --directory)
+trap 'rm -r "$work"' EXIT
+
+# mdBook only warns of faults such as a tag that is not closed.
+MDBOOK_LOG=warn mdbook build docs --dest-dir "$work/book" 2>&1 | tee "$work/log"
+[ ! -s "$work/log" ] || { echo "mdBook has warned; mend the pages that it names" >&2; exit 1; }
+
+for page in docs/src/*.md; do
+  name=$(basename "$page" .md)
+  [ "$name" = SUMMARY ] || [ -f "$work/book/$name.html" ] ||
+    { echo "$page is not in the book; add it to docs/src/SUMMARY.md" >&2; exit 1; }
+done
+
+# The links of the page for missing addresses begin at the root of a web server.
+rm "$work/book/404.html"
+lychee --offline --include-fragments --no-progress "$work"/book/*.html
