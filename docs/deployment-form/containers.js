@@ -5,6 +5,8 @@
   const { PEER_PORT_OFFSET, isCluster, isLoopback, machines, nodeSettings, quoted, secretFiles, textOfEach } = deployment;
 
   const OPEN_FILES = 20000;
+  /** A server that is killed before its stop is complete has crashed. Docker allows only 10 s by default. */
+  const STOP_SECONDS = 60;
   /** Paths in the container. */
   const PATHS = {
     secrets: "/run/secrets",
@@ -49,7 +51,7 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${
 
   const dockerText = (plan, node) => {
     const options = [
-      "--detach --restart unless-stopped --name ticketing-server",
+      `--detach --restart unless-stopped --stop-timeout ${STOP_SECONDS} --name ticketing-server`,
       `--read-only --cap-drop ALL --security-opt no-new-privileges --ulimit nofile=${OPEN_FILES}`,
       `--tmpfs ${SOCKET_DIRECTORY}`,
       ...publishedPorts(plan, node).map((port) => `--publish ${port}`),
@@ -70,6 +72,7 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${
   const composeFirst = (plan, node, [service, environment]) => `  ${serviceName(plan, node)}:${service}
     image: ticketing-server:${plan.version}
     restart: unless-stopped
+    stop_grace_period: ${STOP_SECONDS}s
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

@@ -100,6 +100,7 @@ spec:
 ${isCluster(plan) ? antiAffinity : ""}      automountServiceAccountToken: false
       # The server refuses the TICKETING_* variables that Kubernetes creates for the Service.
       enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

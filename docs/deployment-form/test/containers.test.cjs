@@ -36,6 +36,7 @@ test("a container is given all that its settings name", (t) => {
   const values = (option) => written.flatMap((word, at) => (word === option ? [written[at + 1]] : []));
 
   assert.equal(written.at(-1), `ticketing-server:${VERSION}`);
+  assert.deepEqual(values("--stop-timeout"), ["60"]);
   assert.deepEqual(values("--publish"), ["7000:7000", "8000:8000"]);
   const secrets = join(home, "ticketing-server/secrets");
   assert.deepEqual(values("--volume"), [`${secrets}:/run/secrets:ro`, "ticketing-state-2:/var/lib/ticketing"]);
@@ -60,6 +61,7 @@ const composed = (t, text) => {
     assert.equal(first, "./secrets:/run/secrets:ro");
     return second.split(":")[0];
   });
+  for (const service of Object.values(file.services)) assert.equal(service.stop_grace_period, "60s");
   assert.deepEqual(states, Object.keys(file.volumes));
   return Object.entries(file.services).map(([name, service]) => ({ name, service, secrets }));
 };
@@ -100,6 +102,7 @@ test("Kubernetes and the server understand the manifest", (t) => {
     const { spec } = objects.find(({ kind }) => kind === "StatefulSet");
     const [{ env, image }] = spec.template.spec.containers;
     assert.equal(image, plan.image);
+    assert.equal(spec.template.spec.terminationGracePeriodSeconds, 60);
     const secrets = directory(t);
     mkdirSync(join(secrets, "ticketing"));
     writeFileSync(join(secrets, "ticketing/peer-token"), objects[0].stringData["peer-token"]);
