@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the commands that the README shows first, word for word: the server starts, the command line holds a lock, and the
-# tests pass. Nothing but Rust is needed.
+# Runs the commands that the README shows first, word for word: the programs install, the server starts, the command line
+# holds a lock, and the tests pass. Nothing but Rust is needed.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -12,6 +12,8 @@ command_with() {
     open && !/\\$/ { if (index(line, text)) { print line; exit } open = 0 }' README.md | grep . ||
     { echo "README.md: no command with \"$1\"" >&2; return 1; }
 }
+install_server=$(command_with crates/server)
+install_client=$(command_with crates/cli)
 serve=$(command_with ticketing-server)
 lock=$(command_with ' lock ')
 test=$(grep --only-matching --max-count=1 'cargo [a-z ]*test\b' README.md)
@@ -20,6 +22,12 @@ work=$(mktemp --directory)
 mkfifo "$work/lines"
 trap 'kill -TERM -- "-${server:-}" 2>/dev/null || true; rm -r "$work"' EXIT
 say() { printf '\n$ %s (%s s)\n' "$1" "$SECONDS"; }
+
+export CARGO_INSTALL_ROOT="$work" PATH="$work/bin:$PATH"
+for install in "$install_server" "$install_client"; do
+  say "$install"
+  bash -c "$install"
+done
 
 say "$serve"
 setsid bash -c "exec $serve" >"$work/lines" &

@@ -1,4 +1,4 @@
-"""Tests packaging/monitoring, monitoring.md and runbooks.md with a real Prometheus.
+"""Tests packaging/monitoring, monitoring.md, metrics.md and runbooks.md with a real Prometheus.
 
 It scrapes a cluster and a single server under load, with the page's configuration. The rules are
 not changed, so an alert counts as soon as it is pending. alerts.test.yml tests when it fires.
@@ -20,6 +20,7 @@ from ticketing import Broker, TicketingError
 
 FILES = REPOSITORY / "packaging" / "monitoring"
 PAGE = (REPOSITORY / "docs" / "src" / "monitoring.md").read_text()
+METRICS = (REPOSITORY / "docs" / "src" / "metrics.md").read_text()
 RUNBOOKS = (REPOSITORY / "docs" / "src" / "runbooks.md").read_text()
 CLUSTER, SINGLE = re.findall(r"job_name: (\S+)", PAGE)
 WORKER_COUNT = 3
@@ -82,7 +83,7 @@ def check_metrics(addresses, tables):
     served = "".join(texts)
     rows = re.findall(r"^\| `(ticketing_\w+)` \| (\w+) \|(.*?)\|", tables, re.MULTILINE)
     differing = {row[:2] for row in rows} ^ set(re.findall(r"# TYPE (\w+) (\w+)", served))
-    assert not differing, f"only in monitoring.md, or only on the server: {differing}"
+    assert not differing, f"only in metrics.md, or only on the server: {differing}"
     for name, _, cell in rows:
         labels = [re.findall(r"`(\w+)`", part) for part in cell.split(";") if part.strip()]
         series = re.findall(rf"^{name}(?:_count)?{{(.*)}}", served, re.MULTILINE)
@@ -221,8 +222,8 @@ def main():
         configure(processes.directory, [*cluster.http_addresses, single])
         prometheus = stack.enter_context(Prometheus(processes.directory))
 
-        eventually(check_metrics, cluster.http_addresses, PAGE)
-        eventually(check_metrics, [single], PAGE.split("### Nodes of a cluster")[0])
+        eventually(check_metrics, cluster.http_addresses, METRICS)
+        eventually(check_metrics, [single], METRICS.split("## Nodes of a cluster")[0])
         prometheus.expect(f"sum(ticketing_ready) == {len(SLOTS) + 1}")
         check_rules(prometheus)
         for job in (CLUSTER, SINGLE):

@@ -66,7 +66,7 @@ test("a renewed certificate is copied and read", (t) => {
   const { env } = standIns(t, { systemctl: 'echo "$@"' });
   const [settings, lineage] = [directory(t), directory(t)];
   for (const name of ["fullchain.pem", "privkey.pem"]) writeFileSync(join(lineage, name), `new ${name}`);
-  const [, hook] = /^```sh\n(#!\/bin\/sh\n[^]*?)^```/m.exec(page);
+  const [, hook] = /^```sh\n(#!\/bin\/sh\n[^]*?)^```/m.exec(readFileSync(join(DOCS, "src/tls.md"), "utf8"));
   const text = hook.replaceAll("/etc/ticketing", settings).replaceAll("-g ticketing", `-g ${process.getgid()}`);
   assert.equal(run("sh", ["-c", text], { env: { ...env, RENEWED_LINEAGE: lineage } }), "reload ticketing-server\n");
   assert.equal(readFileSync(join(settings, "cert.pem"), "utf8"), "new fullchain.pem");

@@ -13,6 +13,7 @@ use std::fs;
 
 const PROTOCOL_PAGE: &str = "docs/src/protocol-client.md";
 const DEPLOYMENT_PAGE: &str = "docs/src/deployment.md";
+const SETTINGS_PAGE: &str = "docs/src/settings.md";
 const LIBRARIES_PAGE: &str = "docs/src/libraries.md";
 const CLUSTER_PAGE: &str = "docs/src/connecting-to-a-cluster.md";
 
@@ -41,7 +42,7 @@ fn blocks() -> Result<Vec<Block>, String> {
         Block { page: LIBRARIES_PAGE, name: "examples", content: libraries::sections() },
         Block { page: CLUSTER_PAGE, name: "examples", content: libraries::cluster_sections() },
         Block { page: DEPLOYMENT_PAGE, name: "form", content: settings::form() },
-        Block { page: DEPLOYMENT_PAGE, name: "settings", content: settings::table()? },
+        Block { page: SETTINGS_PAGE, name: "settings", content: settings::table()? },
         Block { page: DEPLOYMENT_PAGE, name: "unit", content: settings::unit() },
         Block { page: "clients/c/src/bounds.h", name: "limits", content: client_limits::c() },
         Block {

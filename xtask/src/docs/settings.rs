@@ -23,7 +23,7 @@ pub(super) fn form() -> String {
     format!(
         "<div id=\"deployment-form\" data-version=\"{version}\">\n\n\
          The form needs JavaScript and the web version of this handbook (`mdbook serve docs`). \
-         Without it, see the [settings](#settings) and how to \
+         Without it, see the [settings](settings.md) and how to \
          [start a cluster](cluster.md#start).\n\n\
          </div>\n"
     )
