@@ -10,7 +10,7 @@ using System.Text.RegularExpressions;
 namespace Ticketing
 {
     /// <summary>The settings of a broker.</summary>
-    public sealed class BrokerOptions
+    public sealed class BrokerOptions : BrokerOptionsCompatibility
     {
         /// <summary>Creates options without addresses, for a configuration that adds them.</summary>
         public BrokerOptions()
