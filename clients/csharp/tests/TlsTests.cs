@@ -18,6 +18,8 @@ namespace Ticketing.Tests
         private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
         private const string ClientAuthentication = "1.3.6.1.5.5.7.3.2";
 
+        private static readonly TimeSpan HandshakeTimeMax = TimeSpan.FromSeconds(60);
+
         private readonly SslProtocols version;
         private string folder = "";
         private X509Certificate2? leaf;
@@ -127,10 +129,12 @@ namespace Ticketing.Tests
         {
             using var server = new ScriptedServer(ScriptedServer.GrantAll()) { Certificate = certificate ?? leaf, Protocols = version };
             server.Start();
-            await using Broker broker = Broker.Connect(new BrokerOptions(server.Address) { Tls = tls });
+            var first = new FirstHandshake();
+            await using Broker broker = Broker.Connect(new BrokerOptions(server.Address) { Tls = tls, Listener = first });
+            await Task.WhenAny(first.Ended, Task.Delay(HandshakeTimeMax));
             try
             {
-                await broker.ReadyAsync(TimeSpan.FromSeconds(3));
+                await broker.ReadyAsync(TimeSpan.FromMilliseconds(1));
                 var times = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(30));
                 await (await broker.AcquireAsync("k", times)).DisposeAsync();
                 return "ok";
@@ -139,6 +143,19 @@ namespace Ticketing.Tests
             {
                 return $"{failure.Code}: {failure.Message}";
             }
+        }
+
+        /// <summary>The first handshake of a process loads the TLS library, which takes seconds on a busy machine.</summary>
+        private sealed class FirstHandshake : BrokerListener
+        {
+            private readonly TaskCompletionSource<bool> ended =
+                new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+
+            internal Task Ended => ended.Task;
+
+            public override void Connected(string address) => ended.TrySetResult(true);
+
+            public override void Disconnected(string address, string reason) => ended.TrySetResult(false);
         }
     }
 }

@@ -7,6 +7,7 @@ import static ticketing.ScriptedServer.friendly;
 import static ticketing.ScriptedServer.until;
 
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -44,7 +45,13 @@ class ReleaseTest {
     void anyNumberOfLocksCanBeReleasedAtOnce() throws Exception {
         try (ScriptedServer server = ScriptedServer.single(friendly());
                 Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
-            List<Ticket> tickets = IntStream.range(0, 5_000).mapToObj(i -> broker.acquire("k" + i, TIMES)).toList();
+            // In groups, because 5,000 round trips in series take a minute on a busy machine.
+            List<Ticket> tickets = new ArrayList<>();
+            while (tickets.size() < 5_000) {
+                IntStream group = IntStream.range(tickets.size(), tickets.size() + 100);
+                var acquires = group.mapToObj(i -> broker.acquireAsync("k" + i, TIMES)).toList();
+                acquires.forEach(acquire -> tickets.add(acquire.join()));
+            }
             server.script(silent());
             var releases = tickets.stream().map(Ticket::releaseAsync).toList();
             until(() -> server.requests.stream().filter(r -> r.op() == 'R').count() >= 5_000, "all releases");
