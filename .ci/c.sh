@@ -1,16 +1,32 @@
 #!/usr/bin/env bash
 # Builds and tests the C client with warnings denied: all tests with AddressSanitizer and UndefinedBehaviorSanitizer,
-# those of brokers with ThreadSanitizer too, and one with valgrind.
-set -eu
+# those of brokers with ThreadSanitizer too, and one with valgrind. Lints it, checks its public API, and runs the examples
+# of the releases with the shared library. The judge of the clients builds the driver.
+set -euo pipefail
+"$(dirname "$0")/install/c.sh"
 cd "$(dirname "$0")/../clients/c"
-packages="cmake ninja-build gcc pkg-config libssl-dev libcmocka-dev valgrind clang-format python3"
-dpkg -s $packages >/dev/null 2>&1 || { apt-get update -qq && apt-get install -y -qq $packages; }
+
+# build FOLDER SANITIZERS TYPE TARGET...
+build() {
+  cmake -S . -B "$1" -G Ninja -DTICKETING_TESTS=ON -DTICKETING_SANITIZE="$2" -DBUILD_SHARED_LIBS=OFF \
+    -DCMAKE_BUILD_TYPE="$3" -DCMAKE_C_FLAGS_SANITIZED=-O1 -DCMAKE_EXPORT_COMPILE_COMMANDS=ON >/dev/null
+  ninja -C "$1" --quiet "${@:4}"
+}
+# The tests mostly wait.
+ctest=(ctest --output-on-failure --no-tests=error --parallel 3)
+
 clang-format --style=file --dry-run --Werror src/*.[ch] include/ticketing/*.h driver/*.c tests/*.[ch] benches/*.c
-build() { cmake -S . -B "$1" -G Ninja -DTICKETING_TESTS=ON -DTICKETING_SANITIZE="$2" -DBUILD_SHARED_LIBS=OFF >/dev/null && ninja -C "$1"; }
-build build-asan address,undefined
-ctest --test-dir build-asan --output-on-failure
-build build-tsan thread
-ctest --test-dir build-tsan --output-on-failure -E 'consumer|unit|vectors'
-build build-plain ""
+build build-asan address,undefined Sanitized tests/all
+../scripts/clang-tidy.sh build-asan
+"${ctest[@]}" --test-dir build-asan
+build build-tsan thread Sanitized tests/all
+"${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|vectors'
+build build-plain "" Release test-broker bench-callbacks
 # The thread of the test server never ends, so valgrind reports its stack as "possibly lost".
 valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite,indirect --errors-for-leak-kinds=definite,indirect build-plain/tests/test-broker
+
+scripts/public-api.sh
+installed="$PWD/build-shared/installed"
+cmake --install build-shared --prefix "$installed" >/dev/null
+libraries="$(dirname "$(find "$installed" -name libticketing.so)")"
+PKG_CONFIG_PATH="$libraries/pkgconfig" LD_LIBRARY_PATH="$libraries" ../scripts/run_examples.py . released/*.md

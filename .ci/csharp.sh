@@ -1,8 +1,27 @@
 #!/usr/bin/env bash
-# Builds and tests the C# client, warnings denied. Its .NET is installed by scripts/toolchain.sh.
-set -eu
-cd "$(dirname "$0")/../clients/csharp"
-missing=""
-for tool in npm unzip python3; do command -v "$tool" >/dev/null || missing=1; done
-[ -z "$missing" ] || { apt-get update -qq && apt-get install -y -qq npm unzip python3 python3-pip; }
-scripts/test.sh
+# Builds and tests the C# client, warnings denied. Checks its public API, runs the examples of the releases, and a
+# program that was compiled with each release.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+.ci/install/csharp.sh
+# shellcheck source=/dev/null
+. clients/csharp/scripts/env.sh
+
+# The judge of the clients may be building in clients/csharp.
+copy="$(mktemp --directory)"
+# MSBuild and the compiler end before optimising their hot methods has paid for itself.
+export DOTNET_TieredPGO=0 DOTNET_TC_CallCounting=0
+# Starting the compiler takes longer than compiling, so all builds share one process.
+export COMPILER_PIPE="ticketing-${copy##*/}"
+dotnet "$DOTNET_ROOT"/sdk/*/Roslyn/bincore/VBCSCompiler.dll "-pipename:$COMPILER_PIPE" &
+compiler=$!
+trap 'kill "$compiler" && wait "$compiler" || true; rm -rf "$copy"' EXIT
+clients/scripts/copy.sh csharp "$copy"
+client="$copy/clients/csharp"
+
+"$client/scripts/test.sh"
+IS_BUILT=1 "$client/scripts/public-api.sh"
+for release in 37c7201 672a9c0; do
+  "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
+done
+clients/scripts/run_examples.py "$client" clients/csharp/released/*.md

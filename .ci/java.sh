@@ -1,6 +1,20 @@
 #!/usr/bin/env bash
-# Builds and tests the Java client and its Kotlin module, warnings denied.
-set -eu
-cd "$(dirname "$0")/../clients/java"
-command -v mvn >/dev/null && command -v javac >/dev/null || { apt-get update -qq && apt-get install -y -qq maven openjdk-17-jdk-headless; }
-mvn --batch-mode --no-transfer-progress verify
+# Builds, lints and tests the Java client and its Kotlin module, warnings denied. Checks their public API, and runs the
+# examples of the releases.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+.ci/install/java.sh
+clients/java/scripts/lint.sh
+
+# The judge of the clients may be building in clients/java.
+copy="$(mktemp --directory)"
+trap 'rm -rf "$copy"' EXIT
+clients/scripts/copy.sh java "$copy"
+client="$copy/clients/java"
+
+# Maven, the compilers and the tests end before the JVM's optimising compiler has paid for itself.
+export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${JAVA_TOOL_OPTIONS:-}"
+mvn --batch-mode --no-transfer-progress --file "$client" -DfailIfNoTests=true verify
+export IS_BUILT=1
+"$client/scripts/public-api.sh"
+clients/scripts/run_examples.py "$client" clients/java/released/*.md

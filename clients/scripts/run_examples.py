@@ -195,13 +195,18 @@ def main() -> int:
     found = [example for page in sys.argv[2:] for example in examples(Path(page))]
     status = 0
     services: dict[bool, Service] = {}
+    failures: dict[Example, str | None] = {}
     with tempfile.TemporaryDirectory() as work, ExitStack() as stack:
         for example in found:
             if example.needs_cluster not in services:
                 start = start_cluster if example.needs_cluster else start_single
                 services[example.needs_cluster] = start(stack, Path(work))
-            directory = Path(tempfile.mkdtemp(dir=work))
-            failure = run(example, services[example.needs_cluster], client, directory)
+            # An example that several pages share runs once.
+            content = example._replace(page=Path())
+            if content not in failures:
+                directory = Path(tempfile.mkdtemp(dir=work))
+                failures[content] = run(example, services[example.needs_cluster], client, directory)
+            failure = failures[content]
             verdict = "ok" if failure is None else f"FAIL: {failure}"
             print(f"{example.page}: {example.file}: {verdict}", flush=True)
             status |= failure is not None

@@ -6,46 +6,46 @@ namespace Ticketing
     public enum ErrorCode
     {
         /// <summary>The server is at capacity: too many keys, waiters or requests. The lock is not held.</summary>
-        Busy,
+        Busy = 0,
 
         /// <summary>Too many calls are pending on this broker. Nothing was sent.</summary>
-        ClientCapacity,
+        ClientCapacity = 1,
 
         /// <summary>The broker is closed. Nothing was sent.</summary>
-        Closed,
+        Closed = 2,
 
         /// <summary>Unknown: the lock may be held until its lease ends. Do not enter the critical section.</summary>
-        Indeterminate,
+        Indeterminate = 3,
 
         /// <summary>The lock was granted with less time left than the work budget. It is being released.</summary>
-        InsufficientLease,
+        InsufficientLease = 4,
 
         /// <summary>An argument is invalid. Nothing was sent.</summary>
-        InvalidInput,
+        InvalidInput = 5,
 
         /// <summary>The work took longer than the lease, so another client may have held the lock meanwhile.</summary>
-        LeaseEnded,
+        LeaseEnded = 6,
 
         /// <summary>
         /// No server granted locks within the wait: the cluster had no leader, or after a crash the service waited for
         /// old leases to end. The lock is not held.
         /// </summary>
-        NoLeader,
+        NoLeader = 7,
 
         /// <summary>No server could be reached when the wait ended. The lock is not held.</summary>
-        NotConnected,
+        NotConnected = 8,
 
         /// <summary>The server refused the request's values and changed nothing.</summary>
-        Rejected,
+        Rejected = 9,
 
         /// <summary>Release only: no definite answer within 5 s. The lock ends with its lease at the latest.</summary>
-        ReleaseUnconfirmed,
+        ReleaseUnconfirmed = 10,
 
         /// <summary>The lock was not granted within the wait. This request will not be granted later.</summary>
-        Timeout,
+        Timeout = 11,
 
         /// <summary>The server refused the token or the cluster's fingerprint. The lock is not held.</summary>
-        Unauthorized,
+        Unauthorized = 12,
     }
 
     /// <summary>

@@ -8,10 +8,10 @@ namespace Ticketing
     public enum ReleaseOutcome
     {
         /// <summary>The token holds no lock. Its lease has ended, or an earlier attempt has released it.</summary>
-        NotHeld,
+        NotHeld = 0,
 
         /// <summary>The lock is released.</summary>
-        Released,
+        Released = 1,
     }
 
     /// <summary>

@@ -6,17 +6,23 @@ using NUnit.Framework.Internal;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Runs all tests of this assembly.</summary>
+    /// <summary>Runs all tests of this assembly. With <c>--public-api</c>, it prints the public API instead.</summary>
     internal static class Program
     {
-        private static int Main()
+        private static int Main(string[] arguments)
         {
+            if (Array.IndexOf(arguments, "--public-api") >= 0)
+            {
+                Console.WriteLine(string.Join('\n', PublicApi.Entries()));
+                return 0;
+            }
+
             var runner = new NUnitTestAssemblyRunner(new DefaultTestAssemblyBuilder());
             runner.Load(typeof(Program).Assembly, new Dictionary<string, object>());
             ITestResult result = runner.Run(TestListener.NULL, TestFilter.Empty);
             Report(result);
             Console.WriteLine($"{result.PassCount} passed, {result.FailCount} failed, {result.SkipCount} skipped");
-            return result.FailCount == 0 && result.PassCount > 0 ? 0 : 1;
+            return result.FailCount + result.SkipCount + result.InconclusiveCount == 0 && result.PassCount > 0 ? 0 : 1;
         }
 
         private static void Report(ITestResult result)
@@ -26,7 +32,7 @@ namespace Ticketing.Tests
                 Report(child);
             }
 
-            if (!result.HasChildren && result.ResultState.Status == TestStatus.Failed)
+            if (!result.HasChildren && result.ResultState.Status != TestStatus.Passed)
             {
                 Console.WriteLine($"FAILED {result.FullName}\n{result.Message}\n{result.StackTrace}");
             }

@@ -3,8 +3,8 @@
 set -eu
 source_file="$(realpath "$1")"
 client="$(cd "$(dirname "$0")/.." && pwd)"
-# This also downloads the Kotlin compiler into the local repository.
-mvn -q --batch-mode --no-transfer-progress -f "$client" -pl kotlin -am compile
+# This also downloads the Kotlin compiler into the local repository. IS_BUILT says that the caller has done so.
+[ -n "${IS_BUILT:-}" ] || mvn -q --batch-mode --no-transfer-progress -f "$client" -pl kotlin -am compile
 version() { sed -n "s|.*<$1.version>\(.*\)</$1.version>.*|\1|p" "$client/kotlin/pom.xml"; }
 # Other builds may have left the compiler's plugin for scripts there, which needs more libraries.
 jars=$(find "${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains" ! -name "kotlin-scripting-*" \
@@ -13,7 +13,7 @@ jars=$(find "${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains" ! -name "k
 classes="$client/client/target/classes:$client/kotlin/target/classes"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-java -cp "$jars" org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 17 \
+java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$jars" org.jetbrains.kotlin.cli.jvm.K2JVMCompiler -no-stdlib -no-reflect -jvm-target 17 \
   -cp "$jars$classes" -d "$work" "$source_file"
 name="$(basename "$source_file" .kt)"
 java -cp "$work:$jars$classes" "${name}Kt"

@@ -98,15 +98,15 @@ typedef struct ticketing_key {
 
 typedef enum ticketing_event_kind {
     /* A connection is usable. */
-    TICKETING_EVENT_CONNECTED,
+    TICKETING_EVENT_CONNECTED = 0,
     /* A connection has ended, or an attempt to connect has failed. */
-    TICKETING_EVENT_DISCONNECTED,
+    TICKETING_EVENT_DISCONNECTED = 1,
     /* An acquire was successful. */
-    TICKETING_EVENT_ACQUIRED,
+    TICKETING_EVENT_ACQUIRED = 2,
     /* An acquire failed or was cancelled. Invalid input causes no event. */
-    TICKETING_EVENT_ACQUIRE_FAILED,
+    TICKETING_EVENT_ACQUIRE_FAILED = 3,
     /* A release has ended, also one in the background. */
-    TICKETING_EVENT_RELEASED
+    TICKETING_EVENT_RELEASED = 4
 } ticketing_event_kind;
 
 typedef struct ticketing_event {

@@ -139,9 +139,9 @@ struct AcquireOptions {
 
 // The server's answer to a release.
 enum class ReleaseOutcome {
-    released,
+    released = 0,
     // The token holds no lock. The lock was released before, or its lease has ended.
-    not_held,
+    not_held = 1,
 };
 
 // Gets the events of a broker, for logs and metrics, on the broker's thread. An acquire that is refused at once is

@@ -2,6 +2,7 @@ package ticketing;
 
 /** The name of an error. It is the same in all official clients. */
 public enum ErrorCode {
+    // Programs may store ordinal(), so a new constant goes to the end.
     /** The server is at capacity: too many keys, waiters or requests. The lock is not held. */
     BUSY("Busy"),
     /** The call was cancelled. The lock is not held: the request is withdrawn in the background. */
