@@ -10,6 +10,7 @@ mod locks;
 mod log;
 mod memory;
 mod output;
+mod released;
 mod reload;
 mod restart;
 mod rig;

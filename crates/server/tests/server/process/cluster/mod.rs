@@ -9,6 +9,7 @@ mod lost_majority;
 mod membership_marker;
 mod missing;
 mod peer_port;
+mod released;
 mod reload;
 mod rig;
 mod saved_state;
