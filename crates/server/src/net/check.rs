@@ -13,7 +13,7 @@ use crate::raise_file_limit;
 use crate::storage::directory::StateError;
 use crate::storage::directory::check_state_dir;
 use crate::storage::member_file::MemberFile;
-use crate::storage::single::StateDir;
+use crate::storage::single::{StateDir, check_versions};
 use crate::storage::start::Start;
 use std::fmt::Display;
 use std::io::{self, Read};
@@ -43,6 +43,9 @@ pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findi
     let is_running = findings.check_addresses(settings, is_state_used);
     if let Some(path) = state_dir.filter(|_| is_state_used && !is_running) {
         findings.faults.push(StateError::InUse(path.to_owned()).to_string());
+    }
+    if let Some(path) = state_dir.filter(|_| is_usable && settings.cluster_id.is_none()) {
+        findings.check(check_versions(path));
     }
     let new_dir = state_dir.filter(|path| is_usable && StateDir::is_new(path));
     if let Some(path) = new_dir.filter(|_| settings.cluster_id.is_none()) {

@@ -12,6 +12,8 @@ pub(super) const FILE_NAME_LOCK: &str = "lock";
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum StateError {
+    /// This file has a newer format.
+    Content(PathBuf),
     /// Another server uses the directory.
     InUse(PathBuf),
     /// Reading or writing failed.
@@ -26,6 +28,12 @@ impl fmt::Display for StateError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("TICKETING_STATE_DIR: ")?;
         match self {
+            Self::Content(path) => write!(
+                f,
+                "{} was written by a newer version, and stays as it is; run that version, or wait \
+                 until all leases are over and use an empty directory",
+                path.display()
+            ),
             Self::InUse(path) => write!(
                 f,
                 "{} is in use by another server; stop that server, or give each server a directory \

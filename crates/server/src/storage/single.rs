@@ -6,6 +6,8 @@
 //! waits for the disk as shortly as possible. If the run was stopped, the file `locks` has the
 //! locks that were held, and `clients` the addresses of their holders.
 
+mod versions;
+
 use super::directory::{FILE_NAME_LOCK, StateError, lock};
 use super::state_file::{Head, RunState};
 use crate::os::memory;
@@ -20,6 +22,8 @@ use ticketing_engine::requests::{Clients, FinalState, Persisted};
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, Loader, LockTable, SnapshotFault, lease_time};
 use tracing::warn;
+
+pub(crate) use versions::check_versions;
 
 const FILE_NAME: &str = "state";
 const FILE_NAME_CLIENTS: &str = "clients";
@@ -55,7 +59,7 @@ pub(crate) struct Predecessor {
 pub(crate) enum RunEnd {
     Crashed,
     Stopped,
-    /// There was a run, but its file is missing, damaged or from another version.
+    /// There was a run, but its file is missing or damaged.
     Unknown,
 }
 
@@ -97,6 +101,7 @@ impl StateDir {
     ) -> Result<(Self, Option<Predecessor>), StateError> {
         let in_path = |error| StateError::Io(path.to_owned(), error);
         let state = Self { path: path.to_owned(), lock: RefCell::new(lock(path)?) };
+        check_versions(path)?;
         let predecessor = match read(path, Loader::new(hash_seed, now))? {
             Some(predecessor) => Some(predecessor),
             // The file was removed.

@@ -131,7 +131,7 @@ fn without_a_usable_file_the_longest_possible_lease_may_have_begun() {
     state.write_stopped(&stopped(2)).expect("written");
     let stopped = fs::read(&file).expect("written");
     drop(state);
-    checked_file::replace(&file, b"ticketing-server state 3\n").expect("written");
+    checked_file::replace(&file, b"ticketing-server state 2\n").expect("written");
     // `None` stands for no file.
     let mut contents = vec![None, Some(fs::read(&file).expect("written"))];
     for good in [running, stopped] {

@@ -18,3 +18,4 @@ mod service_manager;
 mod settings;
 mod stall;
 mod stop;
+mod versions;

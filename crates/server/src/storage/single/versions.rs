@@ -1,0 +1,76 @@
+//! Recognises a single server's files in a newer format, which must not be overwritten.
+//!
+//! | file | begins with | version |
+//! |---|---|---|
+//! | `state` | the line `ticketing-server state VERSION` | 2 |
+//! | `locks` | its version, u32 | 1 |
+//! | `clients` | a client; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
+//!
+//! Every later format has to keep these beginnings, and the checksum of the whole file or of its
+//! first sector. Without a valid one the file is damaged, whatever version it names.
+
+use super::{FILE_NAME, FILE_NAME_CLIENTS, FILE_NAME_LOCKS};
+use crate::storage::checked_file::{self, ReadError};
+use crate::storage::directory::StateError;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+const STATE_VERSION: u32 = 2;
+const LOCKS_VERSION: u32 = 1;
+const CLIENTS_VERSION: u32 = 1;
+/// Enough for the version of each file.
+const BEGINNING_SIZE_BYTES: u64 = 64;
+
+/// Checks that no file of the directory has a newer format. Changes nothing.
+///
+/// # Errors
+/// Names the first that has, or that cannot be read.
+pub(crate) fn check_versions(directory: &Path) -> Result<(), StateError> {
+    check(&directory.join(FILE_NAME), |bytes| line(bytes, FILE_NAME) > Some(STATE_VERSION))?;
+    check(&directory.join(FILE_NAME_LOCKS), |bytes| number(bytes) > Some(LOCKS_VERSION))?;
+    let clients = directory.join(FILE_NAME_CLIENTS);
+    match check(&clients, |bytes| line(bytes, FILE_NAME_CLIENTS) > Some(CLIENTS_VERSION)) {
+        // A server can do without the addresses.
+        Err(StateError::Io(..)) => Ok(()),
+        result => result,
+    }
+}
+
+fn check(file: &Path, is_newer: impl Fn(&[u8]) -> bool) -> Result<(), StateError> {
+    let fault = |error| StateError::Io(file.to_owned(), error);
+    if is_newer(&beginning(file).map_err(fault)?) && has_checksum(file).map_err(fault)? {
+        return Err(StateError::Content(file.to_owned()));
+    }
+    Ok(())
+}
+
+fn beginning(file: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    // Opening a pipe would wait for another process.
+    if file.is_file() {
+        File::open(file)?.take(BEGINNING_SIZE_BYTES).read_to_end(&mut bytes)?;
+    }
+    Ok(bytes)
+}
+
+fn has_checksum(file: &Path) -> io::Result<bool> {
+    let read = match checked_file::read_sector(file) {
+        Err(ReadError::Damaged(_)) => checked_file::read_with(file, |_| Ok(())),
+        sector => sector.map(|sector| sector.map(drop)),
+    };
+    match read {
+        Ok(content) => Ok(content.is_some()),
+        Err(ReadError::Damaged(_)) => Ok(false),
+        Err(ReadError::Io(_, error)) => Err(error),
+    }
+}
+
+fn line(bytes: &[u8], name: &str) -> Option<u32> {
+    let line = str::from_utf8(bytes.split(|byte| *byte == b'\n').next()?).ok()?;
+    line.strip_prefix(&format!("ticketing-server {name} "))?.parse().ok()
+}
+
+fn number(bytes: &[u8]) -> Option<u32> {
+    bytes.first_chunk().copied().map(u32::from_be_bytes)
+}
