@@ -1,5 +1,7 @@
 //! Limits of the server, with their units. Operators can change those named `DEFAULT`.
 
+mod former;
+
 use std::time::Duration;
 use ticketing_lock_core::limits as table;
 use ticketing_wire_codec::limits::{self as codec, REQUEST_SIZE_BYTES_MAX};
@@ -16,6 +18,12 @@ pub use ticketing_engine::limits::{
     SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX, SNAPSHOT_SLICE_NODE_COUNT,
     STATUS_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN, TOKENS_PER_MILLISECOND, UNWRITTEN_SIZE_BYTES_MAX,
     WAITERS_PER_KEY_DEFAULT,
+};
+
+#[expect(deprecated, reason = "they stay for programs of the first release")]
+pub use former::{
+    COMPARE_EVERY_ENTRIES, JOIN_ASK_PAUSE, LEASE_MARGIN_DIVISOR, MADE_ROOM_PAUSE, MOVE_ON_TIME,
+    STANDSTILL_TIME_MIN,
 };
 
 /// Default of `TICKETING_MAX_CONNECTIONS`: most authenticated connections.

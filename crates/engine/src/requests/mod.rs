@@ -9,6 +9,7 @@ pub mod clients;
 pub mod command;
 pub(crate) mod counters;
 mod deadlines;
+mod former;
 pub mod histogram;
 mod intake;
 pub(crate) mod local;

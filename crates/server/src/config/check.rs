@@ -34,6 +34,8 @@ pub enum ConfigError {
     Cluster(super::ClusterError),
     /// Listening beyond loopback requires a token: guarantee `loopback-without-token`.
     OpenWithoutToken(SocketAddr),
+    /// An invalid token or token file. Only [`Settings::tokens`] returns it.
+    Token(ticketing_auth::TokenError),
     /// No setting has this name.
     UnknownVariable(String),
     /// An invalid value, with the parser's explanation.
@@ -57,6 +59,7 @@ impl fmt::Display for ConfigError {
                  host could acquire locks; set TICKETING_TOKEN_FILE (or TICKETING_TOKEN), or \
                  listen on 127.0.0.1 or [::1]"
             ),
+            Self::Token(error) => error.fmt(f),
             Self::UnknownVariable(name) if is_service_link(name) => write!(
                 f,
                 "{name}: no such setting; if Kubernetes set it for a Service of this name, add \

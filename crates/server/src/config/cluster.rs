@@ -53,6 +53,9 @@ pub enum ClusterError {
     SlotCount(usize),
     /// Two slots have the same address.
     SlotTwice(String),
+    /// An invalid peer token. No function returns it.
+    #[deprecated(note = "a start fails with `StartError::Credentials`")]
+    Token(ticketing_auth::TokenError),
 }
 
 impl fmt::Display for ClusterError {
@@ -90,6 +93,8 @@ impl fmt::Display for ClusterError {
                 "TICKETING_CLUSTER_SLOTS: lists {count} slots; a cluster has 3 or 5, so that a \
                  majority survives the loss of 1 or 2"
             ),
+            #[expect(deprecated, reason = "programs of the first release may make it")]
+            Self::Token(error) => error.fmt(f),
             Self::SlotTwice(address) => write!(
                 f,
                 "TICKETING_CLUSTER_SLOTS: {address} is listed twice; give every slot its own \

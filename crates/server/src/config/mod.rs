@@ -2,6 +2,7 @@
 
 mod check;
 mod cluster;
+mod former;
 mod reading;
 mod secret;
 
@@ -17,6 +18,8 @@ use tracing_subscriber::filter::Targets;
 
 pub use check::ConfigError;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
+#[expect(deprecated, reason = "it stays for programs of the first release")]
+pub use former::hex;
 pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;

@@ -3,6 +3,7 @@
 use super::observe::admin::AdminError;
 use super::transport::credentials::CredentialError;
 use super::transport::listener::ListenError;
+use super::transport::tls::TlsError;
 use crate::config::ConfigError;
 use crate::storage::directory::StateError;
 use crate::storage::start::ClockError;
@@ -28,6 +29,9 @@ pub enum StartError {
     State(StateError),
     /// The system refuses another thread.
     Thread(io::Error),
+    /// A certificate cannot be used. No function returns it.
+    #[deprecated(note = "a start fails with `StartError::Credentials`")]
+    Tls(TlsError),
 }
 
 impl fmt::Display for StartError {
@@ -42,6 +46,8 @@ impl fmt::Display for StartError {
                 "the operating system provides no random bytes; check that getrandom(2) is allowed",
             ),
             Self::State(error) => error.fmt(f),
+            #[expect(deprecated, reason = "programs of the first release may make it")]
+            Self::Tls(error) => error.fmt(f),
             Self::Thread(error) => {
                 write!(f, "cannot start a thread: {error}; raise the limit of processes")
             }

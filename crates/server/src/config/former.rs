@@ -1,0 +1,44 @@
+//! Functions of the first release that the server no longer uses.
+
+use super::{ConfigError, Reading, Settings, read};
+use std::ffi::OsString;
+use ticketing_auth::TokenSet;
+
+/// Returns the bytes as lowercase hexadecimal digits.
+#[deprecated(note = "use a crate such as `base16ct`")]
+pub fn hex(bytes: &[u8]) -> String {
+    base16ct::lower::encode_string(bytes)
+}
+
+impl Settings {
+    /// Reads the settings from a command line and variables.
+    ///
+    /// # Errors
+    /// The first fault.
+    #[deprecated(note = "use `config::read`, which finds all faults")]
+    pub fn read(
+        arguments: impl Iterator<Item = OsString>,
+        variables: impl Iterator<Item = (OsString, OsString)>,
+    ) -> Result<Self, ConfigError> {
+        let Reading { arguments, faults } = read(arguments, variables);
+        match faults.into_iter().next() {
+            Some(fault) => Err(fault),
+            None => Ok(arguments.expect("only a fault leaves no settings")),
+        }
+    }
+
+    /// Reads the tokens that clients may prove.
+    ///
+    /// # Errors
+    /// If a token or its file is invalid, or there is none although an address needs one.
+    #[deprecated(note = "`Server::bind` reads the tokens, and reads them again when they change")]
+    pub fn tokens(&self) -> Result<TokenSet, ConfigError> {
+        self.check_openness()?;
+        let tokens = match (&self.token, &self.token_file) {
+            (Some(token), _) => TokenSet::from_value("TICKETING_TOKEN", token.reveal()),
+            (None, Some(path)) => TokenSet::from_file(path),
+            (None, None) => Ok(TokenSet::none()),
+        };
+        tokens.map_err(ConfigError::Token)
+    }
+}
