@@ -1,0 +1,20 @@
+# The server alone, built from this checkout and statically linked. The published image comes from `cargo xtask dist`.
+FROM rust:1.95-bookworm AS build
+WORKDIR /source
+COPY . .
+# The variable keeps rustup from downloading the toolchain of rust-toolchain.toml.
+# A target given by name keeps the static C runtime away from build scripts and macros.
+RUN export RUSTUP_TOOLCHAIN="$RUST_VERSION" \
+ && host="$(rustc --print host-tuple)" \
+ && RUSTFLAGS="-C target-feature=+crt-static" \
+    cargo build --release --locked --package ticketing-server --target "$host" \
+ && install -D "target/$host/release/ticketing-server" /image/ticketing-server
+# The server makes its admin socket in /tmp. A new volume for the state takes its owner from the mount point.
+RUN install -d -m 1777 /image/tmp \
+ && install -d -m 700 -o 65532 -g 65532 /image/var/lib/ticketing
+
+FROM scratch
+COPY --from=build /image /
+USER 65532:65532
+EXPOSE 5225
+ENTRYPOINT ["/ticketing-server"]
