@@ -24,4 +24,5 @@ IS_BUILT=1 "$client/scripts/public-api.sh"
 for release in 37c7201 672a9c0; do
   "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
 done
-clients/scripts/run_examples.py "$client" clients/csharp/released/*.md
+# Each example runs in a process session of its own. There it would start another compiler server, and leave it behind.
+COMPILER_PIPE='' clients/scripts/run_examples.py "$client" clients/csharp/released/*.md
