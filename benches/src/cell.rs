@@ -40,13 +40,23 @@ pub(crate) enum Cell {
     #[value(name = "cluster-64x16")]
     #[serde(rename = "cluster-64x16")]
     ClusterPipelined,
+    /// Like `cluster-64x1`, with state directories.
+    #[value(name = "durable-64x1")]
+    #[serde(rename = "durable-64x1")]
+    DurableShallow,
+    /// Like `cluster-64x16`, with state directories.
+    #[value(name = "durable-64x16")]
+    #[serde(rename = "durable-64x16")]
+    DurablePipelined,
 }
 
-/// The goals for Ticketing in a workload, on two cores of the reference machine. The throughput is
-/// a lower limit, the others are upper limits.
+/// The goals for Ticketing in a workload, on two cores of the reference machine. Throughputs are
+/// lower limits, the others are upper limits.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Goal {
     pub(crate) pairs_per_second: Option<f64>,
+    /// Throughput relative to etcd on the same disk.
+    pub(crate) pairs_per_etcd: Option<f64>,
     /// Processor time per request relative to the echo server.
     pub(crate) cpu_per_echo: Option<f64>,
     /// 99th percentile of the time from a release to the next grant.
@@ -60,6 +70,7 @@ const LEADER_PEAK_BYTES: u64 = 30_000_000;
 impl Goal {
     const NONE: Self = Self {
         pairs_per_second: None,
+        pairs_per_etcd: None,
         cpu_per_echo: None,
         hand_off_p99_micros: None,
         leader_peak_bytes: None,
@@ -72,7 +83,7 @@ impl Goal {
 
 impl Cell {
     /// All workloads, in the order of the tables.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::Lone,
         Self::Shallow,
         Self::Pipelined,
@@ -81,9 +92,16 @@ impl Cell {
         Self::HandOff,
         Self::ClusterShallow,
         Self::ClusterPipelined,
+        Self::DurableShallow,
+        Self::DurablePipelined,
     ];
     /// The workloads for clusters.
-    pub(crate) const CLUSTER: [Self; 2] = [Self::ClusterShallow, Self::ClusterPipelined];
+    pub(crate) const CLUSTER: [Self; 4] = [
+        Self::ClusterShallow,
+        Self::ClusterPipelined,
+        Self::DurableShallow,
+        Self::DurablePipelined,
+    ];
 
     /// Returns the name in the tables.
     pub(crate) const fn title(self) -> &'static str {
@@ -96,14 +114,18 @@ impl Cell {
             Self::HandOff => "64 workers on 1 key",
             Self::ClusterShallow => "3 nodes: 64 connections × depth 1",
             Self::ClusterPipelined => "3 nodes: 64 connections × depth 16",
+            Self::DurableShallow => "3 durable nodes: 64 connections × depth 1",
+            Self::DurablePipelined => "3 durable nodes: 64 connections × depth 16",
         }
     }
 
     pub(crate) const fn shape(self) -> Shape {
         let (connections, depth, keys) = match self {
             Self::Lone => (1, 1, Keys::Private),
-            Self::Shallow | Self::ClusterShallow => (64, 1, Keys::Private),
-            Self::Pipelined | Self::ClusterPipelined => (64, 16, Keys::Private),
+            Self::Shallow | Self::ClusterShallow | Self::DurableShallow => (64, 1, Keys::Private),
+            Self::Pipelined | Self::ClusterPipelined | Self::DurablePipelined => {
+                (64, 16, Keys::Private)
+            }
             Self::Deep => (16, 64, Keys::Private),
             Self::Shared => (64, 1, Keys::Shared(32)),
             Self::HandOff => (64, 1, Keys::Shared(1)),
@@ -122,6 +144,12 @@ impl Cell {
             Self::HandOff => Goal { hand_off_p99_micros: Some(1_000.0), ..Goal::of(12_000.0) },
             Self::ClusterShallow => Goal { leader_peak_bytes, ..Goal::of(15_000.0) },
             Self::ClusterPipelined => Goal { leader_peak_bytes, ..Goal::of(100_000.0) },
+            Self::DurableShallow => {
+                Goal { leader_peak_bytes, pairs_per_etcd: Some(4.0), ..Goal::NONE }
+            }
+            Self::DurablePipelined => {
+                Goal { leader_peak_bytes, pairs_per_etcd: Some(25.0), ..Goal::NONE }
+            }
         }
     }
 
@@ -133,6 +161,11 @@ impl Cell {
 
     /// Whether the workload is for clusters.
     pub(crate) const fn is_clustered(self) -> bool {
-        matches!(self, Self::ClusterShallow | Self::ClusterPipelined)
+        matches!(self, Self::ClusterShallow | Self::ClusterPipelined) || self.is_durable()
+    }
+
+    /// Whether the nodes of Ticketing have state directories. Those of etcd always have one.
+    pub(crate) const fn is_durable(self) -> bool {
+        matches!(self, Self::DurableShallow | Self::DurablePipelined)
     }
 }

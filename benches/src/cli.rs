@@ -48,7 +48,8 @@ struct Arguments {
     /// rough.
     #[arg(long)]
     quick: bool,
-    /// Measure only clusters: their throughput, and how a replacement node joins.
+    /// Measure only clusters: their throughput without and with state directories, and how a
+    /// replacement node joins. TMPDIR chooses the disk.
     #[arg(long, conflicts_with_all = ["all", "cells"])]
     cluster: bool,
     /// Measure only these systems.

@@ -36,11 +36,18 @@ struct ClusterPlan {
     slots: Vec<Slot>,
     /// Only for Ticketing.
     identity: Option<Identity>,
+    /// Whether the nodes of Ticketing have state directories.
+    is_durable: bool,
 }
 
 impl Cluster {
     /// Starts all nodes on free loopback ports. Each may use all of `cores`.
-    pub(crate) fn start(system: System, program: &Path, cores: &[usize]) -> io::Result<Self> {
+    pub(crate) fn start(
+        system: System,
+        program: &Path,
+        cores: &[usize],
+        is_durable: bool,
+    ) -> io::Result<Self> {
         let slots = free_slots(NODE_COUNT)?;
         let identity = match system {
             System::Ticketing => {
@@ -50,7 +57,7 @@ impl Cluster {
             other => return Err(Error::other(format!("{} has no clusters here", other.name()))),
         };
         let (program, cores) = (program.to_owned(), cores.to_owned());
-        let plan = ClusterPlan { system, program, cores, slots, identity };
+        let plan = ClusterPlan { system, program, cores, slots, identity, is_durable };
         // etcd only listens when a majority is running, so all nodes are started first.
         let mut nodes =
             (0..NODE_COUNT).map(|slot| plan.spawn(slot)).collect::<io::Result<Vec<_>>>()?;
@@ -124,6 +131,8 @@ impl ClusterPlan {
         match &self.identity {
             Some(identity) => {
                 spec.variables = identity.settings(slot, &spec.home.path().join(ADMIN_SOCKET));
+                let state = spec.home.path().join("state").display().to_string();
+                spec.variables.extend(self.is_durable.then_some(("TICKETING_STATE_DIR", state)));
             }
             None => spec.arguments = etcd_arguments(slot, &self.slots),
         }
@@ -137,7 +146,8 @@ mod tests {
 
     #[test]
     fn the_error_names_a_system_without_clusters() {
-        let error = Cluster::start(System::Redis, Path::new("redis"), &[0]).expect_err("none");
+        let error =
+            Cluster::start(System::Redis, Path::new("redis"), &[0], false).expect_err("none");
         assert!(error.to_string().contains("Redis"), "{error}");
     }
 }

@@ -125,7 +125,7 @@ impl Subject {
         if !cell.is_clustered() {
             return System::Ticketing.start(program, cores, Tuning::default()).map(Self::Single);
         }
-        let cluster = Cluster::start(System::Ticketing, program, cores)?;
+        let cluster = Cluster::start(System::Ticketing, program, cores, cell.is_durable())?;
         let leader = cluster.leader()?;
         Ok(Self::Cluster(Box::new(cluster), leader))
     }

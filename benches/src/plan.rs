@@ -8,7 +8,7 @@ use crate::clock::{NANOS_PER_SECOND, unix_seconds};
 use crate::cluster::Cluster;
 use crate::measure::meter::Cores;
 use crate::measure::throughput::{self, Sample};
-use crate::measure::{hold, idle, join, lateness, lost};
+use crate::measure::{hold, idle, join, lateness, lost, sync};
 use crate::proc::processor_name;
 use crate::process::Process;
 use crate::report::progress::Progress;
@@ -54,6 +54,8 @@ impl Plan {
     /// Fails if a server cannot be started. The report contains measurements that failed later.
     pub(crate) fn run(&self) -> io::Result<Report> {
         let mut progress = Progress::new(self.step_count());
+        let has_disks = self.cells.iter().any(|cell| cell.is_durable());
+        let sync_micros = has_disks.then(sync::run).transpose()?;
         let (cells, peaks) = self.throughput(&mut progress)?;
         let held = self.held(&mut progress);
         let idle = self.idle(&mut progress);
@@ -98,6 +100,7 @@ impl Plan {
             deadlines,
             processors,
             join,
+            sync_micros,
         })
     }
 
@@ -188,14 +191,14 @@ impl Plan {
     /// Starts a new cluster for each run, because a stopped one would first have to elect a leader.
     fn cluster_turn(&self, system: System, program: &Path, cell: Cell) -> io::Result<Sample> {
         sharing_cores(self.cores, |cores| {
-            let cluster = Cluster::start(system, program, cores)?;
+            let cluster = Cluster::start(system, program, cores, cell.is_durable())?;
             throughput::run_cluster(&cluster, self.cores, cell.shape(), self.nanos)
         })
     }
 
     fn join(&self, program: &Path) -> io::Result<join::Join> {
         sharing_cores(self.cores, |cores| {
-            let mut cluster = Cluster::start(System::Ticketing, program, cores)?;
+            let mut cluster = Cluster::start(System::Ticketing, program, cores, false)?;
             join::run(&mut cluster, Cell::ClusterShallow.shape(), self.join_keys)
         })
     }

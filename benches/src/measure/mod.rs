@@ -6,4 +6,5 @@ pub(crate) mod join;
 pub(crate) mod lateness;
 pub(crate) mod lost;
 pub(crate) mod meter;
+pub(crate) mod sync;
 pub(crate) mod throughput;

@@ -17,6 +17,7 @@ pub(crate) fn full(report: &Report) -> String {
     let parts = [
         head(report),
         throughput(report),
+        disk(report),
         goals(&report.verdicts()),
         latency(report),
         memory(report),
@@ -42,7 +43,7 @@ pub(crate) fn short(report: &Report) -> String {
         let _ = write!(summary, " **Missed:** {}.", missed.join("; "));
     }
     summary.push('\n');
-    joined(&[pairs(report), summary])
+    joined(&[pairs(report), disk(report), summary])
 }
 
 /// Returns a table with nothing but pairs per second.
@@ -138,6 +139,16 @@ fn throughput(report: &Report) -> String {
         row(&mut text, "bytes per held 32-byte key", report, bytes);
     }
     text
+}
+
+fn disk(report: &Report) -> String {
+    let Some(sync) = report.sync_micros else { return String::new() };
+    format!(
+        "Durable nodes have state directories. All nodes share one disk, on which writing and \
+         syncing 4 KiB takes {} in the median and {} in the 99th percentile.\n",
+        micros(sync.p50),
+        micros(sync.p99)
+    )
 }
 
 fn has_clusters(report: &Report) -> bool {

@@ -14,7 +14,7 @@ use crate::measure::idle::Idle;
 use crate::measure::join::Join;
 use crate::measure::lateness::Deadlines;
 use crate::measure::lost::Lost;
-use crate::measure::throughput::Sample;
+use crate::measure::throughput::{Percentiles, Sample};
 use crate::scheduling::Scheduling;
 use crate::system::System;
 
@@ -60,6 +60,8 @@ pub(crate) struct Report {
     pub(crate) deadlines: Option<Outcome<Deadlines>>,
     pub(crate) processors: Option<Outcome<Processors>>,
     pub(crate) join: Option<Outcome<Join>>,
+    /// The time of a sync on the idle disk, if nodes had state directories.
+    pub(crate) sync_micros: Option<Percentiles>,
 }
 
 #[derive(Debug, Serialize)]
@@ -210,6 +212,11 @@ fn cell_verdicts(result: &CellResult, verdicts: &mut Vec<Verdict>) {
         let requests = text::count(ours.ops_per_second as usize);
         let figure = format!("{} ({requests} requests/s)", pairs(ours.pairs_per_second));
         verdicts.push(Verdict::new(title, "at least", pairs(least), figure, met));
+    }
+    if let (Some(least), Some(etcd)) = (goal.pairs_per_etcd, result.sample(System::Etcd)) {
+        let ratio = ours.pairs_per_second / etcd.pairs_per_second;
+        let (bound, figure) = (format!("{least:.0} × etcd"), format!("{ratio:.1} × etcd"));
+        verdicts.push(Verdict::new(title, "at least", bound, figure, ratio >= least));
     }
     if let (Some(most), Some(ratio)) = (goal.cpu_per_echo, result.cpu_per_echo()) {
         let what = format!("{title}: processor time per request");

@@ -69,6 +69,7 @@ fn report() -> Report {
             latency_micros: Percentiles { p50: 2_000.0, p99: 20_000.0, p999: 30_000.0 },
             leader_peak_bytes: 300_000_000,
         })),
+        sync_micros: None,
     }
 }
 
@@ -95,6 +96,28 @@ fn tables_show_missed_goals_failures_and_missing_systems() {
         "- 64 connections × depth 16, Redis: failed: it ended",
         "- dflockd: not found on this machine",
         "of 2 s, scheduling class SCHED_OTHER. Ticketing 1.2, Redis 1.2.",
+    ] {
+        assert!(text.contains(expected), "{expected}\nis not in\n{text}");
+    }
+}
+
+#[test]
+fn durable_nodes_are_compared_with_etcd_and_the_disk_is_named() {
+    let result = |cell: Cell| {
+        let figures = [(System::Ticketing, 24_000.0), (System::Etcd, 1_000.0)];
+        let figures =
+            figures.map(|(system, pairs)| (system, Outcome::Measured(sample(pairs, 1.0))));
+        CellResult { cell, goal: cell.goal(), figures: figures.into() }
+    };
+    let text = markdown::full(&Report {
+        cells: vec![result(Cell::DurableShallow), result(Cell::DurablePipelined)],
+        sync_micros: Some(Percentiles { p50: 1_500.0, p99: 4_000.0, p999: 9_000.0 }),
+        ..report()
+    });
+    for expected in [
+        "depth 1 | at least 4 × etcd | 24.0 × etcd | holds |",
+        "depth 16 | at least 25 × etcd | 24.0 × etcd | **missed** |",
+        "takes 1.5 ms in the median and 4.0 ms in the 99th percentile",
     ] {
         assert!(text.contains(expected), "{expected}\nis not in\n{text}");
     }
