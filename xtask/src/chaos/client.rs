@@ -1,8 +1,10 @@
 //! A blocking connection to one node.
 
+use super::history::{Call, History};
+use crate::clock::now;
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use ticketing_auth::ClientToken;
 use ticketing_test_servers::Identity;
 use ticketing_wire_codec::limits::{
@@ -31,6 +33,27 @@ pub(crate) enum Answer {
     TimedOut,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Request<'a> {
+    Acquire { key: &'a str, wait: u8, lease: u8 },
+    Release { key: &'a str, token: u64 },
+}
+
+/// A client whose calls are part of the cluster's history.
+#[derive(Clone)]
+pub(crate) struct Caller {
+    pub(crate) identity: Identity,
+    pub(crate) history: History,
+    pub(crate) number: usize,
+}
+
+impl Caller {
+    pub(crate) fn open(&self, slot: usize) -> io::Result<Connection> {
+        let history = Some((self.history.clone(), self.number));
+        Connection::open(&self.identity, slot).map(|open| Connection { history, ..open })
+    }
+}
+
 pub(crate) struct Connection {
     stream: TcpStream,
     nonce: [u8; NONCE_SIZE_BYTES],
@@ -39,6 +62,8 @@ pub(crate) struct Connection {
     slot_count: u8,
     /// The leader in the last `L`, until [`Connection::take_leader`] returns it.
     announced_leader: Option<u8>,
+    /// Where the calls are recorded, and the number of the client.
+    history: Option<(History, usize)>,
 }
 
 impl Connection {
@@ -60,7 +85,15 @@ impl Connection {
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
         let slot_count = cluster.slots.len() as u8;
         let (nonce, buffer) = (hello.nonce, Vec::new());
-        Ok(Self { stream, nonce, request_id: 0, buffer, slot_count, announced_leader: None })
+        Ok(Self {
+            stream,
+            nonce,
+            request_id: 0,
+            buffer,
+            slot_count,
+            announced_leader: None,
+            history: None,
+        })
     }
 
     pub(crate) fn into_stream(self) -> TcpStream {
@@ -78,21 +111,83 @@ impl Connection {
     }
 
     pub(crate) fn acquire(&mut self, key: &str, wait: u8, lease: u8) -> io::Result<Answer> {
-        let id = self.next_id();
-        let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-        let frame =
-            encode_acquire(&mut buffer, id, wait, lease, key.as_bytes()).map_err(invalid)?;
-        self.stream.write_all(frame)?;
-        self.answer(id)
+        Ok(self.call_all(&[Request::Acquire { key, wait, lease }])?[0])
     }
 
-    /// Sends many acquires at once. Returns how many were granted.
+    /// Sends the requests at once, and returns their answers in the same order.
+    pub(crate) fn call_all(&mut self, requests: &[Request<'_>]) -> io::Result<Vec<Answer>> {
+        let (sent, mut answers) = (now(), vec![None; requests.len()]);
+        let result = self.exchange(requests, sent, &mut answers);
+        for (request, _) in requests.iter().zip(&answers).filter(|(_, answer)| answer.is_none()) {
+            self.record(*request, sent, Answer::Indeterminate);
+        }
+        result.map(|()| answers.into_iter().flatten().collect())
+    }
+
+    fn exchange(
+        &mut self,
+        requests: &[Request<'_>],
+        sent: Instant,
+        answers: &mut [Option<Answer>],
+    ) -> io::Result<()> {
+        let (first_id, mut frames) = (self.request_id + 1, Vec::new());
+        for request in requests {
+            self.encode(*request, &mut frames)?;
+        }
+        self.stream.write_all(&frames)?;
+        let mut open_count = requests.len();
+        while open_count > 0 {
+            let reply = self.reply()?;
+            let index = reply.request_id().and_then(|id| id.get().checked_sub(first_id));
+            match index.map(|index| index as usize) {
+                Some(index) if answers.get(index) == Some(&None) => {
+                    answers[index] = Some(answer(reply));
+                    self.record(requests[index], sent, answer(reply));
+                    open_count -= 1;
+                }
+                _ => self.handle_unmatched(reply)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn encode(&mut self, request: Request<'_>, frames: &mut Vec<u8>) -> io::Result<()> {
+        let (id, mut buffer) = (self.next_id(), [0; REQUEST_SIZE_BYTES_MAX]);
+        frames.extend_from_slice(match request {
+            Request::Acquire { key, wait, lease } => {
+                encode_acquire(&mut buffer, id, wait, lease, key.as_bytes()).map_err(invalid)?
+            }
+            Request::Release { key, token } => {
+                let token = Token::new(token).ok_or_else(|| invalid("token 0"))?;
+                encode_release(&mut buffer, id, token, key.as_bytes()).map_err(invalid)?
+            }
+        });
+        Ok(())
+    }
+
+    fn record(&self, request: Request<'_>, sent: Instant, answer: Answer) {
+        let Some((history, client)) = &self.history else { return };
+        let (outcome, key, token, lease_seconds) = match (request, answer) {
+            (Request::Acquire { key, lease, .. }, Answer::Granted(token)) => {
+                ("granted", key, token, lease)
+            }
+            // A lower token makes it a withdrawal, of an acquire that is not in the history.
+            (Request::Release { key, token: token @ TOKEN_MIN.. }, answer) => match answer {
+                Answer::Released => ("released", key, token, 0),
+                Answer::NotHeld => ("not-held", key, token, 0),
+                Answer::Indeterminate => ("maybe-released", key, token, 0),
+                _ => return,
+            },
+            _ => return,
+        };
+        history.add(Call { client: *client, sent, outcome, key, token, lease_seconds });
+    }
+
+    /// Sends many acquires at once. Returns how many were granted. They are not recorded.
     pub(crate) fn acquire_all(&mut self, keys: &[String], lease: u8) -> io::Result<u64> {
         let mut frames = Vec::new();
         for key in keys {
-            let (id, mut buffer) = (self.next_id(), [0; REQUEST_SIZE_BYTES_MAX]);
-            let frame = encode_acquire(&mut buffer, id, 0, lease, key.as_bytes());
-            frames.extend_from_slice(frame.map_err(invalid)?);
+            self.encode(Request::Acquire { key, wait: 0, lease }, &mut frames)?;
         }
         self.stream.write_all(&frames)?;
         let (mut answered_count, mut granted_count) = (0, 0);
@@ -111,12 +206,7 @@ impl Connection {
     }
 
     pub(crate) fn release(&mut self, key: &str, token: u64) -> io::Result<Answer> {
-        let id = self.next_id();
-        let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-        let token = Token::new(token).ok_or_else(|| invalid("token 0"))?;
-        let frame = encode_release(&mut buffer, id, token, key.as_bytes()).map_err(invalid)?;
-        self.stream.write_all(frame)?;
-        self.answer(id)
+        Ok(self.call_all(&[Request::Release { key, token }])?[0])
     }
 
     /// Returns the leader if the node has announced one since the last call. Fails if the node has
@@ -145,16 +235,6 @@ impl Connection {
     fn next_id(&mut self) -> RequestId {
         self.request_id += 1;
         RequestId::new(self.request_id).expect("counts from 1")
-    }
-
-    fn answer(&mut self, id: RequestId) -> io::Result<Answer> {
-        loop {
-            let reply = self.reply()?;
-            match reply.request_id() {
-                Some(answered) if answered == id => return Ok(answer(reply)),
-                _ => self.handle_unmatched(reply)?,
-            }
-        }
     }
 
     /// Handles a reply that does not match the pending request. Only `L` is allowed.

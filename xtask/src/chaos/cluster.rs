@@ -1,7 +1,8 @@
 //! A cluster of real processes, and the faults that can be caused.
 
-use super::client::{Answer, Connection};
+use super::client::{Answer, Caller, Connection};
 use super::distance::start_proxy;
+use super::history::History;
 use super::network::Network;
 use super::status::Status;
 use std::io;
@@ -32,6 +33,7 @@ pub(crate) struct Cluster {
     scripts: Vec<String>,
     /// If set, every slot has a state directory, which is kept when its process ends.
     has_state: bool,
+    history: History,
 }
 
 impl Cluster {
@@ -85,6 +87,7 @@ impl Cluster {
             memory: Vec::new(),
             scripts: Vec::new(),
             has_state: false,
+            history: History::new(),
         })
     }
 
@@ -156,10 +159,15 @@ impl Cluster {
         self.nodes.path(&format!("{slot}.state"))
     }
 
+    /// Returns a client with this number in the history. The scenario itself has 0.
+    pub(crate) fn caller(&self, number: usize) -> Caller {
+        Caller { identity: self.identity.clone(), history: self.history.clone(), number }
+    }
+
     /// Connects to the leader, also if the machine stands still for a moment.
     pub(crate) fn connect(&self) -> Result<Connection, String> {
         until_served(|| {
-            let connection = Connection::open(&self.identity, self.leader(START_TIME_MAX)?);
+            let connection = self.caller(0).open(self.leader(START_TIME_MAX)?);
             let connection = connection.map_err(|error| error.to_string())?;
             connection.set_answer_time_max(SERVICE_TIME_MAX).map_err(|error| error.to_string())?;
             Ok(connection)

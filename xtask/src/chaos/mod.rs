@@ -3,6 +3,7 @@
 //!
 //! Most scenarios run a cluster on loopback, or in network namespaces to disconnect hosts. Clients
 //! acquire and release locks all the time. A scenario fails as soon as a guarantee is violated.
+//! At its end, Porcupine checks the history of all calls.
 //!
 //! The full run uses an optimised server and the documented times. The short run is for changes: it
 //! has few rounds, uses a development build, and allows more time because the machine may be busy
@@ -11,6 +12,7 @@
 mod client;
 mod cluster;
 mod distance;
+mod history;
 mod measurement;
 mod memory_limit;
 mod needs;

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 
 /// Names the server to test, like `--server`.
 const SERVER_VARIABLE: &str = "TICKETING_TEST_SERVER";
+/// Names a directory with development builds of this commit, which are used instead of new ones.
+const BUILDS_VARIABLE: &str = "PROGRAMS";
+const DRIVER_VARIABLE: &str = "CONFORMANCE_RUST_DRIVER";
 
 /// Returns the server that the option or the variable names, or builds one.
 pub(super) fn server(option: Option<&Path>, is_release: bool) -> Result<PathBuf, String> {
@@ -24,12 +27,27 @@ pub(super) fn existing(path: &Path, source: &str) -> Result<PathBuf, String> {
 }
 
 /// Builds the server and the command line, and returns the path of the server.
-pub(super) fn build(is_release: bool) -> Result<PathBuf, String> {
+fn build(is_release: bool) -> Result<PathBuf, String> {
+    if let Some(directory) = path_in(BUILDS_VARIABLE).filter(|_| !is_release) {
+        return existing(&directory.join("ticketing-server"), BUILDS_VARIABLE);
+    }
     let mut options =
         vec!["build", "--quiet", "--package", "ticketing-server", "--package", "ticketing-cli"];
     options.extend(is_release.then_some("--release"));
     run_cargo(&options)?;
     Ok(server_in(&target_directory()?, is_release))
+}
+
+/// Returns the conformance driver of the Rust client. Builds it, unless it is given.
+pub(super) fn client_driver(is_release: bool) -> Result<PathBuf, String> {
+    if let Some(path) = path_in(DRIVER_VARIABLE) {
+        return existing(&path, DRIVER_VARIABLE);
+    }
+    let mut options = vec!["build", "--quiet", "--package", "ticketing-client"];
+    options.extend(["--example", "conformance-driver"]);
+    options.extend(is_release.then_some("--release"));
+    run_cargo(&options)?;
+    Ok(server_in(&target_directory()?, is_release).with_file_name("examples/conformance-driver"))
 }
 
 pub(super) fn server_in(target: &Path, is_release: bool) -> PathBuf {

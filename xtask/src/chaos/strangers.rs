@@ -1,6 +1,6 @@
 //! A single server with TLS, its clients, and connections without a token.
 
-use crate::process::run_cargo;
+use super::programs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
@@ -98,12 +98,8 @@ impl Server {
     }
 
     /// Starts a program with this many clients, each with two connections.
-    pub(crate) fn clients(&self, count: usize) -> Result<Killed, String> {
-        let is_release = self.program.parent().is_some_and(|profile| profile.ends_with("release"));
-        let profile: &[&str] = if is_release { &["--release"] } else { &[] };
-        let driver = ["--package", "ticketing-client", "--example", "conformance-driver"];
-        run_cargo(&[&["build", "--quiet"], &driver[..], profile].concat())?;
-        let mut child = Command::new(self.program.with_file_name("examples/conformance-driver"))
+    pub(crate) fn clients(&self, count: usize, is_release: bool) -> Result<Killed, String> {
+        let mut child = Command::new(programs::client_driver(is_release)?)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .spawn()

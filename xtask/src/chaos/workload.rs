@@ -1,7 +1,8 @@
 //! Clients that acquire and release locks all the time, and the checks of what they observe.
 
-use super::client::{Answer, Connection};
+use super::client::{Answer, Caller, Connection};
 use super::cluster::Cluster;
+use super::history::History;
 use crate::clock::now;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -9,7 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
-use ticketing_test_servers::{Identity, wait_until};
+use ticketing_test_servers::wait_until;
 
 const WORKER_COUNT: usize = 8;
 /// Number of busy keys, which half of the clients share. The others use a free key each time.
@@ -64,12 +65,14 @@ struct Shared {
 pub(crate) struct Workload {
     shared: Arc<Shared>,
     workers: Vec<JoinHandle<()>>,
+    history: History,
 }
 
 /// The result of a workload.
-#[derive(Clone, Copy)]
 pub(crate) struct Outcome {
     grants: usize,
+    /// What the checker says about the history.
+    verdict: String,
     /// Number of requests that were answered with `I`.
     indeterminate: usize,
     /// Number of requests without a reply.
@@ -78,8 +81,11 @@ pub(crate) struct Outcome {
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { grants, indeterminate, lost } = self;
-        write!(f, "{grants} grants, no conflicts; {indeterminate} answered I, {lost} lost")
+        let Self { grants, verdict, indeterminate, lost } = self;
+        write!(
+            f,
+            "{grants} grants, no conflicts, {verdict}; {indeterminate} answered I, {lost} lost"
+        )
     }
 }
 
@@ -91,11 +97,11 @@ impl Workload {
             seen: Mutex::default(),
         });
         let workers = (0..WORKER_COUNT).map(|worker| {
-            let target = cluster.identity.clone();
+            let target = cluster.caller(worker + 1);
             let shared = Arc::clone(&shared);
             std::thread::spawn(move || work(&target, &shared, worker))
         });
-        Self { workers: workers.collect(), shared }
+        Self { workers: workers.collect(), shared, history: cluster.caller(0).history }
     }
 
     pub(crate) fn grant_count(&self) -> usize {
@@ -160,7 +166,12 @@ impl Workload {
             check(key, held)?;
         }
         let Observations { indeterminate, lost, .. } = *seen;
-        Ok(Outcome { grants: seen.grants.len(), indeterminate, lost })
+        Ok(Outcome {
+            grants: seen.grants.len(),
+            verdict: self.history.check()?,
+            indeterminate,
+            lost,
+        })
     }
 
     fn seen(&self) -> std::sync::MutexGuard<'_, Observations> {
@@ -193,9 +204,9 @@ fn check(key: &str, held: &[Held]) -> Result<(), String> {
     Ok(())
 }
 
-fn work(cluster: &Identity, shared: &Shared, worker: usize) {
+fn work(cluster: &Caller, shared: &Shared, worker: usize) {
     let mut connections: BTreeMap<usize, Connection> = BTreeMap::new();
-    let mut slot = worker % cluster.slots.len();
+    let mut slot = worker % cluster.identity.slots.len();
     let mut turn = worker;
     while !shared.stop.load(Ordering::Relaxed) {
         turn += 1;
@@ -257,7 +268,7 @@ fn work(cluster: &Identity, shared: &Shared, worker: usize) {
 /// the acquire like every official client. Returns the slot that is probably the leader.
 fn give_up(
     connections: &mut BTreeMap<usize, Connection>,
-    cluster: &Identity,
+    cluster: &Caller,
     shared: &Shared,
     slot: usize,
     is_busy: bool,
@@ -272,7 +283,7 @@ fn give_up(
 /// Releases a lock by the rules for clients. Returns the slot that is probably the leader.
 fn release(
     connections: &mut BTreeMap<usize, Connection>,
-    cluster: &Identity,
+    cluster: &Caller,
     shared: &Shared,
     mut slot: usize,
     name: &str,
@@ -304,7 +315,7 @@ fn release(
 /// this sends no more requests to a leader that has announced its successor.
 fn connect(
     connections: &mut BTreeMap<usize, Connection>,
-    cluster: &Identity,
+    cluster: &Caller,
     slot: usize,
 ) -> Option<usize> {
     let slot = match connections.get_mut(&slot).map(Connection::take_leader) {
@@ -315,7 +326,7 @@ fn connect(
         connections.remove(&slot);
     }
     if let std::collections::btree_map::Entry::Vacant(place) = connections.entry(slot) {
-        match Connection::open(cluster, slot) {
+        match cluster.open(slot) {
             Ok(connection) => {
                 place.insert(connection);
             }
@@ -329,12 +340,12 @@ fn connect(
 }
 
 /// Returns the last known leader, or the next slot.
-fn next_slot(cluster: &Identity, shared: &Shared, slot: usize) -> usize {
+fn next_slot(cluster: &Caller, shared: &Shared, slot: usize) -> usize {
     let leader = usize::from(shared.leader.load(Ordering::Relaxed));
-    if leader != slot && leader < cluster.slots.len() {
+    if leader != slot && leader < cluster.identity.slots.len() {
         leader
     } else {
-        (slot + 1) % cluster.slots.len()
+        (slot + 1) % cluster.identity.slots.len()
     }
 }
 

@@ -54,7 +54,7 @@ fn next_acquire(
 
 pub(super) fn restart_with_tls(program: &Path, plan: Plan) -> Result<String, String> {
     let mut server = Server::start(program, "return", 2_048)?;
-    let _clients = server.clients(plan.client_count)?;
+    let _clients = server.clients(plan.client_count, plan.is_release)?;
     let connection_count = 2 * plan.client_count;
     server.wait_for_sessions(connection_count, 6 * RETURN_TIME_MAX)?;
     server.restart()?;
