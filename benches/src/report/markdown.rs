@@ -29,21 +29,9 @@ pub(crate) fn full(report: &Report) -> String {
     joined(&parts)
 }
 
-/// Returns the text for the README: the throughput of the lock servers, and the missed goals.
+/// Returns the text for the README: the throughput of the lock servers, and the disk's sync time.
 pub(crate) fn short(report: &Report) -> String {
-    let verdicts = report.verdicts();
-    let missed: Vec<String> = verdicts
-        .iter()
-        .filter(|verdict| !verdict.met)
-        .map(|Verdict { what, goal, figure, .. }| format!("{what}: {figure}, not {goal}"))
-        .collect();
-    let held = verdicts.len() - missed.len();
-    let mut summary = format!("{held} of {} goals hold.", verdicts.len());
-    if !missed.is_empty() {
-        let _ = write!(summary, " **Missed:** {}.", missed.join("; "));
-    }
-    summary.push('\n');
-    joined(&[pairs(report), disk(report), summary])
+    joined(&[pairs(report), disk(report)])
 }
 
 /// Returns a table with nothing but pairs per second.

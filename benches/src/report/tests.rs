@@ -139,14 +139,9 @@ fn hand_offs_are_compared_with_round_trips_of_the_echo_server() {
 }
 
 #[test]
-fn the_text_for_the_readme_lists_only_missed_goals() {
+fn the_text_for_the_readme_has_throughput_and_no_goals() {
     let text = markdown::short(&report());
-    assert!(text.contains("6 of 10 goals hold"), "{text}");
-    let first = "**Missed:** 64 connections × depth 16: 899,999 pairs/s (1,799,998 requests/s), \
-                 not at least 900,000 pairs/s; ";
-    assert!(text.contains(first), "{text}");
-    assert_eq!(text.matches(", not ").count(), 4, "{text}");
-    assert!(!text.contains("| holds |"), "{text}");
+    assert!(!text.contains("goal") && !text.to_lowercase().contains("missed"), "{text}");
     assert!(text.contains("| | Ticketing | Redis |\n|---|---|---|\n"), "{text}");
     assert!(text.contains("| 64 connections × depth 16 | 899,999 | – |"), "{text}");
 }
