@@ -31,7 +31,7 @@ ENVIRONMENT = {name: text for name, text in os.environ.items() if not name.start
 
 MARK = "<!-- run"
 BLOCK = re.compile(
-    r"^<!-- run( on a cluster)?: (\S+): ([^\n]+) -->\n+```\w*\n(.*?)^```$", re.M | re.S
+    r"^<!-- run( on a cluster)?: (\S+): ([^\n]+) -->\n+```[\w,]*\n(.*?)^```$", re.M | re.S
 )
 NODES = ("a.example:5225", "b.example:5225", "c.example:5225")
 #: An example whose text has these words must print them, and a token.

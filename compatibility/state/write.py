@@ -101,7 +101,7 @@ def hold(addresses: list[str], identity: Variables, lease_seconds: int) -> dict[
         addresses, fingerprint=identity.get("fingerprint"), token=identity.get("TICKETING_TOKEN")
     )
     broker.ready(PATIENCE_SECONDS)
-    times = {"wait": PATIENCE_SECONDS, "lease": lease_seconds}
+    times: dict[str, Any] = {"wait": PATIENCE_SECONDS, "lease": lease_seconds}
     tickets = [
         broker.acquire(keys[0], **times) if len(keys) == 1 else broker.acquire_set(keys, **times)
         for keys in HELD

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Checks that programs and scripts still work which were written against a released Rust library, server or command line.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+.ci/install/compatibility.sh
+. .ci/lib/programs.sh
+tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
+
+"$tools/ruff" check --no-cache compatibility
+"$tools/ruff" format --no-cache --check compatibility
+MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null compatibility
+compatibility/api.sh
+CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . compatibility/examples/*.md
