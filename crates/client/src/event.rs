@@ -2,11 +2,20 @@
 
 use crate::error::Error;
 use crate::keys::Keys;
-use crate::release::ReleaseOutcome;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
+
+/// A definite answer to a release. In both cases the lock is no longer held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReleaseOutcome {
+    /// The token held no lock: the lease had ended. If a connection was lost during the release, or
+    /// an earlier release was cancelled, that attempt may have released the lock.
+    NotHeld,
+    /// The lock was released.
+    Released,
+}
 
 /// Something that happened in a broker. [`BrokerBuilder::listener`](crate::BrokerBuilder::listener)
 /// sets the function that gets it.

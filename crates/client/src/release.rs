@@ -4,7 +4,7 @@ use crate::backoff::Backoff;
 use crate::call::{Call, Operation, Outcome};
 use crate::clock::{self, Instant};
 use crate::error::Error;
-use crate::event::Event;
+use crate::event::{Event, ReleaseOutcome};
 use crate::keys::Keys;
 use crate::limits::{RELEASE_ATTEMPT, RELEASE_WINDOW};
 use crate::pool::{LaneSet, Stage, Submission};
@@ -15,16 +15,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 use tokio::time::timeout_at;
-
-/// A definite answer to a release. In both cases the lock is no longer held.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReleaseOutcome {
-    /// The token held no lock: the lease had ended. If a connection was lost during the release, or
-    /// an earlier release was cancelled, that attempt may have released the lock.
-    NotHeld,
-    /// The lock was released.
-    Released,
-}
 
 /// An attempt on a connection.
 struct Attempt {

@@ -2,10 +2,11 @@
 
 use crate::call::{Call, Operation, Outcome};
 use crate::clock::{self, Instant};
+use crate::event::ReleaseOutcome;
 use crate::keys::Keys;
 use crate::limits::RELEASE_WINDOW;
 use crate::pool::Stage;
-use crate::release::{Job, ReleaseOutcome};
+use crate::release::Job;
 use crate::shared::Shared;
 use crate::sync::Permit;
 use std::sync::Arc;

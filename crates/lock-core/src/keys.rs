@@ -4,10 +4,10 @@ use alloc::vec::Vec;
 
 use siphasher::sip::SipHasher13;
 
+use crate::growth::make_room;
 use crate::hash_index::HashIndex;
 use crate::limits::KEY_SIZE_BYTES_MAX;
 use crate::node::NIL;
-use crate::room::make_room;
 
 /// Key bytes are stored in slots; slot sizes are multiples of this.
 const SIZE_STEP_BYTES: usize = 16;

@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 
 use crate::command::Owner;
-use crate::room::make_room;
+use crate::growth::make_room;
 use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
 /// No node, or no key.

@@ -10,8 +10,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::command::Owner;
+use crate::growth::make_room;
 use crate::node::{NIL, Nodes, OWNER, State};
-use crate::room::make_room;
 
 const BUCKET_COUNT_MIN: usize = 16;
 /// Keeps the factors of the hash away from 0 if a test has no random seed.

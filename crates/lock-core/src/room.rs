@@ -1,20 +1,13 @@
 //! Room for requests that are still to come.
 //!
-//! The pools of the table grow here and nowhere else, and only for an acquire. So a request is
+//! The pools of the table grow only from here, and only for an acquire. So a request is
 //! refused before it needs more memory than there is, and releases need none.
-
-use alloc::vec::Vec;
 
 use crate::command::RefusedReason;
 use crate::table::{AdmitError, LockTable};
 
 /// Room is made for at least this many keys at once, so that it has to be checked rarely.
 const KEY_COUNT_MIN: usize = 64;
-/// A full pool grows by this fraction of its size. Large blocks of memory grow without being
-/// copied, so doubling them would save little time and leave up to half of them unused.
-const GROWTH_DIVISOR: usize = 8;
-/// A pool grows by no more than this at once.
-const GROWTH_SIZE_BYTES_MAX: usize = 64 << 20;
 
 impl LockTable {
     /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
@@ -73,19 +66,4 @@ impl LockTable {
         let owners = self.owners.make_room(key_count, bytes_left);
         self.room = nodes.min(keys).min(waiters).min(owners);
     }
-}
-
-/// Returns how many more entries fit into the memory of `entries`. If those are fewer than `count`,
-/// allocates more, but at most `bytes_left`.
-pub(crate) fn make_room<T>(entries: &mut Vec<T>, count: usize, bytes_left: &mut usize) -> usize {
-    let (used, capacity) = (entries.len(), entries.capacity());
-    if capacity - used < count {
-        let step = (capacity / GROWTH_DIVISOR).min(GROWTH_SIZE_BYTES_MAX / size_of::<T>());
-        let more = count.max(step);
-        let growth_bytes = (used + more - capacity) * size_of::<T>();
-        if growth_bytes <= *bytes_left && entries.try_reserve_exact(more).is_ok() {
-            *bytes_left -= growth_bytes;
-        }
-    }
-    entries.capacity() - used
 }

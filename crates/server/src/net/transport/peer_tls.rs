@@ -1,8 +1,8 @@
 //! TLS between nodes. Both sides present a certificate signed by the same authority.
 
 use super::background::{Background, Offloaded};
-use super::credentials::{Facts, Made, ReadFile};
-use super::tls::{Identity, TlsError, bad_key, certificates, key_fault, refuses_certificate};
+use super::credentials::{Facts, Made, ReadFile, TlsError};
+use super::tls::{Identity, bad_key, certificates, key_fault, refuses_certificate};
 use rustls::pki_types::ServerName;
 use rustls::server::WebPkiClientVerifier;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
@@ -29,7 +29,7 @@ impl PeerTls {
         let Identity { chain, key: private, certificate } = Identity::read(settings, cert, key)?;
         let bad_authority = |reason: &dyn fmt::Display| {
             let remedy = "give a readable PEM file with the authority's certificate";
-            TlsError::new("TICKETING_PEER_TLS_CA", authority, reason, remedy)
+            TlsError::new("TICKETING_PEER_TLS_CA", &authority.path, reason, remedy)
         };
         let mut roots = RootCertStore::empty();
         for certificate in certificates(authority, &bad_authority)? {

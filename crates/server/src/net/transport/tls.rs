@@ -1,7 +1,7 @@
 //! TLS for incoming connections: its configuration, made of PEM files, and its handshake.
 
 use super::background::{Background, Offloaded};
-use super::credentials::{Certificate, Facts, Made, ReadFile};
+use super::credentials::{Certificate, Facts, Made, ReadFile, TlsError};
 use super::socket::Socket;
 use super::unauthenticated::Place;
 use rustls::pki_types::pem::{self, PemObject};
@@ -11,39 +11,9 @@ use rustls::{AlertDescription, Error, ServerConfig};
 use std::fmt;
 use std::future::poll_fn;
 use std::io;
-use std::path::PathBuf;
 use std::sync::Arc;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
-
-/// The TLS files cannot be used.
-#[derive(Debug)]
-pub struct TlsError {
-    setting: &'static str,
-    path: PathBuf,
-    reason: String,
-    remedy: &'static str,
-}
-
-impl fmt::Display for TlsError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { setting, path, reason, remedy } = self;
-        write!(f, "{setting}: {}: {reason}; {remedy}", path.display())
-    }
-}
-
-impl std::error::Error for TlsError {}
-
-impl TlsError {
-    pub(crate) fn new(
-        setting: &'static str,
-        file: &ReadFile,
-        reason: &dyn fmt::Display,
-        remedy: &'static str,
-    ) -> Self {
-        Self { setting, path: file.path.clone(), reason: reason.to_string(), remedy }
-    }
-}
 
 /// A certificate chain with its private key.
 pub(crate) struct Identity {
@@ -64,7 +34,7 @@ impl Identity {
     ) -> Result<Self, TlsError> {
         let bad_cert = |reason: &dyn fmt::Display| {
             let remedy = "give a readable PEM file with the certificate chain";
-            TlsError::new(settings.0, cert, reason, remedy)
+            TlsError::new(settings.0, &cert.path, reason, remedy)
         };
         let chain = certificates(cert, &bad_cert)?;
         let certificate = Certificate::read(&chain).map_err(|error| {
@@ -85,7 +55,7 @@ pub(crate) fn bad_key(
     reason: &dyn fmt::Display,
 ) -> TlsError {
     let remedy = "give a readable PEM file with the private key of the certificate";
-    TlsError::new(setting, key, reason, remedy)
+    TlsError::new(setting, &key.path, reason, remedy)
 }
 
 /// Reads all certificates of a file, at least one.

@@ -2,6 +2,7 @@
 //! while the server runs, so every handshake asks for the current values.
 
 mod certificate;
+mod error;
 mod files;
 mod reload;
 mod sources;
@@ -12,9 +13,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::{PeerTokens, TokenSet};
 
 pub(crate) use certificate::Certificate;
+pub use error::{CredentialError, TlsError};
 pub(crate) use files::{Facts, Files, Made, ReadFile};
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub use sources::CredentialError;
 pub(crate) use sources::{client_tls, client_tokens, peer_tls, peer_tokens};
 
 /// For the connections of clients.

@@ -1,46 +1,14 @@
 //! Which files the settings name, and what is made of them.
 
-use super::{ClientCredentials, Current, Facts, Files, Made, PeerCredentials, ReadFile};
+use super::{
+    ClientCredentials, CredentialError, Current, Facts, Files, Made, PeerCredentials, ReadFile,
+};
 use crate::config::Settings;
 use crate::net::transport::peer_tls::PeerTls;
-use crate::net::transport::tls::{self, TlsError};
+use crate::net::transport::tls;
 use rustls::ServerConfig;
-use std::fmt;
 use std::sync::Arc;
 use ticketing_auth::{PeerTokens, TokenError, TokenSet};
-
-/// A token or a certificate that cannot be used.
-#[derive(Debug)]
-#[non_exhaustive]
-pub enum CredentialError {
-    /// A certificate or its key.
-    Tls(TlsError),
-    /// A token or its file.
-    Token(TokenError),
-}
-
-impl fmt::Display for CredentialError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Tls(error) => error.fmt(f),
-            Self::Token(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for CredentialError {}
-
-impl From<TlsError> for CredentialError {
-    fn from(error: TlsError) -> Self {
-        Self::Tls(error)
-    }
-}
-
-impl From<TokenError> for CredentialError {
-    fn from(error: TokenError) -> Self {
-        Self::Token(error)
-    }
-}
 
 impl ClientCredentials {
     /// Reads what the settings name.
