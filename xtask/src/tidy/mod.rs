@@ -5,6 +5,8 @@ pub(crate) mod documents;
 mod edges;
 mod files;
 mod guarantees;
+mod imports;
+mod layers;
 mod manifests;
 mod modules;
 mod words;
@@ -29,6 +31,7 @@ const RULES: &[(&str, Rule)] = &[
     ("documents have one title and valid links", documents::check),
     ("files begin with a description and are not too long", files::check),
     ("guarantees exist and have tests", guarantees::check),
+    ("imports run in one direction", layers::check),
     ("every Rust file belongs to a crate", modules::check),
     ("documents match the manifests", manifests::check),
     ("no leftovers, banned words or machine paths", words::check),
@@ -95,6 +98,11 @@ mod tests {
     #[test]
     fn guarantees_exist_and_have_tests() {
         check(guarantees::check);
+    }
+
+    #[test]
+    fn imports_run_in_one_direction() {
+        check(layers::check);
     }
 
     #[test]
