@@ -20,14 +20,19 @@ const CHECK_CONTEXT: &str = "ticketing cluster id check v1";
 pub struct ClusterId([u8; CLUSTER_ID_SIZE_BYTES]);
 
 /// Why a text is not a cluster id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterIdFault {
     /// The checksum does not match.
+    #[error("the checksum does not match; copy the whole id again")]
     Check,
     /// The text does not consist of 66 lowercase hex digits.
+    #[error(
+        "not a cluster id (66 lowercase hex digits); take one from `ticketing-server cluster new`"
+    )]
     Form,
     /// The id has an unknown version.
+    #[error("created by another version of ticketing-server; use that version or a new id")]
     Version,
 }
 
@@ -105,23 +110,6 @@ impl FromStr for ClusterId {
         Ok(id)
     }
 }
-
-impl fmt::Display for ClusterIdFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Check => "the checksum does not match; copy the whole id again",
-            Self::Form => {
-                "not a cluster id (66 lowercase hex digits); \
-                 take one from `ticketing-server cluster new`"
-            }
-            Self::Version => {
-                "created by another version of ticketing-server; use that version or a new id"
-            }
-        })
-    }
-}
-
-impl std::error::Error for ClusterIdFault {}
 
 #[cfg(test)]
 mod tests {

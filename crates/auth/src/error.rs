@@ -1,23 +1,27 @@
 //! Errors in tokens. No message contains bytes of a token.
 
 use crate::limits::{TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
-use std::fmt;
 use std::path::PathBuf;
 
 /// Why a token is invalid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum TokenFault {
     /// The line of a token file begins with `#`. It is meant as a comment, not as a secret.
+    #[error("the line begins with #, but token files have no comments")]
     Comment,
     /// The token is empty.
+    #[error("the token is empty")]
     Empty,
     /// The token contains a line break, or ends with a carriage return. Token files have one token
     /// per line.
+    #[error("the token contains a line break (LF or CR)")]
     LineBreak,
     /// The token has more than [`TOKEN_SIZE_BYTES_MAX`] bytes.
+    #[error("the token has more than {TOKEN_SIZE_BYTES_MAX} bytes")]
     TooLong,
     /// The token has fewer than [`TOKEN_SIZE_BYTES_MIN`] bytes.
+    #[error("the token has {size} bytes, fewer than {TOKEN_SIZE_BYTES_MIN}")]
     TooShort {
         /// The size of the token.
         size: usize,
@@ -25,11 +29,12 @@ pub enum TokenFault {
 }
 
 /// An invalid token or token file, and where it came from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum TokenError {
     /// A line of a token file is invalid.
+    #[error("token file {path}: line {line}{}", fault.in_line())]
     FileLine {
         path: PathBuf,
         /// The line number, from 1.
@@ -37,12 +42,19 @@ pub enum TokenError {
         fault: TokenFault,
     },
     /// The token file is empty.
+    #[error("token file {path} is empty; write one token per line")]
     FileEmpty { path: PathBuf },
     /// The token file is too large or has too many lines.
+    #[error(
+        "token file {path} is too large; it may have {TOKEN_COUNT_MAX} tokens of up to \
+         {TOKEN_SIZE_BYTES_MAX} bytes, one per line"
+    )]
     FileTooLarge { path: PathBuf },
     /// The token file cannot be read.
+    #[error("token file {path} cannot be read: {reason}; check the path and its permissions")]
     FileUnreadable { path: PathBuf, reason: String },
     /// A variable or an argument is invalid.
+    #[error("{name}: {fault}; {}", fault.remedy())]
     Value {
         /// The name of the variable or argument.
         name: String,
@@ -50,21 +62,15 @@ pub enum TokenError {
     },
 }
 
-impl fmt::Display for TokenFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl TokenFault {
+    /// What follows the number of a line that has this fault.
+    fn in_line(self) -> String {
         match self {
-            Self::Comment => write!(f, "the line begins with #, but token files have no comments"),
-            Self::Empty => write!(f, "the token is empty"),
-            Self::LineBreak => write!(f, "the token contains a line break (LF or CR)"),
-            Self::TooLong => write!(f, "the token has more than {TOKEN_SIZE_BYTES_MAX} bytes"),
-            Self::TooShort { size } => {
-                write!(f, "the token has {size} bytes, fewer than {TOKEN_SIZE_BYTES_MIN}")
-            }
+            Self::Empty => " is empty; remove it".into(),
+            fault => format!(": {fault}; {}", fault.remedy()),
         }
     }
-}
 
-impl TokenFault {
     const fn remedy(self) -> &'static str {
         match self {
             Self::Comment => "remove it",
@@ -75,36 +81,3 @@ impl TokenFault {
         }
     }
 }
-
-impl fmt::Display for TokenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::FileLine { path, line, fault: TokenFault::Empty } => {
-                write!(f, "token file {}: line {line} is empty; remove it", path.display())
-            }
-            Self::FileLine { path, line, fault } => {
-                let remedy = fault.remedy();
-                write!(f, "token file {}: line {line}: {fault}; {remedy}", path.display())
-            }
-            Self::FileEmpty { path } => {
-                write!(f, "token file {} is empty; write one token per line", path.display())
-            }
-            Self::FileTooLarge { path } => write!(
-                f,
-                "token file {} is too large; it may have {TOKEN_COUNT_MAX} tokens of up to \
-                 {TOKEN_SIZE_BYTES_MAX} bytes, one per line",
-                path.display()
-            ),
-            Self::FileUnreadable { path, reason } => write!(
-                f,
-                "token file {} cannot be read: {reason}; check the path and its permissions",
-                path.display()
-            ),
-            Self::Value { name, fault } => write!(f, "{name}: {fault}; {}", fault.remedy()),
-        }
-    }
-}
-
-impl std::error::Error for TokenError {}
-
-impl std::error::Error for TokenFault {}

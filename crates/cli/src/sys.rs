@@ -1,5 +1,6 @@
 //! System calls for process groups, signals and the terminal.
 
+use rustix::process::{self, Pid, Signal, WaitOptions};
 use std::io;
 use std::mem::MaybeUninit;
 use std::ptr;
@@ -7,18 +8,19 @@ use tokio::process::Command;
 
 /// Sends a signal to every process of the group. Signal 0 only checks whether there is one.
 pub(crate) fn signal_group(group: i32, signal: i32) -> io::Result<()> {
-    // SAFETY: plain numbers; a negative process id means the group.
-    check(unsafe { libc::kill(-group, signal) })
+    let group = group_id(group)?;
+    if signal == 0 {
+        return Ok(process::test_kill_process_group(group)?);
+    }
+    let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
+    Ok(process::kill_process_group(group, signal)?)
 }
 
 /// Makes this process the parent of orphaned descendants, so that it can reap them. Only Linux
 /// supports this; elsewhere init reaps them.
 pub(crate) fn adopt_orphans() {
     #[cfg(target_os = "linux")]
-    // SAFETY: plain numbers.
-    unsafe {
-        libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-    }
+    let _ = process::set_child_subreaper(Some(process::getpid()));
 }
 
 /// Makes the kernel kill the command when this process, or the thread that starts it, ends: no
@@ -26,13 +28,10 @@ pub(crate) fn adopt_orphans() {
 pub(crate) fn kill_with_parent(command: &mut Command) {
     #[cfg(target_os = "linux")]
     {
-        let parent = std::process::id();
+        let parent = process::getpid();
         let ask = move || {
-            // SAFETY: plain numbers; both calls may be made between fork and exec.
-            let is_orphan = unsafe {
-                check(libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL))?;
-                libc::getppid().unsigned_abs() != parent
-            };
+            process::set_parent_process_death_signal(Some(Signal::KILL))?;
+            let is_orphan = process::getppid() != Some(parent);
             // The parent ended before `prctl` was called.
             if is_orphan { Err(io::ErrorKind::BrokenPipe.into()) } else { Ok(()) }
         };
@@ -45,8 +44,8 @@ pub(crate) fn kill_with_parent(command: &mut Command) {
 
 /// Reaps children of this process that were in the group and have ended.
 pub(crate) fn reap(group: i32) {
-    // SAFETY: plain numbers, and a status that is not asked for.
-    while unsafe { libc::waitpid(-group, ptr::null_mut(), libc::WNOHANG) } > 0 {}
+    let Ok(group) = group_id(group) else { return };
+    while let Ok(Some(_)) = process::waitpgid(group, WaitOptions::NOHANG) {}
 }
 
 /// Whether this process ignores the signal, as after `nohup`.
@@ -104,7 +103,8 @@ fn change_mask(how: i32, signal: i32) -> libc::sigset_t {
     }
 }
 
-/// Returns the group of this process.
+/// Returns the group of this process. It is 0 if its leader is outside the PID namespace, which
+/// `rustix::process::getpgrp` does not allow for.
 pub(crate) fn own_group() -> i32 {
     // SAFETY: reads a number.
     unsafe { libc::getpgrp() }
@@ -112,4 +112,8 @@ pub(crate) fn own_group() -> i32 {
 
 fn check(result: i32) -> io::Result<()> {
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+fn group_id(group: i32) -> io::Result<Pid> {
+    Pid::from_raw(group).ok_or(io::ErrorKind::InvalidInput.into())
 }

@@ -1,41 +1,53 @@
 //! The error type.
 
-use std::fmt;
 use ticketing_wire_codec::ErrorCode;
 
 /// Why a call failed, and whether the lock is held.
 ///
 /// [`Error::name`] suits metrics.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The server is at capacity: too many keys, waiters or requests in flight.
     ///
     /// The lock is not held, and this request will not be granted later.
+    #[error("the server is at capacity; try again later or raise its limits")]
     Busy,
     /// The future of the acquire was dropped. No call returns this, but a listener gets it.
     ///
     /// The lock is not held: the request is withdrawn in the background.
+    #[error("the acquire was cancelled; its request is being withdrawn")]
     Cancelled,
     /// The broker has too many pending acquires.
     ///
     /// The lock is not held: nothing was sent.
+    #[error("too many calls are pending on this broker; wait for some to end or raise its limit")]
     ClientCapacity,
     /// The broker is closed.
     ///
     /// Nothing was sent. After a release, the lock ends with its lease.
+    #[error("the broker is closed; create a new one")]
     Closed,
     /// The acquire may have reached the server, but got no definite answer, and no server confirmed
     /// in time that it was withdrawn.
     ///
     /// The lock may be held: do **not** enter the critical section. The client does not send the
     /// request again. It releases a late grant; otherwise the lock ends with its lease.
+    #[error(
+        "the acquire got no definite answer; do not enter the critical section: the lock may be \
+         held until its lease ends"
+    )]
     Indeterminate,
     /// The lock was granted with less time left than the work budget.
     ///
     /// It is released in the background.
+    #[error(
+        "the lock was granted with too little lease left and is being released; ask for a longer \
+         lease"
+    )]
     InsufficientLease,
     /// A value is invalid. Nothing was sent.
+    #[error("{problem}")]
     InvalidInput {
         /// The value, and what is allowed.
         problem: String,
@@ -43,15 +55,24 @@ pub enum Error {
     /// The work in [`Ticket::hold_while`](crate::Ticket::hold_while) took longer than the lease.
     ///
     /// The lock is not held. Another client may have held it meanwhile.
+    #[error(
+        "the work took longer than the lease, so another client may have held the lock meanwhile; \
+         ask for a longer lease"
+    )]
     LeaseEnded,
     /// No server grants locks: the cluster has no leader, or after a crash the service still waits
     /// for old leases to end.
     ///
     /// The lock is not held, and this request will not be granted later.
+    #[error(
+        "no server grants locks now: after a crash the service waits for old leases to end, a \
+         cluster needs a majority of its nodes; wait longer or try again"
+    )]
     NoLeader,
     /// No server could be reached at the end of the wait.
     ///
     /// The lock is not held, and this request will not be granted later.
+    #[error("no server could be reached: {reason}")]
     NotConnected {
         /// Why the last connection failed.
         reason: String,
@@ -59,19 +80,29 @@ pub enum Error {
     /// The server rejected values that the client considers valid.
     ///
     /// After an acquire, the lock is not held. After a release, it is not released.
+    #[error(
+        "the server rejected the request's values: {0}; use a client and a server of the same \
+         protocol version"
+    )]
     Rejected(ErrorCode),
     /// A release got no definite answer within 5 s.
     ///
     /// The lock ends with its lease at the latest. The release can be tried again.
+    #[error("no answer to the release within 5 s; the lock ends with its lease at the latest")]
     ReleaseUnconfirmed,
     /// The lock was not granted within the wait.
     ///
     /// It is not held, and this request will not be granted later.
+    #[error("the lock was not granted within the wait; wait longer or try again")]
     Timeout,
     /// The server refused the token, or its cluster has another fingerprint. One proof covers both,
     /// so the client cannot tell which.
     ///
     /// The lock is not held.
+    #[error(
+        "the server refused the token, or its cluster has another fingerprint; check the client's \
+         token and fingerprint"
+    )]
     Unauthorized,
 }
 
@@ -100,53 +131,3 @@ impl Error {
         Self::InvalidInput { problem: problem.into() }
     }
 }
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Busy => "the server is at capacity; try again later or raise its limits",
-            Self::Cancelled => "the acquire was cancelled; its request is being withdrawn",
-            Self::ClientCapacity => {
-                "too many calls are pending on this broker; wait for some to end or raise its limit"
-            }
-            Self::Closed => "the broker is closed; create a new one",
-            Self::Indeterminate => {
-                "the acquire got no definite answer; do not enter the critical section: the lock \
-                 may be held until its lease ends"
-            }
-            Self::InsufficientLease => {
-                "the lock was granted with too little lease left and is being released; ask for \
-                 a longer lease"
-            }
-            Self::InvalidInput { problem } => return write!(f, "{problem}"),
-            Self::LeaseEnded => {
-                "the work took longer than the lease, so another client may have held the lock \
-                 meanwhile; ask for a longer lease"
-            }
-            Self::NoLeader => {
-                "no server grants locks now: after a crash the service waits for old leases to \
-                 end, a cluster needs a majority of its nodes; wait longer or try again"
-            }
-            Self::NotConnected { reason } => {
-                return write!(f, "no server could be reached: {reason}");
-            }
-            Self::Rejected(code) => {
-                return write!(
-                    f,
-                    "the server rejected the request's values: {code}; use a client and a server \
-                     of the same protocol version"
-                );
-            }
-            Self::ReleaseUnconfirmed => {
-                "no answer to the release within 5 s; the lock ends with its lease at the latest"
-            }
-            Self::Timeout => "the lock was not granted within the wait; wait longer or try again",
-            Self::Unauthorized => {
-                "the server refused the token, or its cluster has another fingerprint; check \
-                 the client's token and fingerprint"
-            }
-        })
-    }
-}
-
-impl std::error::Error for Error {}

@@ -1,5 +1,6 @@
 //! The only module of this crate that reads a clock.
 
+use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use ticketing_lock_core::Instant;
 
@@ -27,14 +28,10 @@ impl Clock {
 /// suspended.
 pub fn boot_time() -> Duration {
     #[cfg(target_os = "linux")]
-    const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;
+    let time = clock_gettime(ClockId::Boottime);
     // On other systems this one counts suspension.
     #[cfg(not(target_os = "linux"))]
-    const CLOCK: libc::clockid_t = libc::CLOCK_MONOTONIC;
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the pointer is to a live timespec that the call fills.
-    let result = unsafe { libc::clock_gettime(CLOCK, &raw mut time) };
-    assert_eq!(result, 0, "every supported system has this clock");
+    let time = clock_gettime(ClockId::Monotonic);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 

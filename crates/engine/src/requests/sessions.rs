@@ -10,15 +10,15 @@ use crate::limits::{
     DRAIN_TIME_MAX, FRAME_TIME_MAX, IN_FLIGHT_TOTAL_COUNT_MAX, POOLED_BUFFER_COUNT_MAX,
     POOLED_BUFFER_SIZE_BYTES_MAX, UNWRITTEN_SIZE_BYTES_MAX,
 };
+use slab::Slab;
 use ticketing_lock_core::limits::SESSION_COUNT_MAX;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_wire_codec::Reply;
 
 /// The state of one session.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct SessionState {
-    /// The current session with this index. `None` if the index is free.
-    id: Option<SessionId>,
+    id: SessionId,
     /// Whether its connection has authenticated.
     is_open: bool,
     /// Set once the connection has to end.
@@ -42,8 +42,8 @@ pub(crate) struct SessionState {
 /// All sessions, and which of them have been woken.
 #[derive(Debug)]
 pub(crate) struct Sessions {
-    states: SessionStates,
-    free: Vec<u32>,
+    /// By the index in the id.
+    states: Slab<SessionState>,
     open_count: usize,
     woken: Vec<u32>,
     in_flight_count: u64,
@@ -56,29 +56,25 @@ pub(crate) struct Sessions {
     pub(crate) clients: Clients,
 }
 
-#[derive(Debug, Default)]
-struct SessionStates(Vec<SessionState>);
-
-struct FrameLinks<'a>(&'a mut SessionStates);
-struct DrainLinks<'a>(&'a mut SessionStates);
+struct FrameLinks<'a>(&'a mut Slab<SessionState>);
+struct DrainLinks<'a>(&'a mut Slab<SessionState>);
 
 impl ListLinks for FrameLinks<'_> {
     fn link(&mut self, index: u32) -> &mut ListLink {
-        &mut self.0.0[index as usize].frame
+        &mut self.0[index as usize].frame
     }
 }
 
 impl ListLinks for DrainLinks<'_> {
     fn link(&mut self, index: u32) -> &mut ListLink {
-        &mut self.0.0[index as usize].drain
+        &mut self.0[index as usize].drain
     }
 }
 
 impl Sessions {
     pub(crate) fn new() -> Self {
         Self {
-            states: SessionStates::default(),
-            free: Vec::new(),
+            states: Slab::new(),
             open_count: 0,
             woken: Vec::new(),
             in_flight_count: 0,
@@ -128,40 +124,41 @@ impl Sessions {
 
     /// Reserves an index. `None` if none is left.
     pub(crate) fn reserve(&mut self, distinction: u64) -> Option<SessionId> {
-        let index = match self.free.pop() {
-            Some(index) => index,
-            None => {
-                let next = u32::try_from(self.states.0.len()).ok();
-                let index = next.filter(|index| *index < SESSION_COUNT_MAX)?;
-                self.states.0.push(SessionState::default());
-                index
-            }
-        };
-        let state = &mut self.states.0[index as usize];
-        assert!(state.id.is_none(), "a free index has no session");
+        let entry = self.states.vacant_entry();
+        let index = u32::try_from(entry.key()).ok().filter(|index| *index < SESSION_COUNT_MAX)?;
         let session = SessionId::new(index, distinction);
-        state.id = Some(session);
+        entry.insert(SessionState {
+            id: session,
+            is_open: false,
+            ending: None,
+            is_stalled: false,
+            is_woken: false,
+            in_flight_count: 0,
+            buffered: Vec::new(),
+            has_large_part: false,
+            outbox: Vec::new(),
+            frame: ListLink::default(),
+            drain: ListLink::default(),
+        });
         Some(session)
     }
 
     /// Frees the index of a reserved session.
     pub(crate) fn cancel(&mut self, session: SessionId) {
-        let state = &mut self.states.0[session.index() as usize];
-        assert!(state.id == Some(session) && !state.is_open);
-        state.id = None;
-        self.free.push(session.index());
+        let state = self.states.remove(session.index() as usize);
+        assert!(state.id == session && !state.is_open);
     }
 
     pub(crate) fn open(&mut self, session: SessionId) {
-        let state = &mut self.states.0[session.index() as usize];
-        assert!(state.id == Some(session) && !state.is_open);
+        let state = &mut self.states[session.index() as usize];
+        assert!(state.id == session && !state.is_open);
         state.is_open = true;
         self.open_count += 1;
     }
 
     pub(crate) fn is_open(&self, session: SessionId) -> bool {
-        let state = self.states.0.get(session.index() as usize);
-        state.is_some_and(|state| state.is_open && state.id == Some(session))
+        let state = self.states.get(session.index() as usize);
+        state.is_some_and(|state| state.is_open && state.id == session)
     }
 
     /// Ends the session: its connection writes the replies, if the reason allows it, and closes.
@@ -179,28 +176,27 @@ impl Sessions {
         self.drains.disarm(&mut DrainLinks(&mut self.states), index);
         let state = self.get(session);
         assert!(state.in_flight_count == 0, "the session still has waiters");
-        let state = std::mem::take(state);
+        let state = self.states.remove(index as usize);
         self.open_count -= 1;
         self.recycle(state.buffered);
         if state.is_woken {
             self.woken.retain(|woken| *woken != index);
         }
-        self.free.push(index);
         state.outbox
     }
 
     /// The state of an open session.
     pub(crate) fn get(&mut self, session: SessionId) -> &mut SessionState {
-        let state = &mut self.states.0[session.index() as usize];
-        assert!(state.is_open && state.id == Some(session));
+        let state = &mut self.states[session.index() as usize];
+        assert!(state.is_open && state.id == session);
         state
     }
 
     /// Wakes every stalled session.
     pub(crate) fn wake_stalled(&mut self) {
-        for index in 0..self.states.0.len() as u32 {
-            if self.states.0[index as usize].is_stalled {
-                self.wake(index);
+        for (index, state) in &mut self.states {
+            if state.is_stalled && !std::mem::replace(&mut state.is_woken, true) {
+                self.woken.push(index as u32);
             }
         }
     }
@@ -288,7 +284,7 @@ impl Sessions {
     /// Removes one expired deadline and returns its session.
     pub(crate) fn pop_overdue(&mut self, now: Instant) -> Option<(SessionId, EndReason)> {
         while let Some(index) = self.frames.pop_due(&mut FrameLinks(&mut self.states), now) {
-            if !self.states.0[index as usize].drain.is_armed() {
+            if !self.states[index as usize].drain.is_armed() {
                 return Some((self.id(index), EndReason::FrameTime));
             }
             // The frame may be incomplete because the server stopped reading while its replies are
@@ -305,7 +301,7 @@ impl Sessions {
 
     /// Wakes the session's connection, once until its next turn.
     pub(crate) fn wake(&mut self, index: u32) {
-        let state = &mut self.states.0[index as usize];
+        let state = &mut self.states[index as usize];
         if !state.is_woken {
             state.is_woken = true;
             self.woken.push(index);
@@ -322,15 +318,14 @@ impl Sessions {
     pub(crate) fn unread_sizes(&self) -> impl Iterator<Item = (usize, SessionId)> + '_ {
         let unread = |state: &SessionState| {
             let large = usize::from(state.drain.is_armed()) + usize::from(state.has_large_part);
-            let session = state.id.filter(|_| state.is_open && state.ending.is_none())?;
-            Some((state.outbox.len() + large * UNWRITTEN_SIZE_BYTES_MAX, session))
+            (state.outbox.len() + large * UNWRITTEN_SIZE_BYTES_MAX, state.id)
         };
-        self.states.0.iter().filter_map(unread)
+        self.all().filter(|state| state.is_open && state.ending.is_none()).map(unread)
     }
 
     /// All open sessions.
     pub(crate) fn ids(&self) -> Vec<SessionId> {
-        self.states.0.iter().filter(|state| state.is_open).filter_map(|state| state.id).collect()
+        self.all().filter(|state| state.is_open).map(|state| state.id).collect()
     }
 
     /// The sessions whose replies are still being written to the socket.
@@ -338,17 +333,33 @@ impl Sessions {
         let is_unread = |state: &&SessionState| {
             state.drain.is_armed() && state.ending.is_none_or(EndReason::flushes)
         };
-        self.states.0.iter().filter(is_unread).filter_map(|state| state.id).collect()
+        self.all().filter(is_unread).map(|state| state.id).collect()
     }
 
     fn id(&self, index: u32) -> SessionId {
-        self.states.0[index as usize].id.expect("only open sessions have deadlines")
+        self.states[index as usize].id
+    }
+
+    fn all(&self) -> impl Iterator<Item = &SessionState> {
+        self.states.iter().map(|(_, state)| state)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Other tables grow to the highest index, and the seeds of the simulation depend on the order.
+    #[test]
+    fn the_index_that_was_freed_last_is_used_first() {
+        let mut sessions = Sessions::new();
+        let [zero, _, two] = [(); 3].map(|()| sessions.reserve(0).expect("room"));
+        sessions.cancel(two);
+        sessions.open(zero);
+        sessions.close(zero);
+        assert_eq!([(); 3].map(|()| sessions.reserve(1).expect("room").index()), [0, 2, 3]);
+        assert!(!sessions.is_open(zero));
+    }
 
     #[test]
     fn waiting_requests_are_bounded_per_session_and_together() {

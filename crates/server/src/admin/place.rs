@@ -58,8 +58,7 @@ pub(crate) fn check(path: &Path) -> io::Result<()> {
 }
 
 fn user_id() -> u32 {
-    // SAFETY: the call has no preconditions and cannot fail.
-    unsafe { libc::geteuid() }
+    rustix::process::geteuid().as_raw()
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@ use super::{LogFilter, Settings};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, CommandFactory};
 use std::ffi::OsString;
-use std::fmt;
 use std::net::SocketAddr;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
@@ -25,62 +24,45 @@ const CLIENT_TLS_VARIABLES: [&str; 3] =
 const TLS_OFF: (&str, &str) = ("TICKETING_TLS", "off");
 
 /// An invalid configuration.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// The variable makes clients expect TLS, but the server has no certificate.
+    #[error(
+        "{0}: makes clients expect TLS, but this server has no certificate; set TICKETING_TLS_CERT \
+         and TICKETING_TLS_KEY, or unset it"
+    )]
     ClientTls(&'static str),
     /// Invalid cluster settings.
-    Cluster(super::ClusterError),
+    #[error(transparent)]
+    Cluster(#[from] super::ClusterError),
     /// Listening beyond loopback requires a token: guarantee `loopback-without-token`.
+    #[error(
+        "TICKETING_LISTEN: {0} is not a loopback address, and without a token any host could \
+         acquire locks; set TICKETING_TOKEN_FILE (or TICKETING_TOKEN), or listen on 127.0.0.1 or \
+         [::1]"
+    )]
     OpenWithoutToken(SocketAddr),
     /// An invalid token or token file. Only [`Settings::tokens`] returns it.
+    #[error(transparent)]
     Token(ticketing_auth::TokenError),
     /// No setting has this name.
+    #[error("{0}: no such setting; {remedy}", remedy = unknown_variable_remedy(.0))]
     UnknownVariable(String),
     /// An invalid value, with the parser's explanation.
+    #[error("{0}")]
     Value(String),
     /// The variable is not valid UTF-8.
+    #[error("{0}: not valid UTF-8; correct its value")]
     VariableNotText(String),
 }
 
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ClientTls(name) => write!(
-                f,
-                "{name}: makes clients expect TLS, but this server has no certificate; set \
-                 TICKETING_TLS_CERT and TICKETING_TLS_KEY, or unset it"
-            ),
-            Self::Cluster(error) => error.fmt(f),
-            Self::OpenWithoutToken(address) => write!(
-                f,
-                "TICKETING_LISTEN: {address} is not a loopback address, and without a token any \
-                 host could acquire locks; set TICKETING_TOKEN_FILE (or TICKETING_TOKEN), or \
-                 listen on 127.0.0.1 or [::1]"
-            ),
-            Self::Token(error) => error.fmt(f),
-            Self::UnknownVariable(name) if is_service_link(name) => write!(
-                f,
-                "{name}: no such setting; if Kubernetes set it for a Service of this name, add \
-                 enableServiceLinks: false to the pod's spec"
-            ),
-            Self::UnknownVariable(name) => write!(
-                f,
-                "{name}: no such setting; unset it, or correct its name (ticketing-server --help \
-                 lists all settings)"
-            ),
-            Self::Value(explanation) => f.write_str(explanation),
-            Self::VariableNotText(name) => write!(f, "{name}: not valid UTF-8; correct its value"),
-        }
-    }
-}
-
-impl std::error::Error for ConfigError {}
-
-impl From<super::ClusterError> for ConfigError {
-    fn from(error: super::ClusterError) -> Self {
-        Self::Cluster(error)
+fn unknown_variable_remedy(name: &str) -> &'static str {
+    if is_service_link(name) {
+        "if Kubernetes set it for a Service of this name, add enableServiceLinks: false to the \
+         pod's spec"
+    } else {
+        "unset it, or correct its name (ticketing-server --help lists all settings)"
     }
 }
 

@@ -1,7 +1,6 @@
 //! The settings of a cluster node.
 
 use super::Settings;
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use ticketing_auth::ClusterId;
 
@@ -31,18 +30,31 @@ pub struct SlotAddress {
 }
 
 /// Invalid cluster settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// This setting is missing, but others of a cluster are set.
+    #[error("{0}: not set, but other cluster settings are; {fix}", fix = missing_remedy(.0))]
     Missing(&'static str),
     /// The slot's peer address has no port to listen on.
+    #[error("TICKETING_PEER_LISTEN: not set, and this slot's peer address has no port; set it")]
     PeerListen,
     /// This setting has port 0, but the other nodes and clients need to know the port.
+    #[error(
+        "{0}: {1}: a cluster node needs a fixed port; give the port to which this slot's address \
+         in TICKETING_CLUSTER_SLOTS leads"
+    )]
     PortZero(&'static str, SocketAddr),
     /// An invalid address.
+    #[error(
+        "TICKETING_CLUSTER_SLOTS: {0}: not an address; write HOST:PORT, or HOST:PORT/HOST:PORT \
+         with the peer address second"
+    )]
     Slot(String),
     /// The slot does not exist.
+    #[error(
+        "TICKETING_SLOT: {slot}: TICKETING_CLUSTER_SLOTS lists {slot_count} slots, counted from 0"
+    )]
     SlotNumber {
         /// The configured slot.
         slot: u8,
@@ -50,61 +62,26 @@ pub enum ClusterError {
         slot_count: usize,
     },
     /// The number of slots is neither 3 nor 5.
+    #[error(
+        "TICKETING_CLUSTER_SLOTS: lists {0} slots; a cluster has 3 or 5, so that a majority \
+         survives the loss of 1 or 2"
+    )]
     SlotCount(usize),
     /// Two slots have the same address.
+    #[error("TICKETING_CLUSTER_SLOTS: {0} is listed twice; give every slot its own address")]
     SlotTwice(String),
     /// An invalid peer token. No function returns it.
     #[deprecated(note = "a start fails with `StartError::Credentials`")]
+    #[error(transparent)]
     Token(ticketing_auth::TokenError),
 }
 
-impl fmt::Display for ClusterError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Missing("TICKETING_SLOT") => f.write_str(
-                "TICKETING_SLOT: not set, but other cluster settings are; set this node's position \
-                 in TICKETING_CLUSTER_SLOTS, counted from 0",
-            ),
-            Self::Missing(name) => write!(
-                f,
-                "{name}: not set, but other cluster settings are; `ticketing-server cluster new` \
-                 prints a complete environment"
-            ),
-            Self::PeerListen => f.write_str(
-                "TICKETING_PEER_LISTEN: not set, and this slot's peer address has no port; set it",
-            ),
-            Self::PortZero(name, address) => write!(
-                f,
-                "{name}: {address}: a cluster node needs a fixed port; give the port to which this \
-                 slot's address in TICKETING_CLUSTER_SLOTS leads"
-            ),
-            Self::Slot(text) => write!(
-                f,
-                "TICKETING_CLUSTER_SLOTS: {text}: not an address; write HOST:PORT, or \
-                 HOST:PORT/HOST:PORT with the peer address second"
-            ),
-            Self::SlotNumber { slot, slot_count } => write!(
-                f,
-                "TICKETING_SLOT: {slot}: TICKETING_CLUSTER_SLOTS lists {slot_count} slots, counted \
-                 from 0"
-            ),
-            Self::SlotCount(count) => write!(
-                f,
-                "TICKETING_CLUSTER_SLOTS: lists {count} slots; a cluster has 3 or 5, so that a \
-                 majority survives the loss of 1 or 2"
-            ),
-            #[expect(deprecated, reason = "programs of the first release may make it")]
-            Self::Token(error) => error.fmt(f),
-            Self::SlotTwice(address) => write!(
-                f,
-                "TICKETING_CLUSTER_SLOTS: {address} is listed twice; give every slot its own \
-                 address"
-            ),
-        }
+fn missing_remedy(name: &str) -> &'static str {
+    match name {
+        "TICKETING_SLOT" => "set this node's position in TICKETING_CLUSTER_SLOTS, counted from 0",
+        _ => "`ticketing-server cluster new` prints a complete environment",
     }
 }
-
-impl std::error::Error for ClusterError {}
 
 impl ClusterConfig {
     /// The number of nodes.

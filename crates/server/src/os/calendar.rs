@@ -1,35 +1,20 @@
 //! Times as people write them, in UTC.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 pub(crate) const DAY_SECONDS: u64 = 24 * 60 * 60;
+/// The end of the year 9999. RFC 3339 has no later time.
+const UNIX_SECONDS_MAX: u64 = 253_402_300_799;
 
 /// Such as `2026-12-22T17:45:08Z`.
 pub(crate) fn date_and_time(unix_seconds: u64) -> String {
-    let second = unix_seconds % DAY_SECONDS;
-    let (hour, minute) = (second / 3_600, second / 60 % 60);
-    format!("{}T{hour:02}:{minute:02}:{:02}Z", date(unix_seconds), second % 60)
+    let time = UNIX_EPOCH + Duration::from_secs(unix_seconds.min(UNIX_SECONDS_MAX));
+    humantime::format_rfc3339_seconds(time).to_string()
 }
 
 /// Such as `2026-12-22`.
 pub(crate) fn date(unix_seconds: u64) -> String {
-    let february = |year: u64| {
-        let is_leap =
-            year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
-        if is_leap { 29 } else { 28 }
-    };
-    let (mut year, mut day) = (1970, unix_seconds / DAY_SECONDS);
-    while day >= 337 + february(year) {
-        day -= 337 + february(year);
-        year += 1;
-    }
-    let mut month = 1;
-    for length in [31, february(year), 31, 30, 31, 30, 31, 31, 30, 31, 30] {
-        if day < length {
-            break;
-        }
-        day -= length;
-        month += 1;
-    }
-    format!("{year}-{month:02}-{:02}", day + 1)
+    date_and_time(unix_seconds).chars().take_while(|c| *c != 'T').collect()
 }
 
 #[cfg(test)]
@@ -46,6 +31,7 @@ mod tests {
             (1_798_761_599, "2026-12-31"),
             (4_107_542_400, "2100-03-01"),
             (253_402_300_799, "9999-12-31"),
+            (u64::MAX, "9999-12-31"),
         ];
         for (seconds, text) in dates {
             assert_eq!(date(seconds), text);

@@ -1,13 +1,11 @@
 //! Resource limits and signal settings of the operating system.
 
 use crate::limits::{DESCRIPTOR_RESERVE_COUNT, LINGER_COUNT_MAX, UNAUTHENTICATED_COUNT_MAX};
-use std::ffi::CString;
+use rustix::fs::{Access, access};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::fs::File;
 use std::io;
 use std::mem::MaybeUninit;
-#[cfg(target_os = "linux")]
-use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::ptr;
 use tracing::warn;
@@ -28,7 +26,7 @@ pub(crate) struct ConnectionLimits {
 impl ConnectionLimits {
     /// The limits that the number of open files allows.
     pub(crate) fn new(max_connections: u32) -> Self {
-        Self::within(file_limit().map_or(u64::MAX, |limit| limit.rlim_cur), max_connections)
+        Self::within(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX), max_connections)
     }
 
     fn within(limit: u64, max_connections: u32) -> Self {
@@ -75,33 +73,16 @@ pub fn raise_file_limit(max_connections: u32) {
 
 /// Returns the new limit. Without privileges it cannot exceed the hard limit.
 fn raise_to(needed: u64) -> io::Result<u64> {
-    let mut limit = file_limit()?;
-    if limit.rlim_cur >= needed {
-        return Ok(limit.rlim_cur);
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let (current, hard) = (current.unwrap_or(u64::MAX), maximum.unwrap_or(u64::MAX));
+    if current >= needed {
+        return Ok(current);
     }
-    let hard = limit.rlim_max;
-    limit.rlim_max = hard.max(needed);
-    limit.rlim_cur = needed;
-    // SAFETY: the pointer is to a live rlimit that the call reads.
-    if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) } == 0 {
-        return Ok(needed);
-    }
-    limit.rlim_max = hard;
-    limit.rlim_cur = hard.min(needed);
-    // SAFETY: as above.
-    if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) } == 0 {
-        return Ok(limit.rlim_cur);
-    }
-    Err(io::Error::last_os_error())
-}
-
-fn file_limit() -> io::Result<libc::rlimit> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: the pointer is to a live rlimit that the call fills.
-    match unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } {
-        0 => Ok(limit),
-        _ => Err(io::Error::last_os_error()),
-    }
+    let set = |limit: u64| {
+        let maximum = maximum.map(|hard| hard.max(limit));
+        setrlimit(Resource::Nofile, Rlimit { current: Some(limit), maximum }).map(|()| limit)
+    };
+    Ok(set(needed).or_else(|_| set(hard.min(needed)))?)
 }
 
 /// Checks that this process may write to a file or directory.
@@ -109,12 +90,7 @@ fn file_limit() -> io::Result<libc::rlimit> {
 /// # Errors
 /// If it may not, or if there is none.
 pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
-    let path = CString::new(path.as_os_str().as_bytes())?;
-    // SAFETY: the path is live and ends with a zero.
-    match unsafe { libc::access(path.as_ptr(), libc::W_OK) } {
-        0 => Ok(()),
-        _ => Err(io::Error::last_os_error()),
-    }
+    Ok(access(path, Access::WRITE_OK)?)
 }
 
 /// Allocates disk space for the first bytes of a file. Does nothing on a file system that cannot.
@@ -123,18 +99,12 @@ pub(crate) fn check_writable(path: &Path) -> io::Result<()> {
 /// If there is not enough space.
 #[cfg(target_os = "linux")]
 pub(crate) fn allocate(file: &File, size_bytes: u64) -> io::Result<()> {
-    let size = libc::off_t::try_from(size_bytes).map_err(io::Error::other)?;
-    loop {
-        // SAFETY: the descriptor is open, and all arguments are numbers.
-        if unsafe { libc::fallocate(file.as_raw_fd(), 0, 0, size) } == 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        match error.kind() {
-            io::ErrorKind::Interrupted => {}
-            io::ErrorKind::Unsupported => return Ok(()),
-            _ => return Err(error),
-        }
+    use rustix::fs::{FallocateFlags, fallocate};
+    let result =
+        rustix::io::retry_on_intr(|| fallocate(file, FallocateFlags::empty(), 0, size_bytes));
+    match result.map_err(io::Error::from) {
+        Err(error) if error.kind() == io::ErrorKind::Unsupported => Ok(()),
+        result => result,
     }
 }
 
@@ -142,6 +112,13 @@ pub(crate) fn allocate(file: &File, size_bytes: u64) -> io::Result<()> {
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
     Ok(())
+}
+
+/// Lowers the priority of this thread. Other systems have one priority for the whole process.
+pub(crate) fn lower_priority() {
+    // Lowering it is always allowed.
+    #[cfg(target_os = "linux")]
+    let _ = rustix::process::nice(crate::limits::BACKGROUND_NICENESS);
 }
 
 /// Whether this process has a controlling terminal, which sends SIGHUP when it closes.

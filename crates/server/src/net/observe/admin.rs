@@ -9,7 +9,6 @@ use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX};
 use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::os::system::check_writable;
-use std::fmt;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
@@ -24,21 +23,13 @@ const DEFAULT_REMEDY: &str = "set a path in a directory that only the server's u
 const DIRECTORY_REMEDY: &str = "use a path in a directory that the server can write to";
 
 /// The admin socket cannot be used.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("TICKETING_ADMIN_SOCKET: {path}: {error}; {remedy}")]
 pub struct AdminError {
     path: PathBuf,
     error: io::Error,
     remedy: &'static str,
 }
-
-impl fmt::Display for AdminError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (path, error, remedy) = (self.path.display(), &self.error, self.remedy);
-        write!(f, "TICKETING_ADMIN_SOCKET: {path}: {error}; {remedy}")
-    }
-}
-
-impl std::error::Error for AdminError {}
 
 /// A listening admin socket. Dropping it removes its file.
 #[derive(Debug)]

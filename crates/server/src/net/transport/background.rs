@@ -4,6 +4,7 @@
 use super::fair_queue::{FairQueue, Turn};
 use super::source::Source;
 use crate::limits::BACKGROUND_THREAD_COUNT_MAX;
+use crate::os::system::lower_priority;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -103,15 +104,6 @@ impl Drop for Queued<'_> {
         // The lock is free again before the job closes its socket.
         drop(job);
     }
-}
-
-/// Other systems have one priority for the whole process.
-pub(crate) fn lower_priority() {
-    #[cfg(target_os = "linux")]
-    // SAFETY: the call changes only the priority of this thread. Lowering it is always allowed.
-    unsafe {
-        libc::nice(crate::limits::BACKGROUND_NICENESS)
-    };
 }
 
 /// A future that computes for a long time when it is polled. The threads poll it, while the task

@@ -4,37 +4,32 @@ use crate::limits::{
     ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, LISTEN_BACKLOG,
 };
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
-use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use tokio::net::{TcpListener, TcpStream};
 use tracing::warn;
 
 /// An address that the server cannot listen on.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{setting}: {address}: {error}; {}", self.remedy())]
 pub struct ListenError {
     setting: &'static str,
     address: SocketAddr,
     error: io::Error,
 }
 
-impl fmt::Display for ListenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let remedy = match self.error.kind() {
+impl ListenError {
+    fn remedy(&self) -> &'static str {
+        match self.error.kind() {
             io::ErrorKind::AddrInUse => {
                 "another process uses this address; stop it, or use another port"
             }
             io::ErrorKind::AddrNotAvailable => "no network interface has it; check the address",
             io::ErrorKind::PermissionDenied => "use a port from 1024 up, or grant the permission",
             _ => "check the address",
-        };
-        write!(f, "{}: {}: {}; {remedy}", self.setting, self.address, self.error)
+        }
     }
-}
 
-impl std::error::Error for ListenError {}
-
-impl ListenError {
     /// Whether another process uses the address.
     pub(crate) fn is_in_use(&self) -> bool {
         self.error.kind() == io::ErrorKind::AddrInUse

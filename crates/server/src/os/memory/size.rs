@@ -1,7 +1,6 @@
 //! Sizes as operators write them.
 
 use crate::limits::MEMORY_LIMIT_SIZE_BYTES_MIN;
-use std::fmt;
 use std::str::FromStr;
 
 /// An amount of memory that the server can work with.
@@ -20,7 +19,11 @@ const UNITS: [(&str, usize); 7] = [
 ];
 
 /// Not an amount of memory that the server can work with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "not a size of at least {}M; write a number of bytes, or 400M, 2Gi",
+    MEMORY_LIMIT_SIZE_BYTES_MIN / 1_000_000
+)]
 pub struct MemorySizeError;
 
 impl MemorySize {
@@ -42,15 +45,6 @@ impl FromStr for MemorySize {
         if bytes < MEMORY_LIMIT_SIZE_BYTES_MIN { Err(MemorySizeError) } else { Ok(Self(bytes)) }
     }
 }
-
-impl fmt::Display for MemorySizeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let megabytes = MEMORY_LIMIT_SIZE_BYTES_MIN / 1_000_000;
-        write!(f, "not a size of at least {megabytes}M; write a number of bytes, or 400M, 2Gi")
-    }
-}
-
-impl std::error::Error for MemorySizeError {}
 
 #[cfg(test)]
 mod tests {

@@ -14,10 +14,10 @@ mod routes;
 
 use crate::limits::{HTTP_BACKLOG, HTTP_RECEIVE_SIZE_BYTES};
 use crate::net::shared::Shared;
-use crate::net::transport::background::lower_priority;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::net::transport::listener::{self, ListenError};
 use crate::net::transport::runtime::runtime;
+use crate::os::system::lower_priority;
 use routes::Site;
 use socket2::SockRef;
 use std::convert::Infallible;

@@ -1,15 +1,12 @@
 //! The names, the start and the end of a certificate.
 
+use super::x509::Fields;
 use crate::limits::CERTIFICATE_NOTICE_DAYS;
 use crate::os::calendar::{DAY_SECONDS, date};
-use rustls::pki_types::{CertificateDer, DnsName, ServerName, UnixTime};
+use rustls::pki_types::CertificateDer;
 use std::fmt;
 use std::ops::Range;
-use std::time::Duration;
-use webpki::{EndEntityCert, Error, KeyUsage};
-
-/// A name that no certificate is for.
-const NO_NAME: &str = "no-name.invalid";
+use webpki::{EndEntityCert, Error};
 
 /// What operators need to know about a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,12 +25,11 @@ impl Certificate {
     /// If it is not a certificate that TLS can use.
     pub(crate) fn read(chain: &[CertificateDer<'_>]) -> Result<Self, Error> {
         let (first, others) = chain.split_first().ok_or(Error::BadDer)?;
-        let first = EndEntityCert::try_from(first)?;
-        let own_unix_seconds = start(&first)..end(&first)?;
-        let others =
-            others.iter().filter_map(|other| end(&EndEntityCert::try_from(other).ok()?).ok());
-        let end_unix_seconds = others.fold(own_unix_seconds.end, u64::min);
-        Ok(Self { names: names(&first)?, own_unix_seconds, end_unix_seconds })
+        let Fields { names, valid_unix_seconds: own_unix_seconds } = fields(first)?;
+        let ends =
+            others.iter().filter_map(|other| Some(fields(other).ok()?.valid_unix_seconds.end));
+        let end_unix_seconds = ends.fold(own_unix_seconds.end, u64::min);
+        Ok(Self { names, own_unix_seconds, end_unix_seconds })
     }
 
     /// A certificate without names.
@@ -88,49 +84,18 @@ impl Certificate {
     }
 }
 
-// The library shows these facts only in the errors of its checks, so these functions make a check
-// that fails. In return, the dates and names are read by the code that judges those of peers.
-
-/// When the certificate begins, in Unix seconds.
-fn start(certificate: &EndEntityCert<'_>) -> u64 {
-    let always = UnixTime::since_unix_epoch(Duration::ZERO);
-    let usage = KeyUsage::server_auth();
-    match certificate.verify_for_usage(&[], &[], &[], always, usage, None, None) {
-        Err(Error::CertNotValidYet { not_before, .. }) => not_before.as_secs(),
-        _ => 0,
-    }
-}
-
-/// When the certificate ends, in Unix seconds.
-fn end(certificate: &EndEntityCert<'_>) -> Result<u64, Error> {
-    let never = UnixTime::since_unix_epoch(Duration::MAX);
-    let usage = KeyUsage::server_auth();
-    match certificate.verify_for_usage(&[], &[], &[], never, usage, None, None) {
-        Err(Error::CertExpired { not_after, .. }) => Ok(not_after.as_secs()),
-        Err(error) => Err(error),
-        Ok(_) => Err(Error::UnknownIssuer),
-    }
-}
-
-/// The hosts and addresses that the certificate is for.
-fn names(certificate: &EndEntityCert<'_>) -> Result<Vec<String>, Error> {
-    let name = DnsName::try_from(NO_NAME).expect("a valid name");
-    match certificate.verify_is_valid_for_subject_name(&ServerName::DnsName(name)) {
-        // Each has the form `DnsName("a.example")` or `IpAddress(192.0.2.1)`.
-        Err(Error::CertNotValidForName(context)) => Ok(context
-            .presented
-            .iter()
-            .map(|name| name.split(['(', ')']).nth(1).unwrap_or(name).trim_matches('"').to_owned())
-            .collect()),
-        Err(error) => Err(error),
-        Ok(()) => Ok(Vec::new()),
-    }
+fn fields(certificate: &CertificateDer<'_>) -> Result<Fields, Error> {
+    // The library that judges the certificates of peers decides what TLS can use.
+    EndEntityCert::try_from(certificate)?;
+    let fields = Fields::read(certificate).map_err(|_| Error::BadDer)?;
+    let Range { start, end } = fields.valid_unix_seconds;
+    if start > end { Err(Error::InvalidCertValidity) } else { Ok(fields) }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+    use rcgen::{CertificateParams, KeyPair, SanType, date_time_ymd};
 
     /// 2030-03-01 00:00:00 UTC.
     const END: u64 = 1_898_553_600;
@@ -162,6 +127,30 @@ mod tests {
         assert_eq!(longer.end_unix_seconds, END);
         assert!(longer.fault(END).is_some() && longer.refusal(END).is_none());
         assert!(Certificate::read(&[b"junk".to_vec().into()]).is_err());
+    }
+
+    #[test]
+    fn unusual_names_and_dates_are_read_or_refused() {
+        let read = |names: Vec<SanType>, start_year, end_year| {
+            let mut params = CertificateParams::default();
+            params.subject_alt_names = names;
+            params.not_before = date_time_ymd(start_year, 1, 1);
+            params.not_after = date_time_ymd(end_year, 1, 1);
+            let signed = params.self_signed(&KeyPair::generate().expect("a key"));
+            Certificate::read(&[signed.expect("a certificate").der().clone()])
+        };
+        let text = |text: &str| text.try_into().expect("ASCII");
+        let names = vec![
+            SanType::Rfc822Name(text("a@b.example")),
+            SanType::URI(text("spiffe://a.example/b(1)")),
+            SanType::DnsName(text("two\nlines")),
+        ];
+        let names = read(names, 2020, 2030).expect("a certificate").names;
+        assert_eq!(names, ["spiffe://a.example/b(1)", "two\\nlines"]);
+        // From 2050 on, times have another encoding.
+        let late = read(Vec::new(), 2049, 2050).expect("a certificate");
+        assert_eq!(late, Certificate::lasting(2_493_072_000, 2_524_608_000));
+        assert_eq!(read(Vec::new(), 2031, 2030), Err(Error::InvalidCertValidity));
     }
 
     #[test]

@@ -6,6 +6,7 @@ mod error;
 mod files;
 mod reload;
 mod sources;
+mod x509;
 
 use crate::net::transport::peer_tls::PeerTls;
 use rustls::ServerConfig;
