@@ -311,9 +311,9 @@ fn hash(files: &[ReadFile]) -> blake3::Hash {
 mod tests {
     use super::*;
     use Occasion::{Request, Routine};
+    use rustix::fs::{CWD, Mode, mkfifoat};
     use std::fs;
     use std::os::unix::fs::symlink;
-    use std::process::Command;
     use ticketing_auth::TokenError;
 
     /// A file of lines, and a value that is its first line. An empty file is an error.
@@ -391,7 +391,7 @@ mod tests {
         let mut watching = Watching::start("one");
         let file = watching.home.path().join("file");
         fs::remove_file(&file).expect("there");
-        assert!(Command::new("mkfifo").arg(&file).status().expect("a program of Unix").success());
+        mkfifoat(CWD, &file, Mode::RWXU).expect("a pipe");
         assert_eq!(watching.check(Request), ("one".into(), true));
         fs::remove_file(&file).expect("there");
         watching.write("two");

@@ -154,8 +154,8 @@ impl CredentialStatus {
 mod tests {
     use super::super::{CredentialError, Facts, Made, ReadFile};
     use super::*;
+    use rustix::fs::{CWD, Mode, mkfifoat};
     use std::fs;
-    use std::process::Command;
 
     const FAST: Pace =
         Pace { check_pause: Duration::from_millis(1), read_time_max: Duration::from_millis(1) };
@@ -191,8 +191,7 @@ mod tests {
         assert_eq!(status.facts().text, "SETTING tokens=1\n");
 
         // Opening a pipe without a writer takes as long as a disk that hangs.
-        let made = Command::new("mkfifo").arg(path("pipe")).status().expect("a program of Unix");
-        assert!(made.success());
+        mkfifoat(CWD, path("pipe"), Mode::RWXU).expect("a pipe");
         fs::write(path("new"), path("pipe")).expect("written");
         fs::rename(path("new"), path("file")).expect("replaced");
         let running = tokio::spawn(reload.run(FAST));
