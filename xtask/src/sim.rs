@@ -15,6 +15,8 @@ pub(crate) struct Simulation {
     pub(crate) target: [&'static str; 2],
     /// The beginning of the names of its tests.
     pub(crate) module: &'static str,
+    /// What the names of the tests contain that may catch a mutant.
+    pub(crate) scenarios: &'static str,
 }
 
 /// The log with a minimal state machine, and the replicated engine.
@@ -23,11 +25,13 @@ pub(crate) const SIMULATIONS: [Simulation; 2] = [
         name: "log",
         target: ["--package=ticketing-raft-log", "--test=simulation"],
         module: "",
+        scenarios: "",
     },
     Simulation {
         name: "cluster",
         target: ["--package=ticketing-engine", "--lib"],
         module: "cluster::simulation::",
+        scenarios: "cluster::",
     },
 ];
 

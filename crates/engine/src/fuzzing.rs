@@ -88,10 +88,7 @@ impl Node {
             slot_count: SLOT_COUNT,
             incarnation: INCARNATIONS[usize::from(SLOT)],
             bootstrap_until: later(Instant::from_nanos(0), Duration::from_secs(60)),
-            was_member: false,
             has_directory: false,
-            record: None,
-            again_from: Instant::from_nanos(0),
             unix_milliseconds_at_zero: 1_700_000_000_000,
         };
         let settings = NodeSettings {

@@ -22,3 +22,12 @@ pub mod requests;
 pub fn exercise_peer(bytes: &[u8]) {
     fuzzing::exercise(bytes);
 }
+
+/// Opens a state directory with arbitrary content, for the fuzz target `state_directory`.
+///
+/// # Panics
+/// If the content breaks the reader or the log.
+#[cfg(fuzzing)]
+pub fn exercise_directory(bytes: &[u8]) {
+    cluster::disk::fuzzing::exercise(bytes);
+}

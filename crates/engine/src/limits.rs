@@ -46,9 +46,6 @@ pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
 pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
 /// Pause between two checks whether a shorter lease can be recorded.
 pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
-/// How long requests wait until a majority of the nodes has recorded a longer lease: the time for a
-/// disk, and for the way there and back. Then they are refused.
-pub const LEASE_CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(2);
 /// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 /// Pending operations are split into log entries of about this size.
@@ -80,21 +77,36 @@ pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
 pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit for one round of bootstrapping a cluster.
 pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
-/// Most tokens that are granted in one life of an identity. The next one continues above them, even
-/// if the clocks were set back. A million locks per second take four years to use them up.
+/// A further epoch of an identity begins so many tokens above the newest one that a permit knows,
+/// even if the clocks were set back. A million locks per second take four years to use them up.
 pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
-/// A member without a leader ends if a majority of the slots has had new processes for this long.
+/// Below protocol version 5, a member without a leader gives up its log if a majority of the slots
+/// has had permits for this long.
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a process asks the leader for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Earlier processes that a node names when it goes on after an orderly stop. It only counts those
-/// before them.
+/// Most earlier processes that a resumed member names. It only counts those before them.
 pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
-/// Largest saved state of a node without its locks. It has the end of the log, with at most 16 MiB
-/// that is not committed.
-pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;
-/// The addresses of clients are left out of it if they take more: those of 600,000 sessions.
-pub const SAVED_CLIENTS_SIZE_BYTES_MAX: usize = 16 << 20;
+/// A node writes a snapshot when its log file has this size. A start applies that much.
+pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
+/// The log file also has to be this many times as large as the last snapshot. So snapshots are at
+/// most a third of what a node writes.
+pub const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
+/// A snapshot is written and synced in parts of this size. A record waits for at most one of them.
+pub const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
+/// A write to the state directory that takes longer is reported as a fault. A single server then
+/// refuses the requests that need it.
+pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
+/// Pause before a failed write to the state directory is repeated.
+pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Interval at which the server checks that the files in its state directory were not removed. A
+/// node then writes a record, even if it is empty.
+pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
+/// How long the permit of `ticketing-server cluster begin-again` is valid.
+pub const PERMIT_TIME: Duration = Duration::from_secs(900);
+/// How long a process waits before it takes part in a further epoch, if a node of protocol version
+/// 4 has crashed with its directory. Such a node serves for up to 25 s after it has lost its disk.
+pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
 /// Time limit for a planned stop to find a successor.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
 

@@ -7,6 +7,7 @@
 use alloc::vec::Vec;
 
 use crate::node::{Node, State};
+use crate::time::Instant;
 
 /// A snapshot in progress.
 #[derive(Debug)]
@@ -17,6 +18,10 @@ pub(crate) struct Export {
     pub(crate) end: u32,
     pub(crate) token_last: u64,
     pub(crate) arrival_last: u64,
+    /// The records that the header announces and that are not encoded yet.
+    pub(crate) missing_count: usize,
+    /// If set, each record is followed by the time that it had left then.
+    pub(crate) timed_at: Option<Instant>,
     /// The header, and records encoded early.
     pub(crate) pending: Vec<u8>,
 }

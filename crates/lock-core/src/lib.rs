@@ -49,7 +49,7 @@ mod timers;
 
 pub use command::{Command, Event, EventSink, Owner, RefusedReason, SessionId, TableLimits};
 pub use inspect::{Holder, KeyState, QueuePlace, Waiter};
-pub use restore::SnapshotFault;
+pub use restore::{SnapshotFault, Stored};
 pub use save::Loader;
 pub use table::{Due, LockTable};
 pub use time::{Instant, lease_time};

@@ -7,13 +7,15 @@ use core::time::Duration;
 use crate::command::{Event, RefusedReason, TableLimits};
 use crate::history::History;
 use crate::node::State;
-use crate::snapshot::{RECORD_SIZE_BYTES_MIN, Reader, Record, VERSION};
+use crate::snapshot::{HEADER_SIZE_BYTES, RECORD_SIZE_BYTES_MIN, Reader, Record, VERSION};
 use crate::table::{AdmitError, Admitted, LockTable};
 use crate::time::Instant;
 
 /// The table is prepared for this many requests at most, because their number may be a lie. That
 /// takes 4 MiB.
 const EXPECTED_COUNT_MAX: usize = 1 << 20;
+/// The memory that is left is asked for again after so many records.
+const RECORDS_PER_MEASUREMENT: usize = 1_024;
 
 /// Why a snapshot cannot be used. For every fault but `Memory` and `Version` the remedy is to fetch
 /// it again, from another replica if the fault repeats.
@@ -71,10 +73,20 @@ impl fmt::Display for SnapshotFault {
 
 impl core::error::Error for SnapshotFault {}
 
-/// An encoded record and the token or arrival that orders it.
-struct RecordAt<'a> {
+/// The forms in which a table is stored. The records may be in any order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stored {
+    /// Each record is followed by the time that it has left, as [`LockTable::save`] and
+    /// [`LockTable::begin_timed_snapshot`] write it.
+    Timed,
+    /// Leases and waits start again.
+    Untimed,
+}
+
+/// Where a record begins after the header, and the token or arrival that orders it.
+struct RecordAt {
     number: u64,
-    bytes: Reader<'a>,
+    offset: usize,
 }
 
 /// Restored requests were answered before the snapshot was taken.
@@ -93,15 +105,38 @@ impl LockTable {
         hash_seed: [u8; 16],
         now: Instant,
     ) -> Result<Self, SnapshotFault> {
+        Self::decode_stored(bytes, Stored::Untimed, hash_seed, now, None)
+    }
+
+    /// The same for a snapshot of either form. `memory_left` tells how much more may be allocated;
+    /// the result has no such limit, so it can be a replica.
+    ///
+    /// # Errors
+    /// Returns a [`SnapshotFault`] if the snapshot is invalid or needs more memory.
+    pub fn decode_stored(
+        bytes: &[u8],
+        form: Stored,
+        hash_seed: [u8; 16],
+        now: Instant,
+        memory_left: Option<&dyn Fn() -> usize>,
+    ) -> Result<Self, SnapshotFault> {
         let mut reader = Reader::new(bytes);
         let header = Header::read(&mut reader)?;
-        let (grants, waiters) = header.sort_records(reader)?;
+        let sort_size_max = memory_left.map_or(usize::MAX, |left| left());
+        let (grants, waiters) = header.sort_records(reader, form, sort_size_max)?;
         let mut restoration = Restoration::new(header, hash_seed, now);
-        for RecordAt { mut bytes, .. } in grants.into_iter().chain(waiters) {
-            let record = Record::read(&mut bytes).ok_or(SnapshotFault::Size)?;
-            restoration.restore(&record)?;
+        for (count, RecordAt { offset, .. }) in grants.into_iter().chain(waiters).enumerate() {
+            if let Some(left) = memory_left.filter(|_| count % RECORDS_PER_MEASUREMENT == 0) {
+                restoration.set_memory_left(left());
+            }
+            let mut reader = Reader::new(&bytes[HEADER_SIZE_BYTES + offset..]);
+            let record = Record::read(&mut reader).ok_or(SnapshotFault::Size)?;
+            let index = restoration.restore(&record)?;
+            if form == Stored::Timed {
+                restoration.set_time_left(index, reader.u64().ok_or(SnapshotFault::Size)?)?;
+            }
         }
-        restoration.finish()
+        Ok(Self { memory_left: None, ..restoration.finish()? })
     }
 }
 
@@ -251,22 +286,31 @@ impl Header {
         })
     }
 
-    /// Reads all records, and sorts the grants and the waiters.
-    fn sort_records<'a>(
+    /// Reads all records, and sorts the grants and the waiters in at most `size_bytes_max`.
+    fn sort_records(
         &self,
-        mut reader: Reader<'a>,
-    ) -> Result<(Vec<RecordAt<'a>>, Vec<RecordAt<'a>>), SnapshotFault> {
+        mut reader: Reader<'_>,
+        form: Stored,
+        size_bytes_max: usize,
+    ) -> Result<(Vec<RecordAt>, Vec<RecordAt>), SnapshotFault> {
         // Bounds the allocation by the size of the input.
         let count = self.grant_count + self.waiter_count;
         if count > reader.remaining() / RECORD_SIZE_BYTES_MIN {
             return Err(SnapshotFault::Size);
         }
+        if count * size_of::<RecordAt>() > size_bytes_max {
+            return Err(SnapshotFault::Memory);
+        }
+        let size_bytes = reader.remaining();
         let mut grants = Vec::with_capacity(self.grant_count);
         let mut waiters = Vec::with_capacity(self.waiter_count);
         for _ in 0..count {
-            let bytes = reader;
+            let offset = size_bytes - reader.remaining();
             let record = Record::read(&mut reader).ok_or(SnapshotFault::Size)?;
-            let at = RecordAt { number: record.number, bytes };
+            if form == Stored::Timed {
+                reader.u64().ok_or(SnapshotFault::Size)?;
+            }
+            let at = RecordAt { number: record.number, offset };
             if record.request.wait_seconds == 0 { grants.push(at) } else { waiters.push(at) }
         }
         if reader.remaining() > 0 || grants.len() != self.grant_count {

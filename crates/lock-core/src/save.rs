@@ -6,6 +6,7 @@
 use alloc::vec::Vec;
 
 use crate::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
+use crate::node::State;
 use crate::restore::{Header, Restoration, SnapshotFault};
 use crate::snapshot::{HEADER_SIZE_BYTES, Reader, Record};
 use crate::table::LockTable;
@@ -39,12 +40,24 @@ impl LockTable {
                 piece.clear();
             }
             if result.is_ok() {
-                self.encode_record(index, &mut piece);
-                let left = now.until(self.nodes.get(index).deadline).as_nanos() as u64;
-                piece.extend_from_slice(&left.to_be_bytes());
+                self.encode_timed_record(index, Some(now), &mut piece);
             }
         });
         result.and_then(|()| write(&piece))
+    }
+
+    /// Moves the table to another clock, on which `to` is what `from` was on the last one. Every
+    /// lease and wait keeps the time that it has left. Includes [`LockTable::rearm_due`].
+    pub fn change_clock(&mut self, from: Instant, to: Instant) {
+        let from = from.max(self.clock);
+        for index in 0..self.nodes.slot_count() {
+            let node = self.nodes.get_mut(index);
+            if matches!(node.state, State::Holding | State::Waiting | State::Dropping) {
+                node.deadline = to.after(from.until(node.deadline));
+            }
+        }
+        self.clock = to;
+        self.rearm_due();
     }
 
     /// Returns an upper bound, in bytes, of what [`LockTable::save`] would write if all waiters

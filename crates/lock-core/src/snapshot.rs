@@ -18,6 +18,7 @@ use crate::export::Export;
 use crate::limits::SET_KEY_COUNT_MAX;
 use crate::node::{NIL, State, TIMER};
 use crate::table::{LockTable, Request};
+use crate::time::Instant;
 
 pub(crate) const VERSION: u32 = 1;
 pub(crate) const HEADER_SIZE_BYTES: usize = 44;
@@ -78,6 +79,15 @@ impl LockTable {
         }
     }
 
+    /// Appends a record, and the nanoseconds that it has left at `now`, if that is given.
+    pub(crate) fn encode_timed_record(&self, index: u32, now: Option<Instant>, out: &mut Vec<u8>) {
+        self.encode_record(index, out);
+        if let Some(now) = now {
+            let left = now.until(self.nodes.get(index).deadline).as_nanos() as u64;
+            out.extend_from_slice(&left.to_be_bytes());
+        }
+    }
+
     /// Visits grants by token, then waiters by arrival. Every timer ring is already sorted that
     /// way, so merging the rings is enough.
     pub(crate) fn visit_in_order(&self, mut visit: impl FnMut(u32)) {
@@ -108,6 +118,16 @@ impl LockTable {
 impl LockTable {
     /// Starts a snapshot of the current state, to be taken in slices. Drops one in progress.
     pub fn begin_snapshot(&mut self) {
+        self.begin_export(None);
+    }
+
+    /// The same with the time that each lease and wait has left at `now`. The slices are input for
+    /// [`LockTable::decode_stored`], in the form [`crate::Stored::Timed`].
+    pub fn begin_timed_snapshot(&mut self, now: Instant) {
+        self.begin_export(Some(now.max(self.clock)));
+    }
+
+    fn begin_export(&mut self, timed_at: Option<Instant>) {
         let mut pending = Vec::new();
         self.encode_header(&mut pending);
         self.export = Some(Export {
@@ -115,6 +135,8 @@ impl LockTable {
             end: self.nodes.slot_count(),
             token_last: self.token_last,
             arrival_last: self.arrival_last,
+            missing_count: self.grant_count() + self.waiter_count(),
+            timed_at,
             pending,
         });
     }
@@ -130,11 +152,13 @@ impl LockTable {
         let end = export.visited.saturating_add(node_count_max).min(export.end);
         for index in export.visited..end {
             if export.needs_record(index, self.nodes.get(index)) {
-                self.encode_record(index, out);
+                export.missing_count -= 1;
+                self.encode_timed_record(index, export.timed_at, out);
             }
         }
         export.visited = end;
         let has_more = end < export.end;
+        assert!(has_more || export.missing_count == 0, "a snapshot has what its header says");
         if has_more {
             self.export = Some(export);
         }
@@ -160,7 +184,8 @@ impl LockTable {
             return;
         };
         if export.needs_record(index, self.nodes.get(index)) {
-            self.encode_record(index, &mut export.pending);
+            export.missing_count -= 1;
+            self.encode_timed_record(index, export.timed_at, &mut export.pending);
         }
         self.export = Some(export);
     }

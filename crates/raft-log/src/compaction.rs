@@ -33,7 +33,7 @@ impl<M: StateMachine> RaftLog<M> {
         let snapshot_index =
             self.snapshot_in_progress.as_ref().map_or(u64::MAX, |(meta, _)| meta.index);
         let needed = self.needed_index().min(snapshot_index);
-        let applied = self.applied;
+        let applied = self.applied.min(self.pinned.unwrap_or(u64::MAX));
         let log = self.raft.mut_store();
         for _ in 0..DROPPED_ENTRIES_MAX {
             let (first, size) = (log.first(), log.size_bytes());

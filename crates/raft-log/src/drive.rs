@@ -1,13 +1,16 @@
 //! Handling the output of raft-rs.
 
 use crate::convert;
+use crate::durability::Position;
 use crate::id::{NodeId, ProposalId};
 use crate::machine::{Applied, StateMachine};
 use crate::membership::{Membership, MembershipChange};
-use crate::message::{Body, SnapshotMeta};
+use crate::message::Body;
 use crate::node::{Event, Output, RaftLog, Role};
-use raft::eraftpb::Entry;
-use raft::{INVALID_ID, ProgressState, Storage};
+use crate::storage;
+use bytes::Bytes;
+use raft::eraftpb::{Entry, HardState};
+use raft::{INVALID_ID, ProgressState};
 
 /// A learner is ready to replace a voter if it lacks at most this many entries.
 const PROMOTION_LAG_ENTRIES_MAX: u64 = 256;
@@ -30,31 +33,46 @@ impl<M: StateMachine> RaftLog<M> {
         self.compact();
     }
 
-    /// The log is in memory, so entries count as persisted at once. Committed entries are applied
-    /// after raft-rs has advanced: if one of them removes this leader, it can step down between two
-    /// calls of raft-rs.
+    /// Stores what raft-rs has appended in memory, sends its messages, and applies what the disk
+    /// has. Entries are applied after raft-rs has advanced: if one of them removes this leader, it
+    /// can step down between two calls of raft-rs.
     fn handle_ready(&mut self, machine: &mut M, out: &mut Output) {
-        let mut ready = self.raft.ready();
-        self.send(ready.take_messages(), out);
-        let snapshot_index = ready.snapshot().get_metadata().index;
-        if snapshot_index > 0 {
-            self.install(machine, out);
-        }
-        self.raft.mut_store().append(ready.take_entries());
-        let mut committed = ready.take_committed_entries();
-        let persisted = ready.take_persisted_messages();
-        let mut light = self.raft.advance_append(ready);
-        self.send(persisted, out);
-        self.send(light.take_messages(), out);
-        committed.append(&mut light.take_committed_entries());
+        // raft-rs remembers each `Ready` until the disk has it. Without this, the heartbeats of a
+        // node whose disk hangs would fill its memory.
+        let messages = std::mem::take(&mut self.raft.raft.msgs);
+        let committed = if self.raft.has_ready() { self.store(machine, out) } else { Vec::new() };
+        self.send(messages, out);
         for entry in &committed {
             self.apply(entry, machine, out);
         }
-        self.raft.advance_apply();
+        self.advance_apply();
         if self.role() == Role::Leader && !self.membership.contains(self.id) {
             let term = self.term();
             self.raft.raft.become_follower(term, INVALID_ID);
         }
+    }
+
+    /// Takes the next `Ready` into the log in memory, and returns its committed entries.
+    fn store(&mut self, machine: &mut M, out: &mut Output) -> Vec<Entry> {
+        let mut ready = self.raft.ready();
+        if ready.snapshot().get_metadata().index > 0 {
+            self.install(&ready.snapshot().data, machine, out);
+        }
+        let entries = ready.take_entries();
+        let HardState { term, vote, commit, .. } = self.raft.raft.hard_state();
+        let size_bytes: usize = entries.iter().map(storage::size_bytes).sum();
+        let appended_size_bytes = self.durability.latest().appended_size_bytes + size_bytes as u64;
+        let latest = Position { ready: ready.number(), term, vote, commit, appended_size_bytes };
+        let first_index = entries.first().map(|entry| entry.index);
+        self.durability.advance(latest, ready.must_sync(), first_index);
+        if !self.durability.is_on() || self.applied == 0 {
+            self.durability.skip();
+        }
+        self.raft.mut_store().append(entries);
+        let committed = ready.take_committed_entries();
+        self.raft.advance_append_async(ready);
+        self.raft.on_persist_ready(self.durability.persisted_ready());
+        committed
     }
 
     fn send(&mut self, messages: Vec<raft::eraftpb::Message>, out: &mut Output) {
@@ -66,15 +84,24 @@ impl<M: StateMachine> RaftLog<M> {
                 // 0 would mean that it is unknown.
                 *unneeded = self.needed_index().clamp(1, self.applied.max(1));
             }
-            out.messages.push(message);
+            if self.role() == Role::Leader {
+                out.messages.push(message);
+            } else {
+                self.durability.send(message, &mut out.messages);
+            }
         }
     }
 
-    fn install(&mut self, machine: &mut M, out: &mut Output) {
+    fn install(&mut self, data: &Bytes, machine: &mut M, out: &mut Output) {
         let (meta, image) = self.image.take().expect("raft-rs restores what was just stepped");
         machine.install(image);
+        self.snapshot_in_progress = None;
         self.raft.mut_store().reset(meta.index, meta.term);
         self.applied = meta.index;
+        if self.durability.is_on() {
+            self.pinned = Some(meta.index);
+            out.installed = Some((meta.clone(), data.clone()));
+        }
         out.events.push(Event::SnapshotInstalled { index: meta.index });
         self.set_membership(meta.membership, out);
     }
@@ -95,6 +122,7 @@ impl<M: StateMachine> RaftLog<M> {
         self.applied = entry.index;
         let proposal = self.take_proposal(entry.index);
         if let Some(change) = convert::change_of(entry) {
+            self.durability.note_change(entry.index);
             self.apply_change(change, proposal, out);
         } else if !entry.data.is_empty() {
             let Entry { index, term, .. } = *entry;
@@ -132,7 +160,8 @@ impl<M: StateMachine> RaftLog<M> {
     /// Starts a snapshot for peers whose next entries are no longer in the log.
     fn begin_snapshot(&mut self, machine: &mut M) {
         let peers = self.raft.mut_store().take_snapshot_requests();
-        if peers.is_empty() || self.role() != Role::Leader {
+        // raft-rs asks again after the next reply to a heartbeat.
+        if peers.is_empty() || self.role() != Role::Leader || self.pinned.is_some() {
             return;
         }
         if let Some((meta, receivers)) = &mut self.snapshot_in_progress {
@@ -146,11 +175,7 @@ impl<M: StateMachine> RaftLog<M> {
             receivers.extend(more);
             return;
         }
-        let meta = SnapshotMeta {
-            index: self.applied,
-            term: self.raft.store().term(self.applied).expect("the term of the applied index"),
-            membership: self.membership.clone(),
-        };
+        let meta = self.applied_meta();
         machine.begin_snapshot();
         self.catching_up.extend(&peers);
         self.snapshot_in_progress = Some((meta, peers));

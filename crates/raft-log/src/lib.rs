@@ -3,8 +3,9 @@
 //! [`RaftLog`] is one node. Its inputs are ticks, messages from peers and proposals; its outputs
 //! are messages to send and entries for a [`StateMachine`] to apply. It opens no socket, reads no
 //! clock and derives its election timeouts from a seed, so tests can run whole clusters
-//! deterministically. The log is kept in memory only. A process that was killed has lost it and
-//! joins with a new [`NodeId`]. One that was stopped can save it and go on later ([`SavedLog`]).
+//! deterministically. A node without a disk loses its log with its process, and the next one joins
+//! with a new [`NodeId`]. A node [`RaftLog::on_disk`] hands out [`Write`]s, from which a [`Replay`]
+//! restores the same member.
 //!
 //! raft-rs panics on invalid messages, so [`RaftLog::step`] validates each message first. Encoding
 //! and decoding messages is up to the caller.
@@ -46,7 +47,9 @@
 mod check;
 mod compaction;
 mod convert;
+mod disk;
 mod drive;
+mod durability;
 mod election;
 mod error;
 mod id;
@@ -60,10 +63,11 @@ mod random;
 mod saved;
 mod storage;
 
+pub use durability::Write;
 pub use error::{MembershipFault, ProposeError, SavedFault, SnapshotFault, StepFault};
 pub use id::{NodeId, ProposalId};
 pub use machine::{Applied, StateMachine};
 pub use membership::{Membership, MembershipChange};
 pub use message::{Body, Entry, Message, Payload, SnapshotMeta, VoteKind};
 pub use node::{Event, MemberStatus, Output, RaftLog, Role, SnapshotOutcome, Status};
-pub use saved::SavedLog;
+pub use saved::{Replay, SavedLog};

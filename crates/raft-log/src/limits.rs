@@ -1,5 +1,7 @@
 //! Limits and timing of the replicated log.
 
+use std::time::Duration;
+
 /// Most slots in a cluster.
 pub const SLOT_COUNT_MAX: usize = 5;
 
@@ -37,6 +39,18 @@ pub const CAMPAIGN_COUNT_MAX: usize = 6;
 /// A peer is active if it sent a message within this time.
 pub const HEARD_TICKS_MAX: u64 = 100;
 const _: () = assert!(HEARD_TICKS_MAX > ELECTION_TICKS_MAX as u64);
+
+/// A leader lets another node lead if a follower has been ahead of its own disk for this long.
+pub const DISK_LAG_TICKS_MAX: u32 = 50;
+/// A node whose disk has not answered for this long starts no election.
+pub const DISK_STALL_TIME: Duration = Duration::from_millis(500);
+/// After this long, it no longer answers heartbeats. So a leader whose majority cannot write steps
+/// down, and its clients get an answer.
+pub const DISK_SILENCE_TIME: Duration = Duration::from_secs(3);
+/// A follower drops append messages while its disk lacks entries of this size.
+pub const UNWRITTEN_SIZE_BYTES_MAX: u64 = 16 << 20;
+/// Most messages that wait for the disk. Further ones are dropped, and Raft repeats them.
+pub const HELD_MESSAGE_COUNT_MAX: usize = 1_024;
 
 /// Largest payload of an entry.
 pub const ENTRY_SIZE_BYTES_MAX: usize = 1 << 20;

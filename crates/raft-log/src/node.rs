@@ -2,6 +2,7 @@
 
 use crate::check::{View, check};
 use crate::convert;
+use crate::durability::Durability;
 use crate::election::Elections;
 use crate::error::{MembershipFault, ProposeError, StepFault};
 use crate::id::{NodeId, ProposalId};
@@ -64,6 +65,9 @@ pub struct Output {
     pub messages: Vec<Message>,
     /// Events, in order.
     pub events: Vec<Event>,
+    /// A snapshot from the leader that a node with a disk has installed. Its index is pinned, and
+    /// the next write has to be [`RaftLog::take_write_after_pin`].
+    pub installed: Option<(SnapshotMeta, Bytes)>,
 }
 
 /// The result of sending a snapshot.
@@ -134,6 +138,9 @@ pub struct RaftLog<M: StateMachine> {
     /// The size of the last snapshot that was sent.
     pub(crate) snapshot_size_bytes: usize,
     pub(crate) elections: Elections,
+    pub(crate) durability: Durability,
+    /// The index of the snapshot that the disk is about to get.
+    pub(crate) pinned: Option<u64>,
     /// The node that last transferred leadership to this one. It probably shuts down.
     previous_leader: Option<NodeId>,
     last_proposal: u64,
@@ -204,6 +211,8 @@ impl<M: StateMachine> RaftLog<M> {
             unneeded: 0,
             snapshot_size_bytes: 0,
             elections: Elections::new(seed ^ id.get().rotate_left(32)),
+            durability: Durability::default(),
+            pinned: None,
             previous_leader: None,
             last_proposal: 0,
             reported: (0, None, Role::Learner),
@@ -217,12 +226,18 @@ impl<M: StateMachine> RaftLog<M> {
     /// Advances time by [`crate::limits::TICK_MILLISECONDS`].
     pub fn tick(&mut self, machine: &mut M, out: &mut Output) {
         self.tick_count += 1;
-        if self.term() < TERM_OR_INDEX_LIMIT - 2 {
+        // A slow disk must not use up the time of the election that waits for it.
+        let does_time_pass =
+            self.role() == Role::Leader || self.may_campaign() && self.durability.is_vote_written();
+        if does_time_pass && self.term() < TERM_OR_INDEX_LIMIT - 2 {
             self.elections.tick(&mut self.raft);
         }
         self.promote_learner();
         if self.membership.is_joint() && !self.membership.is_voter(self.id) {
             // This leader is being replaced. One of the new voters has to complete the replacement.
+            self.transfer();
+        }
+        if self.disk_lags() && !self.is_handing_over() {
             self.transfer();
         }
         self.continue_snapshot(machine);
@@ -253,12 +268,15 @@ impl<M: StateMachine> RaftLog<M> {
             self.image = Some((meta.clone(), image));
         }
         if matches!(message.body, Body::TimeoutNow) {
-            if self.leader() != Some(message.from) {
+            if self.leader() != Some(message.from) || !self.may_campaign() {
                 return Ok(());
             }
             self.previous_leader = Some(message.from);
         }
         self.heard(message.from);
+        if matches!(message.body, Body::Append { .. }) && self.durability.is_full() {
+            return Ok(());
+        }
         if let Body::Heartbeat { unneeded, .. } = message.body
             && message.term >= self.term()
         {

@@ -1,18 +1,20 @@
-//! A member that was stopped, so that it can go on later as the same member.
+//! A member as its disk has it, from which a later process resumes.
 
 use crate::check::check_entries;
 use crate::convert;
+use crate::durability::Write;
 use crate::error::SavedFault;
 use crate::id::NodeId;
-use crate::limits::{LOG_KEPT_SIZE_BYTES, TERM_OR_INDEX_LIMIT};
-use crate::machine::StateMachine;
+use crate::limits::{ENTRY_OVERHEAD_SIZE_BYTES, LOG_KEPT_SIZE_BYTES, TERM_OR_INDEX_LIMIT};
+use crate::machine::{Applied, StateMachine};
 use crate::membership::Membership;
-use crate::message::Entry;
+use crate::message::{Entry, Payload, SnapshotMeta};
 use crate::node::RaftLog;
 use crate::storage::Log;
 use raft::eraftpb::HardState;
+use std::collections::VecDeque;
 
-/// Everything that a stopped member has to remember, except for the state machine. At most one node
+/// Everything that a member has to remember, except for the state machine. At most one node
 /// may be created from it: two would vote twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedLog {
@@ -49,33 +51,113 @@ impl SavedLog {
     }
 }
 
-impl<M: StateMachine> RaftLog<M> {
-    /// Ends this node and returns what it has to remember. `None` if it is not a member yet or any
-    /// more. All messages that it has sent must have been taken from its output before.
-    pub fn save(mut self) -> Option<SavedLog> {
-        if !self.membership.contains(self.id) {
-            return None;
-        }
-        let applied = self.applied;
-        let log = self.raft.mut_store();
-        while log.size_bytes() > LOG_KEPT_SIZE_BYTES && log.first() <= applied {
-            log.compact(log.first());
-        }
-        let (base_index, base_term) = log.base();
-        let entries = log.take_entries().map(convert::entry_from_raft);
-        Some(SavedLog {
-            id: self.id,
-            base_index,
-            base_term,
-            entries: entries.collect::<Option<_>>()?,
-            term: self.raft.raft.term,
-            vote: NodeId::from_u64(self.raft.raft.vote),
-            applied,
-            membership: self.membership,
-        })
+/// Restores a member from a snapshot and the writes after it. It keeps only the end of the log in
+/// memory.
+#[derive(Debug)]
+pub struct Replay {
+    saved: SavedLog,
+    /// Each with the time of the write that contained it.
+    entries: VecDeque<(Entry, u64)>,
+    /// The memory that the applied ones of them take.
+    applied_size_bytes: usize,
+    commit: u64,
+}
+
+impl Replay {
+    /// Begins at a snapshot, which the state machine has installed.
+    pub fn new(id: NodeId, snapshot: SnapshotMeta) -> Self {
+        let SnapshotMeta { index, term, membership } = snapshot;
+        let saved = SavedLog {
+            id,
+            term,
+            vote: None,
+            base_index: index,
+            base_term: term,
+            entries: Vec::new(),
+            applied: index,
+            membership,
+        };
+        Self { saved, entries: VecDeque::new(), applied_size_bytes: 0, commit: index }
     }
 
-    /// Creates the node that goes on from a saved one. It asks for votes soon, because the whole
+    /// Adds the next write. `time` is any number, which comes back with its entries.
+    ///
+    /// # Errors
+    /// Returns [`SavedFault`] if it cannot follow the earlier ones.
+    pub fn add(&mut self, write: Write, time: u64) -> Result<(), SavedFault> {
+        if let Some(first) = write.entries.first() {
+            if first.index <= self.commit || first.index - 1 > self.last_index() {
+                return Err(SavedFault);
+            }
+            self.entries.truncate((first.index - 1 - self.saved.base_index) as usize);
+            let term = self.entries.back().map_or(self.saved.base_term, |(last, _)| last.term);
+            check_entries(&write.entries, first.index - 1, term, write.term)
+                .map_err(|_| SavedFault)?;
+            self.entries.extend(write.entries.into_iter().map(|entry| (entry, time)));
+        }
+        if !(self.commit..=self.last_index()).contains(&write.commit) {
+            return Err(SavedFault);
+        }
+        (self.saved.term, self.saved.vote, self.commit) = (write.term, write.vote, write.commit);
+        Ok(())
+    }
+
+    fn last_index(&self) -> u64 {
+        self.saved.base_index.saturating_add(self.entries.len() as u64)
+    }
+
+    /// Passes the committed entries that are new to `apply`, each with its time.
+    ///
+    /// # Errors
+    /// Returns the first error of `apply`.
+    pub fn apply<E>(
+        &mut self,
+        mut apply: impl FnMut(Applied<'_>, u64) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let saved = &mut self.saved;
+        while saved.applied < self.commit {
+            let (entry, time) = &self.entries[(saved.applied - saved.base_index) as usize];
+            let Entry { index, term, .. } = *entry;
+            match &entry.payload {
+                Payload::Data(data) if data.is_empty() => {}
+                Payload::Data(data) => apply(Applied { index, term, proposal: None, data }, *time)?,
+                Payload::Membership(change) => {
+                    // A change that is not allowed had no effect the first time either.
+                    if let Ok(after) = saved.membership.after(*change) {
+                        saved.membership = after;
+                    }
+                }
+            }
+            saved.applied = index;
+            self.applied_size_bytes += size_bytes(entry);
+            while self.applied_size_bytes > LOG_KEPT_SIZE_BYTES
+                && let Some((dropped, _)) = self.entries.pop_front()
+            {
+                self.applied_size_bytes -= size_bytes(&dropped);
+                (saved.base_index, saved.base_term) = (dropped.index, dropped.term);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the member. Entries beyond the commit index stay: the leader may have answered them.
+    pub fn finish(self) -> SavedLog {
+        SavedLog {
+            entries: self.entries.into_iter().map(|(entry, _)| entry).collect(),
+            ..self.saved
+        }
+    }
+}
+
+fn size_bytes(entry: &Entry) -> usize {
+    match &entry.payload {
+        Payload::Data(data) => data.len() + ENTRY_OVERHEAD_SIZE_BYTES,
+        Payload::Membership(_) => ENTRY_OVERHEAD_SIZE_BYTES,
+    }
+}
+
+impl<M: StateMachine> RaftLog<M> {
+    /// Creates the node that resumes a saved one. It asks for votes soon, because the whole
     /// cluster may have been stopped.
     ///
     /// # Errors
@@ -90,7 +172,7 @@ impl<M: StateMachine> RaftLog<M> {
         let log = Log::new(base_index, base_term, convert::conf_state(&membership))
             .with_entries(entries, hard_state);
         let mut node = Self::new(id, log, membership, applied, seed);
-        node.elections.start_early(&mut node.raft);
+        node.elect_soon();
         Ok(node)
     }
 }
@@ -98,7 +180,6 @@ impl<M: StateMachine> RaftLog<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::message::Payload;
 
     fn saved() -> SavedLog {
         let id = |slot| NodeId::new(1, slot).expect("valid");

@@ -77,14 +77,10 @@ impl Log {
         self.base_term = term;
     }
 
-    /// Returns the base index and its term.
-    pub(crate) fn base(&self) -> (u64, u64) {
-        (self.base_index, self.base_term)
-    }
-
-    /// Takes all entries.
-    pub(crate) fn take_entries(&mut self) -> impl Iterator<Item = Entry> + use<> {
-        std::mem::take(&mut self.entries).into_iter()
+    /// Returns the entries from this index on.
+    pub(crate) fn entries_from(&self, index: u64) -> impl Iterator<Item = &Entry> {
+        let skipped = index.clamp(self.first(), self.last() + 1) - self.first();
+        self.entries.range(skipped as usize..)
     }
 
     /// Returns the index after the base, whether or not there is an entry.
@@ -113,7 +109,7 @@ impl Log {
     }
 }
 
-fn size_bytes(entry: &Entry) -> usize {
+pub(crate) fn size_bytes(entry: &Entry) -> usize {
     entry.data.len() + entry.context.len() + ENTRY_OVERHEAD_SIZE_BYTES
 }
 

@@ -8,22 +8,23 @@ use ticketing_wire_codec::limits::{self as codec, REQUEST_SIZE_BYTES_MAX};
 
 pub use ticketing_engine::limits::{
     BATCH_SIZE_BYTES, BOOTSTRAP_ROUND_TIME_MAX, CHECKSUM_EVERY_ENTRIES, CLIENT_SEARCH_STEP_COUNT,
-    DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, EARLIER_PROCESS_COUNT_MAX, ENTRIES_IN_FLIGHT_MAX,
-    FRAME_TIME_MAX, HAND_OVER_TIME_MAX, IN_FLIGHT_COUNT_DEFAULT, IN_FLIGHT_TOTAL_COUNT_MAX,
-    JOIN_REQUEST_PAUSE, KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, LEADERLESS_TIME_MAX,
-    LEASE_CONFIRMATION_TIME_MAX, LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, LEAVING_COUNT_PER_TURN_MAX,
-    LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX, ORPHAN_COUNT_MAX, PEER_STATUS_TIME_MAX,
-    PENDING_SIZE_BYTES_MAX, POOLED_BUFFER_COUNT_MAX, POOLED_BUFFER_SIZE_BYTES_MAX,
+    DISK_LOOK_PAUSE, DISK_RETRY_PAUSE, DISK_TIME_MAX, DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX,
+    EARLIER_PROCESS_COUNT_MAX, ENTRIES_IN_FLIGHT_MAX, FRAME_TIME_MAX, HAND_OVER_TIME_MAX,
+    IN_FLIGHT_COUNT_DEFAULT, IN_FLIGHT_TOTAL_COUNT_MAX, JOIN_REQUEST_PAUSE, KEY_COUNT_ALWAYS,
+    KEY_MEMORY_SIZE_BYTES, LEADERLESS_TIME_MAX, LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE,
+    LEAVING_COUNT_PER_TURN_MAX, LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX, LOG_FILE_SIZE_BYTES,
+    LOG_SIZE_PER_STORED_SNAPSHOT, ORPHAN_COUNT_MAX, OTHER_MACHINE_TIME, PEER_STATUS_TIME_MAX,
+    PENDING_SIZE_BYTES_MAX, PERMIT_TIME, POOLED_BUFFER_COUNT_MAX, POOLED_BUFFER_SIZE_BYTES_MAX,
     READY_LAG_ENTRIES_MAX, RECORD_MEMORY_SIZE_BYTES, RELIEF_PAUSE, REPORT_PAUSE,
-    SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX, SNAPSHOT_SLICE_NODE_COUNT,
-    STATUS_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN, TOKENS_PER_MILLISECOND, UNWRITTEN_SIZE_BYTES_MAX,
-    WAITERS_PER_KEY_DEFAULT,
+    SNAPSHOT_PIECE_SIZE_BYTES, SNAPSHOT_SLICE_NODE_COUNT, STATUS_PAUSE, TOKEN_BLOCK_SIZE,
+    TOKEN_MARGIN, TOKENS_PER_MILLISECOND, UNWRITTEN_SIZE_BYTES_MAX, WAITERS_PER_KEY_DEFAULT,
 };
 
-#[expect(deprecated, reason = "they stay for programs of the first release")]
+#[expect(deprecated, reason = "they stay for programs of earlier releases")]
 pub use former::{
-    COMPARE_EVERY_ENTRIES, JOIN_ASK_PAUSE, LEASE_MARGIN_DIVISOR, MADE_ROOM_PAUSE, MOVE_ON_TIME,
-    STANDSTILL_TIME_MIN,
+    COMPARE_EVERY_ENTRIES, DIRECTORY_CHECK_PAUSE, DIRECTORY_CHECK_TIME_MAX, JOIN_ASK_PAUSE,
+    LEASE_CONFIRMATION_TIME_MAX, LEASE_MARGIN_DIVISOR, MADE_ROOM_PAUSE, MOVE_ON_TIME,
+    SAVED_CLIENTS_SIZE_BYTES_MAX, SAVED_HEAD_SIZE_BYTES_MAX, STANDSTILL_TIME_MIN,
 };
 
 /// Default of `TICKETING_MAX_CONNECTIONS`: most authenticated connections.
@@ -83,19 +84,13 @@ pub const STOP_READ_TIME_MAX: Duration = Duration::from_millis(500);
 pub const LOG_SIZE_BYTES_MAX: usize = 128 * 1024;
 /// Time limit for writing the rest of the log when the process ends. Its reader may be blocked.
 pub const LOG_FLUSH_TIME_MAX: Duration = Duration::from_millis(750);
-/// How long requests wait for a write to the state directory. Then those that need it are refused.
-pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Time that a delayed start gets to finish after a signal to stop. Then the process exits.
 pub const STOPPED_START_TIME_MAX: Duration = Duration::from_secs(3);
-/// Pause before a failed write to the state directory is repeated.
-pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Interval at which the server checks that the disk has space for the locks that are held.
 pub const DISK_SPACE_PAUSE: Duration = Duration::from_secs(1);
 /// That space grows in steps of this size. One is enough for 10,000 locks.
 pub const DISK_SPACE_STEP_SIZE_BYTES: u64 = 1024 * 1024;
-/// Interval at which the server checks that the files in its state directory were not removed.
-pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
 /// Pause after a failed accept, usually for lack of file descriptors. It keeps the CPU load low.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after a failed accept if an unauthenticated connection was aborted to free its descriptor.
@@ -219,19 +214,8 @@ pub const TOKEN_LIMIT: u64 = 1 << 63;
 /// Milliseconds from 1970 to 2025. A clock before that is wrong: this program was written later.
 pub const UNIX_MILLISECONDS_MIN: u64 = 1_735_689_600_000;
 
-/// Interval at which a node checks that it still owns its state directory.
-pub const DIRECTORY_CHECK_PAUSE: Duration = Duration::from_secs(5);
-/// A node sends nothing to its peers if its last successful check is older than this.
-pub const DIRECTORY_CHECK_TIME_MAX: Duration = Duration::from_secs(20);
-/// How long a process waits before it takes part in a further life, if its state directory was last
-/// used by another run of a machine. The process there may still be granting locks.
-pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
-const _: () = assert!(
-    OTHER_MACHINE_TIME.as_secs()
-        > DIRECTORY_CHECK_TIME_MAX.as_secs() + DIRECTORY_CHECK_PAUSE.as_secs()
-);
-/// Time limit for saving the state of a stopped node. It comes after [`SHUTDOWN_TIME_MAX`], because
-/// clients that read nothing can use that up, and must not cost the node its locks.
+/// Time limit for the last writes of a stopped node. It comes after [`SHUTDOWN_TIME_MAX`], because
+/// clients that read nothing can use that up.
 pub const SAVE_TIME_MAX: Duration = Duration::from_secs(10);
 /// Interval at which a planned stop checks whether leadership has been handed over.
 pub const HAND_OVER_PAUSE: Duration = Duration::from_millis(5);

@@ -4,7 +4,7 @@
 pub(super) const PATH: &str = file!();
 
 pub(super) const LOG: &str = "raft-log";
-const ENGINE: &str = "engine";
+pub(super) const ENGINE: &str = "engine";
 const TABLE: &str = "lock-core";
 
 pub(super) struct Mutant {
@@ -20,7 +20,8 @@ pub(super) struct Mutant {
     pub(super) wrong: &'static str,
 }
 
-pub(super) const MUTANTS: &[Mutant] = &[
+/// Those of the durable log are in a file of their own.
+pub(super) const OF_CLUSTER: &[Mutant] = &[
     // Members
     Mutant {
         name: "joiner-admitted-while-old-process-lives",
@@ -68,7 +69,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "incarnation-of-joiner-not-checked",
         package: ENGINE,
         file: "cluster/node/replicated.rs",
-        right: "«is_linked» && self.has_recorded_joined()",
+        right: "if «self.bootstrap.linked_to(slot) == Some(incarnation)» {\n            let token_floor",
         wrong: "true",
     },
     Mutant {
@@ -125,7 +126,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         name: "leader-reads-before-it-is-up-to-date",
         package: ENGINE,
         file: "cluster/node/replicated.rs",
-        right: "!self.is_up_to_date()",
+        right: "|| «!self.is_up_to_date()» {",
         wrong: "false",
     },
     Mutant {
@@ -200,28 +201,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         right: "self.owners.first(&self.nodes, target, State::Proxy)",
         wrong: "None",
     },
-    // Orderly stops
-    Mutant {
-        name: "stop-forgets-the-vote",
-        package: LOG,
-        file: "saved.rs",
-        right: "NodeId::from_u64(self.raft.raft.vote)",
-        wrong: "None",
-    },
-    Mutant {
-        name: "stop-forgets-unapplied-entries",
-        package: LOG,
-        file: "saved.rs",
-        right: "«entries».into_iter().map(convert::entry_to_raft)",
-        wrong: "entries[..(applied - base_index) as usize].to_vec()",
-    },
-    Mutant {
-        name: "stop-forgets-the-locks",
-        package: ENGINE,
-        file: "cluster/node/saved.rs",
-        right: "table: «saved.table»",
-        wrong: "Replica::new(&settings).table",
-    },
+    // Restarts
     Mutant {
         name: "successor-does-not-name-earlier-processes",
         package: ENGINE,
@@ -229,7 +209,7 @@ pub(super) const MUTANTS: &[Mutant] = &[
         right: "self.name_earlier_processes(slot)",
         wrong: "()",
     },
-    // Lives
+    // Epochs
     Mutant {
         name: "next-life-grants-at-once",
         package: ENGINE,
@@ -250,13 +230,6 @@ pub(super) const MUTANTS: &[Mutant] = &[
         file: "cluster/membership/bootstrap.rs",
         right: "records.len() > all.len() / 2",
         wrong: "true",
-    },
-    Mutant {
-        name: "lease-granted-before-it-is-recorded",
-        package: ENGINE,
-        file: "cluster/node/replicated.rs",
-        right: "self.admit_lease(lease_seconds)",
-        wrong: "Admission::Now",
     },
     Mutant {
         name: "survivor-never-gives-up",
@@ -280,46 +253,18 @@ pub(super) const MUTANTS: &[Mutant] = &[
         wrong: "true",
     },
     Mutant {
-        name: "crash-during-replacement-ends-the-cluster",
-        package: ENGINE,
-        file: "cluster/membership/lives.rs",
-        right: "self.is_stranded(now)",
-        wrong: "false",
-    },
-    Mutant {
-        name: "member-gives-up-on-a-silent-voter",
-        package: ENGINE,
-        file: "cluster/health/majority.rs",
-        right: "is_recent(&self.survey.leaderless_at, slot, now)",
-        wrong: "true",
-    },
-    Mutant {
         name: "learner-names-a-dead-leader",
         package: LOG,
         file: "election.rs",
         right: "node.raft.election_elapsed > ELECTION_TICKS_MAX",
         wrong: "false",
     },
-    Mutant {
-        name: "lease-recorded-by-the-leader-alone",
-        package: ENGINE,
-        file: "cluster/leader/lease_record.rs",
-        right: "quorum.admit(lease_seconds)",
-        wrong: "Admission::Now",
-    },
-    Mutant {
-        name: "joiner-records-its-clock-as-the-token-floor",
-        package: ENGINE,
-        file: "cluster/node/replicated.rs",
-        right: "self.beginning.token_floor = token_floor",
-        wrong: "()",
-    },
     // Wrong values
     Mutant {
         name: "wrong-value-ignored",
         package: ENGINE,
         file: "cluster/node/reports.rs",
-        right: "self.exit = Some(Exit::Diverged(index))",
+        right: "self.end(Exit::Diverged(index), now)",
         wrong: "()",
     },
     Mutant {

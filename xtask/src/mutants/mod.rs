@@ -4,15 +4,20 @@
 //! time. So the copy is compiled once.
 
 mod copy;
+mod disks;
 mod list;
 mod patch;
 mod trial;
 
 use crate::sim::{SEED_COUNT, SIMULATIONS};
 use crate::{TaskResult, tidy};
-use list::{MUTANTS, Mutant};
+use list::Mutant;
 use std::collections::BTreeSet;
+use std::ops::Range;
 use trial::{Program, Trial};
+
+/// So many seeds come before the scenarios, and take about as long.
+const FIRST_SEED_COUNT: u64 = 50;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -26,7 +31,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let mutants = choose(&arguments.names)?;
     let mut sources = tidy::sources()?;
-    patch::apply(MUTANTS, &mut sources)?;
+    patch::apply(all(), &mut sources)?;
     let directory = copy::write(&sources)?;
     let [log, cluster] = &SIMULATIONS;
     let programs = [Program::build(log, &directory)?, Program::build(cluster, &directory)?];
@@ -54,12 +59,16 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     Err(format!("add a fault or an invariant that catches {}", survivors.join(", ")))
 }
 
+fn all() -> impl Iterator<Item = &'static Mutant> + Clone {
+    list::OF_CLUSTER.iter().chain(disks::OF_DISKS)
+}
+
 fn choose(names: &[String]) -> Result<Vec<&'static Mutant>, String> {
     let find = |name: &String| {
-        let found = MUTANTS.iter().find(|mutant| mutant.name == name);
+        let found = all().find(|mutant| mutant.name == name);
         found.ok_or_else(|| format!("there is no mutant {name}; see {}", list::PATH))
     };
-    if names.is_empty() { Ok(MUTANTS.iter().collect()) } else { names.iter().map(find).collect() }
+    if names.is_empty() { Ok(all().collect()) } else { names.iter().map(find).collect() }
 }
 
 /// Returns the first trial that fails with the mutant, and its message.
@@ -68,8 +77,11 @@ fn hunt<'a>(
     programs: &'a [Program],
     seed_count: u64,
 ) -> Result<Option<(Trial<'a>, String)>, String> {
-    let seeds = (0..seed_count).flat_map(|seed| programs.iter().map(move |it| it.seed(seed)));
-    for trial in seeds {
+    let seeds =
+        |range: Range<u64>| range.flat_map(|seed| programs.iter().map(move |it| it.seed(seed)));
+    let first_count = seed_count.min(FIRST_SEED_COUNT);
+    let scenarios = programs.iter().map(Program::scenarios);
+    for trial in seeds(0..first_count).chain(scenarios).chain(seeds(first_count..seed_count)) {
         let result = trial.run(Some(mutant.name));
         if let Some(message) = result.map_err(|error| format!("{}: {error}", mutant.name))? {
             return Ok(Some((trial, message)));

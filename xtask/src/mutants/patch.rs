@@ -8,14 +8,17 @@ use std::collections::BTreeSet;
 /// The environment variable with the name of the mutant that is switched on.
 pub(super) const VARIABLE: &str = "MUTANT";
 
-pub(super) fn apply(mutants: &[Mutant], sources: &mut [Source]) -> TaskResult {
-    for mutant in mutants {
+pub(super) fn apply<'a>(
+    mutants: impl Iterator<Item = &'a Mutant> + Clone,
+    sources: &mut [Source],
+) -> TaskResult {
+    for mutant in mutants.clone() {
         let text = text_of(sources, mutant.package, mutant.file)?;
         *text = mutate(text, mutant).map_err(|error| {
-            format!("mutant {} in {}: {error}; update it in {PATH}", mutant.name, mutant.file)
+            format!("mutant {} in {}: {error}; update it beside {PATH}", mutant.name, mutant.file)
         })?;
     }
-    for package in mutants.iter().map(|mutant| mutant.package).collect::<BTreeSet<_>>() {
+    for package in mutants.map(|mutant| mutant.package).collect::<BTreeSet<_>>() {
         let text = text_of(sources, package, "lib.rs")?;
         *text = format!(
             "#![allow(unused_parens, unused_qualifications)] {text}
@@ -52,15 +55,15 @@ fn mutate(text: &str, Mutant { name, right, wrong, .. }: &Mutant) -> Result<Stri
 
 #[cfg(test)]
 mod tests {
-    use super::super::list::MUTANTS;
+    use super::super::all;
     use super::*;
 
     #[test]
     fn every_mutant_applies_and_has_its_own_name() {
         let mut sources = crate::tidy::sources().expect("a git work tree");
-        assert_eq!(apply(MUTANTS, &mut sources), Ok(()));
-        let names: BTreeSet<_> = MUTANTS.iter().map(|mutant| mutant.name).collect();
-        assert_eq!(names.len(), MUTANTS.len());
+        assert_eq!(apply(all(), &mut sources), Ok(()));
+        let names: BTreeSet<_> = all().map(|mutant| mutant.name).collect();
+        assert_eq!(names.len(), all().count());
     }
 
     #[test]

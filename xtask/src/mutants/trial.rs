@@ -1,4 +1,4 @@
-//! Builds a simulation, and runs one of its seeds at a time.
+//! Builds a simulation, and runs one of its seeds at a time, or its scenarios.
 
 use super::{copy, patch};
 use crate::process::{cargo, command, read};
@@ -34,14 +34,19 @@ impl Program {
     }
 
     pub(super) fn seed(&self, seed: u64) -> Trial<'_> {
-        Trial { program: self, seed }
+        Trial { program: self, seed: Some(seed) }
+    }
+
+    pub(super) fn scenarios(&self) -> Trial<'_> {
+        Trial { program: self, seed: None }
     }
 }
 
-/// One seed of a simulation.
+/// One seed of a simulation, or all other tests of its program. They set up moments that are too
+/// rare for random faults.
 pub(super) struct Trial<'a> {
     program: &'a Program,
-    seed: u64,
+    seed: Option<u64>,
 }
 
 impl Trial<'_> {
@@ -52,11 +57,15 @@ impl Trial<'_> {
     }
 
     fn output(&self, mutant: Option<&str>) -> io::Result<String> {
-        let mut child = command(&self.program.path)
-            .args(["--exact", &format!("{}{SEEDS_TEST}", self.program.simulation.module)])
+        let mut command = command(&self.program.path);
+        let seeds = format!("{}{SEEDS_TEST}", self.program.simulation.module);
+        match self.seed {
+            Some(seed) => command.args(["--exact", &seeds]).env("SEED", seed.to_string()),
+            None => command.args(["--skip", &seeds, self.program.simulation.scenarios]),
+        };
+        let mut child = command
             .env_remove("COUNT")
             .env_remove("RUST_TEST_NOCAPTURE")
-            .env("SEED", self.seed.to_string())
             .env(patch::VARIABLE, mutant.unwrap_or_default())
             .env("RUST_BACKTRACE", "0")
             .stdout(Stdio::piped())
@@ -75,14 +84,18 @@ impl Trial<'_> {
 
 impl fmt::Display for Trial<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} seed {}", self.program.simulation.name, self.seed)
+        let name = self.program.simulation.name;
+        match self.seed {
+            Some(seed) => write!(f, "{name} seed {seed}"),
+            None => write!(f, "{name} scenarios"),
+        }
     }
 }
 
-/// Finds the first panic in the output of one test. A program that was killed, or that ran no test,
+/// Finds the first panic in the output of tests. A program that was killed, or that ran no test,
 /// says nothing about a mutant.
 fn failure(output: &str) -> Result<Option<String>, String> {
-    if output.contains("test result: ok. 1 passed") {
+    if output.contains("test result: ok.") && !output.contains("test result: ok. 0 passed") {
         return Ok(None);
     }
     let no_result = || format!("the test neither passed nor failed:\n{output}");

@@ -143,6 +143,10 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).number(11, 300).frame(8)
         }),
         ("peer-032-report-load", status_with(new().number(11, 300))),
+        ("peer-033-report-floor", {
+            let member = new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2);
+            member.fixed(7, 7).message(8, new()).frame(8)
+        }),
     ]
 }
 

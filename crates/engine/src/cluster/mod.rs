@@ -1,5 +1,6 @@
 //! One cluster node, without I/O.
 
+pub mod disk;
 pub mod health;
 pub(crate) mod leader;
 pub(crate) mod log;

@@ -158,7 +158,7 @@ fn status_to_wire(status: PeerStatus) -> wire::Status {
 }
 
 fn report_to_wire(report: &MemberReport) -> wire::Status {
-    let MemberReport { group, node, leader_slot, checksum, .. } = *report;
+    let MemberReport { group, node, leader_slot, checksum, token_floor, .. } = *report;
     let MemberReport { question, answer, room_bytes, load, .. } = *report;
     let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
     let orphans = report.orphans.iter().map(orphan_to_wire).collect();
@@ -175,7 +175,8 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
     };
     let report = Some(report);
-    wire::Status { report, ..status_to_wire(PeerStatus::Member { group, node, leader_slot }) }
+    let member = status_to_wire(PeerStatus::Member { group, node, leader_slot });
+    wire::Status { report, token_floor, ..member }
 }
 
 fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
@@ -210,6 +211,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
     Ok(PeerMessage::Report(MemberReport {
         group,
         node,
+        token_floor: status.token_floor,
         leader_slot,
         checksum: (index > 0).then_some(Checksum { index, history }),
         orphans: orphans.iter().map(orphan_from_wire).collect::<Result<_, _>>()?,

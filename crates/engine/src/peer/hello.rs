@@ -10,7 +10,7 @@ const ACCEPTOR_MAGIC: [u8; 8] = *b"TCKNODE\0";
 const HANDSHAKE_VERSION: u16 = 1;
 /// The newest version of the cluster protocol that this program knows. It is in the acceptor's
 /// hello, where version 1 ignores it.
-pub const PEER_VERSION: u16 = 4;
+pub const PEER_VERSION: u16 = 5;
 pub const DIALER_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 1 + 8 + 32 + 32;
 pub const ACCEPTOR_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 8 + 32;
 

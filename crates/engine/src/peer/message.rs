@@ -75,6 +75,8 @@ pub struct MemberReport {
     /// The group id of the cluster. Reports of another group are ignored.
     pub(crate) group: u64,
     pub node: NodeId,
+    /// The floor for tokens with which the sender became a member. 0 below version 5.
+    pub(crate) token_floor: u64,
     /// The slot of the leader, if known.
     pub(crate) leader_slot: Option<u8>,
     /// The latest checksum of the sender's state.
@@ -133,6 +135,13 @@ pub struct Beginning {
     pub token_floor: u64,
     /// The longest lease that the last life of the identity may have granted. 0 in the first one.
     pub(crate) old_lease_seconds: u8,
+}
+
+impl Beginning {
+    /// Whether it is that of the identity's first epoch.
+    pub(crate) const fn is_first(&self) -> bool {
+        self.old_lease_seconds == 0
+    }
 }
 
 /// What a process that is not a member tells the others.

@@ -3,7 +3,7 @@
 use super::assembly::Assembly;
 use super::convert::{decode, decode_head, encode, encode_frame, snapshot_head};
 use super::fault::PeerFault;
-use super::hello::{AcceptorHello, DialerHello, PEER_VERSION, PeerProcess, Purpose, Verdict};
+use super::hello::{AcceptorHello, DialerHello, PeerProcess, Purpose, Verdict};
 use super::limits::{
     ENTRIES_PER_MESSAGE_MAX, FRAME_HEAD_SIZE_BYTES, FRAME_SIZE_BYTES_MAX,
     SMALL_FRAME_SIZE_BYTES_MAX,
@@ -55,6 +55,7 @@ fn empty_report() -> MemberReport {
     MemberReport {
         group: 5,
         node: node(1, 1),
+        token_floor: 0,
         leader_slot: Some(2),
         checksum: None,
         orphans: Vec::new(),
@@ -147,6 +148,10 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
             "peer-032-report-load",
             PeerMessage::Report(MemberReport { load: Some(300), ..empty_report() }),
         ),
+        (
+            "peer-033-report-floor",
+            PeerMessage::Report(MemberReport { token_floor: 7, ..empty_report() }),
+        ),
         ("peer-028-report-leases", lease_report()),
         ("peer-022-heartbeat-unneeded", raft(Body::Heartbeat { commit: 300, unneeded: 299 })),
         ("peer-024-status-begins-again", begins_again(unknown)),
@@ -234,7 +239,7 @@ fn hellos_match_the_vectors() {
     let acceptor = AcceptorHello {
         verdict: Verdict::Accepted,
         slot: 1,
-        process: PeerProcess { incarnation: 0x8877_6655_4433_2211, version: PEER_VERSION },
+        process: PeerProcess { incarnation: 0x8877_6655_4433_2211, version: 4 },
         nonce: [0x0a; 32],
     };
     assert_eq!(acceptor.encode().as_slice(), vectors["peer-002-acceptor-hello"]);

@@ -67,7 +67,7 @@ pub struct Status {
     pub(crate) earlier: Vec<u64>,
     #[prost(bool, tag = "6")]
     pub(crate) may_begin_again: bool,
-    /// 0 if there is none.
+    /// Of a fresh process with a permit, or of a member in a report. 0 if there is none.
     #[prost(fixed64, tag = "7")]
     pub token_floor: u64,
     #[prost(message, optional, tag = "8")]

@@ -1,14 +1,19 @@
-//! `ticketing-server cluster`: creates and shows cluster identities.
+//! `ticketing-server cluster`: creates and shows cluster identities, and lets one begin again.
 
 use crate::clock::unix_milliseconds;
 use crate::commands::output::print;
-use crate::config::{Settings, parse_slots};
+use crate::config::{ClusterConfig, Settings, parse_slots};
+use crate::limits::PERMIT_TIME;
 use crate::os::calendar::date_and_time;
+use crate::storage::node_files::{Names, NodeFiles};
 use base16ct::lower::encode_string as hex;
 use clap::Subcommand;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::process::ExitCode;
 use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId};
+use ticketing_engine::cluster::disk::permit;
+use ticketing_lock_core::lease_time;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -18,6 +23,18 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
+    /// Give up this stopped node's locks, so that a cluster without a majority of its state
+    /// directories can start again under its identity.
+    ///
+    /// Stop all nodes, run this on each with the node's settings, and start all within 15 minutes.
+    /// The cluster then grants nothing for 282 seconds, until all earlier leases are over. It also
+    /// starts an identity that has missed its first window.
+    ///
+    /// Risks: all locks are lost. If a majority of the old nodes still runs elsewhere, or returns
+    /// with its directories and cannot reach the new ones, both grant the same keys. If all
+    /// directories were lost, fencing tokens rest on this machine's clock. Unless the old disks are
+    /// certainly gone or all given up, create a new identity instead.
+    BeginAgain,
     /// Print the settings of a new cluster. They are the same for all nodes, except TICKETING_SLOT.
     New {
         /// Addresses of the 3 or 5 nodes, as in TICKETING_CLUSTER_SLOTS.
@@ -37,6 +54,7 @@ pub(crate) fn run(
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let text = match &arguments.action {
+        Action::BeginAgain => begin_again(settings)?,
         Action::New { slots, window } => new(slots, *window)?,
         Action::Show => show(settings)?,
     };
@@ -62,12 +80,35 @@ fn new(slots: &[String], window: u32) -> Result<String, Box<dyn std::error::Erro
     ))
 }
 
+fn config(settings: &Settings) -> Result<ClusterConfig, Box<dyn std::error::Error>> {
+    let unset = "TICKETING_CLUSTER_ID: not set; `ticketing-server cluster new` creates one";
+    Ok(settings.cluster()?.ok_or(unset)?)
+}
+
+fn begin_again(settings: &Settings) -> Result<String, Box<dyn std::error::Error>> {
+    let config = config(settings)?;
+    let path = settings.state_dir.as_ref().ok_or(
+        "TICKETING_STATE_DIR: not set; give each node a directory, which may be empty, or create \
+         a new identity with `ticketing-server cluster new`",
+    )?;
+    let (names, now) = (Names::new(path, &config.fingerprint()), unix_milliseconds());
+    let permitted = permit(&mut NodeFiles::open(names.clone())?, config.slot, now);
+    permitted.map_err(|error| names.explain(error))?;
+    Ok(format!(
+        "Slot {} has given up its locks, and may begin again until {}.\n\
+         Do the same on the other nodes, at least on a majority, and then start all {}.\n\
+         They grant nothing for {:.0} s, until all earlier leases are over.\n\
+         Risk: old nodes that still run, or return with their directories, grant the same keys \
+         until they reach the new ones. Make sure that they are gone.\n",
+        config.slot,
+        date_and_time(now / 1_000 + PERMIT_TIME.as_secs()),
+        config.slot_count(),
+        lease_time(LEASE_SECONDS_MAX).as_secs_f64().ceil(),
+    ))
+}
+
 fn show(settings: &Settings) -> Result<String, Box<dyn std::error::Error>> {
-    let Some(config) = settings.cluster()? else {
-        return Err(
-            "TICKETING_CLUSTER_ID: not set; `ticketing-server cluster new` creates one".into()
-        );
-    };
+    let config = config(settings)?;
     let mut text = format!(
         "fingerprint={}\nslot={}\nbegins_until={}\n",
         hex(&config.fingerprint()),

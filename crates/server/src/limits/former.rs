@@ -1,4 +1,4 @@
-//! Limits that the first release had under these names. The server does not use them.
+//! Limits that earlier releases had under these names. The server does not use them.
 
 use std::time::Duration;
 use ticketing_engine::limits as engine;
@@ -21,3 +21,18 @@ pub const MOVE_ON_TIME: Duration = Duration::from_millis(250);
 /// A timer this late means that the whole process did not run.
 #[deprecated(note = "the value of the first release")]
 pub const STANDSTILL_TIME_MIN: Duration = Duration::from_millis(500);
+/// Has no effect.
+#[deprecated(note = "a node checks its state directory every `DISK_LOOK_PAUSE`")]
+pub const DIRECTORY_CHECK_PAUSE: Duration = Duration::from_secs(5);
+/// Has no effect.
+#[deprecated(note = "a node whose disk does not answer acknowledges nothing")]
+pub const DIRECTORY_CHECK_TIME_MAX: Duration = Duration::from_secs(20);
+/// Has no effect.
+#[deprecated(note = "the log of a cluster has its leases")]
+pub const LEASE_CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(2);
+/// Has no effect.
+#[deprecated(note = "a node's snapshot has the addresses of all clients")]
+pub const SAVED_CLIENTS_SIZE_BYTES_MAX: usize = 16 << 20;
+/// Has no effect.
+#[deprecated(note = "the memory limit bounds what a node reads from its state directory")]
+pub const SAVED_HEAD_SIZE_BYTES_MAX: u64 = 64 << 20;

@@ -12,7 +12,7 @@ use crate::os::system::ConnectionLimits;
 use crate::raise_file_limit;
 use crate::storage::directory::StateError;
 use crate::storage::directory::check_state_dir;
-use crate::storage::member_file::MemberFile;
+use crate::storage::node_files::Names;
 use crate::storage::single::{StateDir, check_versions};
 use crate::storage::start::Start;
 use std::fmt::Display;
@@ -84,7 +84,7 @@ impl Findings {
         let is_over = !config.id.may_bootstrap(unix_milliseconds() / 1_000);
         let directory = settings.state_dir.as_deref();
         let was_member =
-            directory.is_some_and(|path| MemberFile::exists(path, &config.fingerprint()));
+            directory.is_some_and(|path| Names::new(path, &config.fingerprint()).has_marker());
         if is_over && !was_member {
             self.notes.push(format!(
                 "TICKETING_CLUSTER_ID: the window for the first start ended at {}; if the cluster \

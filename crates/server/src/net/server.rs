@@ -6,8 +6,7 @@ use super::observe::admin::Admin;
 use super::observe::http::{self, Http};
 use super::peers::Peers;
 use super::persist::disk::Disk;
-use super::persist::member;
-use super::persist::ownership::Ownership;
+use super::persist::node::{self, NodeDisk};
 use super::persist::single::{report_active, single_server};
 use super::shared::Shared;
 use super::shared::engines::Engines;
@@ -28,8 +27,7 @@ use crate::limits::{
 };
 use crate::os::memory;
 use crate::os::system::ConnectionLimits;
-use crate::storage::epoch_file::LifeFile;
-use crate::storage::member_file::{MemberFile, Past};
+use crate::storage::node_files::Names;
 use base16ct::lower::encode_string as hex;
 use ring::rand::{SecureRandom, SystemRandom};
 use std::fmt;
@@ -38,7 +36,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use ticketing_auth::SINGLE_FINGERPRINT;
 use ticketing_engine::cluster::membership::bootstrap::{BootstrapSettings, later};
-use ticketing_engine::cluster::node::replicated::{Exit, NodeSettings};
+use ticketing_engine::cluster::node::replicated::{Exit, NodeSettings, Replicated};
 use ticketing_engine::requests::{Counters, EndReason, Engine, EngineSettings, Persisted};
 use ticketing_lock_core::{Instant, TableLimits};
 use ticketing_wire_codec::{Mode, Slot};
@@ -66,6 +64,7 @@ struct ClusterNode {
     config: ClusterConfig,
     listener: TcpListener,
     peers: Arc<Peers>,
+    disk: Option<NodeDisk>,
 }
 
 /// Why a server ended.
@@ -141,10 +140,6 @@ impl Server {
         let reload = Reload::start(files).map_err(StartError::Thread)?;
         let http = http.map(|listener| Http::start(listener, &acceptor.shared, reload.status()));
         let http = http.transpose().map_err(StartError::Thread)?;
-        if let Some(ClusterNode { peers, .. }) = &cluster {
-            // The last step that can fail, because it uses up the state of a stopped member.
-            peers.record_membership().map_err(StartError::State)?;
-        }
         Ok(Self {
             acceptor,
             unauthenticated,
@@ -219,13 +214,14 @@ impl Server {
             workers.spawn(disk.persist_wanted(Arc::clone(&shared)));
         }
         let patience = if cluster.is_some() { SHUTDOWN_TIME_MAX } else { STOP_PATIENCE };
-        let peers = cluster.as_ref().map(|node| Arc::clone(&node.peers));
+        let mut node_disk = None;
         let (end, begun) = match cluster {
             None => {
                 stop.await;
                 (End::Stopped, time::Instant::now())
             }
-            Some(ClusterNode { listener, peers, .. }) => {
+            Some(ClusterNode { listener, peers, disk, .. }) => {
+                node_disk = disk;
                 peers.start(listener, &mut workers);
                 serve_in_cluster(&shared, &peers, stop).await
             }
@@ -238,8 +234,8 @@ impl Server {
         unauthenticated.displace_all();
         let limits = StopLimits { until: begun + SHUTDOWN_TIME_MAX, patience };
         end_sessions(&shared, all_ended, &acceptor.lingering, disk, limits).await;
-        if let Some(peers) = peers {
-            peers.save_member().await;
+        if let Some(disk) = node_disk {
+            disk.close(&shared).await;
         }
         end
     }
@@ -312,48 +308,40 @@ fn cluster_node(
     start_lookup_thread();
     let listener = listener::bind(config.peer_listen)
         .map_err(|error| StartError::Listen(error.for_setting("TICKETING_PEER_LISTEN")))?;
-    let directory = settings.state_dir.as_ref();
-    let file = directory.map(|path| MemberFile::open(path, &config.fingerprint()));
-    let file = file.transpose().map_err(StartError::State)?;
-    let mut random = [0; 32];
-    SystemRandom::new().fill(&mut random).map_err(|_| StartError::Random)?;
-    let [incarnation, seed, hash_low, hash_high] = std::array::from_fn(|at| {
-        u64::from_be_bytes(random[8 * at..8 * at + 8].try_into().expect("8"))
-    });
     let now = clock.now();
-    let hash_seed = (u128::from(hash_high) << 64 | u128::from(hash_low)).to_be_bytes();
-    let past = file.as_ref().map_or(Ok(Past::Fresh), |file| file.read(hash_seed, now));
-    let past = past.map_err(StartError::State)?;
-    let life = match (directory, &file) {
-        (Some(path), Some(file)) => Some(
-            LifeFile::open(path, &file.lock, &config.fingerprint(), config.slot, incarnation)
-                .map_err(StartError::State)?,
-        ),
-        _ => None,
-    };
-    let (life, last_life) = life.map_or((None, None), |(life, last)| (Some(life), last));
     let bootstrap = BootstrapSettings {
         slot: config.slot,
         slot_count: config.slot_count(),
-        incarnation,
+        incarnation: u64::from_be_bytes(random()?),
         bootstrap_until: bootstrap_until(&config, now),
-        was_member: !matches!(past, Past::Fresh),
-        has_directory: directory.is_some(),
-        record: last_life.map(|last| last.record),
-        again_from: member::again_from(last_life, now),
+        has_directory: settings.state_dir.is_some(),
         unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
     };
-    let EngineSettings { connection_count_max, in_flight_count_max, table, .. } =
+    let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
         engine_settings(settings, now)?;
+    let seed = u64::from_be_bytes(random()?);
     let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
-    let locks = member::locks(node_settings, past, now);
-    let ownership = life.map(|life| Ownership::new(life.with_leases(locks.recorded_leases())));
+    let (locks, store) = match &settings.state_dir {
+        None => (Replicated::new(node_settings, now), None),
+        Some(path) => {
+            let names = Names::new(path, &config.fingerprint());
+            let restarted = node::restart(&names, node_settings, random()?, now);
+            restarted.map(|(locks, store)| (locks, Some(store))).map_err(StartError::State)?
+        }
+    };
     let engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
-    let peers =
-        Peers::new(Arc::clone(&shared), config.clone(), incarnation, credentials, file, ownership)
-            .map_err(StartError::Thread)?;
-    Ok((shared, ClusterNode { config, listener, peers }))
+    let disk = store.map(|store| NodeDisk::start(store, &shared));
+    let disk = disk.transpose().map_err(StartError::State)?;
+    let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
+        .map_err(StartError::Thread)?;
+    Ok((shared, ClusterNode { config, listener, peers, disk }))
+}
+
+fn random<const SIZE: usize>() -> Result<[u8; SIZE], StartError> {
+    let mut bytes = [0; SIZE];
+    SystemRandom::new().fill(&mut bytes).map_err(|_| StartError::Random)?;
+    Ok(bytes)
 }
 
 /// The end of the bootstrap window on this process's clock.
@@ -384,13 +372,13 @@ impl fmt::Display for Server {
         }
         match &self.cluster {
             None => Ok(()),
-            Some(ClusterNode { config, peers, .. }) => write!(
+            Some(ClusterNode { config, disk, .. }) => write!(
                 f,
                 " slot={} slots={} peers={} state={} fingerprint={}",
                 config.slot,
                 config.slot_count(),
                 config.peer_listen,
-                on_off(peers.has_directory()),
+                on_off(disk.is_some()),
                 hex(&config.fingerprint())
             ),
         }

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 pub(super) const FILE_NAME_LOCK: &str = "lock";
+/// How the names of a cluster node's files begin.
+pub(super) const PREFIXES_OF_NODES: [&str; 4] = ["life-", "log-", "member-", "snapshot-"];
 
 /// The state directory cannot be used.
 #[derive(Debug)]
@@ -22,6 +24,12 @@ pub enum StateError {
     Memory(PathBuf),
     /// The thread that writes it cannot be started.
     Thread(io::Error),
+    /// The locks in this file of a cluster node need more memory than there is.
+    NodeMemory(PathBuf),
+    /// A newer version has written this file of a cluster node.
+    NodeVersion(PathBuf),
+    /// The directory is that of this other slot.
+    OtherSlot(PathBuf, u8),
 }
 
 impl fmt::Display for StateError {
@@ -46,11 +54,27 @@ impl fmt::Display for StateError {
                  in it: they say which locks may be held",
                 path.display()
             ),
-            Self::Memory(path) => write!(
+            Self::Memory(path) | Self::NodeMemory(path) => write!(
                 f,
                 "{}: the locks of the last run need more memory than this server may use; raise \
-                 TICKETING_MEMORY_LIMIT or the limit of the container, or remove this file to give \
-                 the locks up: the next server then waits until their leases are over",
+                 TICKETING_MEMORY_LIMIT or the limit of the container{}",
+                path.display(),
+                if matches!(self, Self::Memory(_)) {
+                    ", or remove this file to give the locks up: the next server then waits until \
+                     their leases are over"
+                } else {
+                    ""
+                }
+            ),
+            Self::NodeVersion(path) => write!(
+                f,
+                "{} was written by a newer version of this program; run that version, or, while \
+                 all other nodes are healthy, start this one with an empty directory",
+                path.display()
+            ),
+            Self::OtherSlot(path, slot) => write!(
+                f,
+                "{} is the directory of slot {slot}; correct TICKETING_SLOT or the directory",
                 path.display()
             ),
             Self::Thread(error) => {
@@ -106,7 +130,7 @@ pub(crate) fn check_state_dir(path: &Path) -> Result<(), StateError> {
 
 /// Whether a server uses a file of this name. Others, such as `lost+found`, do not matter.
 fn is_state_file(name: &str) -> bool {
-    let is_of_cluster = name.starts_with("life-") || name.starts_with("member-");
+    let is_of_cluster = PREFIXES_OF_NODES.iter().any(|prefix| name.starts_with(prefix));
     is_of_cluster || ["lock", "locks", "state", "state.new"].contains(&name)
 }
 

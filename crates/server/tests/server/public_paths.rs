@@ -1,5 +1,5 @@
 //! The paths that released versions of the library have. This file compiles only if all exist.
-#![expect(unused_imports, reason = "the imports are the test")]
+#![expect(unused_imports, deprecated, reason = "the imports are the test")]
 
 use ticketing_server::clock::{Clock, boot_time, unique_unix_millisecond, unix_milliseconds};
 use ticketing_server::config::{

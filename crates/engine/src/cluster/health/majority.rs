@@ -20,8 +20,6 @@ pub(crate) struct Survey {
     complete_at: Instant,
     /// When the process in each slot last said that it has no state of the cluster.
     fresh_at: Vec<Option<Instant>>,
-    /// When the member in each slot last reported, if it knew no leader then.
-    leaderless_at: Vec<Option<Instant>>,
     /// The slots whose members have last reported that they cannot write their state directories.
     pub(crate) failing_disks: BTreeSet<u8>,
 }
@@ -48,13 +46,7 @@ pub struct Missing {
 impl Survey {
     pub(crate) fn new(slot_count: u8, now: Instant) -> Self {
         let fresh_at = vec![None; usize::from(slot_count)];
-        Self {
-            leader_known_at: now,
-            complete_at: now,
-            leaderless_at: fresh_at.clone(),
-            fresh_at,
-            failing_disks: BTreeSet::new(),
-        }
+        Self { leader_known_at: now, complete_at: now, fresh_at, failing_disks: BTreeSet::new() }
     }
 
     /// Notes what a process says about itself.
@@ -67,7 +59,6 @@ impl Survey {
                 self.leader_known_at = now;
             }
             PeerMessage::Report(report) => {
-                self.leaderless_at[usize::from(slot)] = report.leader_slot.is_none().then_some(now);
                 if report.is_disk_failing {
                     self.failing_disks.insert(slot);
                 } else if report.question > 0 {
@@ -89,13 +80,9 @@ impl Survey {
     }
 
     fn is_fresh(&self, slot: u8, now: Instant) -> bool {
-        is_recent(&self.fresh_at, slot, now)
+        let at = self.fresh_at.get(usize::from(slot)).copied().flatten();
+        at.is_some_and(|at| now < later(at, PEER_STATUS_TIME_MAX))
     }
-}
-
-fn is_recent(times: &[Option<Instant>], slot: u8, now: Instant) -> bool {
-    let at = times.get(usize::from(slot)).copied().flatten();
-    at.is_some_and(|at| now < later(at, PEER_STATUS_TIME_MAX))
 }
 
 impl Replicated {
@@ -114,29 +101,6 @@ impl Replicated {
         if self.absent_voters().next().is_none() {
             self.survey.complete_at = now;
         }
-    }
-
-    /// Whether the processes of all slots answer, too few of them are voters, and the cluster can
-    /// begin again. A crash during a replacement leaves it so: the new process is a member, but
-    /// cannot stand in for the voter that it was to replace.
-    pub(crate) fn is_stranded(&self, now: Instant) -> bool {
-        let own = &self.settings.bootstrap;
-        let lacks_voters = self.log.as_ref().is_some_and(|log| !log.hears_majority());
-        if !own.has_directory || !lacks_voters || !self.survey.is_leaderless(now) {
-            return false;
-        }
-        let (mut fresh_count, mut lost_directory_count) = (0, 0);
-        for slot in (0..own.slot_count).filter(|slot| *slot != own.slot) {
-            match self.bootstrap.fresh_status(slot, now) {
-                Some(status) if status.may_begin_again => {
-                    fresh_count += 1;
-                    lost_directory_count += u8::from(status.record.is_none());
-                }
-                None if is_recent(&self.survey.leaderless_at, slot, now) => {}
-                _ => return false,
-            }
-        }
-        fresh_count > 0 && lost_directory_count <= own.slot_count / 2
     }
 
     pub(crate) fn no_leader(&self, now: Instant) -> Option<NoLeader> {

@@ -28,8 +28,12 @@ pub struct NodeStatus {
     pub missing: Option<Missing>,
     /// The leases from before a crash of the cluster, while they may still run.
     pub old_leases: Option<OldLeases>,
-    /// Whether the state directory cannot be written.
-    pub(crate) is_disk_failing: bool,
+    /// Why the state directory cannot be written, if it cannot.
+    pub disk_fault: Option<String>,
+    /// How long the records of its log took. `None` without a state directory.
+    pub syncs: Option<Histogram>,
+    /// Whether the disk lacks the last change of the members.
+    pub(crate) is_change_unwritten: bool,
     /// The other slots that cannot write theirs, and so may soon be missing.
     pub failing_disks: Vec<u8>,
     /// Keys held or waited for.
@@ -80,7 +84,7 @@ impl NodeStatus {
         let Some(log) = &self.log else {
             return Some(self.waiting.as_ref().unwrap_or(&WaitReason::Admission).to_string());
         };
-        Some(if self.is_disk_failing {
+        Some(if self.disk_fault.is_some() {
             DISK_FAULT.to_owned()
         } else if log.leader.is_none() || log.role == Role::Candidate {
             self.no_leader.as_ref().map_or("the election of a leader".into(), NoLeader::to_string)
@@ -88,7 +92,7 @@ impl NodeStatus {
             old_leases.to_string()
         } else if log.role == Role::Learner || log.applied + READY_LAG_ENTRIES_MAX < log.committed {
             "the leader's state: this node is catching up".to_owned()
-        } else if is_slot_changing(log) {
+        } else if is_slot_changing(log) || self.is_change_unwritten && has_joined(log) {
             "the replacement of this slot's former process".to_owned()
         } else {
             return None;
@@ -104,6 +108,7 @@ impl NodeStatus {
     /// Whether each slot has one member, which votes and is heard.
     pub fn is_cluster_whole(&self) -> bool {
         self.silent.is_empty()
+            && !self.is_change_unwritten
             && self.log.as_ref().is_some_and(|log| {
                 !log.is_joint && log.members.iter().all(|member| member.is_voter)
             })
@@ -167,6 +172,11 @@ impl SlotRole {
 fn is_slot_changing(log: &Status) -> bool {
     let is_rival = |id: NodeId| id.slot() == log.id.slot() && id != log.id;
     log.is_joint && log.members.iter().any(|member| is_rival(member.id))
+}
+
+/// Whether the node has joined a running cluster.
+const fn has_joined(log: &Status) -> bool {
+    log.id.generation() > 1
 }
 
 #[cfg(test)]

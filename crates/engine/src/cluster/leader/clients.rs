@@ -1,6 +1,6 @@
 //! Records the addresses of clients in the log, so that every node can name the holder of a lock.
 
-use crate::cluster::log::versions::VERSION_CLIENTS;
+use crate::cluster::log::versions::VERSION_WITHDRAWALS;
 use crate::cluster::node::replicated::Replicated;
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::SessionId;
@@ -24,7 +24,7 @@ impl Replicated {
     /// Proposes the address of a session's client before its first acquire of the term. Replicas
     /// may have forgotten it since an earlier term, because other leaders use the same indices.
     pub(crate) fn record_client(&mut self, sessions: &Sessions, session: SessionId) {
-        if self.replica.version >= VERSION_CLIENTS
+        if self.replica.version >= VERSION_WITHDRAWALS
             && self.leadership.as_mut().is_some_and(|of_term| of_term.clients.insert(session))
             && let Some(client) = sessions.clients.get(session)
         {

@@ -1,7 +1,7 @@
 //! What a node has only while it leads: requests without a reply, entries without a majority.
 
 use super::clients::RecordedClients;
-use super::lease_quorum::LeaseQuorum;
+use super::lease_demand::LeaseDemand;
 use crate::cluster::log::batch::Batch;
 use crate::requests::sessions::Sessions;
 use bytes::Bytes;
@@ -28,12 +28,10 @@ pub(crate) struct Leadership {
     pub(crate) admissions: BTreeMap<ProposalId, (u8, u64)>,
     /// Processes admitted in this term, by incarnation.
     pub(crate) admitted: BTreeMap<u64, NodeId>,
-    /// Those of them whose node ids wait for the state directories.
-    pub(crate) untold: BTreeMap<u64, NodeId>,
     /// The sessions whose clients this leader has recorded.
     pub(crate) clients: RecordedClients,
-    /// The leases that the state directories allow. `None` until the first demand.
-    pub(crate) leases: Option<LeaseQuorum>,
+    pub(crate) lease_demand: LeaseDemand,
+    pub(crate) has_lifted_tokens: bool,
 }
 
 /// The unanswered requests that share one id. There is more than one only if a client reuses an id

@@ -3,5 +3,4 @@
 pub(crate) mod clients;
 pub(crate) mod hand_over;
 pub(crate) mod leadership;
-pub(crate) mod lease_quorum;
-pub(crate) mod lease_record;
+pub(crate) mod lease_demand;

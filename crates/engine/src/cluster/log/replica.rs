@@ -2,18 +2,16 @@
 
 use super::batch::{Operation, Operations};
 use super::orphans::Orphans;
-use super::versions::{VERSION_CLIENTS, VERSION_FIRST};
-use crate::cluster::leader::lease_record::{NO_TOKEN, first_promise};
+use super::versions::{VERSION_FIRST, VERSION_WITHDRAWALS};
 use crate::cluster::membership::lives::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
-use crate::cluster::node::replicated::NodeSettings;
 use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
 use crate::peer::message::Checksum;
 use crate::requests::Clients;
 use crate::requests::counters::{Counters, Counting};
-use crate::requests::promise::Promise;
 use crate::requests::replies::Cause;
 use bytes::Bytes;
-use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId};
+use ticketing_lock_core::SnapshotFault as TableFault;
+use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId, Stored, TableLimits};
 use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
 
 /// The result of an applied entry that this node proposed.
@@ -64,8 +62,6 @@ pub(crate) struct Replica {
     pub(crate) named_sessions: Vec<SessionId>,
     /// Requests of this node that may hold a lock without a client.
     pub(crate) orphans: Orphans,
-    /// What the state directory has recorded about leases.
-    pub(crate) promise: Promise,
     /// Keys of the acquires that this node has admitted in its term and not applied yet.
     pub(crate) undecided_key_count: usize,
     hash_seed: [u8; 16],
@@ -76,10 +72,9 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    pub(crate) fn new(settings: &NodeSettings) -> Self {
-        let hash_seed = settings.hash_seed;
+    pub(crate) fn new(hash_seed: [u8; 16], limits: TableLimits) -> Self {
         Self {
-            table: LockTable::new(hash_seed, settings.table),
+            table: LockTable::new(hash_seed, limits),
             clients: Clients::default(),
             now: Instant::from_nanos(0),
             answers: Vec::new(),
@@ -90,7 +85,6 @@ impl Replica {
             version: VERSION_FIRST,
             named_sessions: Vec::new(),
             orphans: Orphans::default(),
-            promise: first_promise(settings.bootstrap.has_directory),
             undecided_key_count: 0,
             hash_seed,
             snapshot: Vec::new(),
@@ -110,9 +104,8 @@ impl Replica {
             self.named_sessions.push(target.session);
         }
         self.orphans.applied(&command);
-        if let Command::Acquire { wait_seconds, lease_seconds, keys, .. } = command {
+        if let Command::Acquire { keys, .. } = command {
             self.undecided_key_count = self.undecided_key_count.saturating_sub(keys.len());
-            self.note_lease(wait_seconds, lease_seconds);
         }
         let may_end = self.has_old_leases && matches!(command, Command::Expire { .. });
         let may_begin = matches!(command, Command::Acquire { owner: OLD_LEASES_OWNER, .. });
@@ -138,14 +131,65 @@ impl Replica {
         }
     }
 
-    /// The next leader may have to grant the same lease, and must not have to wait for its disk.
-    fn note_lease(&mut self, wait_seconds: u8, lease_seconds: u8) {
-        if self.promise.is_limited() {
-            self.promise.note_use(wait_seconds, lease_seconds, self.now);
-            if !self.promise.covers(lease_seconds, NO_TOKEN) {
-                self.promise.want(lease_seconds);
+    /// Takes the state from a snapshot on the disk. Its leases go on at [`Self::now`].
+    pub(crate) fn load(
+        &mut self,
+        snapshot: &[u8],
+        form: Stored,
+        memory_left: &dyn Fn() -> usize,
+    ) -> Result<(), TableFault> {
+        let image = self.decode_as(snapshot, form, Some(memory_left))?;
+        self.install(image);
+        Ok(())
+    }
+
+    /// Applies an entry that an earlier process may have applied, so nothing of it is counted or
+    /// reported. Returns `false` if it does not fit into the memory.
+    pub(crate) fn replay(&mut self, entry: Applied<'_>, mut memory_left: usize) -> bool {
+        let (mut operations, mut key_count) = (Operations::new(entry.data), 0);
+        while let Some(operation) = operations.next() {
+            if let Operation::Command(Command::Acquire { keys, .. }) = operation {
+                key_count += keys.len();
             }
         }
+        if !self.table.reserve(key_count, &mut memory_left) {
+            return false;
+        }
+        self.apply(entry);
+        self.followed = Counters::default();
+        self.checksums.clear();
+        self.named_sessions.clear();
+        true
+    }
+
+    /// Starts a snapshot for the disk, with the time that each lease has left.
+    pub(crate) fn begin_timed_snapshot(&mut self, now: Instant) {
+        self.snapshot = snapshot_prefix(self.version, || self.clients.encode());
+        self.table.begin_timed_snapshot(now);
+    }
+
+    pub(crate) fn abandon_snapshot(&mut self) {
+        self.snapshot = Vec::new();
+        self.table.abandon_snapshot();
+    }
+
+    fn decode_as(
+        &self,
+        snapshot: &[u8],
+        form: Stored,
+        memory_left: Option<&dyn Fn() -> usize>,
+    ) -> Result<Image, TableFault> {
+        let (first, rest) = split_number(snapshot).ok_or(TableFault::Size)?;
+        let version = u16::try_from(first).map_err(|_| TableFault::Version { found: first })?;
+        let (clients, table) = if version >= VERSION_WITHDRAWALS {
+            let parts =
+                split_number(rest).and_then(|(size, rest)| rest.split_at_checked(size as usize));
+            parts.ok_or(TableFault::Size)?
+        } else {
+            (&[][..], snapshot)
+        };
+        let table = LockTable::decode_stored(table, form, self.hash_seed, self.now, memory_left)?;
+        Ok(Image { table, clients: Clients::decode(clients), version })
     }
 
     fn note_old_leases(&mut self) {
@@ -175,15 +219,7 @@ impl StateMachine for Replica {
     }
 
     fn begin_snapshot(&mut self) {
-        self.snapshot.clear();
-        if self.version > VERSION_FIRST {
-            self.snapshot.extend_from_slice(&u32::from(self.version).to_be_bytes());
-        }
-        if self.version >= VERSION_CLIENTS {
-            let clients = self.clients.encode();
-            self.snapshot.extend_from_slice(&(clients.len() as u32).to_be_bytes());
-            self.snapshot.extend_from_slice(&clients);
-        }
+        self.snapshot = snapshot_prefix(self.version, || self.clients.encode());
         self.table.begin_snapshot();
     }
 
@@ -192,20 +228,8 @@ impl StateMachine for Replica {
         (!has_more).then(|| std::mem::take(&mut self.snapshot).into())
     }
 
-    /// In the first version, this is a snapshot of the table, which begins with a 1. Later ones
-    /// begin with their version.
     fn decode(&self, snapshot: &[u8]) -> Result<Image, SnapshotFault> {
-        let (first, rest) = split_number(snapshot)?;
-        let version = u16::try_from(first).map_err(|_| SnapshotFault)?;
-        let (clients, table) = if version >= VERSION_CLIENTS {
-            let (size, rest) = split_number(rest)?;
-            rest.split_at_checked(size as usize).ok_or(SnapshotFault)?
-        } else {
-            (&[][..], if version > VERSION_FIRST { rest } else { snapshot })
-        };
-        let table = LockTable::decode_snapshot(table, self.hash_seed, self.now);
-        let table = table.map_err(|_| SnapshotFault)?;
-        Ok(Image { table, clients: Clients::decode(clients), version })
+        self.decode_as(snapshot, Stored::Untimed, None).map_err(|_| SnapshotFault)
     }
 
     fn install(&mut self, image: Image) {
@@ -214,10 +238,22 @@ impl StateMachine for Replica {
         self.version = image.version;
         self.note_old_leases();
         self.checksums.clear();
+        self.snapshot = Vec::new();
     }
 }
 
-fn split_number(bytes: &[u8]) -> Result<(u32, &[u8]), SnapshotFault> {
-    let (number, rest) = bytes.split_first_chunk().ok_or(SnapshotFault)?;
-    Ok((u32::from_be_bytes(*number), rest))
+/// What a snapshot has before its table: the version and the clients. In the first version that is
+/// nothing, and the table begins with a 1.
+pub(crate) fn snapshot_prefix(version: u16, clients: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    if version < VERSION_WITHDRAWALS {
+        return Vec::new();
+    }
+    let clients = clients();
+    [&u32::from(version).to_be_bytes()[..], &(clients.len() as u32).to_be_bytes(), &clients]
+        .concat()
+}
+
+fn split_number(bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let (number, rest) = bytes.split_first_chunk()?;
+    Some((u32::from_be_bytes(*number), rest))
 }

@@ -11,12 +11,11 @@ use ticketing_raft_log::NodeId;
 
 /// The version with which every cluster begins.
 pub(crate) const VERSION_FIRST: u16 = 1;
-/// From this version on, acquires can be withdrawn.
-pub(crate) const VERSION_WITHDRAWALS: u16 = 2;
-/// From this version on, a majority of the state directories records a lease before it is granted.
-pub(crate) const VERSION_LEASE_QUORUM: u16 = 3;
-/// From this version on, the log and snapshots have the addresses of clients.
-pub(crate) const VERSION_CLIENTS: u16 = 4;
+/// From this version on, acquires can be withdrawn, the log has the addresses of clients, and state
+/// directories record leases. Versions 2 and 3 were never released, and count as the first.
+pub(crate) const VERSION_WITHDRAWALS: u16 = 4;
+/// From this version on, every state directory has a log, and each term lifts tokens to the clock.
+pub(crate) const VERSION_DURABLE: u16 = 5;
 
 /// What this node knows about the versions of others.
 #[derive(Debug)]
@@ -36,12 +35,20 @@ impl Versions {
     }
 
     pub(crate) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
-        self.linked[usize::from(slot)] = process;
+        let released =
+            |version| if version < VERSION_WITHDRAWALS { VERSION_FIRST } else { version };
+        self.linked[usize::from(slot)] =
+            process.map(|process| PeerProcess { version: released(process.version), ..process });
     }
 
     /// Whether the process at a slot's address sends no reports, so that only its leader hears it.
     pub(crate) fn is_quiet(&self, slot: u8) -> bool {
         self.linked[usize::from(slot)].is_some_and(|process| process.version == VERSION_FIRST)
+    }
+
+    /// Whether a process is linked and knows the durable log.
+    pub(crate) fn is_durable(&self, slot: u8, incarnation: u64) -> bool {
+        self.of_process(slot, incarnation) >= Some(VERSION_DURABLE)
     }
 
     /// The version of a process, if this node has a link to it.

@@ -10,18 +10,19 @@
 //! cluster and lost its state. So the process refuses a round of another coordinator in which a
 //! majority of the slots has other processes than in the first round that it promised.
 //!
-//! A process records its promise in its state directory. Otherwise a first start that is
-//! interrupted after the commit would leave a single record, as if all others had been lost.
+//! A state directory has each promise before it is sent, and the membership before any further
+//! message. So a process that is started with a promise has never acted as a member, and founds the
+//! promised round if a member reports that group.
 //!
-//! If all nodes have crashed, the same rounds begin the next life of the identity. A majority of
-//! the state directories must be left. They show which tokens may have been granted, and the next
-//! life grants nothing until every lease of the last one is over.
+//! The same rounds bootstrap a further epoch of the identity, if a majority of the directories has
+//! a permit. The permits show which tokens may have been granted, and the new epoch grants nothing
+//! until every lease of the last one is over.
 
 mod reasons;
 
 use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
-    STATUS_PAUSE,
+    PERMIT_TIME, STATUS_PAUSE, TOKENS_PER_MILLISECOND,
 };
 use crate::peer::message::{Beginning, FreshStatus, LifeRecord, PeerMessage, PeerStatus};
 use std::time::Duration;
@@ -33,8 +34,10 @@ use ticketing_raft_log::NodeId;
 const COORDINATOR_SLOT: u8 = 0;
 /// The generation of every slot's first process.
 const FIRST_GENERATION: u32 = 1;
-/// When a process begins again whose directory has saved locks that it cannot use.
-pub const NEVER: Instant = Instant::from_nanos(u64::MAX);
+/// The rounds of a coordinator differ by multiples of this, also after a restart with its directory.
+const ROUND_STEP: u64 = 1 << 32;
+/// When a process takes part in a further epoch whose directory has locks of another slot.
+pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
 
 /// The identity of this process and its permission to bootstrap.
 #[derive(Clone, Copy, Debug)]
@@ -46,23 +49,62 @@ pub struct BootstrapSettings {
     pub incarnation: u64,
     /// The end of the bootstrap window. Not in the future if this process must not bootstrap.
     pub bootstrap_until: Instant,
-    /// Whether the state directory shows that this slot was a member of the cluster before.
-    pub was_member: bool,
-    /// Whether there is a state directory. It remembers the membership.
+    /// Whether there is a state directory.
     pub has_directory: bool,
-    /// What the state directory remembers of the cluster.
-    pub record: Option<LifeRecord>,
-    /// From when on this process may begin the next life of the identity.
-    pub again_from: Instant,
     /// Unix time at instant 0.
     pub unix_milliseconds_at_zero: u64,
 }
 
 impl BootstrapSettings {
-    /// The wall clock as a token. No server grants 2^20 locks in a millisecond.
-    pub(crate) const fn clock_floor(&self, now: Instant) -> u64 {
-        (self.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000) << 20
+    pub(crate) const fn unix_milliseconds(&self, now: Instant) -> u64 {
+        self.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000
     }
+
+    pub(crate) const fn clock_floor(&self, now: Instant) -> u64 {
+        clock_floor(self.unix_milliseconds(now))
+    }
+}
+
+/// The wall clock as a token. A clock beyond the year 2248 counts for nothing, because it would use
+/// up the tokens.
+pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
+    let floor = unix_milliseconds.saturating_mul(TOKENS_PER_MILLISECOND);
+    if floor > i64::MAX as u64 { 0 } else { floor }
+}
+
+/// What the state directory says about a process that has no log.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(test, derive(Hash))]
+pub(crate) struct Past {
+    /// Whether the slot has been a member. Then it never bootstraps the first epoch.
+    pub(crate) was_member: bool,
+    pub(crate) permit: Option<Permit>,
+    /// From when on this process may take part in a further epoch.
+    pub(crate) again_from: Instant,
+    /// The round that the slot has promised last.
+    pub(crate) promise: Option<Promise>,
+}
+
+/// The permission to count towards the majority that bootstraps a further epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Permit {
+    /// Every token granted is at most [`LIFE_TOKEN_COUNT_MAX`] above it. Not 0.
+    pub(crate) token_floor: u64,
+    /// Unix time.
+    pub(crate) until_milliseconds: u64,
+}
+
+impl Permit {
+    pub(crate) fn new(token_floor: u64, unix_milliseconds: u64) -> Self {
+        let until_milliseconds = unix_milliseconds.saturating_add(PERMIT_TIME.as_millis() as u64);
+        Self { token_floor: token_floor.max(1), until_milliseconds }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Promise {
+    pub(crate) round: u64,
+    pub(crate) beginning: Beginning,
 }
 
 /// What the caller has to do.
@@ -72,8 +114,8 @@ pub(crate) enum Action {
     Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },
     /// Start the log as a learner that the leader has admitted.
     Join { group: u64, node: NodeId, token_floor: u64 },
-    /// Record this floor for tokens in the state directory, before any further message is sent.
-    Record { token_floor: u64 },
+    /// Record this promise in the state directory, before any further message is sent.
+    Record { promise: Promise, permit: Option<Permit> },
     /// Exit: another process has taken over the slot.
     Removed,
     /// Send the message to the slot.
@@ -135,14 +177,14 @@ struct Round {
 #[cfg_attr(test, derive(Clone, Hash))]
 pub(crate) struct Bootstrap {
     settings: BootstrapSettings,
+    past: Past,
     phase: Phase,
     peers: Vec<Option<Peer>>,
     round: Option<Round>,
-    round_count: u64,
-    /// The round promised last, and when it can no longer complete.
-    promise: Option<(u64, Instant)>,
-    /// The processes, by slot, of the first promised round that may have been committed.
-    first_round: Option<Vec<u64>>,
+    /// When the round that was promised last can no longer complete.
+    promised_until: Instant,
+    /// The first promised round that may have been committed, and its processes by slot.
+    first_round: Option<(u64, Vec<u64>)>,
     /// Whether a majority of them has been replaced.
     may_have_missed_bootstrap: bool,
     next_status: Instant,
@@ -150,14 +192,14 @@ pub(crate) struct Bootstrap {
 }
 
 impl Bootstrap {
-    pub(crate) fn new(settings: BootstrapSettings, now: Instant) -> Self {
+    pub(crate) fn new(settings: BootstrapSettings, past: Past, now: Instant) -> Self {
         Self {
             settings,
+            past,
             phase: Phase::Fresh,
             peers: vec![None; usize::from(settings.slot_count)],
             round: None,
-            round_count: 0,
-            promise: None,
+            promised_until: now,
             first_round: None,
             may_have_missed_bootstrap: false,
             next_status: now,
@@ -165,8 +207,8 @@ impl Bootstrap {
         }
     }
 
-    /// Notes that this process goes on as a member that was stopped.
-    pub(crate) fn go_on(&mut self, group: u64, node: NodeId) {
+    /// Notes that this process resumes the member of its state directory.
+    pub(crate) fn resume(&mut self, group: u64, node: NodeId) {
         self.become_member(group, node, None);
     }
 
@@ -317,6 +359,16 @@ impl Bootstrap {
         let Some(peer) = &mut self.peers[usize::from(slot)] else { return };
         peer.status = Some((status, now));
         let incarnation = peer.incarnation;
+        // The founders repeat the commit only to the processes that it names, and only until they
+        // are restarted.
+        if let (Phase::Fresh, PeerStatus::Member { group, .. }) = (&self.phase, status)
+            && let Some(Promise { round, beginning }) = self.past.promise
+            && round == group
+            && self.may_take_part(round, beginning, now)
+        {
+            let founders = Founders { incarnations: Vec::new(), beginning };
+            return self.start_cluster(round, founders, actions);
+        }
         let (Phase::Member { group, node, founders }, PeerStatus::Fresh(_)) = (&self.phase, status)
         else {
             return;
@@ -333,8 +385,9 @@ impl Bootstrap {
 
     fn start_round(&mut self, now: Instant, actions: &mut Vec<Action>) {
         let Some(beginning) = self.beginning(now) else { return };
-        self.round_count += 1;
-        let number = self.settings.incarnation.wrapping_add(self.round_count << 32);
+        let last = self.past.promise.map_or(self.settings.incarnation, |promise| promise.round);
+        let number = last.wrapping_add(ROUND_STEP);
+        self.promise(Promise { round: number, beginning }, now, actions);
         let mut incarnations: Vec<_> =
             self.peers.iter().map(|peer| peer.map_or(0, |peer| peer.incarnation)).collect();
         incarnations[usize::from(self.settings.slot)] = self.settings.incarnation;
@@ -359,36 +412,37 @@ impl Bootstrap {
         now: Instant,
         actions: &mut Vec<Action>,
     ) {
-        let is_first = beginning.old_lease_seconds == 0;
+        let is_first = beginning.is_first();
         let may = slot == COORDINATOR_SLOT
             // Without a link the promise could not be sent.
             && self.is_linked(slot)
             && matches!(self.phase, Phase::Fresh)
             && self.names_this_process(incarnations)
-            && if is_first { self.may_bootstrap(now) } else { now >= self.settings.again_from };
+            && if is_first { self.may_bootstrap(now) } else { now >= self.past.again_from };
         // The next life waits for all that may have happened in the meantime.
-        if !may || is_first && self.may_have_missed(incarnations) {
+        if !may || is_first && self.may_have_missed(round, incarnations) {
             return;
         }
-        let token_floor = beginning.token_floor;
-        let is_unrecorded = self.settings.has_directory && self.settings.record.is_none();
-        // A coordinator of the first version names no floor.
-        if is_first && is_unrecorded && token_floor > 0 {
-            self.settings.record = Some(LifeRecord { token_floor, ..LifeRecord::default() });
-            actions.push(Action::Record { token_floor });
-        }
-        self.promise = Some((round, later(now, BOOTSTRAP_ROUND_TIME_MAX)));
+        self.promise(Promise { round, beginning }, now, actions);
         actions.push(Action::Send(slot, PeerMessage::Promise { round }));
+    }
+
+    fn promise(&mut self, promise: Promise, now: Instant, actions: &mut Vec<Action>) {
+        self.past.promise = Some(promise);
+        self.past.was_member |= !promise.beginning.is_first();
+        self.promised_until = later(now, BOOTSTRAP_ROUND_TIME_MAX);
+        if self.settings.has_directory {
+            actions.push(Action::Record { promise, permit: self.past.permit });
+        }
     }
 
     /// Whether the processes of an earlier round may have bootstrapped the cluster without this one
     /// and lost its state.
-    fn may_have_missed(&mut self, incarnations: &[u64]) -> bool {
-        let coordinator = usize::from(COORDINATOR_SLOT);
-        let first = match &mut self.first_round {
-            Some(first) if first[coordinator] != incarnations[coordinator] => first,
+    fn may_have_missed(&mut self, round: u64, incarnations: &[u64]) -> bool {
+        let (_, first) = match &mut self.first_round {
+            Some(first) if first.0 % ROUND_STEP != round % ROUND_STEP => first,
             // The same coordinator asks again, so it has committed none of its earlier rounds.
-            first => first.insert(incarnations.to_vec()),
+            first => first.insert((round, incarnations.to_vec())),
         };
         let gone_count = first.iter().zip(incarnations).filter(|(one, other)| one != other).count();
         self.may_have_missed_bootstrap |= gone_count > incarnations.len() / 2;
@@ -441,27 +495,22 @@ impl Bootstrap {
         if !matches!(self.phase, Phase::Fresh) || !is_named {
             return;
         }
-        let may = match self.promise {
-            Some((promised, _)) if promised == round => true,
-            // A founder repeats the commit. It has to wait while the promised round may complete.
-            Some((_, until)) => slot != COORDINATOR_SLOT && now >= until,
-            None => slot != COORDINATOR_SLOT,
-        };
+        // A founder repeats the commit. It has to wait while the promised round may complete.
+        let may = self.past.promise.is_some_and(|promise| promise.round == round)
+            || slot != COORDINATOR_SLOT && now >= self.promised_until;
         if may && self.may_take_part(round, founders.beginning, now) {
             self.start_cluster(round, founders, actions);
         }
     }
 
-    /// A process without a record takes part in a further life only after a majority has begun it.
+    /// A process without a permit takes part in a further epoch only after a majority has begun it.
     /// The real directory of its slot may come back, and must not find a majority that knows
-    /// nothing of this life. The other founders repeat the commit until then.
+    /// nothing of this epoch. The other founders repeat the commit until then.
     fn may_take_part(&self, round: u64, beginning: Beginning, now: Instant) -> bool {
         let statuses = self.others().filter_map(|slot| self.status(slot, now));
         let members = statuses
             .filter(|status| matches!(status, PeerStatus::Member { group, .. } if *group == round));
-        beginning.old_lease_seconds == 0
-            || self.settings.record.is_some()
-            || members.count() > self.peers.len() / 2
+        beginning.is_first() || self.past.permit.is_some() || members.count() > self.peers.len() / 2
     }
 
     fn start_cluster(&mut self, group: u64, founders: Founders, actions: &mut Vec<Action>) {
@@ -476,7 +525,7 @@ impl Bootstrap {
     fn become_member(&mut self, group: u64, node: NodeId, founders: Option<Founders>) {
         self.phase = Phase::Member { group, node, founders };
         self.round = None;
-        self.promise = None;
+        self.past = Past { was_member: true, ..Past::default() };
     }
 
     /// The member to ask for admission: the leader if it is known.
@@ -491,17 +540,26 @@ impl Bootstrap {
         Some(leader.filter(is_other).unwrap_or(slot))
     }
 
+    /// A directory that has only a promise shows that its slot began in time.
     fn may_bootstrap(&self, now: Instant) -> bool {
-        now < self.settings.bootstrap_until
-            && !self.settings.was_member
+        let has_begun = self.settings.has_directory && self.past.promise.is_some();
+        (now < self.settings.bootstrap_until || has_begun)
+            && !self.past.was_member
             && !self.may_have_missed_bootstrap
+    }
+
+    /// The permit of this process, as the others are told it. It knows nothing about leases.
+    fn record(&self, now: Instant) -> Option<LifeRecord> {
+        let unix_milliseconds = self.settings.unix_milliseconds(now);
+        let permit = self.past.permit.filter(|it| unix_milliseconds < it.until_milliseconds)?;
+        Some(LifeRecord { token_floor: permit.token_floor, ..LifeRecord::default() })
     }
 
     fn own_status(&self, now: Instant) -> FreshStatus {
         FreshStatus {
             may_bootstrap: self.may_bootstrap(now),
-            may_begin_again: now >= self.settings.again_from,
-            record: self.settings.record,
+            may_begin_again: now >= self.past.again_from,
+            record: self.record(now),
         }
     }
 
@@ -527,8 +585,7 @@ impl Bootstrap {
         let floor = records.iter().map(|record| record.token_floor).max();
         let floor = floor.filter(|_| is_ready && records.len() > all.len() / 2)?;
         let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
-        let old_lease_seconds = longest_lease(&records).unwrap_or(LEASE_SECONDS_MAX);
-        Some(Beginning { token_floor, old_lease_seconds })
+        Some(Beginning { token_floor, old_lease_seconds: LEASE_SECONDS_MAX })
     }
 
     /// Whether a process that is not a member may begin again, as far as it has said.
@@ -536,15 +593,11 @@ impl Bootstrap {
         self.fresh_status(slot, now).is_some_and(|status| status.may_begin_again)
     }
 
-    /// Whether the cluster of this member has lost its locks for ever and can begin again without
-    /// them. So many other slots have new processes that no majority can decide any more.
-    pub(crate) fn is_life_over(&self, now: Instant) -> bool {
-        let majority = usize::from(self.settings.slot_count / 2 + 1);
+    /// Whether a majority of the slots has permits, and waits for this member to give up its log.
+    pub(crate) fn is_outnumbered(&self, now: Instant) -> bool {
         let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
-        let fresh: Vec<_> = others.filter(|status| status.may_begin_again).collect();
-        let directories = fresh.iter().filter(|status| status.record.is_some()).count();
-        fresh.len() >= majority
-            && directories + usize::from(self.settings.has_directory) >= majority
+        let ready = others.filter(|status| status.may_begin_again && status.record.is_some());
+        ready.count() > self.peers.len() / 2
     }
 
     fn is_linked(&self, slot: u8) -> bool {
@@ -561,16 +614,6 @@ impl Bootstrap {
         let own = self.settings.slot;
         (0..self.settings.slot_count).filter(move |slot| *slot != own)
     }
-}
-
-/// The longest lease that may still run, from a majority of the directories. `None` if one of them
-/// does not know its leases, or has missed a process that joined.
-fn longest_lease(records: &[LifeRecord]) -> Option<u8> {
-    let first = records.first().map(|record| record.leases.joined).filter(|joined| *joined > 0);
-    let is_known = records.iter().all(|record| Some(record.leases.joined) == first);
-    let longest = records.iter().map(|record| record.leases.seconds_max).max();
-    // 0 stands for the first life.
-    longest.filter(|_| is_known).map(|seconds| seconds.max(1))
 }
 
 pub fn later(now: Instant, duration: Duration) -> Instant {

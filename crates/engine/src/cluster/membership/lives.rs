@@ -1,15 +1,15 @@
-//! The lives of an identity. Each one begins with a bootstrap and without locks. If the last one
-//! ended in a crash, its clients may still rely on locks. So the next one grants nothing until the
-//! longest possible lease is over.
+//! The epochs of an identity. Each one begins with a bootstrap and without locks. Clients may still
+//! rely on locks of the last one, so it grants nothing until the longest possible lease is over.
 //!
 //! That time is itself a lock in the replicated table, on a key that no client can name. So it ends
 //! like every lease, and every node knows of it, whichever leads and whenever it has joined.
 
+use crate::cluster::log::versions::VERSION_DURABLE;
 use crate::cluster::node::replicated::{Exit, Replicated};
-use crate::limits::LIFE_OVER_TIME_MIN;
+use crate::limits::{LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX};
+use crate::peer::message::MemberReport;
 use std::fmt;
 use std::time::Duration;
-use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Command, Instant, KeyState, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 
@@ -28,34 +28,21 @@ pub fn is_of_clients(state: &KeyState<'_>) -> bool {
 #[derive(Clone, Copy, Debug)]
 pub struct OldLeases {
     time_left: Duration,
-    /// Whether it is that for the longest possible lease.
-    is_longest: bool,
 }
 
 impl fmt::Display for OldLeases {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the leases from before a crash, {:.0} s", self.time_left.as_secs_f64())?;
-        if self.is_longest {
-            write!(
-                f,
-                "; it takes so long because a state directory was out of date, or because leases \
-                 of {LEASE_SECONDS_MAX} s were in use"
-            )?;
-        }
-        Ok(())
+        write!(f, "the leases from before a crash, {:.0} s", self.time_left.as_secs_f64())
     }
 }
 
 impl Replicated {
-    /// Proposes the first operations of a life. Only they raise the tokens, because the state
-    /// directories have recorded that floor.
-    pub(crate) fn begin_life(&mut self, now: Instant) {
+    /// Proposes the first operations of an epoch.
+    pub(crate) fn begin_life(&mut self) {
         if self.replica.table.token_last() > 0 {
             return;
         }
-        let clock_floor = self.settings.bootstrap.clock_floor(now);
-        let token_floor = Some(self.beginning.token_floor).filter(|floor| *floor > 0);
-        let floor = token_floor.unwrap_or(clock_floor).max(TOKEN_MIN);
+        let floor = self.beginning.token_floor.max(TOKEN_MIN);
         self.enqueue(Command::RaiseTokenFloor { floor });
         let lease_seconds = self.beginning.old_lease_seconds;
         if lease_seconds > 0 {
@@ -69,27 +56,50 @@ impl Replicated {
         // There is no other lock yet.
         let table = &self.replica.table;
         let end = table.next_deadline().filter(|_| self.replica.has_old_leases)?;
-        let is_longest = table.longest_lease() == LEASE_SECONDS_MAX;
-        Some(OldLeases { time_left: now.until(end), is_longest })
+        Some(OldLeases { time_left: now.until(end) })
     }
 
-    /// The floor for tokens of all further lives, which a member records before it takes part.
-    pub(crate) fn token_floor(&self, now: Instant) -> u64 {
-        let known = self.beginning.token_floor.max(self.replica.table.token_last());
-        if known > 0 { known } else { self.settings.bootstrap.clock_floor(now) }
+    /// Raises the tokens to the clock, once in each term. So a cluster that is restored from a
+    /// backup repeats none. Nodes of version 4 would begin a further epoch below them.
+    pub(crate) fn lift_tokens(&mut self, now: Instant) {
+        let Some(leadership) = &mut self.leadership else { return };
+        if self.replica.version >= VERSION_DURABLE
+            && !std::mem::replace(&mut leadership.has_lifted_tokens, true)
+        {
+            let floor = self.settings.bootstrap.clock_floor(now);
+            self.enqueue(Command::RaiseTokenFloor { floor });
+        }
     }
 
-    /// Ends this process if its cluster has lost its locks for ever, so that all nodes can begin
-    /// again together.
+    /// The newest token that this member knows.
+    pub(crate) fn token_floor(&self) -> u64 {
+        self.beginning.token_floor.max(self.replica.table.token_last())
+    }
+
+    /// Ends this process if the crashed nodes of an earlier version wait for it, so that all can
+    /// begin again together. From version 5 on, no member gives up its log by itself.
     pub(crate) fn give_up_if_over(&mut self, now: Instant) {
         // A leader needs a second to notice that it is alone. That time counts too.
-        let is_over = self.bootstrap.is_life_over(now) || self.is_stranded(now);
+        let is_over = self.replica.version < VERSION_DURABLE && self.bootstrap.is_outnumbered(now);
         if self.log.is_none() || !is_over {
             self.over_since = None;
         } else if self.over_since.get_or_insert(now).until(now) >= LIFE_OVER_TIME_MIN
             && self.leader_slot.is_none()
         {
-            self.exit.get_or_insert(Exit::Over);
+            self.end(Exit::Over, now);
+        }
+    }
+
+    /// Ends this process if a member of another group shows that its own has no future. That is so
+    /// if the other epoch is a later one, or as old and has the only leader.
+    pub(crate) fn compare_epochs(&mut self, other: &MemberReport, now: Instant) {
+        // Floors of one epoch differ by the time between admissions, and by the errors of clocks.
+        let is_later = |one: u64, other: u64| one.saturating_sub(other) > LIFE_TOKEN_COUNT_MAX / 2;
+        let own = self.beginning.token_floor;
+        let has_only_leader = other.leader_slot.is_some() && self.leader_slot.is_none();
+        if is_later(other.token_floor, own) || has_only_leader && !is_later(own, other.token_floor)
+        {
+            self.end(Exit::Removed, now);
         }
     }
 }

@@ -1,14 +1,11 @@
 //! Which process speaks for a member. Cluster protocol, "Life of a node".
 //!
-//! A node id belongs to one process, and after an orderly stop to the next one that goes on from
-//! its state. A copy of the state directory could give it to two processes at once, or bring back a
-//! state that the cluster has left behind. Both would break promises that the member has given. So
-//! a process that goes on names those before it, and its peers listen to it only if the one that
-//! they have listened to is among them. It names only the last ones, so a peer that has missed all
-//! of these goes by their number.
+//! A node id belongs to one process, and then to each one that resumes it from the state directory.
+//! A copy of the directory could give it to two processes at once, or bring back a state that the
+//! cluster has left behind. So a resumed process says how many came before it. Its peers listen to
+//! it only at the slot's address, and only if they have not heard a later one.
 
 use crate::cluster::node::replicated::Replicated;
-use crate::limits::EARLIER_PROCESS_COUNT_MAX;
 use crate::peer::message::{Lineage, PeerMessage};
 use std::collections::BTreeMap;
 use ticketing_raft_log::{MembershipChange, NodeId};
@@ -29,10 +26,10 @@ pub(crate) struct Speakers {
 
 /// A process that has spoken for a member.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Speaker {
-    pub(crate) incarnation: u64,
+struct Speaker {
+    incarnation: u64,
     /// How many processes had spoken for the member before.
-    pub(crate) earlier_count: u64,
+    earlier_count: u64,
 }
 
 impl Lineage {
@@ -56,26 +53,27 @@ enum Verdict {
 }
 
 impl Speakers {
-    /// Those of a process that goes on from others. `heard` is what the last one had heard.
-    pub(crate) fn new(own_earlier: Lineage, heard: BTreeMap<NodeId, Speaker>) -> Self {
-        Self { own_earlier, heard, claims: BTreeMap::new() }
+    /// Those of a member that had so many processes before. Nodes of version 4 count each process,
+    /// and want one name, which adds to the number. So each start counts twice.
+    pub(crate) fn resumed(restart_count: u64) -> Self {
+        let omitted_count = restart_count.saturating_mul(2);
+        Self { own_earlier: Lineage { named: vec![0], omitted_count }, ..Self::default() }
     }
 
     /// The process that this node last listened to, for each member.
-    pub(crate) fn heard(&self) -> impl Iterator<Item = (NodeId, Speaker)> {
-        self.heard.iter().map(|(node, speaker)| (*node, *speaker))
+    #[cfg(test)]
+    pub(crate) fn heard(&self) -> impl Iterator<Item = NodeId> {
+        self.heard.keys().copied()
     }
 
-    /// Whether this process goes on from a saved state.
+    /// Whether this process resumes a member.
     pub(crate) fn goes_on(&self) -> bool {
         !self.own_earlier.named.is_empty()
     }
 
-    /// The processes that the successor of this one goes on from.
-    pub(crate) fn for_successor(&self, own: u64) -> Lineage {
-        let mut all = [&self.own_earlier.named[..], &[own]].concat();
-        let named = all.split_off(all.len().saturating_sub(EARLIER_PROCESS_COUNT_MAX));
-        Lineage { named, omitted_count: self.own_earlier.omitted_count + all.len() as u64 }
+    /// Whether another process does.
+    pub(crate) fn is_resumed(&self, incarnation: u64) -> bool {
+        self.claims.contains_key(&incarnation)
     }
 
     fn judge(&mut self, node: NodeId, incarnation: u64, is_linked: bool) -> Verdict {
@@ -84,12 +82,12 @@ impl Speakers {
             return Verdict::Accept;
         }
         let claim = self.claims.get(&incarnation);
-        if let Some(heard) = heard {
-            // Without a link to it, it may not be the process at the slot's address.
-            let Some(earlier) = claim.filter(|_| is_linked) else { return Verdict::Ignore };
-            if !earlier.contains(heard) {
-                return Verdict::Refuse;
-            }
+        // Without a link to it, it may not be the process at the slot's address.
+        match (heard, claim) {
+            (Some(_), None) => return Verdict::Ignore,
+            (_, Some(_)) if !is_linked => return Verdict::Ignore,
+            (Some(heard), Some(earlier)) if !earlier.contains(heard) => return Verdict::Refuse,
+            _ => {}
         }
         let earlier_count = claim.map_or(0, Lineage::count);
         self.heard.insert(node, Speaker { incarnation, earlier_count });
@@ -132,7 +130,6 @@ impl Replicated {
         let change = MembershipChange::RemoveLearner(stale);
         if log.propose_change(change, &mut self.replica, &mut self.out).is_ok() {
             leadership.admitted.retain(|_, node| *node != stale);
-            leadership.untold.retain(|_, node| *node != stale);
         }
     }
 
@@ -152,8 +149,9 @@ impl Replicated {
                 self.speakers.heard.retain(|node, _| log.membership().contains(*node));
             }
             self.speakers.judge(node, incarnation, is_linked)
-        } else if self.leader_slot.is_some() {
-            // The identity has begun again while the process was stopped.
+        } else if self.leader_slot.is_some() && !self.versions.is_durable(slot, incarnation) {
+            // The identity has begun again while the process was stopped. Later versions find that
+            // out by themselves.
             Verdict::Refuse
         } else {
             Verdict::Ignore
@@ -205,34 +203,24 @@ mod tests {
         assert_eq!(speakers.judge(node(), COPY + 1, true), Verdict::Refuse);
     }
 
-    /// What a process says whose predecessors had the incarnations below its own.
-    fn lineage(incarnation: u64) -> Lineage {
-        let mut own = Speakers::default();
-        for earlier in 0..incarnation {
-            own.own_earlier = own.for_successor(earlier);
-        }
-        assert!(own.own_earlier.named.len() <= EARLIER_PROCESS_COUNT_MAX);
-        own.own_earlier
+    #[test]
+    fn a_resumed_process_counts_only_at_the_address_of_its_slot() {
+        let mut speakers = Speakers::default();
+        speakers.claims.insert(COPY, Speakers::resumed(1).own_earlier);
+        assert_eq!(speakers.judge(node(), COPY, false), Verdict::Ignore);
+        assert_eq!(speakers.judge(node(), COPY, true), Verdict::Accept);
     }
 
     #[test]
-    fn a_peer_may_have_missed_any_number_of_processes() {
-        for heard in [0, 1, 135, 136, 199] {
+    fn only_a_later_start_follows_the_one_that_was_heard() {
+        for (count, verdict) in
+            [(1, Verdict::Refuse), (200, Verdict::Refuse), (201, Verdict::Accept)]
+        {
             let mut speakers = Speakers::default();
-            for incarnation in [heard, 200] {
-                speakers.claims.insert(incarnation, lineage(incarnation));
-                assert_eq!(speakers.judge(node(), incarnation, true), Verdict::Accept, "{heard}");
-            }
-        }
-    }
-
-    #[test]
-    fn a_copy_is_refused_however_many_processes_came_before() {
-        for copied in [1, 100, 199, 200] {
-            let mut speakers = Speakers::default();
-            speakers.claims.extend([(200, lineage(200)), (1_000, lineage(copied))]);
-            assert_eq!(speakers.judge(node(), 200, true), Verdict::Accept);
-            assert_eq!(speakers.judge(node(), 1_000, true), Verdict::Refuse, "{copied}");
+            speakers.claims.insert(SECOND, Speakers::resumed(200).own_earlier);
+            speakers.claims.insert(COPY, Speakers::resumed(count).own_earlier);
+            assert_eq!(speakers.judge(node(), SECOND, true), Verdict::Accept);
+            assert_eq!(speakers.judge(node(), COPY, true), verdict, "{count}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Why a process is not a member yet, in words for the operator.
 
-use super::outlook::Outlook;
+use super::outlook::{IDENTITY_OVER, Outlook};
 use super::slots::Slots;
 use std::fmt;
 
@@ -9,9 +9,9 @@ use std::fmt;
 pub enum WaitReason {
     /// There are members, and they have not admitted this process yet.
     Admission,
-    /// No node has the locks any more, and the bootstrap of the next life is under way.
+    /// No node has the locks any more, and the bootstrap of a further epoch is under way.
     BeginningAgain,
-    /// The same, but a state directory was last used on a machine that may still be running.
+    /// The same, but a node of protocol version 4 may live on without its directory.
     BeginningSoon,
     /// All nodes are connected and the bootstrap is under way.
     Bootstrapping,
@@ -28,7 +28,7 @@ pub enum WaitReason {
     NoStatus { slots: Vec<u8>, was_member: bool },
     /// There is no leader, and the state directory has locks that this process cannot use.
     SavedStateUnused,
-    /// No reachable process has cluster state, and these slots have no directory that remembers it.
+    /// No reachable process has cluster state, and these slots have no permit.
     TooFewDirectories { lost: Vec<u8> },
     /// No reachable process has cluster state, and this slot was a member before.
     WasMember,
@@ -54,8 +54,6 @@ impl WaitReason {
 
 impl fmt::Display for WaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const NEW_IDENTITY: &str =
-            "this identity is over; create a new one with `ticketing-server cluster new`";
         match self {
             Self::Admission => f.write_str("not a member yet: asking the members for admission"),
             Self::BeginningAgain => f.write_str(
@@ -63,7 +61,7 @@ impl fmt::Display for WaitReason {
             ),
             Self::BeginningSoon => f.write_str(
                 "no node has the locks any more; beginning again within a minute, because a state \
-                 directory comes from another machine or from before its restart",
+                 directory is from an earlier version, whose process may still run",
             ),
             Self::Bootstrapping => {
                 f.write_str("all nodes are connected; bootstrapping the cluster")
@@ -73,14 +71,14 @@ impl fmt::Display for WaitReason {
                 "no node has cluster state, and a node may not start the cluster for the first \
                  time: its bootstrap window is over (`ticketing-server cluster show` says since \
                  when), its slot was a member before, or it may have missed the bootstrap; \
-                 {NEW_IDENTITY}"
+                 {IDENTITY_OVER}"
             ),
             Self::MaybeBootstrapped => write!(
                 f,
                 "no node has cluster state, and the processes that this one was about to \
                  bootstrap with are gone and may have bootstrapped without it; if the cluster has \
                  never granted a lock, restart this node within the window; otherwise \
-                 {NEW_IDENTITY}"
+                 {IDENTITY_OVER}"
             ),
             Self::NoLink(slots) => write!(
                 f,
@@ -101,14 +99,14 @@ impl fmt::Display for WaitReason {
             ),
             Self::SavedStateUnused => f.write_str(
                 "there is no leader, and this process cannot use the locks in TICKETING_STATE_DIR; \
-                 start it with the version and the slot that saved them; to give them up instead, \
-                 empty the file member-* there and start it again",
+                 start it with the slot that saved them; to give them up instead, remove the file \
+                 member-* there and start it again",
             ),
             Self::TooFewDirectories { lost } => Outlook::Over { lost: lost.clone() }.fmt(f),
             Self::WasMember => write!(
                 f,
                 "no node has cluster state, and TICKETING_STATE_DIR shows that this slot was a \
-                 member before; {NEW_IDENTITY}"
+                 member before; {IDENTITY_OVER}"
             ),
         }
     }

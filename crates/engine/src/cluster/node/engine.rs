@@ -1,14 +1,15 @@
 //! The cluster-specific calls of the engine.
 
 use super::replicated::{Exit, PeerViolation, Replicated};
-use super::saved::SavedNode;
+use crate::cluster::disk::journal::Journal;
+use crate::cluster::disk::{Job, Outcome};
 use crate::cluster::health::status::NodeStatus;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
 use crate::requests::locks::Inspect;
 use crate::requests::{Clients, Engine};
 use ticketing_lock_core::{Instant, LockTable};
-use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
+use ticketing_raft_log::{Message, NodeId, RaftLog, SnapshotOutcome};
 
 impl Inspect for Replicated {
     fn table(&self) -> &LockTable {
@@ -94,26 +95,43 @@ impl Engine<Replicated> {
         self.locks.bootstrap.member()
     }
 
-    /// Returns a floor for tokens if the state directory has to record it, and the membership,
-    /// before the next message is sent.
-    pub fn take_floor_to_record(&mut self, now: Instant) -> Option<u64> {
-        self.locks.take_has_joined().then(|| self.locks.token_floor(now))
+    /// Whether [`Self::take_job`] is due.
+    #[inline]
+    pub fn has_job(&self) -> bool {
+        let Replicated { journal, log, .. } = &self.locks;
+        journal.as_ref().is_some_and(|journal| journal.has_job(log.as_ref()))
     }
 
-    /// Returns the token floor of a promised round, if the state directory has to record it before
-    /// the next message is sent.
-    pub const fn take_promised_floor(&mut self) -> Option<u64> {
-        self.locks.promised_floor.take()
+    /// Takes the next job for the state directory. [`Self::finish_job`] has to follow.
+    pub fn take_job(&mut self, now: Instant) -> Option<Job> {
+        let Replicated { journal, log, replica, .. } = &mut self.locks;
+        journal.as_mut()?.take_job(log.as_mut(), replica, now)
     }
 
-    /// Ends this process, because another one uses its state directory.
-    pub fn lose_directory(&mut self) {
-        self.locks.exit = Some(Exit::Removed);
+    /// Reports the result of a job, or its error in words for the operator.
+    pub fn finish_job(&mut self, job: Job, result: Result<Outcome, String>, now: Instant) {
+        let Replicated { journal, log, replica, out, .. } = &mut self.locks;
+        let journal = journal.as_mut().expect("it gave the job");
+        replica.now = now;
+        if journal.finish((job, result), log.as_mut(), replica, now)
+            && let Some(log) = log
+        {
+            log.written(replica, out);
+        }
+        self.propose(now);
     }
 
-    /// Notes whether the state directory can be written.
-    pub fn set_disk_failing(&mut self, is_failing: bool) {
-        self.locks.is_disk_failing = is_failing;
+    /// Lets the state directory have all that this process knows, before it ends. Has to be called
+    /// until it returns `true`.
+    pub fn close_directory(&mut self, now: Instant) -> bool {
+        // Connections that the stop has ended may have given grants back.
+        self.propose(now);
+        let Replicated { journal: Some(journal), log, replica, .. } = &mut self.locks else {
+            return true;
+        };
+        journal.close(log.as_mut(), replica);
+        journal.tick(log.as_mut(), replica, now);
+        journal.is_closed(log.as_ref())
     }
 
     /// Starts to hand leadership over, for a planned stop.
@@ -124,13 +142,6 @@ impl Engine<Replicated> {
     /// Whether a planned stop can proceed.
     pub fn is_handed_over(&self, now: Instant) -> bool {
         self.locks.is_handed_over(now)
-    }
-
-    /// Ends the membership of this process and returns the state from which the next one goes on.
-    pub fn save(&mut self, now: Instant) -> Option<SavedNode> {
-        // Connections that the stop has ended may have given grants back.
-        self.propose(now);
-        self.locks.save(now)
     }
 
     pub fn status(&self, now: Instant) -> NodeStatus {
@@ -150,7 +161,9 @@ impl Engine<Replicated> {
             no_leader: self.locks.no_leader(now),
             missing: self.locks.missing(now),
             old_leases: self.locks.old_leases(now),
-            is_disk_failing: self.locks.is_disk_failing,
+            disk_fault: self.locks.disk_fault(now).map(str::to_owned),
+            syncs: self.locks.journal.as_ref().map(Journal::syncs),
+            is_change_unwritten: self.locks.log.as_ref().is_some_and(RaftLog::is_change_unwritten),
             failing_disks: self.locks.survey.failing_disks.iter().copied().collect(),
             key_count: table.key_count() - own_count,
             grant_count: table.grant_count() - own_count,

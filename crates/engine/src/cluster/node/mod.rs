@@ -4,5 +4,4 @@ pub(crate) mod engine;
 pub mod replicated;
 pub(crate) mod reports;
 pub(crate) mod routing;
-pub mod saved;
 pub(crate) mod withdrawals;

@@ -4,24 +4,26 @@
 //! of committed entries, and handles changes of leadership and membership. Frames for peers are
 //! collected per slot; the shell sends them.
 
+use crate::cluster::disk::journal::Journal;
+use crate::cluster::disk::{Member, Restart, Standing};
 use crate::cluster::health::capacity::{Capacity, acquired_key_count};
 use crate::cluster::health::divergence::Checksums;
 use crate::cluster::health::majority::Survey;
 use crate::cluster::health::round_trips::RoundTrips;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::cluster::leader::leadership::Leadership;
-use crate::cluster::leader::lease_record::Demanded;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::{VERSION_FIRST, Versions};
 use crate::cluster::membership::bootstrap::{
-    Action, Bootstrap, BootstrapSettings, MemberState, NEVER, later,
+    Action, Bootstrap, BootstrapSettings, MemberState, Past, Permit, Promise, later,
 };
 use crate::cluster::membership::speakers::Speakers;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::limits::{BATCH_SIZE_BYTES, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::convert::encode;
 use crate::peer::hello::PeerProcess;
+use crate::peer::limits::HELD_FRAMES_SIZE_BYTES_MAX;
 use crate::peer::message::{Beginning, Orphan, PeerMessage};
 use crate::requests::command::with_command;
 use crate::requests::histogram::Histogram;
@@ -54,7 +56,7 @@ pub struct NodeSettings {
 pub enum Exit {
     /// A majority of the nodes agrees on another state at this log index.
     Diverged(u64),
-    /// A majority has lost the locks, and the identity can begin again without this member.
+    /// Nodes of an earlier version have crashed, and wait for this member to begin again.
     Over,
     /// Another process has taken over the slot.
     Removed,
@@ -73,7 +75,7 @@ pub struct Replicated {
     /// Operations that are not proposed yet, oldest first.
     pub(crate) pending: VecDeque<Batch>,
     pub(crate) pending_size_bytes: usize,
-    /// Whether operations or a longer lease were asked for since the last [`Self::drive`].
+    /// Whether operations were asked for since the last [`Self::drive`].
     pub(crate) has_work: bool,
     /// `None` while another node leads, or none does.
     pub(crate) leadership: Option<Leadership>,
@@ -88,16 +90,9 @@ pub struct Replicated {
     outgoing: Vec<Vec<u8>>,
     pub(crate) snapshots: Vec<(u64, Message)>,
     pub(crate) exit: Option<Exit>,
-    /// Whether the state directory cannot be written, so that this node may soon be silent.
-    pub(crate) is_disk_failing: bool,
-    /// Whether the state directory has to record the membership before the next message.
-    pub(crate) has_joined: bool,
-    /// The token floor of a promised round, until the state directory has recorded it.
-    pub(crate) promised_floor: Option<u64>,
+    /// `None` without a state directory.
+    pub(crate) journal: Option<Journal>,
     pub(crate) beginning: Beginning,
-    /// The processes that had joined the cluster, as the state directory has recorded them.
-    pub(crate) recorded_joined: u64,
-    pub(crate) demanded: Demanded,
     /// Since when the cluster has lost its locks for ever, as far as this member knows.
     pub(crate) over_since: Option<Instant>,
     pub(crate) checksums: Checksums,
@@ -112,13 +107,32 @@ pub struct Replicated {
 }
 
 impl Replicated {
+    /// A node without a state directory.
     pub fn new(settings: NodeSettings, now: Instant) -> Self {
+        Self::with_past(settings, Past::default(), now)
+    }
+
+    /// A node with what its state directory has.
+    pub fn restart(settings: NodeSettings, restart: Restart, now: Instant) -> Self {
+        let mut node = Self::with_past(settings, restart.past, now);
+        node.journal = Some(restart.journal);
+        if let Some(resumed) = restart.resumed {
+            let Member { group, node: id, beginning } = resumed.member;
+            node.bootstrap.resume(group, id);
+            node.become_member(group, beginning, now);
+            node.speakers = Speakers::resumed(resumed.restart_count);
+            (node.log, node.replica) = (Some(resumed.log), resumed.replica);
+        }
+        node
+    }
+
+    fn with_past(settings: NodeSettings, past: Past, now: Instant) -> Self {
         Self {
-            bootstrap: Bootstrap::new(settings.bootstrap, now),
+            bootstrap: Bootstrap::new(settings.bootstrap, past, now),
             versions: Versions::new(settings.bootstrap.slot_count),
             speakers: Speakers::default(),
             log: None,
-            replica: Replica::new(&settings),
+            replica: Replica::new(settings.hash_seed, settings.table),
             out: Output::default(),
             group: 0,
             pending: VecDeque::new(),
@@ -133,12 +147,8 @@ impl Replicated {
             outgoing: vec![Vec::new(); usize::from(settings.bootstrap.slot_count)],
             snapshots: Vec::new(),
             exit: None,
-            is_disk_failing: false,
-            has_joined: false,
-            promised_floor: None,
+            journal: None,
             beginning: Beginning::default(),
-            recorded_joined: 0,
-            demanded: Demanded::default(),
             over_since: None,
             checksums: Checksums::default(),
             round_trips: RoundTrips::new(settings.bootstrap.slot_count),
@@ -175,7 +185,9 @@ impl Replicated {
     }
 
     pub(crate) fn send(&mut self, slot: u8, message: PeerMessage) {
-        if self.bootstrap.linked_to(slot).is_some() {
+        let is_full = self.is_silent()
+            && self.outgoing[usize::from(slot)].len() >= HELD_FRAMES_SIZE_BYTES_MAX;
+        if self.bootstrap.linked_to(slot).is_some() && !is_full {
             encode(message, &mut self.outgoing[usize::from(slot)]);
         }
     }
@@ -190,27 +202,75 @@ impl Replicated {
         for action in actions {
             match action {
                 Action::Bootstrap { group, node, voters, beginning } => {
-                    self.beginning = beginning;
-                    self.group = group;
-                    self.has_joined = true;
-                    // Until there is a leader, the directories do not know the leases.
-                    let log = RaftLog::bootstrap(node, &voters, self.settings.seed);
+                    let beginning = self.become_member(group, beginning, now);
+                    let log = self.with_disk(RaftLog::bootstrap(node, &voters, self.settings.seed));
                     self.log.insert(log).elect_soon();
                     self.survey.expect_leader(now);
+                    if let Some(journal) = &mut self.journal {
+                        journal.found(Member { group, node, beginning }, now);
+                        journal.tick(self.log.as_mut(), &mut self.replica, now);
+                    }
                 }
                 Action::Join { group, node, token_floor } => {
-                    self.beginning.token_floor = token_floor;
-                    self.group = group;
-                    self.has_joined = true;
-                    self.log = Some(RaftLog::join(node, self.settings.seed));
-                    self.replica = Replica::new(&self.settings);
+                    let beginning = Beginning { token_floor, ..Beginning::default() };
+                    let beginning = self.become_member(group, beginning, now);
+                    self.log = Some(self.with_disk(RaftLog::join(node, self.settings.seed)));
+                    self.replica = Replica::new(self.settings.hash_seed, self.settings.table);
+                    if let Some(journal) = &mut self.journal {
+                        journal.join(Member { group, node, beginning });
+                    }
                 }
-                Action::Record { token_floor } => self.promised_floor = Some(token_floor),
-                Action::Removed => self.exit = Some(Exit::Removed),
+                Action::Record { promise: Promise { round, beginning }, permit } => {
+                    let permit_until_milliseconds = permit.map(|permit| permit.until_milliseconds);
+                    let standing =
+                        Standing::Promised { round, beginning, permit_until_milliseconds };
+                    self.journal.as_mut().expect("a directory").mark(standing, 0);
+                }
+                Action::Removed => self.end(Exit::Removed, now),
                 Action::Send(slot, message) => self.send(slot, message),
             }
         }
         self.drive(sessions, now);
+    }
+
+    /// Returns the beginning with a floor for tokens. Nodes of the first version name none.
+    fn become_member(&mut self, group: u64, mut beginning: Beginning, now: Instant) -> Beginning {
+        if beginning.token_floor == 0 {
+            beginning.token_floor = self.settings.bootstrap.clock_floor(now);
+        }
+        (self.group, self.beginning) = (group, beginning);
+        beginning
+    }
+
+    fn with_disk(&self, log: RaftLog<Replica>) -> RaftLog<Replica> {
+        if self.journal.is_some() { log.on_disk() } else { log }
+    }
+
+    /// Has the process exit. Its directory gives up the log, or the next process would exit again.
+    pub(crate) fn end(&mut self, exit: Exit, now: Instant) {
+        if self.exit.is_some() {
+            return;
+        }
+        self.exit = Some(exit);
+        let Permit { token_floor, until_milliseconds } =
+            Permit::new(self.token_floor(), self.settings.bootstrap.unix_milliseconds(now));
+        let standing = match exit {
+            Exit::Over => Standing::Permit { until_milliseconds },
+            Exit::Diverged(_) | Exit::Removed => Standing::Retired,
+        };
+        if let Some(journal) = &mut self.journal {
+            journal.mark(standing, token_floor);
+        }
+    }
+
+    /// Whether frames have to wait for the state directory.
+    fn is_silent(&self) -> bool {
+        self.journal.as_ref().is_some_and(Journal::is_silent)
+    }
+
+    /// Why the state directory cannot be written, if it cannot.
+    pub(crate) fn disk_fault(&self, now: Instant) -> Option<&str> {
+        self.journal.as_ref()?.fault(now)
     }
 
     /// Notes that a peer has opened its link to this node.
@@ -254,7 +314,7 @@ impl Replicated {
             PeerMessage::Raft { group, message } => {
                 if self.listens_to(slot, incarnation, group, message.from) {
                     self.note_version(slot, incarnation, message.from);
-                    self.step(message)?;
+                    self.step(message, now)?;
                 }
                 self.drive(sessions, now);
             }
@@ -279,7 +339,7 @@ impl Replicated {
         Ok(())
     }
 
-    fn step(&mut self, message: Message) -> Result<(), PeerViolation> {
+    fn step(&mut self, message: Message, now: Instant) -> Result<(), PeerViolation> {
         let Some(log) = &mut self.log else { return Ok(()) };
         let from = message.from;
         match log.step(message, &mut self.replica, &mut self.out) {
@@ -291,7 +351,7 @@ impl Replicated {
             // The leader knows that this member had more entries, so this process goes on from a
             // state that is no longer current.
             Err(StepFault::Commit) if self.speakers.goes_on() => {
-                self.exit = Some(Exit::Removed);
+                self.end(Exit::Removed, now);
                 Ok(())
             }
             Err(fault) if fault.is_violation() => Err(PeerViolation(fault)),
@@ -301,12 +361,13 @@ impl Replicated {
 
     /// Proposes the admission of a process that asks for its slot.
     fn admit_joiner(&mut self, slot: u8, incarnation: u64, now: Instant) {
-        let knows_version = self.knows_version(slot, incarnation);
+        let (knows_version, is_up_to_date) =
+            (self.knows_version(slot, incarnation), self.is_up_to_date());
         let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else { return };
         // Only the linked process can be told its node id. Until an own entry is applied, this node
         // may not know yet which version the cluster uses.
         if self.bootstrap.linked_to(slot) != Some(incarnation)
-            || !leadership.has_applied_own_entry
+            || !is_up_to_date
             || !knows_version
             // An older version would not wait for the old leases.
             || self.replica.has_old_leases && !self.bootstrap.may_begin_again(slot, now)
@@ -334,16 +395,11 @@ impl Replicated {
     }
 
     /// Tells a process its node id. No other process of the slot may learn it: two with one id
-    /// could vote twice. The message waits until the state directories know of the process. Without
-    /// a link to it, nothing is sent, and it asks again.
+    /// could vote twice. Without a link to it, nothing is sent, and it asks again.
     pub(crate) fn send_admitted(&mut self, slot: u8, incarnation: u64, node: NodeId) {
-        let is_linked = self.bootstrap.linked_to(slot) == Some(incarnation);
-        if is_linked && self.has_recorded_joined() {
-            let token_floor = self.token_floor(self.replica.now);
+        if self.bootstrap.linked_to(slot) == Some(incarnation) {
+            let token_floor = self.token_floor();
             self.send(slot, PeerMessage::Admitted { group: self.group, node, token_floor });
-        } else if let (true, Some(leadership)) = (is_linked, &mut self.leadership) {
-            // It asks no more if an earlier leader has admitted it too.
-            leadership.untold.insert(incarnation, node);
         }
     }
 
@@ -365,11 +421,10 @@ impl Replicated {
     /// Takes the frames to be sent to a slot. The next ones use the memory of `spare`.
     pub(crate) fn take_frames(&mut self, slot: u8, mut spare: Vec<u8>) -> Vec<u8> {
         spare.clear();
+        if self.is_silent() {
+            return spare;
+        }
         std::mem::replace(&mut self.outgoing[usize::from(slot)], spare)
-    }
-
-    pub(crate) fn discard_frames(&mut self) {
-        self.outgoing.iter_mut().for_each(Vec::clear);
     }
 
     /// Notes that the link to a slot leads to this process, or is closed.
@@ -379,12 +434,19 @@ impl Replicated {
         self.bootstrap.set_link(slot, process.map(|process| process.incarnation));
         self.versions.set_link(slot, process);
         self.name_earlier_processes(slot);
+        if process.is_some() {
+            // The peer may be of another epoch, or complete a majority.
+            self.next_report = Instant::from_nanos(0);
+            if let Some(log) = self.log.as_mut().filter(|log| log.leader().is_none()) {
+                log.elect_soon();
+            }
+        }
     }
 
     /// Why this process is not a member yet.
     pub(crate) fn waiting(&self, now: Instant) -> WaitReason {
         match self.bootstrap.waiting(now) {
-            _ if self.settings.bootstrap.again_from == NEVER && self.survey.is_leaderless(now) => {
+            _ if self.bootstrap.has_unused_locks() && self.survey.is_leaderless(now) => {
                 WaitReason::SavedStateUnused
             }
             WaitReason::Admission if self.survey.is_leaderless(now) => {
@@ -396,7 +458,7 @@ impl Replicated {
 
     /// The size of the frames that wait to be sent to a slot.
     pub(crate) fn frames_size_bytes(&self, slot: u8) -> usize {
-        self.outgoing.get(usize::from(slot)).map_or(0, Vec::len)
+        self.outgoing.get(usize::from(slot)).filter(|_| !self.is_silent()).map_or(0, Vec::len)
     }
 
     /// Takes the snapshots to be sent, each with its group.
@@ -409,11 +471,6 @@ impl Replicated {
         self.exit
     }
 
-    /// Whether the state directory has to record the membership before the next message is sent.
-    pub(crate) fn take_has_joined(&mut self) -> bool {
-        std::mem::take(&mut self.has_joined)
-    }
-
     fn tick(&mut self, sessions: &mut Sessions, now: Instant) {
         if now < self.next_tick {
             return;
@@ -422,7 +479,13 @@ impl Replicated {
         // although this process could not receive anything.
         self.next_tick = later(now, TICK);
         self.replica.now = now;
+        if let Some(journal) = &mut self.journal {
+            journal.tick(self.log.as_mut(), &mut self.replica, now);
+        }
         if let Some(log) = &mut self.log {
+            // An election waits for the disks as for the network.
+            let sync_time = self.journal.as_ref().map_or(Duration::ZERO, Journal::sync_time);
+            log.set_round_trip(self.round_trips.longest() + sync_time);
             log.tick(&mut self.replica, &mut self.out);
         }
         self.remove_stale_learner();
@@ -501,13 +564,7 @@ impl Locks for Replicated {
             self.has_stalled = true;
             return Admission::Later;
         }
-        if !self.fits_everywhere(operation) {
-            return Admission::Busy;
-        }
-        match *operation {
-            Operation::Acquire { lease_seconds, .. } => self.admit_lease(lease_seconds),
-            Operation::Release { .. } => Admission::Now,
-        }
+        if self.fits_everywhere(operation) { Admission::Now } else { Admission::Busy }
     }
 
     fn execute(
@@ -521,8 +578,7 @@ impl Locks for Replicated {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
         let unanswered =
             leadership.unanswered.entry((owner.session, owner.request_id)).or_default();
-        if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation {
-            self.replica.promise.note_use(wait_seconds, lease_seconds, now);
+        if let Operation::Acquire { .. } = operation {
             self.replica.undecided_key_count += acquired_key_count(&operation);
             unanswered.acquires += 1;
             sessions.begin_waiting(owner.session);

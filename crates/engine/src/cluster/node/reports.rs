@@ -1,6 +1,8 @@
 //! What members report to one another. Cluster protocol, "Reports".
 
 use super::replicated::{Exit, Replicated};
+use crate::cluster::leader::lease_demand::{LeaseDemand, confirmation};
+use crate::cluster::log::versions::{VERSION_DURABLE, VERSION_WITHDRAWALS};
 use crate::cluster::membership::bootstrap::later;
 use crate::limits::REPORT_PAUSE;
 use crate::peer::limits::ORPHANS_PER_REPORT_MAX;
@@ -11,11 +13,11 @@ use ticketing_raft_log::RaftLog;
 
 impl Replicated {
     /// Reports the checksums that this node has computed since the last call.
-    pub(crate) fn report_checksums(&mut self) {
+    pub(crate) fn report_checksums(&mut self, now: Instant) {
         for checksum in std::mem::take(&mut self.replica.checksums) {
             let Some(node) = self.log.as_ref().map(RaftLog::id) else { return };
             self.checksums.add(node, checksum);
-            self.compare(checksum);
+            self.compare(checksum, now);
             self.report(|report| report.checksum = Some(checksum));
         }
     }
@@ -24,8 +26,8 @@ impl Replicated {
     pub(crate) fn report_regularly(&mut self, now: Instant) {
         self.update_survey(now);
         let is_due = now >= self.next_report;
-        if let Some(quorum) = self.lease_quorum().filter(|quorum| is_due || quorum.is_waiting()) {
-            quorum.repeat();
+        if is_due || self.awaits_lease_confirmations() {
+            self.demand_leases();
         }
         if !is_due {
             return;
@@ -37,7 +39,7 @@ impl Replicated {
         // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
         let is_voter = self.log.as_ref().is_some_and(|log| log.membership().is_voter(log.id()));
         let load = is_voter.then(|| self.load() as u64);
-        let is_disk_failing = self.is_disk_failing;
+        let is_disk_failing = self.disk_fault(now).is_some();
         self.report(|report| {
             report.is_disk_failing = is_disk_failing;
             report.checksum = checksum;
@@ -80,6 +82,7 @@ impl Replicated {
         Some(MemberReport {
             group,
             node,
+            token_floor: self.beginning.token_floor,
             leader_slot: self.leader_slot,
             checksum: None,
             orphans: Vec::new(),
@@ -102,15 +105,25 @@ impl Replicated {
         report: &MemberReport,
         now: Instant,
     ) {
-        let Some(log) = &mut self.log else { return };
-        let is_member = log.membership().contains(report.node) && report.node.slot() == slot;
-        if report.group != self.group || !is_member {
+        let is_linked = self.bootstrap.linked_to(slot) == Some(incarnation);
+        let Some(log) = self.log.as_mut().filter(|_| report.node.slot() == slot) else { return };
+        if report.group != self.group {
+            if self.versions.is_durable(slot, incarnation) {
+                self.compare_epochs(report, now);
+            }
+            return;
+        }
+        if !log.membership().contains(report.node) {
+            // A learner sends nothing else, so after a restart it would wait for ever.
+            let is_removed = log.membership().has_removed(report.node);
+            if is_removed && is_linked && self.speakers.is_resumed(incarnation) {
+                self.send(slot, PeerMessage::Removed { node: report.node });
+            }
             return;
         }
         log.heard(report.node);
         if report.answer > 0 {
             self.round_trips.add(slot, Instant::from_nanos(report.answer).until(now));
-            log.set_round_trip(self.round_trips.longest());
         }
         if let Some(size_bytes) = report.room_bytes {
             self.note_room(slot, size_bytes, report.load);
@@ -121,22 +134,49 @@ impl Replicated {
         }
         if let Some(checksum) = report.checksum {
             self.checksums.add(report.node, checksum);
-            self.compare(checksum);
+            self.compare(checksum, now);
         }
         let is_about_leases = report.lease_demand.or(report.lease_confirmation).is_some();
         if is_about_leases && self.listens_to(slot, incarnation, report.group, report.node) {
             self.receive_leases(report);
-            self.review_leases(sessions, now);
+            self.drive(sessions, now);
         }
         self.end_reported_orphans(&report.orphans);
     }
 
+    /// Whether this node leads nodes of version 4, and too few of them have recorded the leases.
+    pub(crate) fn awaits_lease_confirmations(&self) -> bool {
+        let slot_count = self.settings.bootstrap.slot_count;
+        self.replica.version == VERSION_WITHDRAWALS
+            && self.leadership.as_ref().is_some_and(|it| !it.lease_demand.is_confirmed(slot_count))
+    }
+
+    fn demand_leases(&mut self) {
+        let log = self.log.as_ref().filter(|_| self.is_leader());
+        if let Some(log) = log.filter(|_| self.replica.version < VERSION_DURABLE) {
+            let demand = LeaseDemand::of_term(log.term());
+            self.report(|report| report.lease_demand = Some(demand));
+        }
+    }
+
+    fn receive_leases(&mut self, report: &MemberReport) {
+        let (Some(log), Some(empty)) = (&self.log, self.empty_report()) else { return };
+        let slot = report.node.slot();
+        if let Some((leadership, limit)) = self.leadership.as_mut().zip(report.lease_confirmation) {
+            leadership.lease_demand.confirm(slot, limit, log.term());
+        }
+        if let Some(demand) = report.lease_demand {
+            let lease_confirmation = Some(confirmation(demand, self.group, log.membership()));
+            self.send(slot, PeerMessage::Report(MemberReport { lease_confirmation, ..empty }));
+        }
+    }
+
     /// Stops this node if its state is wrong.
-    fn compare(&mut self, Checksum { index, .. }: Checksum) {
+    fn compare(&mut self, Checksum { index, .. }: Checksum, now: Instant) {
         let Some(log) = &self.log else { return };
         self.checksums.retain(log.membership());
         if self.checksums.is_outvoted(log.id(), index, log.membership()) {
-            self.exit = Some(Exit::Diverged(index));
+            self.end(Exit::Diverged(index), now);
         }
     }
 }

@@ -25,13 +25,13 @@ impl Replicated {
             self.route_answers(sessions);
             self.handle_log_events(sessions, now);
             self.send_messages();
+            self.lift_tokens(now);
             if !self.propose() && !self.continue_hand_over(now) {
                 break;
             }
         }
         self.has_work = false;
-        self.report_checksums();
-        self.review_leases(sessions, now);
+        self.report_checksums(now);
         let may_go_on = self.pending_size_bytes < PENDING_SIZE_BYTES_MAX / 2
             && self.is_up_to_date()
             && matches!(self.hand_over, HandOver::Inactive | HandOver::Following | HandOver::Done);
@@ -41,12 +41,12 @@ impl Replicated {
         }
     }
 
-    /// Proposes the oldest batch, unless too many entries are in flight.
+    /// Proposes the oldest batch, unless too many entries are in flight or the disk lacks one.
     fn propose(&mut self) -> bool {
         let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else {
             return false;
         };
-        if leadership.in_flight.len() >= ENTRIES_IN_FLIGHT_MAX {
+        if leadership.in_flight.len() >= ENTRIES_IN_FLIGHT_MAX || !log.is_written() {
             return false;
         }
         let Some(batch) = self.pending.pop_front() else { return false };
@@ -142,6 +142,10 @@ impl Replicated {
     }
 
     fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
+        if let Some(((meta, data), journal)) = self.out.installed.take().zip(self.journal.as_mut())
+        {
+            journal.install(meta, data, now);
+        }
         for event in std::mem::take(&mut self.out.events) {
             match event {
                 LogEvent::Leadership { leader, role, .. } => {
@@ -167,10 +171,9 @@ impl Replicated {
                         self.send_admitted(slot, incarnation, node);
                     }
                 }
-                LogEvent::Removed => self.exit = Some(Exit::Removed),
+                LogEvent::Removed => self.end(Exit::Removed, now),
                 // Some entries were skipped, and a withdrawal may have named any connection.
                 LogEvent::SnapshotInstalled { .. } => {
-                    self.has_joined = true;
                     for session in sessions.ids() {
                         self.end_session(sessions, session, EndReason::Behind, now);
                     }
@@ -192,7 +195,7 @@ impl Replicated {
         // This node may lead again already, but in a later term.
         self.step_down(sessions);
         if role == Role::Leader {
-            self.become_leader(now);
+            self.become_leader();
         }
         if has_changed {
             self.next_report = now;
@@ -208,7 +211,7 @@ impl Replicated {
         }
     }
 
-    fn become_leader(&mut self, now: Instant) {
+    fn become_leader(&mut self) {
         self.leadership = Some(Leadership::default());
         self.replica.undecided_key_count = 0;
         if self.hand_over == HandOver::Following {
@@ -217,7 +220,7 @@ impl Replicated {
         // These come before any request of the term.
         self.enqueue(Command::ClearWaiters);
         self.enqueue(Command::Configure { limits: self.settings.table });
-        self.begin_life(now);
+        self.begin_life();
         self.end_own_orphans();
         self.replica.table.rearm_due();
     }

@@ -20,9 +20,11 @@ impl Replicated {
         withdrawn_by(operation).filter(|_| self.replica.version >= VERSION_WITHDRAWALS)
     }
 
-    /// Whether all entries of earlier terms are applied, if this node leads.
+    /// If this node leads: whether all entries of earlier terms are applied, and nodes of version 4
+    /// have recorded the leases.
     pub(crate) fn is_up_to_date(&self) -> bool {
         self.leadership.as_ref().is_none_or(|leadership| leadership.has_applied_own_entry)
+            && !self.awaits_lease_confirmations()
     }
 
     /// Ends the connections of this node that applied withdrawals have named.

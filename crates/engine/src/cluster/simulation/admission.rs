@@ -197,7 +197,7 @@ fn a_process_admitted_by_two_leaders_takes_the_later_id() {
     }
 }
 
-/// The link may change while an admission waits for the state directories.
+/// The link may change while an admission waits for a majority.
 #[test]
 fn a_delayed_admission_is_not_sent_to_another_process() {
     let mut simulation = Simulation::new(0, 3);

@@ -10,7 +10,7 @@ use ticketing_raft_log::Role;
 
 /// Too short for an election, and long enough for a new process to connect.
 const HICCUP_MICROSECONDS: u64 = 200_000;
-/// Longer than members without a majority take to give up.
+/// Much longer than an election.
 const ABSENCE_MICROSECONDS: u64 = 8_000_000;
 
 /// The short stages in the life of a process.

@@ -52,6 +52,8 @@ fn the_node_with_the_least_memory_decides_how_many_locks_there_are() {
     for distance in 0..3 {
         let (mut simulation, leader, session) = started(u64::from(distance));
         let small = usize::from((leader + distance) % 3);
+        // The memory of the simulation counts keys, and the waiters of its clients would free none.
+        simulation.finish_clients();
         simulation.conditions.key_counts_max.insert(vec![100_000; 3])[small] = SMALL_KEY_COUNT;
         simulation.run(REPORT_MICROSECONDS);
         let mut replies = Vec::new();

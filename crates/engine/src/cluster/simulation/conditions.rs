@@ -1,8 +1,9 @@
 //! What a seed chooses for its whole run: distance, memory, load, versions and broken memory.
 
 use super::world::Simulation;
-use crate::cluster::log::versions::VERSION_FIRST;
+use crate::cluster::log::versions::{VERSION_FIRST, VERSION_WITHDRAWALS};
 use crate::peer::hello::PEER_VERSION;
+use crate::peer::message::PeerMessage;
 
 /// Longest time that a message takes in addition to the usual. Round trips take twice as long.
 const DISTANCE_MICROSECONDS_MAX: u64 = 75_000;
@@ -25,6 +26,13 @@ pub(super) struct Conditions {
     mixes_versions: bool,
     /// The version of the latest process in each slot.
     versions: Vec<u16>,
+    /// A slot whose processes all have version 4.
+    pub(super) old_slot: Option<u8>,
+    /// Whether the disks of such processes never record the leases.
+    pub(super) drops_lease_demands: bool,
+    pub(super) has_exact_clocks: bool,
+    /// How far all wall clocks were set back.
+    pub(super) clock_lag_milliseconds: u64,
 }
 
 impl Conditions {
@@ -37,7 +45,20 @@ impl Conditions {
             has_broken_memory: false,
             mixes_versions: false,
             versions: vec![PEER_VERSION; usize::from(slot_count)],
+            old_slot: None,
+            drops_lease_demands: false,
+            has_exact_clocks: false,
+            clock_lag_milliseconds: 0,
         }
+    }
+
+    pub(super) const fn has_floods(&self) -> bool {
+        self.flood_count > 0
+    }
+
+    pub(super) const fn drops(&self, message: &PeerMessage) -> bool {
+        self.drops_lease_demands
+            && matches!(message, PeerMessage::Report(report) if report.lease_demand.is_some())
     }
 
     pub(super) fn old_version_count(&self) -> usize {
@@ -90,12 +111,17 @@ impl Simulation {
         }
     }
 
-    /// The version of a slot's next process. No older one can go on from a saved state.
+    /// The version of a slot's next process. No older one can resume a member.
     pub(super) fn next_version(&mut self, slot: u8, goes_on: bool) -> u16 {
         let version = &mut self.conditions.versions[usize::from(slot)];
         let oldest = if goes_on { *version } else { VERSION_FIRST };
-        let age_max = if self.conditions.mixes_versions { PEER_VERSION - oldest } else { 0 };
-        *version = PEER_VERSION - self.world.random.below(u64::from(age_max) + 1) as u16;
+        let released = [PEER_VERSION, VERSION_WITHDRAWALS, VERSION_FIRST];
+        let count = released.iter().filter(|released| **released >= oldest).count();
+        let count = if self.conditions.mixes_versions { count } else { 1 };
+        *version = released[self.world.random.below(count as u64) as usize];
+        if self.conditions.old_slot == Some(slot) {
+            *version = VERSION_WITHDRAWALS;
+        }
         *version
     }
 
@@ -103,7 +129,7 @@ impl Simulation {
     pub(super) fn continue_upgrade(&mut self) {
         self.conditions.mixes_versions = false;
         for slot in 0..self.slots.len() as u8 {
-            if self.conditions.versions[usize::from(slot)] < PEER_VERSION && self.may_crash(slot) {
+            if self.conditions.versions[usize::from(slot)] < PEER_VERSION && self.may_end(slot) {
                 self.crash(slot);
             }
         }

@@ -1,85 +1,160 @@
-//! State directories, which remember the last life of the cluster.
+//! State directories on simulated disks, and what goes wrong with them.
 
-use super::client::Client;
 use super::event::Event;
-use super::world::Simulation;
-use crate::peer::message::{LeaseRecord, LifeRecord};
+use super::world::{Process, Simulation};
+use crate::cluster::disk::simulated::{Directory, Faults, SimulatedFiles};
+use crate::cluster::disk::{Job, Sizes, Store};
 
-/// Longest time that a disk takes, in microseconds.
-const DISK_MICROSECONDS_MAX: u64 = 20_000;
+/// Time until all nodes know a leader.
+pub(super) const START_MICROSECONDS: u64 = 4_000_000;
+/// More than the changes of files in any job, or at the start of a process.
+pub(super) const CHANGE_COUNT_MAX: u64 = 24;
+/// More jobs than a process has left at its end, unless they fail.
+const LAST_JOB_COUNT_MAX: usize = 10_000;
+/// Longest fault of a disk, in microseconds.
+const FAULT_MICROSECONDS_MAX: u64 = 3_000_000;
+
+/// The disk of a slot.
+pub(super) struct Disk {
+    pub(super) files: SimulatedFiles,
+    pub(super) sizes: Sizes,
+    /// A job takes at least half of this, in microseconds.
+    pub(super) latency_max: u64,
+    pub(super) hangs_until: u64,
+}
+
+/// The files of a process, and the job that they are busy with.
+pub(super) struct Writer {
+    pub(super) store: Store<SimulatedFiles>,
+    pub(super) job: Option<Job>,
+}
 
 impl Simulation {
-    /// Records what the slot's process wants to have in its directory: a new membership at once,
-    /// its leases after a while.
-    pub(super) fn record_life(&mut self, slot: u8) {
-        self.check_directories();
-        let (Some(process), Some(directories)) =
-            (&mut self.slots[usize::from(slot)], &mut self.directories)
-        else {
-            return;
-        };
-        let now = process.local(self.world.now);
-        if let Some(token_floor) = process.engine.take_promised_floor() {
-            directories[usize::from(slot)] =
-                Some(LifeRecord { token_floor, ..LifeRecord::default() });
-            self.only_promised.insert(slot);
+    /// Gives these slots state directories. This has to come before the bootstrap.
+    pub(super) fn keep_directories(&mut self, slots: impl Iterator<Item = u8>) {
+        let random = &mut self.world.random;
+        let piece_bytes =
+            if self.conditions.has_floods() { 1 << 18 } else { 64 << random.below(6) };
+        let sizes = Sizes { log_bytes: 1 << (16 + random.below(5)), piece_bytes };
+        for slot in slots {
+            let latency_max = if random.one_in(8) { 20_000 } else { 100 + random.below(3_000) };
+            let files = SimulatedFiles::new(Directory::default());
+            self.disks[usize::from(slot)] =
+                Some(Disk { files, sizes, latency_max, hangs_until: 0 });
         }
-        if let Some(floor) = process.engine.take_floor_to_record(now) {
-            self.only_promised.remove(&slot);
-            let locks = &process.engine.locks;
-            let of_life = *self.token_floors.entry(locks.group).or_insert(floor);
-            assert!(floor >= of_life, "slot {slot} records a token floor below that of its life");
-            let record = directories[usize::from(slot)].get_or_insert_default();
-            record.token_floor = record.token_floor.max(floor);
-            record.leases = process.leases;
-        }
-        let leases = process.engine.locks.leases_to_record().filter(|_| !process.is_recording);
-        if let Some(leases) = leases {
-            process.is_recording = true;
-            let incarnation = process.incarnation;
-            let delay = self.world.random.below(DISK_MICROSECONDS_MAX);
-            self.world.after(delay, Event::Recorded { slot, incarnation, leases });
-        }
+        self.crash_together(self.all_slots());
     }
 
-    /// Checks that no majority of the directories would let the next life begin while a client
-    /// still relies on its lock.
-    fn check_directories(&self) {
-        let Some(directories) = &self.directories else { return };
-        let until = self.clients.iter().filter_map(Client::holding).map(|held| held.until).max();
-        let Some(until) = until else { return };
-        let left = until.saturating_sub(self.world.now);
-        let too_short = directories.iter().flatten().map(|record| record.leases).filter(|leases| {
-            leases.joined != 0 && u64::from(leases.seconds_max) * 1_000_000 < left
+    /// A running cluster whose nodes have state directories.
+    pub(super) fn with_directories(seed: u64, slot_count: u8) -> Self {
+        let mut simulation = Self::new(seed, slot_count);
+        simulation.keep_directories(0..slot_count);
+        simulation.run(START_MICROSECONDS / 4);
+        assert!(simulation.granted_count() > 0);
+        simulation
+    }
+
+    pub(super) fn disk(&mut self, slot: u8) -> &mut Disk {
+        self.disks[usize::from(slot)].as_mut().expect("the slot has a directory")
+    }
+
+    /// Whether a restart of the slot finds a member.
+    pub(super) fn has_log(&self, slot: u8) -> bool {
+        self.disks[usize::from(slot)].as_ref().is_some_and(|disk| disk.files.has_member())
+    }
+
+    /// Gives the slot an empty directory, and returns the one that it had.
+    pub(super) fn lose_directory(&mut self, slot: u8) -> SimulatedFiles {
+        self.disk(slot).files.put(Directory::default())
+    }
+
+    pub(super) fn copy_directory(&mut self, slot: u8) -> Directory {
+        self.disk(slot).files.directory().clone()
+    }
+
+    /// Gives the slot's disk its next job, if it has none.
+    pub(super) fn start_job(&mut self, slot: u8) {
+        let at = usize::from(slot);
+        let (Some(process), Some(disk)) = (&mut self.slots[at], &self.disks[at]) else { return };
+        let Some(job) = process.engine.take_job(process.local(self.world.now)) else { return };
+        process.writer.as_mut().expect("has opened its directory").job = Some(job);
+        let latency = disk.latency_max - self.world.random.below(disk.latency_max / 2);
+        let done_at = disk.hangs_until.max(self.world.now + latency);
+        self.world.at(done_at, Event::Written { slot, incarnation: process.incarnation });
+        self.job_count += 1;
+    }
+
+    pub(super) fn finish_job(&mut self, slot: u8, incarnation: u64) {
+        self.with(slot, incarnation, |process, now| {
+            let writer = process.writer.as_mut().expect("has opened its directory");
+            let job = writer.job.take().expect("was started");
+            let result = writer.store.run(&job).map_err(|error| error.to_string());
+            process.engine.finish_job(job, result, now);
         });
-        for one in too_short.clone() {
-            let count = too_short.clone().filter(|other| other.joined == one.joined).count();
-            assert!(count <= directories.len() / 2, "a lease has {left} µs left: {directories:?}");
+    }
+
+    /// Ends a process at any point of the job that its disk has.
+    pub(super) fn interrupt_job(&mut self, slot: u8, process: &mut Process) {
+        let Some(Writer { mut store, job: Some(job) }) = process.writer.take() else { return };
+        let count_max = if self.world.random.one_in(2) { 3 } else { CHANGE_COUNT_MAX };
+        let fuse = self.world.random.below(count_max) as u32;
+        self.disk(slot).files.faults().fuse = Some(fuse);
+        let _ = store.run(&job);
+        self.disk(slot).files.faults().fuse = None;
+    }
+
+    /// Lets a process that ends by itself write what it has left.
+    pub(super) fn close_directory(&mut self, slot: u8) {
+        let Some(process) = &mut self.slots[usize::from(slot)] else { return };
+        let now = process.local(self.world.now);
+        let Some(Writer { store, job }) = &mut process.writer else { return };
+        for _ in 0..LAST_JOB_COUNT_MAX {
+            if let Some(job) = job.take().or_else(|| process.engine.take_job(now)) {
+                let result = store.run(&job).map_err(|error| error.to_string());
+                process.engine.finish_job(job, result, now);
+            }
+            if process.engine.close_directory(now) {
+                return;
+            }
         }
     }
 
-    /// Whether a majority of the directories remembers the cluster.
-    pub(super) fn may_begin_again(&self) -> bool {
-        self.directories.iter().flatten().flatten().count() > self.slots.len() / 2
-    }
-
-    /// May lose the directory of a node that crashes, if a majority of them is left.
-    pub(super) fn endanger_directory(&mut self, slot: u8) {
-        let Some(directories) = &mut self.directories else { return };
-        let has_spare = directories.iter().flatten().count() > directories.len() / 2 + 1;
-        if has_spare && self.world.random.one_in(4) {
-            directories[usize::from(slot)] = None;
+    /// The machines of these slots lose what their disks have not synced, and start again.
+    pub(super) fn cut_power(&mut self, slots: impl IntoIterator<Item = u8>) {
+        let running: Vec<_> = slots.into_iter().filter(|slot| self.end(*slot)).collect();
+        for slot in running {
+            self.drop_cache(slot);
+            self.start(slot);
         }
     }
 
-    pub(super) fn leases_recorded(&mut self, slot: u8, incarnation: u64, leases: LeaseRecord) {
-        let Some(process) = self.process(slot, incarnation) else { return };
-        process.is_recording = false;
-        process.leases = leases;
-        let directories = self.directories.as_mut().expect("there are some");
-        if let Some(record) = &mut directories[usize::from(slot)] {
-            record.leases = leases;
+    /// Keeps none, all or any of the unsynced changes.
+    pub(super) fn drop_cache(&mut self, slot: u8) {
+        let Some(disk) = &self.disks[usize::from(slot)] else { return };
+        let random = &mut self.world.random;
+        let share = random.below(5);
+        disk.files.cut_power(|| random.below(4) < share);
+    }
+
+    /// Lets the slot's disk hang, fail or fill up for a while, or empties its directory.
+    pub(super) fn disk_fault(&mut self, slot: u8) {
+        if self.disks[usize::from(slot)].is_none() {
+            return;
         }
-        self.with(slot, incarnation, |process, _| process.engine.leases_recorded(leases));
+        let time = self.world.random.below(FAULT_MICROSECONDS_MAX);
+        match self.world.random.below(4) {
+            0 => self.disk(slot).hangs_until = self.world.now + time,
+            1 => self.disk(slot).files.faults().do_syncs_fail = true,
+            2 => self.disk(slot).files.faults().is_full = true,
+            _ if self.may_crash(slot) => drop(self.lose_directory(slot)),
+            _ => {}
+        }
+        self.world.after(time, Event::Mend { slot });
+    }
+
+    pub(super) fn mend_disk(&mut self, slot: u8) {
+        if let Some(disk) = &self.disks[usize::from(slot)] {
+            *disk.files.faults() = Faults::default();
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::world::Simulation;
 
-/// Time for survivors to give up, and for a bootstrap of distant nodes.
+/// Time for a bootstrap of distant nodes.
 const WATCH_MICROSECONDS: u64 = 10_000_000;
 
 impl Simulation {
@@ -13,8 +13,10 @@ impl Simulation {
         let crashed_count = lost_count + self.world.random.below(count - lost_count + 1);
         let first = self.world.random.below(count);
         let slots = |length| (0..length).map(move |distance| ((first + distance) % count) as u8);
-        if self.directories.is_some() {
-            slots(lost_count).for_each(|slot| self.lose_directory(slot));
+        for slot in slots(lost_count) {
+            if self.disks[usize::from(slot)].is_some() {
+                self.lose_directory(slot);
+            }
         }
         let life_count = self.groups.len();
         self.window = 0;

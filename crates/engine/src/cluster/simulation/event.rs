@@ -1,7 +1,6 @@
 //! What happens in virtual time.
 
 use super::ambushes::Stage;
-use crate::peer::message::LeaseRecord;
 use ticketing_lock_core::SessionId;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
@@ -88,25 +87,23 @@ pub(super) enum Event {
         from: u8,
         to: u8,
     },
-    /// The state directory has recorded the leases.
-    Recorded {
+    /// The disk has done its job.
+    Written {
         slot: u8,
         incarnation: u64,
-        leases: LeaseRecord,
+    },
+    /// The faults of a disk end.
+    Mend {
+        slot: u8,
     },
     /// Checks whether a stopping process can end.
     Stop {
         slot: u8,
         incarnation: u64,
     },
-    /// A crashed node is started again.
+    /// A node is started again.
     Start {
         slot: u8,
-    },
-    /// A stopped node is started again.
-    GoOn {
-        slot: u8,
-        saved: Vec<u8>,
     },
 }
 
@@ -120,7 +117,7 @@ impl Event {
             | Self::SnapshotEnd { slot, incarnation, .. }
             | Self::PeerClosed { slot, incarnation, .. }
             | Self::Notice { slot, incarnation, .. }
-            | Self::Recorded { slot, incarnation, .. }
+            | Self::Written { slot, incarnation }
             | Self::Resume { slot, incarnation }
             | Self::Stop { slot, incarnation } => Some((*slot, *incarnation)),
             _ => None,

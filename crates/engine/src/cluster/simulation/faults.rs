@@ -46,9 +46,7 @@ impl Simulation {
         if self.slots[usize::from(slot)].is_none() {
             return;
         }
-        // A founder that is not a member yet has nothing to save, so its stop is a crash.
-        let is_founded = self.term() > 1 || self.logs().count() > self.slots.len() / 2;
-        match self.world.random.below(9) {
+        match self.world.random.below(10) {
             0 => self.cut(slot, other),
             1 => (0..count).filter(|peer| *peer != slot).for_each(|peer| {
                 self.cut(slot, peer);
@@ -59,7 +57,7 @@ impl Simulation {
             4 => {
                 // Of five nodes, both may be down.
                 for slot in [slot, other] {
-                    if self.may_crash(slot) {
+                    if self.may_end(slot) {
                         self.crash_and_stay_down(slot);
                     }
                 }
@@ -68,32 +66,59 @@ impl Simulation {
                 self.break_link(slot, other);
                 self.world.after(100_000, Event::Connect { slot });
             }
-            6 if self.has_state && is_founded => {
-                let is_whole = self.world.random.one_in(3);
-                (0..count).filter(|other| is_whole || *other == slot).for_each(|it| self.stop(it));
+            6 if self.may_lose_majority() && self.world.random.one_in(3) => {
+                (0..count).for_each(|slot| self.stop(slot));
             }
-            6 if self.may_crash(slot) && self.stopping.is_none() => self.stop(slot),
+            6 if self.is_durable(slot) || self.may_crash(slot) && self.stopping.is_none() => {
+                self.stop(slot);
+            }
             7 => self.misconfigured_process_speaks(slot, other),
             8 if self.may_lose_majority() => {
-                self.endanger_directory(slot);
+                if self.all_slots().all(|slot| self.is_durable(slot)) {
+                    self.endanger_directory(slot);
+                }
                 // At least a majority.
                 let survivors = self.world.random.below(u64::from(count / 2 + 1)) as u8;
-                self.crash_together(
-                    (0..count - survivors).map(|distance| (slot + distance) % count),
-                );
+                let slots = (0..count - survivors).map(|distance| (slot + distance) % count);
+                if self.world.random.one_in(3) {
+                    self.crash_together(slots);
+                } else {
+                    self.cut_power(slots);
+                }
             }
+            9 => self.disk_fault(slot),
             _ => {}
         }
     }
 
-    /// With state directories, the cluster has to come back from a crash at any moment.
+    /// Whether the slot's process may end at any moment, because it has a state directory.
+    fn is_durable(&self, slot: u8) -> bool {
+        self.disks[usize::from(slot)].is_some() && self.corrupted.is_empty()
+    }
+
+    /// Whether the cluster has to come back after the end of the slot's process.
+    pub(super) fn may_end(&self, slot: u8) -> bool {
+        self.is_durable(slot) || self.may_crash(slot)
+    }
+
     pub(super) fn may_lose_majority(&self) -> bool {
-        self.may_begin_again() && self.corrupted.is_empty()
+        let durable_count = self.all_slots().filter(|slot| self.is_durable(*slot)).count();
+        durable_count + 1 >= self.slots.len() && self.all_slots().all(|slot| self.may_end(slot))
     }
 
     pub(super) fn crash_if_survivable(&mut self, slot: u8) {
-        if self.may_crash(slot) || self.may_lose_majority() {
-            self.crash(slot);
+        if self.may_end(slot) {
+            self.endanger_directory(slot);
+            if self.world.random.one_in(2) { self.crash(slot) } else { self.cut_power([slot]) }
+        }
+    }
+
+    /// May lose the directory of a node that crashes, if the cluster can do without it.
+    fn endanger_directory(&mut self, slot: u8) {
+        let is_spare =
+            self.is_durable(slot) && self.running(slot).is_some() && self.may_crash(slot);
+        if is_spare && self.world.random.one_in(3) {
+            self.lose_directory(slot);
         }
     }
 
@@ -146,7 +171,7 @@ impl Simulation {
         if self.slots[usize::from(slot)].is_none() {
             return;
         }
-        self.stopping = self.stopping.or((!self.has_state).then_some(slot));
+        self.stopping = self.stopping.or((!self.is_durable(slot)).then_some(slot));
         let incarnation = self.begin_hand_over(slot);
         self.world.after(STOP_POLL_MICROSECONDS, Event::Stop { slot, incarnation });
     }
@@ -162,8 +187,8 @@ impl Simulation {
         let now = self.world.now;
         let Some(process) = self.process(slot, incarnation) else { return };
         let is_handed_over = process.engine.is_handed_over(process.local(now));
-        if is_handed_over && self.has_state {
-            self.stop_and_go_on(slot);
+        if is_handed_over && self.is_durable(slot) {
+            self.stop_for_a_while(slot);
         } else if is_handed_over && self.may_crash(slot) {
             self.crash(slot);
         } else {
@@ -185,7 +210,7 @@ impl Simulation {
         }
     }
 
-    /// Whether a crash of this slot leaves a majority of active voters. The slot itself may be in
+    /// Whether the loss of this slot's state leaves a majority of active voters. The slot itself may be in
     /// any state, so a process can crash repeatedly while it joins.
     pub(super) fn may_crash(&self, slot: u8) -> bool {
         let count = self.slots.len() as u8;
@@ -213,28 +238,47 @@ impl Simulation {
                 && members.learner_in(slot).is_none()
         };
         self.stopping != Some(slot)
+            && (self.has_log(slot) || self.disks[usize::from(slot)].is_none())
+            && self.logs().all(|log| !log.is_change_unwritten())
             && own.applied() > 1
             && self.logs().all(|log| log.applied() == 0 || counts(log.membership()))
     }
 
     fn crash_and_stay_down(&mut self, slot: u8) {
-        let Some(dead) = self.slots[usize::from(slot)].take() else { return };
-        self.disconnect(slot, dead);
         self.endanger_directory(slot);
-        let time = self.world.random.below(DOWN_MICROSECONDS_MAX);
-        self.world.after(time, Event::Start { slot });
-    }
-
-    /// Ends the slot's process, closes its connections, and starts a new one.
-    pub(super) fn crash(&mut self, slot: u8) {
-        if let Some(dead) = self.slots[usize::from(slot)].take() {
-            self.disconnect(slot, dead);
-            self.start(slot);
+        if self.end(slot) {
+            self.drop_cache(slot);
+            let time = self.world.random.below(DOWN_MICROSECONDS_MAX);
+            self.world.after(time, Event::Start { slot });
         }
     }
 
+    /// Kills the slot's process, and starts a new one.
+    pub(super) fn crash(&mut self, slot: u8) {
+        self.crash_together([slot]);
+    }
+
+    /// Kills these processes at the same time, and starts new ones.
+    pub(super) fn crash_together(&mut self, slots: impl IntoIterator<Item = u8>) {
+        let running: Vec<_> = slots.into_iter().filter(|slot| self.end(*slot)).collect();
+        running.into_iter().for_each(|slot| self.start(slot));
+    }
+
+    /// Kills the slot's process. Returns whether there was one.
+    pub(super) fn end(&mut self, slot: u8) -> bool {
+        let is_corrupted = self.is_corrupted(slot);
+        let Some(mut dead) = self.slots[usize::from(slot)].take() else { return false };
+        self.interrupt_job(slot, &mut dead);
+        // Its directory may or may not have the wrong value.
+        if is_corrupted && dead.engine.exit().is_none() && self.has_log(slot) {
+            self.lose_directory(slot);
+        }
+        self.disconnect(slot, dead);
+        true
+    }
+
     /// Closes the connections of a process that has ended.
-    pub(super) fn disconnect(&mut self, slot: u8, mut dead: Process) {
+    fn disconnect(&mut self, slot: u8, mut dead: Process) {
         self.stopping = self.stopping.filter(|stopping| *stopping != slot);
         // Snapshot transfers to this process fail.
         for event in std::mem::take(&mut dead.backlog) {

@@ -17,11 +17,11 @@ impl Simulation {
         let choice = self.world.random.below(4);
         let Some(process) = self.running(slot) else { return };
         let Some((group, _)) = process.engine.member() else { return };
-        let known = process.engine.locks.speakers.heard().find(|(node, _)| node.slot() == other);
+        let known = process.engine.locks.speakers.heard().find(|node| node.slot() == other);
         let unknown = NodeId::new(UNUSED_GENERATION, other).expect("valid");
         match (choice, known) {
             (0, _) => self.claim_leadership(slot, group ^ 1, unknown, "a member of another group"),
-            (1, Some((node, _))) => self.claim_leadership(slot, group, node, "a copy of a member"),
+            (1, Some(node)) => self.claim_leadership(slot, group, node, "a copy of a member"),
             (2, _) => self.admit_again(slot, other),
             _ => self.ask_for_taken_slot(other),
         }

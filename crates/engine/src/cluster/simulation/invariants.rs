@@ -57,8 +57,11 @@ impl Records {
                 "a token below {token}, which was granted before: {held:?}"
             );
         }
-        let newest = self.newest.last().map_or(0, |(_, token)| *token);
-        self.newest.push((held.from, newest.max(held.token)));
+        self.newest.push((held.from, self.newest_token().max(held.token)));
+    }
+
+    pub(super) fn newest_token(&self) -> u64 {
+        self.newest.last().map_or(0, |(_, token)| *token)
     }
 
     /// Notes the leader of a term. There is only one.

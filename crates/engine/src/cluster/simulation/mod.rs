@@ -9,23 +9,24 @@ mod conditions;
 mod directories;
 mod divergence;
 mod endings;
+mod epochs;
 mod event;
 mod far;
 mod faults;
 mod flood;
 mod frozen;
 mod impostors;
-mod interruptions;
 mod invariants;
-mod lives;
 mod orphans;
 mod pipelining;
+mod power_cuts;
 mod probes;
 mod promises;
 mod recovery;
 mod requests;
 mod sessions;
 mod severed;
+mod slow_disks;
 mod start;
 mod stops;
 mod withdrawals;
@@ -42,17 +43,21 @@ fn run(seed: u64) {
     let mut simulation = Simulation::new(seed, slot_count);
     let first = if seed.is_multiple_of(2) { 2_500_000 } else { 30_000 + seed * 7_919 % 700_000 };
     simulation.choose_conditions();
-    if seed % 5 < 2 {
-        simulation.keep_directories();
+    // All nodes have state directories, all but one, or none.
+    match seed % 5 {
+        0..3 => simulation.keep_directories(0..slot_count),
+        3 => simulation.keep_directories((0..slot_count).filter(|slot| *slot != seed as u8 % 3)),
+        _ => {}
     }
     simulation.run_with_faults(first, FAULTY_MICROSECONDS);
-    if simulation.directories.is_some() {
-        simulation.wait_for_old_leases();
-    }
     simulation.heal_and_check();
     simulation.fill_memory();
     if seed.is_multiple_of(7) {
         simulation.end_identity();
+        if seed.is_multiple_of(25) {
+            simulation.permit(0..slot_count, 0);
+            simulation.begins_again();
+        }
     }
 }
 
@@ -66,6 +71,7 @@ fn a_seed_replays_exactly() {
     let trace = |seed| {
         let mut simulation = Simulation::new(seed, 3);
         simulation.choose_conditions();
+        simulation.keep_directories(0..3);
         simulation.run_with_faults(2_500_000, 4_000_000);
         simulation.trace
     };

@@ -2,19 +2,21 @@
 //! further faults, so the promise itself is checked.
 
 use super::world::Simulation;
-use crate::cluster::log::versions::VERSION_CLIENTS;
+use crate::cluster::log::versions::VERSION_WITHDRAWALS;
 use crate::cluster::node::replicated::{Exit, Replicated};
 use crate::peer::message::PeerMessage;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use ticketing_lock_core::SessionId;
-use ticketing_raft_log::{Body, Message, NodeId, RaftLog, VoteKind};
+use ticketing_raft_log::{Body, Message, NodeId, VoteKind, Write};
 
 /// The keys of votes and admissions begin with a group and a member.
 #[derive(Default)]
 pub(super) struct Promises {
     /// The candidate that a member has voted for, by term.
     votes: BTreeMap<(u64, NodeId, u64), NodeId>,
+    /// The latest term in which a member has acknowledged entries, and the last of them.
+    acknowledged: BTreeMap<(u64, NodeId), (u64, u64)>,
     /// The process for which a leader has reserved a node id.
     admitted: BTreeMap<(u64, NodeId), u64>,
     /// The clients that have connected since their cluster records addresses.
@@ -41,12 +43,19 @@ impl Promises {
                 let first = *self.votes.entry((group, from, term)).or_insert(to);
                 assert_eq!(first, to, "{from} votes twice in term {term}");
             }
+            PeerMessage::Raft {
+                group,
+                message: Message { from, term, body: Body::Appended { index, .. }, .. },
+            } => {
+                let last = self.acknowledged.entry((group, from)).or_default();
+                *last = (term, index).max(*last);
+            }
             _ => {}
         }
     }
 
     pub(super) fn note_client(&mut self, locks: &Replicated, session: SessionId, at: SocketAddr) {
-        if locks.replica.version >= VERSION_CLIENTS {
+        if locks.replica.version >= VERSION_WITHDRAWALS {
             self.clients.insert(session, at);
         }
     }
@@ -61,12 +70,17 @@ impl Promises {
         });
     }
 
-    /// Checks a member that goes on after a stop.
-    pub(super) fn check_resumed(&self, locks: Replicated) {
-        let log = locks.log.and_then(RaftLog::save).expect("is a member");
-        if let Some(vote) = self.votes.get(&(locks.group, log.id, log.term)) {
-            assert_eq!(log.vote, Some(*vote), "{} has forgotten its vote", log.id);
-        }
+    /// Checks a member that a new process resumes.
+    pub(super) fn check_resumed(&self, locks: &mut Replicated) {
+        let Some(log) = &mut locks.log else { return };
+        let (member, last) = ((locks.group, log.id()), log.status().last);
+        let Write { term, vote, .. } = log.take_write();
+        let mut votes =
+            self.votes.range((member.0, member.1, term)..(member.0, member.1, u64::MAX));
+        let remembers = votes.all(|((.., of), given)| (*of, Some(*given)) == (term, vote));
+        assert!(remembers, "{} has forgotten its vote", log.id());
+        let has_all = self.acknowledged.get(&member).is_none_or(|it| *it <= (term, last));
+        assert!(has_all, "{} has forgotten entries that it has acknowledged", log.id());
     }
 }
 

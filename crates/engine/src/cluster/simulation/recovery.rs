@@ -2,6 +2,7 @@
 
 use super::client::Client;
 use super::world::Simulation;
+use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::peer::hello::PEER_VERSION;
 
@@ -29,9 +30,14 @@ impl Simulation {
             require(simulation.granted_count() > before + 10, "no grants after the faults")
         });
         assert_eq!(self.health(), Ok(()), "without any fault");
+        self.finish_clients();
+        self.check_records();
+    }
+
+    /// Lets the clients finish what they have started, and waits until no lock is left.
+    pub(super) fn finish_clients(&mut self) {
         self.is_closing = true;
         self.wait_for(END_MICROSECONDS_MAX, |simulation| simulation.emptiness());
-        self.check_records();
     }
 
     /// Runs until all nodes have been healthy for a while.
@@ -59,7 +65,10 @@ impl Simulation {
     pub(super) fn describe(&self) -> String {
         let processes = self.slots.iter().flatten();
         let all = processes.map(|process| process.engine.status(process.local(self.world.now)));
-        let lines: String = all.map(|status| format!("{status:?}\n")).collect();
+        let line = |status: NodeStatus| {
+            format!("slot {}: {:?}, {:?}\n", status.slot, status.waiting_for(), status.log)
+        };
+        let lines: String = all.map(line).collect();
         format!("{lines}{} µs apart, {:?}", self.world.distance, self.conditions)
     }
 
@@ -77,6 +86,10 @@ impl Simulation {
             require(locks.hand_over == HandOver::Inactive, "a planned stop does not end")?;
             require(locks.leader_slot == Some(leader), "a node does not know the leader")?;
             require(applied(slot).map(|index| index + 200) > applied(leader), "a node lags")?;
+            require(
+                locks.disk_fault(self.running(slot).expect("runs").local(self.world.now)).is_none(),
+                "a disk fails",
+            )?;
             require(!self.is_corrupted(slot), "a node with a wrong value goes on")?;
             require(locks.replica.version == PEER_VERSION, "the newest version is not used")?;
         }

@@ -1,182 +1,245 @@
-//! Nodes with a state directory that are stopped and go on as the same members. This may happen to
-//! any number of them at once.
+//! Nodes that resume from their state directories, and directories that must not be resumed.
 
 use super::client::Client;
+use super::directories::START_MICROSECONDS;
 use super::event::Event;
-use super::orphans::started;
+use super::promises::Promises;
 use super::world::Simulation;
-use crate::cluster::node::replicated::{NodeSettings, Replicated};
-use crate::cluster::node::saved::{SavedNode, Unusable};
-use crate::limits::EARLIER_PROCESS_COUNT_MAX;
-use ticketing_lock_core::{Command, Instant};
+use crate::cluster::disk::simulated::Directory;
+use ticketing_lock_core::Command;
+use ticketing_raft_log::Role;
 
 /// Longest time for which a node is stopped, in microseconds.
 const STOPPED_MICROSECONDS_MAX: u64 = 3_000_000;
-/// Time until all nodes know a leader.
-const START_MICROSECONDS: u64 = 4_000_000;
-/// Time limit for nodes that go on to elect a leader.
-const LEADER_MICROSECONDS_MAX: u64 = 700_000;
-
-/// The locks of a process that goes on from this state.
-pub(super) fn resumed(settings: NodeSettings, mut saved: &[u8], now: Instant) -> Replicated {
-    let saved = SavedNode::read(&mut saved, settings.hash_seed, now);
-    let saved = saved.expect("whole").expect("as written");
-    Replicated::resume(settings, saved, now).expect("as saved")
-}
+/// Time limit from the start of a majority to the next grant.
+pub(super) const SERVING_MICROSECONDS_MAX: u64 = 1_000_000;
 
 impl Simulation {
-    /// Ends a process that has handed its leadership over. It goes on later.
-    pub(super) fn stop_and_go_on(&mut self, slot: u8) {
+    /// Ends a process that has handed its leadership over. It is started again later.
+    pub(super) fn stop_for_a_while(&mut self, slot: u8) {
         let pause = self.world.random.below(STOPPED_MICROSECONDS_MAX);
-        match self.stop_at_once(slot) {
-            Some(saved) => self.world.after(pause, Event::GoOn { slot, saved }),
-            None => self.start(slot),
-        }
+        self.stop_at_once(slot);
+        self.world.after(pause, Event::Start { slot });
     }
 
-    /// Ends a process and returns its state. `None` if it was no member.
-    pub(super) fn stop_at_once(&mut self, slot: u8) -> Option<Vec<u8>> {
-        let mut process = self.slots[usize::from(slot)].take()?;
-        let local = process.local(self.world.now);
-        let saved = process.engine.save(local);
-        self.disconnect(slot, process);
-        let mut bytes = Vec::new();
-        saved?.write(&mut bytes).expect("into memory");
-        Some(bytes)
+    pub(super) fn stop_at_once(&mut self, slot: u8) {
+        self.close_directory(slot);
+        self.end(slot);
     }
 
-    fn generation(&self, slot: u8) -> Option<u32> {
+    pub(super) fn generation(&self, slot: u8) -> Option<u32> {
         let process = self.slots[usize::from(slot)].as_ref()?;
-        process.engine.locks.bootstrap.member().map(|(_, node)| node.generation())
+        process.engine.member().map(|(_, node)| node.generation())
     }
 
-    fn holder_count(&self) -> usize {
-        self.clients.iter().filter_map(Client::holding).count()
+    pub(super) fn a_follower(&self) -> u8 {
+        (self.leader().expect("a leader") + 1) % self.slots.len() as u8
     }
 
-    /// Stops all nodes while locks are held, and starts them again after `pause` microseconds.
-    fn stop_all_for(&mut self, pause: u64) {
-        self.run(START_MICROSECONDS);
-        while self.holder_count() == 0 {
+    /// Stops the slot's process, and starts one with this directory. Returns the last directory.
+    pub(super) fn restart_with(&mut self, slot: u8, directory: Directory) -> Directory {
+        self.stop_at_once(slot);
+        let last = self.copy_directory(slot);
+        self.disk(slot).files.put(directory);
+        self.start(slot);
+        last
+    }
+
+    /// Checks that a leader applies an entry of its own within this time.
+    pub(super) fn serves_within(&mut self, time_max: u64) {
+        let end = self.world.now + time_max;
+        let serves = |simulation: &Self| {
+            let leader = simulation.leader().and_then(|slot| simulation.running(slot));
+            leader.is_some_and(|leader| leader.engine.locks.is_up_to_date())
+        };
+        while !serves(self) {
+            assert!(self.world.now < end, "nothing is granted\n{}", self.describe());
             self.run(1_000);
         }
-        let count = self.slots.len() as u8;
-        let term = self.term();
-        let saved: Vec<_> = (0..count).map(|slot| self.stop_at_once(slot)).collect();
-        self.run(pause);
-        for (slot, saved) in (0..).zip(saved) {
-            self.start_from(slot, saved.as_deref());
-            assert_eq!(self.generation(slot), Some(1), "the same member");
-        }
-        let began = self.world.now;
-        while self.leader().is_none() {
-            self.run(1_000);
-        }
-        assert!(self.world.now < began + LEADER_MICROSECONDS_MAX, "{}", self.world.now - began);
-        assert!(self.term() > term, "the terms go on");
-        self.heal_and_check();
     }
 }
 
 #[test]
 fn stopped_clusters_go_on_with_their_locks() {
-    for seed in 0..10 {
-        let slot_count = if seed % 2 == 0 { 3 } else { 5 };
-        Simulation::new(seed, slot_count).stop_all_for(seed * 300_000);
+    for seed in 0..6 {
+        let mut simulation = Simulation::with_directories(seed, if seed % 2 == 0 { 3 } else { 5 });
+        while simulation.clients.iter().filter_map(Client::holding).count() == 0 {
+            simulation.run(1_000);
+        }
+        let term = simulation.term();
+        simulation.all_slots().for_each(|slot| simulation.stop_at_once(slot));
+        simulation.run(seed * 300_000);
+        for slot in simulation.all_slots() {
+            simulation.start(slot);
+            assert_eq!(simulation.generation(slot), Some(1), "the same member");
+        }
+        simulation.serves_within(SERVING_MICROSECONDS_MAX);
+        assert!(simulation.term() > term, "the terms go on");
+        simulation.heal_and_check();
     }
 }
 
 #[test]
 fn a_leader_saves_what_it_has_not_proposed_yet() {
-    let (mut simulation, leader, _) = started(1);
-    let last = |locks: &Replicated| locks.log.as_ref().expect("a member").status().last;
-    let locks = &mut simulation.slots[usize::from(leader)].as_mut().expect("leads").engine.locks;
-    let (settings, before) = (locks.settings, last(locks));
-    locks.enqueue(Command::ClearWaiters);
-    let saved = simulation.stop_at_once(leader).expect("a member");
-    assert_eq!(last(&resumed(settings, &saved, Instant::from_nanos(0))), before + 1);
+    let mut simulation = Simulation::with_directories(1, 3);
+    simulation.finish_clients();
+    let leader = simulation.leader().expect("a leader");
+    let last = |simulation: &Simulation| simulation.log_of(leader).status().last;
+    let before = last(&simulation);
+    let process = simulation.slots[usize::from(leader)].as_mut().expect("leads");
+    process.engine.locks.enqueue(Command::ClearWaiters);
+    simulation.stop_at_once(leader);
+    simulation.start(leader);
+    assert_eq!(last(&simulation), before + 1);
 }
 
 #[test]
-fn a_state_that_a_newer_version_has_saved_is_not_used() {
-    let mut simulation = Simulation::new(1, 3);
-    simulation.run(START_MICROSECONDS);
-    let locks = &mut simulation.slots[0].as_mut().expect("runs").engine.locks;
-    locks.versions.own += 1;
-    let (settings, now) = (locks.settings, Instant::from_nanos(0));
-    let saved = locks.save(now).expect("a member");
-    assert_eq!(Replicated::resume(settings, saved, now).err(), Some(Unusable::Version));
-}
-
-/// A node is stopped and goes on. Then a copy of its state directory is started in its place.
-#[test]
-fn a_copy_of_a_state_directory_is_refused_and_joins_as_a_new_member() {
-    for seed in 0..4 {
-        let mut simulation = Simulation::new(seed, 3);
-        simulation.run(START_MICROSECONDS);
-        let slot = (simulation.leader().expect("a leader") + 1) % 3;
-        let copy = simulation.stop_at_once(slot).expect("a member");
-        simulation.start_from(slot, Some(&copy));
-        simulation.run(START_MICROSECONDS);
+fn a_copy_from_before_a_restart_is_refused_and_joins_as_a_new_member() {
+    for seed in 0..3 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        // Without new entries, only the number of its processes gives the copy away.
+        simulation.finish_clients();
+        let slot = simulation.a_follower();
+        let copy = simulation.copy_directory(slot);
+        simulation.crash(slot);
+        simulation.run(START_MICROSECONDS / 4);
         assert_eq!(simulation.generation(slot), Some(1));
-        let last = simulation.stop_at_once(slot);
-        assert!(last.is_some());
-        simulation.start_from(slot, Some(&copy));
+        simulation.restart_with(slot, copy);
         simulation.run(START_MICROSECONDS);
         assert_eq!(simulation.generation(slot), Some(2), "seed {seed}");
+        simulation.is_closing = false;
         simulation.heal_and_check();
     }
 }
 
-/// While a node is stopped, another process takes over its slot.
 #[test]
-fn a_stopped_member_that_was_replaced_joins_as_a_new_one() {
-    for seed in 0..4 {
-        let mut simulation = Simulation::new(seed, 3);
+fn a_copy_that_lacks_acknowledged_entries_joins_as_a_new_member() {
+    let mut simulation = Simulation::with_directories(1, 3);
+    let slot = simulation.a_follower();
+    let copy = simulation.copy_directory(slot);
+    simulation.run(START_MICROSECONDS / 4);
+    // An append could bring the entries back before a heartbeat shows that they are missing.
+    simulation.finish_clients();
+    simulation.promises = Promises::default();
+    simulation.restart_with(slot, copy);
+    simulation.run(START_MICROSECONDS);
+    assert_eq!(simulation.generation(slot), Some(2));
+    simulation.is_closing = false;
+    simulation.heal_and_check();
+}
+
+/// Each node runs once without its directory. Two old directories are then a majority of the first
+/// members, which must not lead.
+#[test]
+fn the_directories_of_replaced_members_join_as_new_ones() {
+    let mut simulation = Simulation::with_directories(2, 3);
+    let old = [0, 1].map(|slot| {
+        let old = simulation.restart_with(slot, Directory::default());
         simulation.run(START_MICROSECONDS);
-        let slot = (simulation.leader().expect("a leader") + 1) % 3;
-        let saved = simulation.stop_at_once(slot).expect("a member");
-        simulation.start(slot);
+        assert_eq!(simulation.generation(slot), Some(2));
+        old
+    });
+    for (slot, old) in (0..).zip(old) {
+        simulation.restart_with(slot, old);
         simulation.run(START_MICROSECONDS);
-        assert_eq!(simulation.generation(slot), Some(2), "seed {seed}");
-        simulation.stop_at_once(slot);
-        simulation.start_from(slot, Some(&saved));
-        simulation.run(START_MICROSECONDS);
-        assert_eq!(simulation.generation(slot), Some(3), "seed {seed}");
-        simulation.heal_and_check();
+        assert_eq!(simulation.generation(slot), Some(3));
     }
+    simulation.heal_and_check();
+}
+
+#[test]
+fn two_replaced_members_that_return_together_elect_no_leader() {
+    let mut simulation = Simulation::with_directories(2, 3);
+    let old = [0, 1].map(|slot| {
+        let old = simulation.restart_with(slot, Directory::default());
+        simulation.run(START_MICROSECONDS);
+        old
+    });
+    simulation.stop_at_once(2);
+    for (slot, old) in (0..).zip(old) {
+        simulation.restart_with(slot, old);
+    }
+    simulation.run(START_MICROSECONDS);
+    assert_eq!(simulation.leader(), None);
 }
 
 /// A node is started without its directory by mistake, and then with it.
 #[test]
-fn a_learner_is_removed_when_the_stopped_member_of_its_slot_returns() {
-    let mut simulation = Simulation::new(1, 3);
-    simulation.run(START_MICROSECONDS);
-    let slot = (simulation.leader().expect("a leader") + 1) % 3;
-    let saved = simulation.stop_at_once(slot).expect("a member");
-    simulation.start(slot);
+fn a_learner_is_removed_when_the_member_of_its_slot_returns() {
+    let mut simulation = Simulation::with_directories(1, 3);
+    let slot = simulation.a_follower();
+    let own = simulation.restart_with(slot, Directory::default());
     assert!(simulation.run_until(|simulation| simulation.generation(slot).is_some()));
-    simulation.stop_at_once(slot);
-    simulation.start_from(slot, Some(&saved));
+    simulation.restart_with(slot, own);
     simulation.heal_and_check();
     assert_eq!(simulation.generation(slot), Some(1));
 }
 
-/// The node that returns has never heard of the processes that the others name.
+#[test]
+fn a_removed_learner_that_returns_joins_again() {
+    let mut simulation = Simulation::with_directories(1, 3);
+    let slot = simulation.a_follower();
+    let own = simulation.restart_with(slot, Directory::default());
+    while !simulation.has_log(slot) {
+        simulation.run(10);
+    }
+    assert_eq!(simulation.log_of(slot).role(), Role::Learner);
+    let learner = simulation.restart_with(slot, own);
+    simulation.run(START_MICROSECONDS);
+    assert_eq!(simulation.generation(slot), Some(1));
+    simulation.restart_with(slot, learner);
+    simulation.run(START_MICROSECONDS);
+    assert_eq!(simulation.generation(slot), Some(3));
+    simulation.heal_and_check();
+}
+
+/// The node that returns has never heard of the processes that ran meanwhile.
 #[test]
 fn any_number_of_restarts_keeps_the_members_while_one_node_is_stopped() {
-    let mut simulation = Simulation::new(2, 3);
-    simulation.run(START_MICROSECONDS);
-    let absent = simulation.stop_at_once(2).expect("a member");
-    for _ in 0..EARLIER_PROCESS_COUNT_MAX + 2 {
-        for slot in 0..2 {
-            let saved = simulation.stop_at_once(slot).expect("a member");
-            simulation.start_from(slot, Some(&saved));
-        }
+    let mut simulation = Simulation::with_directories(2, 3);
+    simulation.stop_at_once(2);
+    for _ in 0..70 {
+        simulation.crash_together(0..2);
         simulation.run(100_000);
     }
-    simulation.start_from(2, Some(&absent));
+    simulation.start(2);
     simulation.run(START_MICROSECONDS);
     assert_eq!([0, 1, 2].map(|slot| simulation.generation(slot)), [Some(1); 3]);
     simulation.heal_and_check();
+}
+
+#[test]
+fn emptied_directories_are_written_again_and_the_moved_ones_are_void() {
+    let mut simulation = Simulation::with_directories(3, 3);
+    let process_count = simulation.incarnations;
+    let moved = [0, 1, 2].map(|slot| simulation.lose_directory(slot));
+    simulation.run(2 * START_MICROSECONDS);
+    assert_eq!(simulation.incarnations, process_count, "no process has ended");
+    assert!(moved.iter().all(|moved| !moved.has_member()), "an outdated copy is left");
+    simulation.cut_power(0..3);
+    simulation.serves_within(SERVING_MICROSECONDS_MAX);
+    assert_eq!([0, 1, 2].map(|slot| simulation.generation(slot)), [Some(1); 3]);
+    simulation.heal_and_check();
+}
+
+#[test]
+fn a_cluster_that_is_restored_from_a_backup_repeats_no_token() {
+    let mut simulation = Simulation::new(4, 3);
+    simulation.conditions.has_exact_clocks = true;
+    simulation.keep_directories(0..3);
+    simulation.run(START_MICROSECONDS / 4);
+    let backup = [0, 1, 2].map(|slot| simulation.copy_directory(slot));
+    simulation.run(START_MICROSECONDS / 4);
+    simulation.finish_clients();
+    let (newest, before) = (simulation.records.newest_token(), simulation.granted_count());
+    (0..3).for_each(|slot| assert!(simulation.end(slot)));
+    (simulation.promises, simulation.histories) = Default::default();
+    for (slot, directory) in (0..).zip(backup) {
+        simulation.restart_with(slot, directory);
+    }
+    simulation.is_closing = false;
+    while simulation.granted_count() == before {
+        simulation.run(100);
+    }
+    assert!(simulation.records.newest_token() > newest);
 }

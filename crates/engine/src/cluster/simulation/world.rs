@@ -3,6 +3,7 @@
 use super::ambushes::{LateAdmission, Stage};
 use super::client::Client;
 use super::conditions::Conditions;
+use super::directories::{Disk, Writer};
 use super::event::Event;
 use super::invariants::Records;
 use super::promises::Promises;
@@ -12,9 +13,9 @@ use crate::cluster::node::replicated::Replicated;
 use crate::peer::convert::{decode, decode_head};
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
-use crate::peer::message::{LeaseRecord, LifeRecord, PeerMessage};
+use crate::peer::message::PeerMessage;
 use crate::requests::Engine;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
 use ticketing_test_models::network::{LinkState, World};
@@ -44,9 +45,7 @@ pub(super) struct Process {
     pub(super) stalled: BTreeMap<usize, Vec<u8>>,
     /// The sessions whose clients are gone, with the same.
     pub(super) severed: BTreeMap<SessionId, Option<Vec<u8>>>,
-    /// What it has recorded about leases, and whether the disk is busy with that.
-    pub(super) leases: LeaseRecord,
-    pub(super) is_recording: bool,
+    pub(super) writer: Option<Writer>,
     /// The applied index and the checksum that were last compared with those of other nodes.
     pub(super) compared: (u64, u64),
     pub(super) stage: Option<Stage>,
@@ -76,23 +75,19 @@ pub(super) struct Simulation {
     pub(super) is_closing: bool,
     pub(super) incarnations: u64,
     pub(super) arrivals: u64,
-    /// Whether nodes that are stopped go on later.
-    pub(super) has_state: bool,
-    /// The group ids of the identity's lives, in order.
+    /// The group ids of the identity's epochs, in order.
     pub(super) groups: Vec<u64>,
-    /// What the state directories have recorded. Without them, nothing survives a crash.
-    pub(super) directories: Option<Vec<Option<LifeRecord>>>,
-    /// The slots whose directories have recorded a promise, but no membership.
-    pub(super) only_promised: BTreeSet<u8>,
-    /// The token floor with which each group began.
-    pub(super) token_floors: BTreeMap<u64, u64>,
+    /// By slot. Without one, nothing survives the end of a process.
+    pub(super) disks: Vec<Option<Disk>>,
+    /// How many jobs the disks were given.
+    pub(super) job_count: u64,
     /// Replies in flight, by client.
     pub(super) replies_in_flight: Vec<u32>,
     /// The end of the bootstrap window.
     pub(super) window: u64,
     pub(super) seed: u64,
     /// The first checksum seen at each applied index.
-    histories: BTreeMap<u64, u64>,
+    pub(super) histories: BTreeMap<u64, u64>,
     pub(super) records: Records,
     pub(super) promises: Promises,
     /// The members whose state was changed without an entry, each with its group.
@@ -117,11 +112,9 @@ impl Simulation {
             is_closing: false,
             incarnations: 0,
             arrivals: 0,
-            has_state: !seed.is_multiple_of(3),
             groups: Vec::new(),
-            directories: None,
-            only_promised: BTreeSet::new(),
-            token_floors: BTreeMap::new(),
+            disks: (0..slot_count).map(|_| None).collect(),
+            job_count: 0,
             replies_in_flight: vec![0; CLIENT_COUNT],
             window,
             seed,
@@ -230,13 +223,11 @@ impl Simulation {
                 self.notice(slot, incarnation, session);
             }
             Event::Resume { slot, incarnation } => self.resume(slot, incarnation),
-            Event::Recorded { slot, incarnation, leases } => {
-                self.leases_recorded(slot, incarnation, leases);
-            }
+            Event::Written { slot, incarnation } => self.finish_job(slot, incarnation),
+            Event::Mend { slot } => self.mend_disk(slot),
             Event::Heal { from, to } => self.heal_link(from, to),
             Event::Stop { slot, incarnation } => self.continue_stop(slot, incarnation),
             Event::Start { slot } => self.start(slot),
-            Event::GoOn { slot, saved } => self.start_from(slot, Some(&saved)),
         }
     }
 
@@ -321,6 +312,9 @@ impl Simulation {
             let payload = bytes::Bytes::copy_from_slice(payload);
             let message = decode(kind, payload).expect("a node sends valid messages");
             self.promises.check_message(&message, target);
+            if self.conditions.drops(&message) {
+                continue;
+            }
             if matches!(message, PeerMessage::Admitted { .. }) && self.process(to, target).is_some()
             {
                 self.deliver_admission(from, incarnation, to, message);
@@ -365,7 +359,7 @@ impl Simulation {
         let slot_count = self.slots.len() as u8;
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         let incarnation = process.incarnation;
-        self.record_life(slot);
+        self.start_job(slot);
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         for to in 0..slot_count {
             if process.engine.frames_size_bytes(to) > 0 {
@@ -397,6 +391,8 @@ impl Simulation {
         if let Some(exit) = exit {
             self.check_exit(slot, exit);
             // The process exits and is restarted.
+            self.mend_disk(slot);
+            self.close_directory(slot);
             self.crash(slot);
         }
     }
@@ -511,6 +507,14 @@ impl Simulation {
 
     pub(super) fn logs(&self) -> impl Iterator<Item = &RaftLog<Replica>> {
         self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref())
+    }
+
+    pub(super) fn log_of(&self, slot: u8) -> &RaftLog<Replica> {
+        self.logs().find(|log| log.id().slot() == slot).expect("is a member")
+    }
+
+    pub(super) fn all_slots(&self) -> std::ops::Range<u8> {
+        0..self.slots.len() as u8
     }
 
     pub(super) fn leader(&self) -> Option<u8> {

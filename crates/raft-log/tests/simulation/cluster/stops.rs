@@ -2,7 +2,16 @@
 
 use super::{Cluster, SimEvent};
 use crate::machine::TestMachine;
-use ticketing_raft_log::{Body, Message, NodeId, Output, RaftLog, SavedLog, VoteKind};
+use ticketing_raft_log::{Body, Message, NodeId, Output, RaftLog, Replay, SavedLog, VoteKind};
+
+/// What a disk has that has written everything. `None` if the node is no member.
+fn save(mut log: RaftLog<TestMachine>) -> Option<SavedLog> {
+    log.membership().contains(log.id()).then(|| {
+        let mut replay = Replay::new(log.id(), log.pin());
+        replay.add(log.take_write_after_pin(), 0).expect("follows the snapshot");
+        replay.finish()
+    })
+}
 
 impl Cluster {
     /// Stops a process, which saves its state and goes on later as the same member. This may happen
@@ -11,7 +20,7 @@ impl Cluster {
         let Some(process) = self.slots[usize::from(slot)].take() else { return };
         let id = process.log.as_ref().map(RaftLog::id);
         self.disconnect(slot, id);
-        match process.log.and_then(RaftLog::save) {
+        match process.log.and_then(save) {
             Some(log) => {
                 let saved = Box::new((log, process.machine));
                 let pause = self.world.random.below(3_000_000);
@@ -47,7 +56,7 @@ fn a_vote_counts_after_a_stop() {
     };
     let mut log = RaftLog::bootstrap(id(1), &[id(0), id(1), id(2)], 1);
     assert!(votes_for(&mut log, 0));
-    let saved = log.save().expect("a member");
+    let saved = save(log).expect("a member");
     let mut log = RaftLog::resume(saved, 2).expect("as saved");
     assert!(!votes_for(&mut log, 2), "it has voted for another node in this term");
     assert!(votes_for(&mut log, 0), "it repeats its vote");

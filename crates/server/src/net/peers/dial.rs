@@ -121,9 +121,6 @@ async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream
         peers.shared.peers[usize::from(slot)].notified().await;
         let taken = peers.shared.cluster(|engine, _| engine.take_frames(slot, frames));
         frames = taken.unwrap_or_default();
-        if peers.ownership.as_ref().is_some_and(|ownership| !ownership.is_valid()) {
-            continue;
-        }
         if frames.len() > QUEUED_SIZE_BYTES_MAX {
             return io::Error::other("the peer is too far behind");
         }

@@ -11,14 +11,11 @@ mod limits;
 mod links;
 mod snapshot;
 
-use super::persist::ownership::{self, Ownership};
 use super::shared::Shared;
 use super::transport::background::Background;
 use super::transport::credentials::PeerCredentials;
 use super::transport::warning_limit::WarningLimit;
 use crate::config::ClusterConfig;
-use crate::storage::directory::StateError;
-use crate::storage::member_file::MemberFile;
 use links::Links;
 use std::fmt::Write as _;
 use std::io;
@@ -27,10 +24,8 @@ use std::time::Duration;
 use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
-use ticketing_engine::cluster::node::replicated::{Exit, PeerViolation, Replicated};
+use ticketing_engine::cluster::node::replicated::{Exit, PeerViolation};
 use ticketing_engine::peer::message::PeerMessage;
-use ticketing_engine::requests::Engine;
-use ticketing_lock_core::Instant;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
@@ -46,14 +41,12 @@ const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
 /// Shared by all tasks for peers.
 pub(crate) struct Peers {
-    pub(super) shared: Arc<Shared>,
+    shared: Arc<Shared>,
     config: ClusterConfig,
     incarnation: u64,
     credentials: PeerCredentials,
     /// Compute the TLS handshakes, apart from those of clients.
     threads: Background,
-    pub(super) file: Option<MemberFile>,
-    pub(super) ownership: Option<Arc<Ownership>>,
     links: Links,
     /// For the warning about protocol violations, which a faulty peer repeats.
     violation_warning: WarningLimit,
@@ -65,8 +58,6 @@ impl Peers {
         config: ClusterConfig,
         incarnation: u64,
         credentials: PeerCredentials,
-        file: Option<MemberFile>,
-        ownership: Option<Ownership>,
     ) -> io::Result<Arc<Self>> {
         let (links, violation_warning) = (Links::default(), WarningLimit::default());
         let threads = Background::for_tls("peer tls", credentials.tls().is_some())?;
@@ -76,16 +67,9 @@ impl Peers {
             config,
             incarnation,
             credentials,
-            file,
-            ownership: ownership.map(Arc::new),
             links,
             violation_warning,
         }))
-    }
-
-    /// Whether the node has a state directory.
-    pub(crate) fn has_directory(&self) -> bool {
-        self.file.is_some()
     }
 
     /// Starts all tasks.
@@ -97,8 +81,6 @@ impl Peers {
         tasks.spawn(propose(Arc::clone(&self.shared)));
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
         tasks.spawn(report(Arc::clone(self)));
-        tasks.spawn(ownership::watch(Arc::clone(self)));
-        tasks.spawn(ownership::record_leases(Arc::clone(self)));
     }
 
     /// Waits until the process has to exit.
@@ -111,45 +93,13 @@ impl Peers {
         }
     }
 
-    /// Handles a message, and records a new membership before any answer can be sent.
     fn handle(
         &self,
         slot: u8,
         incarnation: u64,
         message: PeerMessage,
     ) -> Option<Result<(), PeerViolation>> {
-        self.shared.cluster(|engine, now| {
-            let taken = engine.peer_message(slot, incarnation, message, now);
-            if let Err(error) = self.record(engine, now) {
-                error!(%error, "cannot record the membership in TICKETING_STATE_DIR; stopping");
-                // The panic hook flushes the log and ends the process.
-                panic!("a member without its file must not take part");
-            }
-            taken
-        })
-    }
-
-    /// Records that this process goes on as a stopped member, if it does. From then on, the state
-    /// of that member is void.
-    ///
-    /// # Errors
-    /// If the state directory cannot be written.
-    pub(crate) fn record_membership(&self) -> Result<(), StateError> {
-        let record = self.shared.cluster(|engine, now| self.record(engine, now));
-        record.unwrap_or(Ok(()))
-    }
-
-    fn record(&self, engine: &mut Engine<Replicated>, now: Instant) -> Result<(), StateError> {
-        if let Some((token_floor, ownership)) =
-            engine.take_promised_floor().zip(self.ownership.as_ref())
-        {
-            ownership.file.record(token_floor)?;
-        }
-        let Some(token_floor) = engine.take_floor_to_record(now) else { return Ok(()) };
-        if let Some(ownership) = &self.ownership {
-            ownership.file.record(token_floor)?;
-        }
-        self.file.as_ref().map_or(Ok(()), MemberFile::begin)
+        self.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now))
     }
 }
 
@@ -167,7 +117,7 @@ async fn propose(shared: Arc<Shared>) {
 /// Logs the node's state whenever it changes.
 async fn report(peers: Arc<Peers>) {
     let mut last = (Level::INFO, String::new());
-    let mut was_waiting = false;
+    let (mut was_waiting, mut was_disk_failing) = (false, false);
     loop {
         if let Some(status) = peers.shared.cluster(|engine, now| engine.status(now)) {
             let now = (level(&status), describe(&status));
@@ -187,6 +137,15 @@ async fn report(peers: Arc<Peers>) {
                 _ => {}
             }
             was_waiting = status.old_leases.is_some();
+            match (&status.disk_fault, was_disk_failing) {
+                (Some(reason), false) => error!(
+                    reason,
+                    "cannot write TICKETING_STATE_DIR; this node does not count towards a majority"
+                ),
+                (None, true) => info!("TICKETING_STATE_DIR can be written again"),
+                _ => {}
+            }
+            was_disk_failing = status.disk_fault.is_some();
         }
         tokio::time::sleep(REPORT_PAUSE).await;
     }

@@ -157,10 +157,7 @@ mod tests {
             slot_count: 3,
             incarnation: 6,
             bootstrap_until: now,
-            was_member: false,
             has_directory: false,
-            record: None,
-            again_from: now,
             unix_milliseconds_at_zero: 0,
         };
         let settings = NodeSettings {
@@ -180,8 +177,7 @@ mod tests {
         };
         let tokens = PeerTokens::from_value("TOKEN", "0123456789abcdef").expect("a token");
         let credentials = PeerCredentials::new(Current::new(tokens), None);
-        Peers::new(shared, config, bootstrap.incarnation, credentials, None, None)
-            .expect("no thread")
+        Peers::new(shared, config, bootstrap.incarnation, credentials).expect("no thread")
     }
 
     /// Delivers the leader's admission with this node id.

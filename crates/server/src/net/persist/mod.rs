@@ -1,6 +1,5 @@
 //! Writes the state directory while the server runs, and takes it over at the start.
 
 pub(crate) mod disk;
-pub(crate) mod member;
-pub(crate) mod ownership;
+pub(crate) mod node;
 pub(crate) mod single;

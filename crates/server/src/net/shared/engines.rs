@@ -124,12 +124,9 @@ impl Engines {
         either!(self, engine => engine.counters())
     }
 
-    /// Whether the state directory has to record something.
+    /// Whether a single server has to record something.
     pub(crate) fn wants_disk(&self) -> bool {
-        match self {
-            Self::Cluster(engine) => engine.leases_to_record().is_some(),
-            Self::Single(engine) => engine.wanted().is_some(),
-        }
+        self.wanted().is_some()
     }
 
     /// The limits that a single server has to record next.
@@ -149,16 +146,15 @@ impl Engines {
     }
 
     pub(crate) fn set_durability(&mut self, durability: Durability) {
-        match self {
-            Self::Cluster(engine) => engine.set_lease_durability(durability),
-            Self::Single(engine) => engine.set_durability(durability),
+        if let Self::Single(engine) = self {
+            engine.set_durability(durability);
         }
     }
 
     /// While the state directory cannot be written: the longest lease that is granted.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
         match self {
-            Self::Cluster(engine) => engine.recorded_lease_limit(),
+            Self::Cluster(_) => None,
             Self::Single(engine) => engine.lease_limit(),
         }
     }

@@ -17,8 +17,9 @@ use crate::os::memory;
 use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::Waker;
+use std::thread::Thread;
 use std::time::Duration;
 use ticketing_engine::cluster::node::replicated::Replicated;
 use ticketing_engine::requests::clients::AddressOf;
@@ -41,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) link_faults: LinkFaults,
     /// Notified when the engine needs other limits in the state directory.
     pub(crate) disk: tokio::sync::Notify,
+    /// Woken when a cluster node has a job for its state directory.
+    disk_thread: OnceLock<Thread>,
     /// Whether the state directory has too little space for the locks that are held.
     pub(crate) is_disk_full: AtomicBool,
     /// Notified when there are frames for a peer, by slot.
@@ -104,6 +107,7 @@ impl Shared {
             outcomes: Outcomes::default(),
             link_faults: LinkFaults::default(),
             disk: tokio::sync::Notify::new(),
+            disk_thread: OnceLock::new(),
             is_disk_full: AtomicBool::new(false),
             peers: Default::default(),
             proposals: tokio::sync::Notify::new(),
@@ -111,6 +115,10 @@ impl Shared {
             exit: tokio::sync::Notify::new(),
             places: tokio::sync::RwLock::new(()),
         }
+    }
+
+    pub(crate) fn set_disk_thread(&self, thread: Thread) {
+        self.disk_thread.get_or_init(|| thread);
     }
 
     pub(crate) fn now(&self) -> Instant {
@@ -320,6 +328,9 @@ impl Shared {
             }
             if engine.has_proposals() {
                 self.proposals.notify_one();
+            }
+            if let Some(thread) = self.disk_thread.get().filter(|_| engine.has_job()) {
+                thread.unpark();
             }
             if engine.has_snapshots() {
                 self.snapshots_ready.notify_one();

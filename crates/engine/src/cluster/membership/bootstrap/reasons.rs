@@ -1,6 +1,6 @@
 //! Finds out what keeps a process from becoming a member.
 
-use super::Bootstrap;
+use super::{Bootstrap, NEVER};
 use crate::cluster::membership::waiting::WaitReason;
 use ticketing_lock_core::Instant;
 
@@ -19,34 +19,39 @@ impl Bootstrap {
                 WaitReason::NoLink(vec![slot])
             }
         } else if !absent.is_empty() {
-            WaitReason::NoStatus { slots: absent, was_member: self.settings.was_member }
+            WaitReason::NoStatus { slots: absent, was_member: self.past.was_member }
         } else if !unlinked.is_empty() {
             WaitReason::NoLink(unlinked)
         } else if let Some(beginning) = self.beginning(now) {
-            let is_first = beginning.old_lease_seconds == 0;
-            if is_first { WaitReason::Bootstrapping } else { WaitReason::BeginningAgain }
+            if beginning.is_first() {
+                WaitReason::Bootstrapping
+            } else {
+                WaitReason::BeginningAgain
+            }
         } else if 2 * lost.len() < usize::from(self.settings.slot_count) {
             WaitReason::BeginningSoon
         } else if self.may_have_missed_bootstrap {
             WaitReason::MaybeBootstrapped
         } else if lost.len() < usize::from(self.settings.slot_count) {
             WaitReason::TooFewDirectories { lost }
-        } else if self.settings.was_member {
+        } else if self.past.was_member {
             WaitReason::WasMember
         } else {
             WaitReason::CannotBootstrap
         }
     }
 
-    /// The slots that are known to have no state directory that remembers the cluster.
+    /// Whether the state directory has locks that this process cannot use.
+    pub(crate) fn has_unused_locks(&self) -> bool {
+        self.past.again_from == NEVER
+    }
+
+    /// The slots that are known to have neither a log nor a permit.
     pub(crate) fn slots_without_record(&self, now: Instant) -> Vec<u8> {
-        let own = &self.settings;
-        let has_record =
-            if self.member().is_some() { own.has_directory } else { own.record.is_some() };
-        let has_none = |slot: &u8| match *slot == own.slot {
-            true => !has_record,
+        let has_none = |slot: &u8| match *slot == self.settings.slot {
+            true => self.member().is_none() && self.record(now).is_none(),
             false => self.fresh_status(*slot, now).is_some_and(|status| status.record.is_none()),
         };
-        (0..own.slot_count).filter(has_none).collect()
+        (0..self.settings.slot_count).filter(has_none).collect()
     }
 }

@@ -17,13 +17,10 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
         slot_count,
         incarnation: OWN,
         bootstrap_until: later(NOW, Duration::from_secs(900)),
-        was_member: false,
         has_directory: false,
-        record: None,
-        again_from: NOW,
         unix_milliseconds_at_zero: 0,
     };
-    let mut bootstrap = Bootstrap::new(settings, NOW);
+    let mut bootstrap = Bootstrap::new(settings, Past::default(), NOW);
     link_all(&mut bootstrap, round);
     bootstrap
 }
@@ -47,7 +44,8 @@ fn link_all(bootstrap: &mut Bootstrap, round: &[u64]) {
 }
 
 /// Whether the process promises a round that the first of `incarnations` coordinates.
-fn promises_round(bootstrap: &mut Bootstrap, round: u64, incarnations: &[u64]) -> bool {
+fn promises_round(bootstrap: &mut Bootstrap, count: u64, incarnations: &[u64]) -> bool {
+    let round = incarnations[0] + count * ROUND_STEP;
     let mut actions = Vec::new();
     let prepare = PeerMessage::Prepare {
         round,
@@ -133,7 +131,7 @@ fn no_further_life_begins_before_every_process_is_ready_for_it() {
     let round = [10, 11, OWN];
     let mut bootstrap = bootstrap(&round);
     let ready = later(NOW, Duration::from_secs(30));
-    bootstrap.settings.again_from = ready;
+    bootstrap.past.again_from = ready;
     let beginning = Beginning { token_floor: 1, old_lease_seconds: 1 };
     let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
     for (now, is_promised) in [(NOW, false), (ready, true)] {

@@ -111,6 +111,9 @@ impl Metrics {
         self.counter("leader_changes_total", "New leaders that this node has seen.")
             .set(node.leader_change_count);
         self.histogram("commit_seconds", "Time until a majority has a log entry.", &node.commits);
+        if let Some(syncs) = &node.syncs {
+            self.histogram("disk_sync_seconds", "Time until the disk has a log record.", syncs);
+        }
         self.gauge("proposals_pending", "Log entries that a majority does not have yet.")
             .set(node.pending_count as u64);
         self.gauge("identity_over", "1 if the cluster needs a new identity.")

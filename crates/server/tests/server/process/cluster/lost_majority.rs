@@ -1,39 +1,54 @@
 //! What nodes tell their operator after a crash of the majority.
 
 use super::rig::{Cluster, NODE_COUNT};
-use crate::process::rig::run;
+use crate::process::rig::{Ended, run};
 
-/// The exit code of a node without which the cluster can begin again.
-const EXIT_OVER: i32 = 3;
 const START_ALL: &str = "start every node that does not run, with its own TICKETING_STATE_DIR";
 
+fn begin_again(cluster: &Cluster, slot: usize, directory_of: usize) -> Ended {
+    let directory = cluster.directory(directory_of).to_str().expect("text").to_owned();
+    let mut settings = cluster.settings(slot);
+    settings.push(("TICKETING_STATE_DIR", directory));
+    run(&["cluster", "begin-again"], &settings)
+}
+
 #[test]
-fn after_a_crash_with_directories_every_node_says_what_to_start() {
-    let mut cluster = Cluster::new();
-    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
-    (0..NODE_COUNT).for_each(|slot| cluster.wait_for_log(slot, &["knows the leases in use"]));
-    // The wait for this lease lasts long enough to be seen.
-    cluster.leader().1.take(1, "held", 8);
+fn a_node_without_a_majority_says_what_to_start() {
+    let mut cluster = Cluster::with_directories();
     cluster.nodes[0] = None;
     cluster.nodes[1] = None;
     cluster.waits_for(2, &["no answer from slots 0 and 1", START_ALL]);
-    cluster.start_with_directory(0);
-    cluster.waits_for(0, &["the other nodes have no leader", START_ALL]);
-    cluster.waits_for(2, &["no answer from slot 1", "without the locks: slot 0", START_ALL]);
-    cluster.start_with_directory(1);
-    assert_eq!(cluster.end_of(2).code(), Some(EXIT_OVER));
-    cluster.waits_for(0, &["no connection from slot 2 yet", START_ALL]);
-    cluster.start_with_directory(2);
+}
+
+#[test]
+fn after_the_loss_of_most_directories_only_the_command_begins_again() {
+    let mut cluster = Cluster::with_directories();
+    cluster.leader().1.take(1, "held", 8);
+    for slot in 0..2 {
+        cluster.nodes[slot] = None;
+        std::fs::remove_dir_all(cluster.directory(slot)).expect("ours");
+    }
+    (0..2).for_each(|slot| cluster.start_with_directory(slot));
+    (0..NODE_COUNT).for_each(|slot| cluster.waits_for(slot, &["cluster begin-again"]));
+    let refused = begin_again(&cluster, 2, 2);
+    assert!(!refused.status.success() && refused.errors.contains("stop that server"));
+
+    cluster.stop_all();
+    let refused = begin_again(&cluster, 0, 2);
+    assert!(!refused.status.success() && refused.errors.contains("directory of slot 2"));
+    let refused = run(&["cluster", "begin-again"], &cluster.settings(0));
+    assert!(!refused.status.success() && refused.errors.contains("TICKETING_STATE_DIR: not set"));
+    for slot in 0..NODE_COUNT {
+        let done = begin_again(&cluster, slot, slot);
+        assert!(done.status.success(), "{}", done.errors);
+        assert!(done.output.contains("Risk:") && done.output.contains("282 s"), "{}", done.output);
+    }
+    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
     for slot in 0..NODE_COUNT {
         cluster.waits_for(slot, &["the leases from before a crash"]);
         let locks = run(&["locks", "--json"], &cluster.settings(slot));
         assert!(locks.status.success() && locks.output.is_empty(), "{}", locks.output);
-        let log = cluster.log(slot);
-        assert!(!log.contains("this identity is over"), "{log}");
-    }
-    for slot in 0..NODE_COUNT {
         cluster.wait_for_log(slot, &["WARN", "beginning again", "from before a crash"]);
-        cluster.wait_for_log(slot, &["INFO", "the leases from before the crash are over"]);
     }
 }
 

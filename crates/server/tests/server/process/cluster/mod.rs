@@ -6,7 +6,6 @@ mod endings;
 mod http;
 mod locks;
 mod lost_majority;
-mod membership_marker;
 mod missing;
 mod peer_port;
 mod released;

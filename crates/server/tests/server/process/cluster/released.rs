@@ -2,6 +2,7 @@
 
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::released::Fixture;
+use crate::support::PATIENCE;
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
 struct Released {
@@ -33,6 +34,10 @@ impl Released {
     fn start_all(&mut self) {
         (0..NODE_COUNT).for_each(|slot| self.start(slot));
     }
+
+    fn wait_ready(&self) {
+        (0..NODE_COUNT).for_each(|slot| drop(self.cluster.ready(slot)));
+    }
 }
 
 /// The first release left neither locks nor tokens, so its identity cannot go on by itself.
@@ -42,5 +47,38 @@ fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
         let mut released = Released::new("37c7201", name);
         released.start_all();
         (0..NODE_COUNT).for_each(|slot| released.cluster.waits_for(slot, &["cluster new"]));
+    }
+}
+
+#[test]
+fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
+    for name in ["cluster-stopped", "cluster-stopped-after-restarts"] {
+        for stop_count in 0..2 {
+            let mut released = Released::new("672a9c0", name);
+            for _ in 0..stop_count {
+                released.start_all();
+                released.wait_ready();
+                for slot in 0..NODE_COUNT {
+                    let end = released.cluster.take(slot).and_then(|node| node.stop(PATIENCE));
+                    assert_eq!(end.expect("it exits").code(), Some(0));
+                }
+            }
+            released.start_all();
+            released.wait_ready();
+            released.fixture.expect_locks(&mut released.cluster.leader().1);
+        }
+    }
+}
+
+/// It may first wait for processes on other machines, and then waits for the leases.
+#[test]
+fn a_killed_cluster_begins_again_and_says_that_it_waits_for_the_old_leases() {
+    let mut released = Released::new("672a9c0", "cluster-killed");
+    released.start_all();
+    for slot in 0..NODE_COUNT {
+        let words = ["beginning again", "from before a crash"];
+        let cluster: &ticketing_test_servers::Cluster = &released.cluster;
+        cluster.wait_for_log(slot, &words, 2 * PATIENCE).expect("logged");
+        released.cluster.waits_for(slot, &["the leases from before a crash"]);
     }
 }

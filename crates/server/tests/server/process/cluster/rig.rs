@@ -1,14 +1,13 @@
 //! A cluster of real processes on loopback, and clients with its identity.
 
 use crate::process::rig::PROGRAM;
-use crate::support::{Client, PATIENCE, connect, eventually, read_hello};
+use crate::support::{Client, PATIENCE, acquire, connect, eventually, id, read_hello, release};
 use std::io::{Read, Write};
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
 use ticketing_auth::ClientToken;
 use ticketing_test_servers::{Settings, free_slots};
-use ticketing_wire_codec::{Reply, ReplyRules, VERDICT_ACCEPTED, proof_message};
+use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED, proof_message};
 
 pub(super) const NODE_COUNT: usize = 3;
 
@@ -21,6 +20,34 @@ impl Cluster {
         let slots = free_slots(NODE_COUNT).expect("free ports");
         let cluster = ticketing_test_servers::Cluster::new(Path::new(PROGRAM), slots, &[]);
         Self(cluster.expect("an identity"))
+    }
+
+    /// A cluster whose nodes have state directories, and are ready.
+    pub(super) fn with_directories() -> Self {
+        let mut cluster = Self::new();
+        cluster.start_all();
+        cluster
+    }
+
+    /// Starts all nodes with their directories, and waits until they are ready.
+    pub(super) fn start_all(&mut self) {
+        (0..NODE_COUNT).for_each(|slot| self.start_with_directory(slot));
+        (0..NODE_COUNT).for_each(|slot| drop(self.ready(slot)));
+    }
+
+    pub(super) fn stop_all(&mut self) {
+        for slot in 0..NODE_COUNT {
+            let end = self.take(slot).and_then(|process| process.stop(PATIENCE));
+            assert_eq!(end.expect("it exits").code(), Some(0));
+        }
+    }
+
+    /// Checks that a key is held, and releases it with its token.
+    pub(super) fn expect_held(&self, key: &str, token: Token) {
+        let mut client = self.leader().1;
+        client.send(&[acquire(1, 0, 1, key), release(2, token, key)].concat());
+        assert_eq!(client.receive(), Reply::TimedOut { request_id: id(1) });
+        assert_eq!(client.receive(), Reply::Released { request_id: id(2) });
     }
 
     /// Starts a node and returns its start line. Kills the slot's previous process.
@@ -46,11 +73,6 @@ impl Cluster {
             let reason = status.value("waiting_for").unwrap_or_default();
             !status.is_ready() && words.iter().all(|word| reason.contains(word))
         });
-    }
-
-    /// Waits until the slot's process exits by itself.
-    pub(super) fn end_of(&mut self, slot: usize) -> ExitStatus {
-        self.take(slot).and_then(|mut process| process.wait(PATIENCE)).expect("it exits")
     }
 
     /// Waits for a log line that contains all of `words`.

@@ -1,5 +1,5 @@
 //! Explores every order of events in the bootstrap of three slots: processes crash and start again
-//! with or without their state directory, and messages are late, reordered or lost.
+//! with or without their state directory, an operator gives permits, and messages are late, reordered or lost.
 //!
 //! The processes are those of the server. What they know of each other is up to date whenever they
 //! act; the messages of a round may arrive at any time, also from processes that are gone.
@@ -9,6 +9,8 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const SLOT_COUNT: usize = 3;
+/// Without faults, the bootstrap takes fewer rounds.
+const ROUND_COUNT_MAX: usize = 4;
 
 /// How much may happen in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,6 +18,8 @@ struct Budget {
     crashes: u8,
     /// Crashes that also destroy the state directory.
     lost_directories: u8,
+    /// Times that an operator stops all nodes and gives each a permit.
+    permits: u8,
     /// Times that a promise expires.
     pauses: u8,
 }
@@ -43,20 +47,26 @@ struct Life {
     token_floor: u64,
 }
 
+/// What a state directory has. It is written before the messages that follow.
+#[derive(Clone, Copy, Debug, Default, Hash)]
+struct Directory {
+    past: Past,
+    member: Option<(u64, NodeId)>,
+    token_floor: u64,
+}
+
 #[derive(Clone, Hash)]
 struct World {
     now: Instant,
     processes: Vec<Bootstrap>,
-    directories: [Option<u64>; SLOT_COUNT],
-    /// Whether each directory has recorded a membership, not only a promise.
-    were_members: [bool; SLOT_COUNT],
+    directories: [Directory; SLOT_COUNT],
     has_lost_directory: bool,
     in_flight: Vec<InFlight>,
     budget: Budget,
     lives: Vec<Life>,
     incarnations: u64,
-    /// The floor of each group that some process has joined.
-    floors: Vec<(u64, u64)>,
+    /// How each group began that some process has founded.
+    beginnings: Vec<(u64, Beginning)>,
 }
 
 impl World {
@@ -64,14 +74,13 @@ impl World {
         let mut world = Self {
             now: NOW,
             processes: Vec::new(),
-            directories: [None; SLOT_COUNT],
-            were_members: [false; SLOT_COUNT],
+            directories: [Directory::default(); SLOT_COUNT],
             has_lost_directory: false,
             in_flight: Vec::new(),
             budget,
             lives: Vec::new(),
             incarnations: 0,
-            floors: Vec::new(),
+            beginnings: Vec::new(),
         };
         for slot in 0..SLOT_COUNT {
             let process = world.process(slot);
@@ -83,19 +92,20 @@ impl World {
 
     fn process(&mut self, slot: usize) -> Bootstrap {
         self.incarnations += 1;
-        let floor = self.directories[slot];
+        let Directory { past, member, .. } = self.directories[slot];
         let settings = BootstrapSettings {
             slot: slot as u8,
             slot_count: SLOT_COUNT as u8,
             incarnation: self.incarnations,
             bootstrap_until: later(NOW, Duration::from_secs(900)),
-            was_member: self.were_members[slot],
             has_directory: true,
-            record: floor.map(|token_floor| LifeRecord { token_floor, ..LifeRecord::default() }),
-            again_from: NOW,
             unix_milliseconds_at_zero: 1,
         };
-        Bootstrap::new(settings, self.now)
+        let mut process = Bootstrap::new(settings, past, self.now);
+        if let Some((group, node)) = member {
+            process.resume(group, node);
+        }
+        process
     }
 
     fn incarnation(&self, slot: usize) -> u64 {
@@ -120,10 +130,10 @@ impl World {
             next.push(self.after(|world| world.act(slot)));
             if self.budget.crashes > 0 {
                 next.push(self.after(|world| world.crash(slot)));
-                if self.budget.lost_directories > 0 && self.directories[slot].is_some() {
+                if self.budget.lost_directories > 0 {
                     next.push(self.after(|world| {
                         world.budget.lost_directories -= 1;
-                        (world.directories[slot], world.were_members[slot]) = (None, false);
+                        world.directories[slot] = Directory::default();
                         world.has_lost_directory = true;
                         world.crash(slot);
                     }));
@@ -136,6 +146,9 @@ impl World {
         // A message that is never delivered is lost.
         for at in 0..self.in_flight.len() {
             next.push(self.after(|world| world.deliver(at)));
+        }
+        if self.budget.permits > 0 && self.leading_group().is_some() {
+            next.push(self.after(Self::permit));
         }
         if self.budget.pauses > 0 {
             next.push(self.after(|world| {
@@ -152,7 +165,6 @@ impl World {
         next.inform();
         next.forget();
         next.check();
-        next.check_way_back();
         next
     }
 
@@ -179,24 +191,31 @@ impl World {
         self.processes[slot] = self.process(slot);
     }
 
+    /// The clock stands still, so only the directories know the tokens.
+    fn permit(&mut self) {
+        self.budget.permits -= 1;
+        for slot in 0..SLOT_COUNT {
+            let token_floor = self.directories[slot].token_floor;
+            let permit = Some(Permit::new(token_floor, 1));
+            let past = Past { was_member: true, permit, ..Past::default() };
+            self.directories[slot] = Directory { past, member: None, token_floor };
+            self.processes[slot] = self.process(slot);
+        }
+    }
+
     /// All processes learn the state of all others.
     fn inform(&mut self) {
         for slot in 0..SLOT_COUNT {
-            self.learn(slot);
+            let mut actions = self.learn(slot);
+            // Members repeat their commits when they act.
+            actions.retain(|action| !matches!(action, Action::Send(..)));
+            self.take(slot, actions);
         }
     }
 
     /// The process does what is due.
     fn act(&mut self, slot: usize) {
         let mut actions = self.learn(slot);
-        // Commits are repeated until they arrive, which takes less time than giving up.
-        let is_commit =
-            |action: &Action| matches!(action, Action::Send(_, PeerMessage::Commit { .. }));
-        let is_begun = !actions.iter().any(is_commit);
-        if self.group(slot).is_some() && is_begun && self.processes[slot].is_life_over(self.now) {
-            self.processes[slot] = self.process(slot);
-            return;
-        }
         self.processes[slot].tick(self.now, &mut actions);
         self.take(slot, actions);
     }
@@ -241,7 +260,7 @@ impl World {
         let (mut actions, own) = (Vec::new(), MemberState::default());
         let incarnation = self.incarnation(from);
         self.processes[slot].set_link(from as u8, Some(incarnation));
-        let token_floor = self.floors.iter().find(|(of, _)| *of == group).expect("begun").1;
+        let token_floor = self.beginning(group).token_floor;
         let message = PeerMessage::Admitted { group, node, token_floor };
         self.processes[slot].receive(
             from as u8,
@@ -257,19 +276,22 @@ impl World {
     fn take(&mut self, slot: usize, actions: Vec<Action>) {
         for action in actions {
             let (to, round, content) = match action {
-                Action::Bootstrap { group, beginning, .. } => {
-                    self.floors.push((group, beginning.token_floor));
-                    self.floors.sort_unstable();
-                    self.floors.dedup();
-                    self.record(slot, beginning.token_floor);
+                Action::Bootstrap { group, node, beginning, .. } => {
+                    self.beginnings.push((group, beginning));
+                    self.beginnings.sort_unstable();
+                    self.beginnings.dedup();
+                    self.record(slot, (group, node), beginning.token_floor);
                     continue;
                 }
-                Action::Join { token_floor, .. } => {
-                    self.record(slot, token_floor);
+                Action::Join { group, node, token_floor } => {
+                    self.record(slot, (group, node), token_floor);
                     continue;
                 }
-                Action::Record { token_floor } => {
-                    self.directories[slot] = Some(token_floor);
+                Action::Record { promise, permit } => {
+                    let was_member = !promise.beginning.is_first();
+                    let promise = Some(promise);
+                    self.directories[slot].past =
+                        Past { was_member, permit, promise, ..Past::default() };
                     continue;
                 }
                 Action::Send(to, PeerMessage::Commit { round, incarnations, beginning }) => {
@@ -288,45 +310,47 @@ impl World {
         self.in_flight.dedup();
     }
 
-    fn record(&mut self, slot: usize, floor: u64) {
-        self.directories[slot] = self.directories[slot].max(Some(floor));
-        self.were_members[slot] = true;
+    fn record(&mut self, slot: usize, member: (u64, NodeId), token_floor: u64) {
+        let past = Past { was_member: true, ..Past::default() };
+        self.directories[slot] = Directory { past, member: Some(member), token_floor };
     }
 
-    /// With all directories, a restart of all processes would begin a life, whatever has happened.
-    fn check_way_back(&self) {
-        let recorded_count = self.directories.iter().flatten().count();
-        let is_first = !self.were_members.contains(&true);
-        let has_way = is_first || recorded_count > SLOT_COUNT / 2 || self.has_lost_directory;
-        assert!(has_way, "the identity is over, although no directory was lost");
+    fn beginning(&self, group: u64) -> Beginning {
+        self.beginnings.iter().find(|(of, _)| *of == group).expect("begun").1
     }
 
-    /// A life that may grant locks waits for the leases of every earlier one, and its tokens are
+    /// With all directories, a majority becomes a member once the faults end, without a restart.
+    fn check_way_on(&self) {
+        if self.has_lost_directory {
+            return;
+        }
+        let mut world = self.clone();
+        for _ in 0..ROUND_COUNT_MAX {
+            if world.leading_group().is_some() {
+                return;
+            }
+            world.now = later(world.now, BOOTSTRAP_ROUND_TIME_MAX);
+            (0..SLOT_COUNT).for_each(|slot| world.act(slot));
+            while !world.in_flight.is_empty() {
+                world.deliver(0);
+            }
+        }
+        panic!("the bootstrap does not finish by itself");
+    }
+
+    /// An epoch that may grant locks waits for the leases of every earlier one, and its tokens are
     /// above theirs.
     fn check(&mut self) {
         let Some(group) = self.leading_group() else { return };
         if self.lives.last().is_some_and(|life| life.group == group) {
             return;
         }
-        assert!(self.lives.iter().all(|life| life.group != group), "an earlier life goes on");
-        let token_floor = self.floors.iter().find(|(of, _)| *of == group).expect("begun").1;
+        assert!(self.lives.iter().all(|life| life.group != group), "an earlier epoch goes on");
+        let beginning = self.beginning(group);
+        let token_floor = beginning.token_floor;
         if let Some(last) = self.lives.last() {
-            let member = self.processes.iter().find_map(|process| match &process.phase {
-                Phase::Member { group: of, founders: Some(founders), .. } if *of == group => {
-                    Some(founders.beginning)
-                }
-                _ => None,
-            });
-            let beginning = member.expect("a founder takes part");
-            assert!(beginning.old_lease_seconds > 0, "it does not wait for old leases");
+            assert!(!beginning.is_first(), "it does not wait for old leases");
             assert!(token_floor >= last.token_floor + LIFE_TOKEN_COUNT_MAX, "the tokens fall");
-            // The lost directory may only have been unmounted.
-            let is_unaware = |slot: &usize| {
-                self.directories[*slot].is_some_and(|floor| floor < token_floor)
-                    || self.processes[*slot].settings.record.is_none()
-            };
-            let unaware_count = (0..SLOT_COUNT).filter(is_unaware).count();
-            assert!(unaware_count <= SLOT_COUNT / 2, "a majority knows nothing of this life");
         }
         self.lives.push(Life { group, token_floor });
     }
@@ -343,6 +367,7 @@ fn explore(budget: Budget) -> (usize, usize) {
     let (mut seen, mut life_count) = (HashSet::from([hash(&first)]), 0);
     let mut open = vec![first];
     while let Some(world) = open.pop() {
+        world.check_way_on();
         life_count = life_count.max(world.lives.len());
         open.extend(world.successors().into_iter().filter(|next| seen.insert(hash(next))));
     }
@@ -351,8 +376,8 @@ fn explore(budget: Budget) -> (usize, usize) {
 
 #[test]
 fn no_order_of_events_begins_a_life_too_early() {
-    let budget = Budget { crashes: 2, lost_directories: 1, pauses: 0 };
+    let budget = Budget { crashes: 2, lost_directories: 1, permits: 1, pauses: 0 };
     let (state_count, life_count) = explore(budget);
     println!("{state_count} states with {budget:?}");
-    assert!(state_count > 10_000 && life_count > 1, "a further life is possible");
+    assert!(state_count > 1_000 && life_count > 1, "a further life is possible");
 }

@@ -1,0 +1,162 @@
+//! Reading and writing the records of the two log files.
+
+use super::files::{FileId, Files, Side, read_part};
+use super::marker::LogId;
+use super::record::{BLOCK_SIZE_BYTES, Base, HEAD_SIZE_BYTES, Head, Record, is_whole};
+use bytes::Bytes;
+use std::io;
+
+/// Space is filled with zeros in steps of this size, ahead of the records. A sync is faster if it
+/// changes only data, and nothing that the file system knows about it.
+const FILL_SIZE_BYTES: u64 = 256 * 1024;
+/// A larger buffer is freed after its record.
+const KEPT_BUFFER_SIZE_BYTES: usize = 1024 * 1024;
+/// Size of the pieces in which a file is searched.
+const SEARCH_SIZE_BYTES: u64 = 256 * BLOCK_SIZE_BYTES as u64;
+
+/// Where a record is, or where the next one goes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Place {
+    pub(super) side: Side,
+    pub(super) offset: u64,
+}
+
+/// A record with a valid checksum.
+#[derive(Debug)]
+pub(super) struct Found {
+    pub(super) place: Place,
+    pub(super) sequence: u64,
+    pub(super) bytes: Bytes,
+}
+
+impl Found {
+    pub(super) const fn next_place(&self) -> Place {
+        let size_bytes = self.bytes.len().next_multiple_of(BLOCK_SIZE_BYTES) as u64;
+        Place { offset: self.place.offset + size_bytes, ..self.place }
+    }
+}
+
+/// Finds the records of one log.
+pub(super) struct Reader {
+    id: LogId,
+    /// By side. 0 for a missing file.
+    sizes: [u64; 2],
+}
+
+impl Reader {
+    pub(super) fn new(files: &mut impl Files, id: LogId) -> io::Result<Self> {
+        let [first, second] = Side::BOTH.map(|side| files.size(FileId::Log(side)));
+        Ok(Self { id, sizes: [first?.unwrap_or(0), second?.unwrap_or(0)] })
+    }
+
+    pub(super) fn shortest_size_bytes(&self) -> u64 {
+        self.sizes[0].min(self.sizes[1])
+    }
+
+    pub(super) fn read(&self, files: &mut impl Files, place: Place) -> io::Result<Option<Found>> {
+        let file = FileId::Log(place.side);
+        let size_left = self.sizes[place.side as usize].saturating_sub(place.offset);
+        let mut head = [0; HEAD_SIZE_BYTES];
+        if size_left < HEAD_SIZE_BYTES as u64 {
+            return Ok(None);
+        }
+        files.read(file, place.offset, &mut head)?;
+        let Some(head) = Head::decode(&head).filter(|head| head.size_bytes <= size_left) else {
+            return Ok(None);
+        };
+        let bytes = read_part(files, (file, place.offset), head.size_bytes, usize::MAX)?;
+        let is_whole = is_whole(&bytes, &self.id);
+        Ok(is_whole.then(|| Found { place, sequence: head.sequence, bytes: bytes.into() }))
+    }
+
+    /// Searches both files for the record with the highest number, if that is at least `sequence`.
+    pub(super) fn newest_from(
+        &self,
+        files: &mut impl Files,
+        mut sequence: u64,
+    ) -> io::Result<Option<Found>> {
+        let (mut newest, mut piece) = (None, Vec::new());
+        for (side, size) in Side::BOTH.into_iter().zip(self.sizes) {
+            for start in (0..size).step_by(SEARCH_SIZE_BYTES as usize) {
+                piece.resize(SEARCH_SIZE_BYTES.min(size - start) as usize, 0);
+                files.read(FileId::Log(side), start, &mut piece)?;
+                let offsets = (start..).step_by(BLOCK_SIZE_BYTES);
+                for (offset, block) in offsets.zip(piece.chunks(BLOCK_SIZE_BYTES)) {
+                    if Head::decode(block).is_some_and(|head| head.sequence >= sequence)
+                        && let Some(found) = self.read(files, Place { side, offset })?
+                    {
+                        (sequence, newest) = (found.sequence, Some(found));
+                    }
+                }
+            }
+        }
+        Ok(newest)
+    }
+}
+
+/// Adds records to one log. After an error, the same record has to be written again.
+#[derive(Debug)]
+pub(super) struct Writer {
+    id: LogId,
+    place: Place,
+    sequence: u64,
+    /// Up to where this process has written each file, by side.
+    filled: [u64; 2],
+    buffer: Vec<u8>,
+}
+
+impl Writer {
+    /// For a log without records. Its first file is that of the first side.
+    pub(super) const fn new(id: LogId) -> Self {
+        let place = Place { side: Side::Second, offset: 0 };
+        Self { id, place, sequence: 0, filled: [0; 2], buffer: Vec::new() }
+    }
+
+    /// Continues after the last record. That is written again first: after a kill or a failed sync
+    /// it may be in the system's cache alone.
+    pub(super) fn resume(files: &mut impl Files, id: LogId, last: &Found) -> io::Result<Self> {
+        let file = FileId::Log(last.place.side);
+        files.write(file, last.place.offset, &last.bytes)?;
+        files.sync(file)?;
+        let sequence = last.sequence.saturating_add(1);
+        Ok(Self { place: last.next_place(), sequence, ..Self::new(id) })
+    }
+
+    /// The side whose files are not needed.
+    pub(super) const fn spare_side(&self) -> Side {
+        self.place.side.other()
+    }
+
+    /// The size of the records since the last snapshot.
+    pub(super) const fn size_bytes(&self) -> u64 {
+        self.place.offset
+    }
+
+    /// Writes a record durably. One with a base begins the spare file.
+    pub(super) fn append(
+        &mut self,
+        files: &mut impl Files,
+        record: &Record,
+        base: Option<&Base>,
+    ) -> io::Result<()> {
+        let place = base.map_or(self.place, |_| Place { side: self.spare_side(), offset: 0 });
+        record.encode(base, self.sequence, &self.id, &mut self.buffer);
+        let end = place.offset + self.buffer.len() as u64;
+        let file = FileId::Log(place.side);
+        let mut filled = self.filled[place.side as usize];
+        if end > filled {
+            let size = files.size(file)?.unwrap_or(0);
+            filled = end.next_multiple_of(FILL_SIZE_BYTES).min(size.max(end));
+            self.buffer.resize((filled - place.offset) as usize, 0);
+        }
+        let written = files.write(file, place.offset, &self.buffer);
+        if self.buffer.capacity() > KEPT_BUFFER_SIZE_BYTES {
+            self.buffer = Vec::new();
+        }
+        written.and_then(|()| files.sync(file))?;
+        self.filled[place.side as usize] = filled;
+        self.place = Place { offset: end, ..place };
+        self.sequence = self.sequence.saturating_add(1);
+        Ok(())
+    }
+}

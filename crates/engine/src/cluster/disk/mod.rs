@@ -1,0 +1,39 @@
+//! The state directory of a node: its formats, and the order in which it is written.
+//!
+//! - The *marker* says what the slot is: a member, or one of the states before and after that.
+//! - Two *log files* are used in turn. Each begins with a record that names a snapshot, and has one
+//!   further record for each sync.
+//! - Two *snapshot files*, one for each log file.
+//!
+//! The [`Journal`](journal::Journal) is part of the node and decides on the next [`Job`]. A
+//! [`Store`] carries it out, outside the node's lock, on whatever [`Files`] it is given.
+//!
+//! **Invariant:** A write begins only after the sync of the one before has returned. So only the
+//! last record can be torn, and a bad record before a valid one is damage.
+//! **Invariant:** A log counts only beside a marker with its id.
+
+mod files;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod fuzzing;
+mod job;
+pub(crate) mod journal;
+mod log_file;
+mod marker;
+mod open;
+mod permit;
+mod record;
+mod recovery;
+mod released;
+#[cfg(any(test, fuzzing))]
+pub(crate) mod simulated;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use files::{FileId, Files, Side};
+pub use job::{Job, Outcome};
+pub(crate) use marker::{Member, Standing};
+pub use open::{Finding, OpenSettings, Restart, open};
+pub use permit::permit;
+pub use recovery::OpenError;
+pub use store::{Sizes, Store};

@@ -1,0 +1,37 @@
+//! An operator's permission to give up the log, and to bootstrap a further epoch.
+
+use super::files::Files;
+use super::log_file::Reader;
+use super::marker::{Marker, Standing};
+use super::open::Content;
+use super::record::Record;
+use super::recovery::OpenError;
+use super::released::life_floor;
+use crate::cluster::membership::bootstrap::{Permit, clock_floor};
+
+/// Replaces what a stopped node's directory has by a permit. Returns the floor for its tokens. No
+/// entry is applied, so this also leaves a table that crashes every node.
+///
+/// # Errors
+/// If the directory cannot be used, or is not this program's or this slot's to give up.
+pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Result<u64, OpenError> {
+    let content = Content::read(files, usize::MAX)?;
+    if let Some(other) = content.other_slot(slot) {
+        return Err(OpenError::Slot(other));
+    }
+    let known = match content {
+        Content::Marker(Marker { token_floor, standing: Standing::Member(_, id), .. }) => {
+            let newest = Reader::new(files, id)?.newest_from(files, 0)?;
+            let record = newest.and_then(|found| Record::decode(&found.bytes));
+            record.map_or(token_floor, |(record, _)| record.token_last.max(token_floor))
+        }
+        Content::Marker(marker) => marker.token_floor,
+        Content::Stopped(stopped) => stopped.record.token_last,
+        Content::Damaged | Content::Empty | Content::Missing => 0,
+    };
+    let known = known.max(life_floor(files, slot)?.unwrap_or(0));
+    let Permit { token_floor, until_milliseconds } =
+        Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
+    Marker { slot, token_floor, standing: Standing::Permit { until_milliseconds } }.write(files)?;
+    Ok(token_floor)
+}

@@ -1,0 +1,129 @@
+//! The files of nodes of protocol version 4, which kept their logs in memory.
+//!
+//! Such a node's marker is empty while it runs. At a graceful stop it gets the member's state:
+//! `format u32 = 1 · size of the head u32 · head · locks · BLAKE3 hash`. The head is a Protocol
+//! Buffers message, and the locks have the time that their leases had left. The life file is a
+//! sector with a floor for tokens. Version 1 left only an empty marker.
+
+use super::files::{FileId, Files};
+use super::marker::{Member, SECTOR_SIZE_BYTES, checked_size};
+use super::record::{Record, Snapshot, membership};
+use crate::cluster::log::replica::snapshot_prefix;
+use crate::peer::convert::entry_from_wire;
+use crate::peer::message::Beginning;
+use crate::peer::wire;
+use prost::Message;
+use std::io;
+use ticketing_lock_core::{Instant, Stored};
+use ticketing_raft_log::{Entry, NodeId, SnapshotMeta, Write};
+
+pub(super) const FORMAT: u32 = 1;
+
+/// The state of a stopped member, as the beginning of a log.
+pub(super) struct Stopped {
+    pub(super) member: Member,
+    pub(super) record: Record,
+    pub(super) snapshot: Snapshot,
+    pub(super) data: Vec<u8>,
+}
+
+/// Field 16, the processes of other members, is not needed.
+#[derive(Clone, PartialEq, Message)]
+struct Head {
+    #[prost(uint32, tag = "1")]
+    version_known: u32,
+    #[prost(uint32, tag = "2")]
+    version_used: u32,
+    #[prost(fixed64, tag = "3")]
+    group: u64,
+    #[prost(uint64, tag = "4")]
+    node: u64,
+    #[prost(uint64, tag = "5")]
+    term: u64,
+    /// 0 if there is none.
+    #[prost(uint64, tag = "6")]
+    vote: u64,
+    #[prost(uint64, tag = "7")]
+    base_index: u64,
+    #[prost(uint64, tag = "8")]
+    base_term: u64,
+    #[prost(uint64, tag = "9")]
+    applied: u64,
+    #[prost(uint64, repeated, tag = "10")]
+    voters: Vec<u64>,
+    #[prost(uint64, repeated, tag = "11")]
+    outgoing: Vec<u64>,
+    #[prost(uint64, repeated, tag = "12")]
+    learners: Vec<u64>,
+    #[prost(uint32, repeated, tag = "13")]
+    generations: Vec<u32>,
+    #[prost(message, repeated, tag = "14")]
+    entries: Vec<wire::Entry>,
+    /// The last processes of this member.
+    #[prost(fixed64, repeated, tag = "15")]
+    earlier: Vec<u64>,
+    #[prost(fixed64, tag = "17")]
+    token_floor: u64,
+    #[prost(uint32, tag = "18")]
+    old_lease_seconds: u32,
+    #[prost(bytes = "vec", tag = "19")]
+    clients: Vec<u8>,
+    /// How many processes came before those.
+    #[prost(uint64, tag = "20")]
+    omitted_count: u64,
+}
+
+impl Stopped {
+    /// Decodes a marker without its hash. The locks stay where they are, because they may be many.
+    pub(super) fn decode(mut file: Vec<u8>) -> Option<Self> {
+        let (head_size, rest) = file.get(size_of_val(&FORMAT)..)?.split_first_chunk()?;
+        let (head, table) = rest.split_at_checked(u32::from_be_bytes(*head_size) as usize)?;
+        let (head, table_offset) = (Head::decode(head).ok()?, file.len() - table.len());
+        let prefix = snapshot_prefix(head.version_used.try_into().ok()?, || head.clients);
+        file.splice(..table_offset, prefix);
+        let entries = head.entries.into_iter().map(entry_from_wire);
+        let mut entries: Vec<Entry> = entries.collect::<Result<_, _>>().ok()?;
+        let applied_count = usize::try_from(head.applied.checked_sub(head.base_index)?).ok()?;
+        let term = entries.get(..applied_count)?.last().map_or(head.base_term, |last| last.term);
+        entries.drain(..applied_count);
+        let lists = [&head.voters[..], &head.outgoing, &head.learners];
+        let membership = membership(lists, &head.generations)?;
+        let meta = SnapshotMeta { index: head.applied, term, membership };
+        let time = Instant::from_nanos(0);
+        let vote = NodeId::from_u64(head.vote);
+        let record = Record {
+            write: Write { term: head.term, vote, commit: head.applied, entries },
+            time,
+            token_last: head.token_floor,
+            restart_count: head.omitted_count.saturating_add(head.earlier.len() as u64),
+            version: head.version_known.try_into().ok()?,
+        };
+        let old_lease_seconds = head.old_lease_seconds.try_into().ok()?;
+        let beginning = Beginning { token_floor: head.token_floor, old_lease_seconds };
+        let member = Member { group: head.group, node: NodeId::from_u64(head.node)?, beginning };
+        let snapshot = Snapshot { meta, form: Stored::Timed, time };
+        Some(Self { member, record, snapshot, data: file })
+    }
+}
+
+/// The other fields identified the directory and its leases.
+#[derive(Clone, PartialEq, Message)]
+struct Life {
+    #[prost(uint32, tag = "1")]
+    slot: u32,
+    #[prost(fixed64, tag = "2")]
+    token_floor: u64,
+}
+
+/// The floor for tokens in the life file, if that is whole and of this slot.
+pub(super) fn life_floor(files: &mut impl Files, slot: u8) -> io::Result<Option<u64>> {
+    let mut sector = [0; SECTOR_SIZE_BYTES];
+    if files.size(FileId::Life)? < Some(SECTOR_SIZE_BYTES as u64) {
+        return Ok(None);
+    }
+    files.read(FileId::Life, 0, &mut sector)?;
+    let content = checked_size(&sector).map(|size| &sector[..size]);
+    let life = content.and_then(|content| Life::decode_length_delimited(content).ok());
+    let life = life.filter(|life| life.slot == u32::from(slot) && life.token_floor > 0);
+    Ok(life.map(|life| life.token_floor))
+}

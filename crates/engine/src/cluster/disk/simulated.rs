@@ -1,0 +1,227 @@
+//! A disk in memory that keeps no more than a real one has to. It loses and tears what was not
+//! synced, keeps its cache over the end of a process, and drops the changes of a failed sync.
+
+use super::files::{FileId, Files};
+use super::marker::{Marker, SECTOR_SIZE_BYTES, Standing};
+use super::open::Content;
+use std::cell::{RefCell, RefMut};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::rc::Rc;
+
+#[derive(Clone, Debug, Default)]
+struct File {
+    cache: Vec<u8>,
+    durable: Vec<u8>,
+    /// Sectors that the next sync writes.
+    dirty: BTreeSet<usize>,
+}
+
+impl File {
+    /// Writes the changed sectors that `keeps` chooses, and forgets that the others have changed.
+    fn flush(&mut self, mut keeps: impl FnMut() -> bool) {
+        if keeps() {
+            self.durable.resize(self.cache.len(), 0);
+        }
+        for sector in std::mem::take(&mut self.dirty) {
+            let start = sector * SECTOR_SIZE_BYTES;
+            let end = (start + SECTOR_SIZE_BYTES).min(self.cache.len()).min(self.durable.len());
+            if start < end && keeps() {
+                self.durable[start..end].copy_from_slice(&self.cache[start..end]);
+            }
+        }
+    }
+}
+
+/// The files of one directory.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Directory {
+    files: BTreeMap<FileId, File>,
+    /// What each changed name led to at the last sync of the names.
+    unsynced_names: BTreeMap<FileId, Option<File>>,
+}
+
+impl Directory {
+    pub(crate) fn content(&self, file: FileId) -> Option<&[u8]> {
+        self.files.get(&file).map(|file| &file.cache[..])
+    }
+
+    /// Changes a file as an operator or a bad disk would. `None` removes it.
+    pub(crate) fn set(&mut self, file: FileId, content: Option<Vec<u8>>) {
+        let synced = |cache: Vec<u8>| File { durable: cache.clone(), cache, ..File::default() };
+        self.rename(file, content.map(synced));
+        self.unsynced_names.remove(&file);
+    }
+
+    pub(crate) fn size_bytes(&self) -> usize {
+        self.files.values().map(|file| file.cache.len()).sum()
+    }
+
+    fn rename(&mut self, name: FileId, file: Option<File>) {
+        let before = match file {
+            Some(file) => self.files.insert(name, file),
+            None => self.files.remove(&name),
+        };
+        self.unsynced_names.entry(name).or_insert(before);
+    }
+}
+
+/// What goes wrong with a disk.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Faults {
+    /// No file can grow.
+    pub(crate) is_full: bool,
+    pub(crate) do_syncs_fail: bool,
+    pub(crate) do_reads_fail: bool,
+    /// The process ends after so many further changes.
+    pub(crate) fuse: Option<u32>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// The last one is that to which the path leads.
+    directories: Vec<Directory>,
+    faults: Faults,
+}
+
+/// A state directory on a simulated disk. Its clones share the disk.
+#[derive(Clone, Debug)]
+pub(crate) struct SimulatedFiles {
+    state: Rc<RefCell<State>>,
+    index: usize,
+}
+
+impl SimulatedFiles {
+    pub(crate) fn new(directory: Directory) -> Self {
+        let state = State { directories: vec![directory], ..State::default() };
+        Self { state: Rc::new(RefCell::new(state)), index: 0 }
+    }
+
+    pub(crate) fn faults(&self) -> RefMut<'_, Faults> {
+        RefMut::map(self.state.borrow_mut(), |state| &mut state.faults)
+    }
+
+    pub(crate) fn directory(&self) -> RefMut<'_, Directory> {
+        RefMut::map(self.state.borrow_mut(), |state| &mut state.directories[self.index])
+    }
+
+    /// Puts another directory at the path. Returns the one that was there.
+    pub(crate) fn put(&mut self, directory: Directory) -> Self {
+        let before = self.clone();
+        let mut state = self.state.borrow_mut();
+        self.index = state.directories.len();
+        state.directories.push(directory);
+        before
+    }
+
+    /// Keeps the unsynced changes that `keeps` chooses, and loses the others.
+    pub(crate) fn cut_power(&self, mut keeps: impl FnMut() -> bool) {
+        for directory in &mut self.state.borrow_mut().directories {
+            for (name, before) in std::mem::take(&mut directory.unsynced_names) {
+                if !keeps() {
+                    directory.rename(name, before);
+                }
+            }
+            directory.unsynced_names.clear();
+            for file in directory.files.values_mut() {
+                file.flush(&mut keeps);
+                file.cache.clone_from(&file.durable);
+            }
+        }
+    }
+
+    /// Whether the marker is that of a member.
+    pub(crate) fn has_member(&self) -> bool {
+        let mut marker = Directory::default();
+        marker.set(FileId::Marker, self.directory().content(FileId::Marker).map(Vec::from));
+        let content = Content::read(&mut Self::new(marker), usize::MAX);
+        matches!(content, Ok(Content::Marker(Marker { standing: Standing::Member(..), .. })))
+    }
+
+    fn change(&self) -> io::Result<RefMut<'_, Directory>> {
+        if let Some(fuse) = &mut self.faults().fuse {
+            *fuse = fuse.checked_sub(1).ok_or(ErrorKind::Interrupted)?;
+        }
+        Ok(self.directory())
+    }
+
+    /// Gives a file at least this size.
+    fn grow(&self, file: FileId, size: usize) -> io::Result<RefMut<'_, File>> {
+        let is_full = self.faults().is_full;
+        let mut directory = self.change()?;
+        if is_full && directory.content(file).is_none_or(|content| content.len() < size) {
+            return Err(ErrorKind::StorageFull.into());
+        }
+        if !directory.files.contains_key(&file) {
+            directory.rename(file, Some(File::default()));
+        }
+        let mut file = RefMut::map(directory, |it| it.files.get_mut(&file).expect("just made"));
+        let size = size.max(file.cache.len());
+        file.cache.resize(size, 0);
+        Ok(file)
+    }
+}
+
+impl Files for SimulatedFiles {
+    fn size(&mut self, file: FileId) -> io::Result<Option<u64>> {
+        Ok(self.directory().content(file).map(|content| content.len() as u64))
+    }
+
+    fn read(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        if self.faults().do_reads_fail {
+            return Err(ErrorKind::Other.into());
+        }
+        let directory = self.directory();
+        let part =
+            directory.content(file).and_then(|it| it.get(offset as usize..)?.get(..buffer.len()));
+        buffer.copy_from_slice(part.ok_or(ErrorKind::UnexpectedEof)?);
+        Ok(())
+    }
+
+    fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let (start, end) = (offset as usize, offset as usize + bytes.len());
+        let mut file = self.grow(file, end)?;
+        file.cache[start..end].copy_from_slice(bytes);
+        file.dirty.extend(start / SECTOR_SIZE_BYTES..end.div_ceil(SECTOR_SIZE_BYTES));
+        Ok(())
+    }
+
+    fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.grow(file, size_bytes as usize).map(drop)
+    }
+
+    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.grow(file, 0).map(|mut file| file.cache.truncate(size_bytes as usize))
+    }
+
+    fn sync(&mut self, file: FileId) -> io::Result<()> {
+        let fails = self.faults().do_syncs_fail;
+        self.grow(file, 0)?.flush(|| !fails);
+        if fails { Err(ErrorKind::Other.into()) } else { Ok(()) }
+    }
+
+    fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()> {
+        let Faults { is_full, do_syncs_fail, .. } = *self.faults();
+        if is_full || do_syncs_fail {
+            return Err(ErrorKind::Other.into());
+        }
+        let new = File { cache: bytes.into(), durable: bytes.into(), ..File::default() };
+        self.change().map(|mut directory| directory.rename(file, Some(new)))
+    }
+
+    fn remove(&mut self, file: FileId) -> io::Result<()> {
+        self.change().map(|mut directory| directory.rename(file, None))
+    }
+
+    fn sync_names(&mut self) -> io::Result<()> {
+        self.change().map(|mut directory| directory.unsynced_names.clear())
+    }
+
+    fn is_in_place(&mut self) -> io::Result<bool> {
+        Ok(self.index + 1 == self.state.borrow().directories.len())
+    }
+
+    fn open_again(&mut self) -> io::Result<Self> {
+        Ok(Self { index: self.state.borrow().directories.len() - 1, ..self.clone() })
+    }
+}

@@ -1,0 +1,214 @@
+//! Carries out the jobs of a node on its files.
+
+use super::files::{FileId, Files, Side};
+use super::job::{Job, Outcome, Step};
+use super::log_file::Writer;
+use super::marker::{LogId, Marker, Member, Standing};
+use super::record::{Base, Record, Snapshot};
+use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
+use std::io;
+
+/// The sizes that decide when the files change. Tests use small ones.
+#[derive(Clone, Copy, Debug)]
+pub struct Sizes {
+    /// A snapshot is due when a log file has this much, unless the last snapshot was large.
+    pub log_bytes: u64,
+    /// A snapshot is written in parts of this size, and has space in multiples of it.
+    pub piece_bytes: usize,
+}
+
+impl Sizes {
+    pub const USUAL: Self =
+        Self { log_bytes: LOG_FILE_SIZE_BYTES, piece_bytes: SNAPSHOT_PIECE_SIZE_BYTES };
+
+    fn log_due_bytes(self, snapshot_bytes: u64) -> u64 {
+        self.log_bytes.max(snapshot_bytes.saturating_mul(LOG_SIZE_PER_STORED_SNAPSHOT))
+    }
+
+    /// A quarter more, for the records that come while the next snapshot is written.
+    fn log_space_bytes(self, snapshot_bytes: u64) -> u64 {
+        self.log_due_bytes(snapshot_bytes) / 4 * 5
+    }
+
+    /// Half as much again, for a table that grows.
+    const fn snapshot_space_bytes(self, snapshot_bytes: u64) -> u64 {
+        (snapshot_bytes / 2 * 3 + 1).next_multiple_of(self.piece_bytes as u64)
+    }
+}
+
+/// The files of a node. It belongs to the one thread that writes them.
+#[derive(Debug)]
+pub struct Store<F> {
+    pub(super) files: F,
+    slot: u8,
+    sizes: Sizes,
+    /// What this directory says, or would say if it were moved.
+    marker: Option<Marker>,
+    /// `None` unless the marker is that of a member.
+    log: Option<Writer>,
+    next_log_id: LogId,
+    snapshot_size_bytes: u64,
+    has_failed: bool,
+}
+
+impl<F: Files> Store<F> {
+    /// `log_id` is secret and new.
+    pub(super) const fn new(files: F, slot: u8, sizes: Sizes, log_id: LogId) -> Self {
+        Self {
+            files,
+            slot,
+            sizes,
+            marker: None,
+            log: None,
+            next_log_id: log_id,
+            snapshot_size_bytes: 0,
+            has_failed: false,
+        }
+    }
+
+    /// Does a job and waits for the disk.
+    ///
+    /// # Errors
+    /// Returns the error of the file system.
+    pub fn run(&mut self, job: &Job) -> io::Result<Outcome> {
+        let outcome = self.try_step(&job.0);
+        self.has_failed = outcome.is_err();
+        outcome
+    }
+
+    fn try_step(&mut self, step: &Step) -> io::Result<Outcome> {
+        let looks = match step {
+            Step::Marker(_) | Step::Piece { offset: 0, .. } | Step::Switch { .. } => true,
+            Step::Piece { .. } => self.has_failed,
+            Step::Record { looks, .. } => self.has_failed || *looks,
+        };
+        if looks && !self.files.is_in_place()? {
+            self.follow_path()?;
+            if !matches!(step, Step::Marker(_)) {
+                return Ok(Outcome::Moved);
+            }
+        }
+        match step {
+            Step::Marker(marker) => self.write_marker(*marker, None)?,
+            Step::Piece { offset, bytes } => self.write_piece(*offset, bytes)?,
+            Step::Record { record, .. } => self.append(record)?,
+            Step::Switch { record, snapshot, data, member } => match self.log.take() {
+                Some(mut log) => {
+                    let switched = self.switch(&mut log, record, snapshot, data);
+                    self.log = Some(log);
+                    switched?;
+                }
+                None => {
+                    let (marker, log) = self.create_log(record, snapshot, data, *member)?;
+                    self.write_marker(marker, Some(log))?;
+                }
+            },
+        }
+        let due_bytes = self.sizes.log_due_bytes(self.snapshot_size_bytes);
+        let wants_snapshot = self.log.as_ref().is_some_and(|log| log.size_bytes() >= due_bytes);
+        Ok(Outcome::Done { wants_snapshot })
+    }
+
+    /// Leaves files to which the path no longer leads. Syncs of them still succeed, and they would
+    /// be an outdated copy of the member. They are retired only when the new place can be written.
+    fn follow_path(&mut self) -> io::Result<()> {
+        let mut files = self.files.open_again()?;
+        if let Some(mut marker) = self.marker {
+            if let Standing::Member(..) = marker.standing {
+                marker.standing = Standing::Retired;
+            }
+            marker.write(&mut files)?;
+            self.write_marker(marker, None)?;
+        }
+        self.files = files;
+        Ok(())
+    }
+
+    /// Writes the marker, and continues the log that it names.
+    pub(super) fn write_marker(&mut self, marker: Marker, log: Option<Writer>) -> io::Result<()> {
+        marker.write(&mut self.files)?;
+        (self.marker, self.log) = (Some(marker), log);
+        self.next_log_id = blake3::keyed_hash(&self.next_log_id, b"next log").into();
+        Ok(())
+    }
+
+    pub(super) const fn set_snapshot_size(&mut self, size_bytes: u64) {
+        self.snapshot_size_bytes = size_bytes;
+    }
+
+    pub(super) fn write_piece(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let file = FileId::Snapshot(self.log.as_ref().map_or(Side::First, Writer::spare_side));
+        self.files.write(file, offset, bytes)?;
+        self.files.sync(file)
+    }
+
+    pub(super) fn append(&mut self, record: &Record) -> io::Result<()> {
+        let log = self.log.as_mut().expect("records follow a snapshot");
+        log.append(&mut self.files, record, None)?;
+        if let Some(marker) = &mut self.marker {
+            marker.token_floor = marker.token_floor.max(record.token_last);
+        }
+        Ok(())
+    }
+
+    /// Writes a new log. It counts once the marker that is returned is written too.
+    pub(super) fn create_log(
+        &mut self,
+        record: &Record,
+        snapshot: &Snapshot,
+        data: &[u8],
+        member: Member,
+    ) -> io::Result<(Marker, Writer)> {
+        for side in Side::BOTH {
+            let log = (FileId::Log(side), self.sizes.log_space_bytes(0));
+            let snapshot = (FileId::Snapshot(side), self.sizes.snapshot_space_bytes(0));
+            for (file, size_bytes) in [log, snapshot] {
+                self.files.reserve(file, size_bytes)?;
+                self.files.sync(file)?;
+            }
+        }
+        let mut log = Writer::new(self.next_log_id);
+        self.switch(&mut log, record, snapshot, data)?;
+        self.files.sync_names()?;
+        let token_floor = member.beginning.token_floor.max(record.token_last);
+        let standing = Standing::Member(member, self.next_log_id);
+        Ok((Marker { slot: self.slot, token_floor, standing }, log))
+    }
+
+    fn switch(
+        &mut self,
+        log: &mut Writer,
+        record: &Record,
+        snapshot: &Snapshot,
+        data: &[u8],
+    ) -> io::Result<()> {
+        let (side, size_bytes) = (log.spare_side(), data.len() as u64);
+        let snapshot_space = self.sizes.snapshot_space_bytes(size_bytes);
+        self.fit(FileId::Log(side), self.sizes.log_space_bytes(size_bytes))?;
+        self.fit(FileId::Snapshot(side), snapshot_space)?;
+        let base = Base {
+            snapshot: snapshot.clone(),
+            size_bytes,
+            checksum: blake3::hash(data),
+            log_size_bytes: self.sizes.log_bytes,
+        };
+        log.append(&mut self.files, record, Some(&base))?;
+        self.snapshot_size_bytes = size_bytes;
+        // Without this space, only the next snapshot may fail.
+        let _ = self.files.reserve(FileId::Snapshot(side.other()), snapshot_space);
+        Ok(())
+    }
+
+    /// Gives a file about this much space, so that a full disk is no fault, and a table that has
+    /// shrunk leaves no large files.
+    fn fit(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        let now = self.files.size(file)?.unwrap_or(0);
+        if now > 2 * size_bytes {
+            self.files.cut(file, size_bytes)?;
+        } else if now < size_bytes {
+            // The write that needs the space reports its lack.
+            let _ = self.files.reserve(file, size_bytes);
+        }
+        Ok(())
+    }
+}

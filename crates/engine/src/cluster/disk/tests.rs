@@ -1,0 +1,274 @@
+//! What a start makes of files that are torn, damaged, or not of this program.
+
+use super::fuzzing::{NOW, RECORD_COUNT, SETTINGS, exercise, record, sample, written};
+use super::job::Step;
+use super::record::{BLOCK_SIZE_BYTES, HEAD_SIZE_BYTES, Record};
+use super::simulated::{Directory, SimulatedFiles};
+use super::*;
+use ticketing_lock_core::lease_time;
+use ticketing_test_models::network::Random;
+
+const LOG: FileId = FileId::Log(Side::First);
+const WHOLE: Finding = Finding::Resumed { grant_count: RECORD_COUNT as usize };
+const ALL_FILES: [FileId; 5] = [
+    FileId::Marker,
+    LOG,
+    FileId::Log(Side::Second),
+    FileId::Snapshot(Side::First),
+    FileId::Snapshot(Side::Second),
+];
+
+fn finding(files: &SimulatedFiles) -> Finding {
+    open(files.clone(), &SETTINGS, NOW).expect("it starts").1.finding
+}
+
+fn contents(files: &SimulatedFiles) -> [Option<Vec<u8>>; 5] {
+    ALL_FILES.map(|file| files.directory().content(file).map(Vec::from))
+}
+
+fn changed(file: FileId, change: impl FnOnce(&mut Vec<u8>)) -> SimulatedFiles {
+    let (files, _) = written(&sample());
+    let mut content = files.directory().content(file).expect("written").to_vec();
+    change(&mut content);
+    files.directory().set(file, Some(content));
+    files
+}
+
+fn append(store: &mut Store<SimulatedFiles>, record: Record) -> std::io::Result<Outcome> {
+    store.run(&Job(Step::Record { record, looks: false }))
+}
+
+#[test]
+fn leases_go_on_from_the_time_of_their_records() {
+    let (files, _) = written(&sample());
+    for restart_count in 1..4 {
+        let (_, restart) = open(files.clone(), &SETTINGS, NOW).expect("it starts");
+        let resumed = restart.resumed.expect("a member");
+        assert_eq!((restart.finding, resumed.restart_count), (WHOLE, restart_count));
+        // The first one began two seconds before the last record.
+        let left = lease_time(8) - std::time::Duration::from_secs(RECORD_COUNT - 1);
+        assert_eq!(resumed.replica.table.next_deadline(), Some(NOW.after(left)));
+    }
+}
+
+#[test]
+fn entries_beyond_the_commit_index_are_kept_and_not_applied() {
+    let (files, mut store) = written(&sample());
+    let mut record = record(RECORD_COUNT + 1);
+    record.write.commit -= 1;
+    append(&mut store, record).expect("the disk works");
+    let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
+    let log = restart.resumed.expect("a member").log.status();
+    assert_eq!((restart.finding, log.applied + 1), (WHOLE, log.last));
+}
+
+#[test]
+fn a_flipped_bit_is_damage_except_in_the_last_record() {
+    let is_damage = |files: &SimulatedFiles| {
+        let before = contents(files);
+        matches!(finding(files), Finding::Damaged(_)) && contents(files) == before
+    };
+    for number in 0..=RECORD_COUNT as usize {
+        for at in 0..HEAD_SIZE_BYTES + 20 {
+            let files = changed(LOG, |log| log[number * BLOCK_SIZE_BYTES + at] ^= 1);
+            if number == RECORD_COUNT as usize {
+                assert_eq!(finding(&files), Finding::Resumed { grant_count: number - 1 });
+            } else {
+                assert!(is_damage(&files), "record {number}, byte {at}");
+            }
+        }
+    }
+    for (file, size) in [(FileId::Marker, 512), (FileId::Snapshot(Side::First), 44)] {
+        for at in (0..size).step_by(7) {
+            assert!(is_damage(&changed(file, |bytes| bytes[at] ^= 1)), "{file:?}, byte {at}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_or_short_file_is_damage() {
+    for file in &ALL_FILES[1..4] {
+        let short = changed(*file, |bytes| bytes.truncate(bytes.len() / 30));
+        let (missing, _) = written(&sample());
+        missing.directory().set(*file, None);
+        for files in [short, missing] {
+            assert!(matches!(finding(&files), Finding::Damaged(_)), "{file:?}");
+        }
+    }
+}
+
+#[test]
+fn a_record_that_was_only_in_the_cache_is_durable_after_the_start() {
+    let (files, mut store) = written(&sample());
+    files.faults().do_syncs_fail = true;
+    append(&mut store, record(RECORD_COUNT + 1)).expect_err("the sync fails");
+    files.faults().do_syncs_fail = false;
+    let all = Finding::Resumed { grant_count: RECORD_COUNT as usize + 1 };
+    assert_eq!(finding(&files), all);
+    files.cut_power(|| false);
+    assert_eq!(finding(&files), all);
+}
+
+#[test]
+fn a_marker_that_was_only_in_the_cache_is_durable_after_the_start() {
+    let jobs = sample();
+    for fuse in 0.. {
+        let (files, mut store) = written(&jobs[..1]);
+        files.faults().fuse = Some(fuse);
+        let is_done = store.run(&jobs[1]).is_ok();
+        files.faults().fuse = None;
+        let first = finding(&files);
+        files.cut_power(|| false);
+        assert_eq!(finding(&files), first, "after {fuse} changes");
+        if is_done {
+            return assert_eq!(first, Finding::Resumed { grant_count: 0 });
+        }
+    }
+}
+
+#[test]
+fn a_job_is_whole_when_it_is_repeated_after_a_failed_sync() {
+    let jobs = sample();
+    let (files, mut store) = written(&[]);
+    for job in &jobs {
+        files.faults().do_syncs_fail = true;
+        store.run(job).expect_err("the sync fails");
+        files.faults().do_syncs_fail = false;
+        store.run(job).expect("the disk works");
+    }
+    files.cut_power(|| false);
+    assert_eq!(finding(&files), WHOLE);
+}
+
+/// An earlier version empties the marker when it joins. A second upgrade must not find the member.
+#[test]
+fn a_log_without_its_marker_is_void() {
+    for marker in [None, Some(Vec::new())] {
+        let (files, _) = written(&sample());
+        files.directory().set(FileId::Marker, marker);
+        let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
+        assert!(restart.finding == Finding::NoLog && restart.past.was_member);
+    }
+}
+
+#[test]
+fn the_records_of_an_earlier_log_do_not_count() {
+    let (files, _) = written(&sample());
+    files.directory().set(FileId::Marker, None);
+    let settings = OpenSettings { log_id: [8; 32], ..SETTINGS };
+    let (mut store, _) = open(files.clone(), &settings, NOW).expect("it starts");
+    let old = contents(&files)[1].clone();
+    for job in &sample()[..2] {
+        store.run(job).expect("the disk works");
+    }
+    files.directory().set(FileId::Log(Side::Second), old);
+    assert_eq!(finding(&files), Finding::Resumed { grant_count: 0 });
+}
+
+#[test]
+fn a_newer_version_a_read_error_and_too_little_memory_change_nothing() {
+    let newer_marker = changed(FileId::Marker, |marker| {
+        marker.truncate(480);
+        marker[3] += 1;
+        marker.extend(*blake3::hash(marker).as_bytes());
+    });
+    let (newer_log, mut store) = written(&sample());
+    let newer = Record { version: SETTINGS.version + 1, ..record(RECORD_COUNT + 1) };
+    append(&mut store, newer).expect("the disk works");
+    let (unreadable, _) = written(&sample());
+    unreadable.faults().do_reads_fail = true;
+    let cases: [(_, usize, fn(&OpenError) -> bool); 4] = [
+        (newer_marker, 1 << 20, |error| matches!(error, OpenError::Newer(FileId::Marker))),
+        (newer_log, 1 << 20, |error| matches!(error, OpenError::Newer(LOG))),
+        (unreadable, 1 << 20, |error| matches!(error, OpenError::Io(_))),
+        (written(&sample()).0, 512, |error| matches!(error, OpenError::Memory(LOG))),
+    ];
+    for (files, memory_left, is_expected) in cases {
+        let (before, memory_left) = (contents(&files), &|| memory_left);
+        let opened = open(files.clone(), &OpenSettings { memory_left, ..SETTINGS }, NOW);
+        let error = opened.err().expect("refused");
+        assert!(is_expected(&error) && contents(&files) == before, "{error:?}");
+    }
+}
+
+#[test]
+fn the_directory_of_another_slot_is_neither_used_nor_given_up() {
+    let (mut files, _) = written(&sample());
+    let before = contents(&files);
+    let (_, restart) =
+        open(files.clone(), &OpenSettings { slot: 2, ..SETTINGS }, NOW).expect("it starts");
+    assert_eq!(restart.finding, Finding::OtherSlot(SETTINGS.slot));
+    assert!(matches!(permit(&mut files, 2, 0), Err(OpenError::Slot(1))));
+    assert_eq!(contents(&files), before);
+}
+
+#[test]
+fn a_permit_has_the_newest_token_or_the_clock() {
+    for (unix_milliseconds, floor) in [(0, RECORD_COUNT), (1, 1 << 20)] {
+        let mut files = changed(FileId::Snapshot(Side::First), Vec::clear);
+        assert_eq!(permit(&mut files, SETTINGS.slot, unix_milliseconds).expect("its own"), floor);
+        let (_, restart) = open(files, &SETTINGS, NOW).expect("it starts");
+        assert_eq!(restart.past.permit.map(|permit| permit.token_floor), Some(floor));
+    }
+}
+
+/// The directories that a cluster of commit 672a9c0 has left for slot 1.
+fn released(case: &str) -> SimulatedFiles {
+    let (marker, life): (&[u8], &[u8]) = match case {
+        "stopped" => (include_bytes!("testdata/stopped.member"), include_bytes!("testdata/life")),
+        _ => (&[], include_bytes!("testdata/life")),
+    };
+    let mut directory = Directory::default();
+    directory.set(FileId::Marker, Some(marker.into()));
+    directory.set(FileId::Life, Some(life.into()));
+    SimulatedFiles::new(directory)
+}
+
+#[test]
+fn a_power_cut_at_any_write_of_an_import_loses_nothing() {
+    let whole = finding(&released("stopped"));
+    assert!(matches!(whole, Finding::Resumed { grant_count: 1.. }));
+    for (fuse, seed) in (0..30).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
+        let (files, mut random) = (released("stopped"), Random::new(seed));
+        files.faults().fuse = Some(fuse);
+        let is_done = open(files.clone(), &SETTINGS, NOW).is_ok();
+        assert!(is_done || fuse < 29, "not every write is interrupted");
+        files.faults().fuse = None;
+        files.cut_power(|| random.below(3) < seed);
+        assert_eq!(finding(&files), whole, "after {fuse} changes, seed {seed}");
+        assert!(files.has_member() && files.directory().content(FileId::Life).is_none());
+    }
+}
+
+#[test]
+fn a_life_file_counts_after_a_delay_and_never_beside_a_marker() {
+    let crashed = released("crashed");
+    let (_, Restart { past, .. }) = open(crashed.clone(), &SETTINGS, NOW).expect("it starts");
+    assert!(past.permit.is_some() && past.again_from > NOW);
+
+    let life = crashed.directory().content(FileId::Life).map(Vec::from);
+    let damaged = changed(LOG, Vec::clear);
+    damaged.directory().set(FileId::Life, life);
+    assert_eq!(open(damaged, &SETTINGS, NOW).expect("it starts").1.past.permit, None);
+}
+
+#[test]
+fn no_content_breaks_the_reader() {
+    let mut last = Vec::new();
+    record(RECORD_COUNT).encode(None, 0, &SETTINGS.log_id, &mut last);
+    let size = usize::from(last[19]);
+    let marker = include_bytes!("testdata/stopped.member");
+    let samples = [
+        [&[4], &marker[4..marker.len() - 32]].concat(),
+        [&[2], &last[HEAD_SIZE_BYTES..HEAD_SIZE_BYTES + size]].concat(),
+    ];
+    for seed in 0..300 {
+        let mut random = Random::new(seed);
+        let mut input = samples[seed as usize % 2].clone();
+        for _ in 0..random.below(3) {
+            let at = random.below(input.len() as u64) as usize;
+            input[at] = random.number() as u8;
+        }
+        exercise(&input);
+    }
+}

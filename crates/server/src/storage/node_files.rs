@@ -1,0 +1,261 @@
+//! The files of a cluster node in its state directory. The engine has their formats.
+//!
+//! Their names end with the fingerprint of the cluster, so a directory can be used for a new
+//! identity as it is.
+
+use super::directory::{FILE_NAME_LOCK, PREFIXES_OF_NODES, StateError, check_state_dir, lock};
+use crate::os::system::allocate;
+use base16ct::lower::encode_string as hex;
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use ticketing_engine::cluster::disk::{FileId, Files, OpenError, Side};
+
+/// The files of one cluster, in a directory that is locked against other servers.
+#[derive(Debug)]
+pub(crate) struct NodeFiles {
+    names: Names,
+    lock: Arc<File>,
+    directory: File,
+    open: BTreeMap<FileId, File>,
+}
+
+/// The paths of the files of one cluster.
+#[derive(Clone, Debug)]
+pub(crate) struct Names {
+    directory: PathBuf,
+    fingerprint: String,
+}
+
+impl Names {
+    pub(crate) fn new(directory: &Path, fingerprint: &[u8; 32]) -> Self {
+        Self { directory: directory.to_owned(), fingerprint: hex(fingerprint) }
+    }
+
+    /// Whether the slot has taken part in the cluster, or has a permit for it.
+    pub(crate) fn has_marker(&self) -> bool {
+        self.path(FileId::Marker).exists()
+    }
+
+    fn path(&self, file: FileId) -> PathBuf {
+        let [life, log, member, snapshot] = PREFIXES_OF_NODES;
+        let ending = |side| if side == Side::First { ".0" } else { ".1" };
+        let (prefix, ending) = match file {
+            FileId::Life => (life, ""),
+            FileId::Log(side) => (log, ending(side)),
+            FileId::Marker => (member, ""),
+            FileId::Snapshot(side) => (snapshot, ending(side)),
+        };
+        self.directory.join(format!("{prefix}{}{ending}", self.fingerprint))
+    }
+
+    /// Adds the path and the remedy.
+    pub(crate) fn explain(&self, error: OpenError) -> StateError {
+        match error {
+            OpenError::Io(error) => StateError::Io(self.directory.clone(), error),
+            OpenError::Memory(file) => StateError::NodeMemory(self.path(file)),
+            OpenError::Newer(file) => StateError::NodeVersion(self.path(file)),
+            OpenError::Slot(slot) => StateError::OtherSlot(self.directory.clone(), slot),
+        }
+    }
+
+    fn name_in(&self, file: FileId, error: &io::Error) -> io::Error {
+        let path = self.path(file);
+        let name = path.file_name().unwrap_or_default().display();
+        io::Error::new(error.kind(), format!("{name}: {error}"))
+    }
+}
+
+impl NodeFiles {
+    /// Creates the directory if there is none, locks it, and checks that it can be written.
+    ///
+    /// # Errors
+    /// If the directory cannot be used. The message says what to do.
+    pub(crate) fn open(names: Names) -> Result<Self, StateError> {
+        let lock = Arc::new(lock(&names.directory)?);
+        check_state_dir(&names.directory)?;
+        let path = names.directory.clone();
+        Self::with_lock(names, lock).map_err(|error| StateError::Io(path, error))
+    }
+
+    fn with_lock(names: Names, lock: Arc<File>) -> io::Result<Self> {
+        let directory = File::open(&names.directory)?;
+        Ok(Self { names, lock, directory, open: BTreeMap::new() })
+    }
+
+    /// Uses a file, which stays open. An error names it.
+    fn with<T>(
+        &mut self,
+        (file, may_create): (FileId, bool),
+        work: impl FnOnce(&File) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let done = match self.open.get(&file) {
+            Some(open) => work(open),
+            None => options()
+                .create(may_create)
+                .open(self.names.path(file))
+                .and_then(|open| work(self.open.entry(file).or_insert(open))),
+        };
+        done.map_err(|error| self.names.name_in(file, &error))
+    }
+
+    fn has_lock(&self) -> io::Result<bool> {
+        leads_to(&self.names.directory.join(FILE_NAME_LOCK), &self.lock)
+    }
+}
+
+/// The names of keys may be confidential.
+fn options() -> fs::OpenOptions {
+    let mut options = File::options();
+    options.read(true).write(true).truncate(false).mode(0o600);
+    options
+}
+
+fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
+    let own = open.metadata()?;
+    let found = unless_missing(fs::metadata(path))?;
+    Ok(found.is_some_and(|found| (found.dev(), found.ino()) == (own.dev(), own.ino())))
+}
+
+fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}
+
+impl Files for NodeFiles {
+    fn size(&mut self, file: FileId) -> io::Result<Option<u64>> {
+        unless_missing(self.with((file, false), |open| Ok(open.metadata()?.len())))
+    }
+
+    fn read(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.with((file, false), |open| open.read_exact_at(buffer, offset))
+    }
+
+    fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.with((file, true), |open| open.write_all_at(bytes, offset))
+    }
+
+    fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.with((file, true), |open| {
+            allocate(open, size_bytes)?;
+            // Not every system reserves space.
+            if open.metadata()?.len() < size_bytes { open.set_len(size_bytes) } else { Ok(()) }
+        })
+    }
+
+    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.with((file, false), |open| open.set_len(size_bytes))
+    }
+
+    fn sync(&mut self, file: FileId) -> io::Result<()> {
+        self.with((file, false), File::sync_data)
+    }
+
+    fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()> {
+        let path = self.names.path(file);
+        let new_path = path.with_extension("new");
+        let replaced = options().create(true).truncate(true).open(&new_path).and_then(|mut new| {
+            new.write_all(bytes).and_then(|()| new.sync_all())?;
+            fs::rename(&new_path, &path).map(|()| new)
+        });
+        self.open.insert(file, replaced.map_err(|error| self.names.name_in(file, &error))?);
+        Ok(())
+    }
+
+    fn remove(&mut self, file: FileId) -> io::Result<()> {
+        self.open.remove(&file);
+        let path = self.names.path(file);
+        // Nodes of protocol version 4 checked their disk with a second file of this name.
+        for path in [path.with_extension("probe"), path] {
+            unless_missing(fs::remove_file(path))?;
+        }
+        Ok(())
+    }
+
+    fn sync_names(&mut self) -> io::Result<()> {
+        self.directory.sync_all()
+    }
+
+    fn is_in_place(&mut self) -> io::Result<bool> {
+        for (file, open) in &self.open {
+            if !leads_to(&self.names.path(*file), open)? {
+                return Ok(false);
+            }
+        }
+        self.has_lock()
+    }
+
+    fn open_again(&mut self) -> io::Result<Self> {
+        let lock = match self.has_lock()? {
+            true => Arc::clone(&self.lock),
+            false => Arc::new(lock(&self.names.directory).map_err(io::Error::other)?),
+        };
+        Self::with_lock(self.names.clone(), lock)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    const LOG: FileId = FileId::Log(Side::Second);
+
+    fn open(path: &Path) -> NodeFiles {
+        NodeFiles::open(Names::new(path, &[7; 32])).expect("a directory of our own")
+    }
+
+    #[test]
+    fn two_nodes_cannot_share_a_directory() {
+        let root = tempfile::tempdir().expect("a directory");
+        let _first = open(root.path());
+        let error = NodeFiles::open(Names::new(root.path(), &[8; 32])).expect_err("in use");
+        assert!(matches!(error, StateError::InUse(_)), "{error}");
+    }
+
+    #[test]
+    fn each_cluster_has_its_own_files_which_only_the_owner_can_read() {
+        let root = tempfile::tempdir().expect("a directory");
+        let mut files = open(root.path());
+        assert_eq!(files.size(FileId::Marker).expect("readable"), None);
+        files.replace(FileId::Marker, b"marker").expect("written");
+        files.reserve(LOG, 10_000).expect("enough space");
+        assert_eq!(files.size(LOG).expect("readable"), Some(10_000));
+        for file in [FileId::Marker, LOG] {
+            let mode = fs::metadata(files.names.path(file)).expect("there").permissions().mode();
+            assert_eq!(mode & 0o777, 0o600);
+        }
+        assert!(files.names.has_marker() && !Names::new(root.path(), &[8; 32]).has_marker());
+    }
+
+    #[test]
+    fn a_moved_directory_is_noticed_and_can_still_be_written() {
+        let root = tempfile::tempdir().expect("a directory");
+        let (path, moved) = (root.path().join("state"), root.path().join("moved"));
+        let mut files = open(&path);
+        files.replace(FileId::Marker, b"before").expect("written");
+        assert!(files.is_in_place().expect("readable"));
+        fs::rename(&path, &moved).expect("ours");
+        assert!(!files.is_in_place().expect("readable"));
+        let mut again = files.open_again().expect("created");
+        assert!(again.is_in_place().expect("readable"));
+        files.write(FileId::Marker, 0, b"after!").expect("written");
+        let marker = Names::new(&moved, &[7; 32]).path(FileId::Marker);
+        assert_eq!(fs::read(marker).expect("there"), b"after!");
+    }
+
+    #[test]
+    fn the_loss_of_one_file_is_noticed_and_keeps_the_lock() {
+        let root = tempfile::tempdir().expect("a directory");
+        let mut files = open(root.path());
+        files.write(LOG, 0, b"record").expect("written");
+        fs::remove_file(files.names.path(LOG)).expect("ours");
+        assert!(!files.is_in_place().expect("readable"));
+        assert!(files.open_again().and_then(|mut again| again.is_in_place()).expect("locked"));
+    }
+}
