@@ -122,6 +122,11 @@ impl Driver {
         usage::usage(self.child.id().ok_or_else(ended)?)
     }
 
+    /// Returns the last lines of stderr, as the end of a sentence.
+    pub(crate) fn log_tail(&self) -> String {
+        self.shared.log_tail()
+    }
+
     pub(crate) fn stray(&self) -> Vec<String> {
         lock(&self.shared.stray).clone()
     }

@@ -29,7 +29,9 @@ impl Report {
     pub(crate) fn is_good(&self) -> bool {
         self.rows.iter().all(|(_, row)| match row {
             Row::Broken(_) => false,
-            Row::Judged(verdicts) => verdicts.iter().all(|verdict| verdict.check.is_ok()),
+            Row::Judged(verdicts) => {
+                !verdicts.is_empty() && verdicts.iter().all(|verdict| verdict.check.is_ok())
+            }
             Row::Skipped(_) => !self.require_all,
         })
     }
@@ -83,6 +85,9 @@ fn failures(language: &str, row: &Row) -> String {
     match row {
         Row::Broken(why) => format!("{language}: BROKEN {why}\n"),
         Row::Skipped(why) => format!("{language}: SKIP toolchain missing: {why}\n"),
+        Row::Judged(verdicts) if verdicts.is_empty() => {
+            format!("{language}: FAIL no scenario was chosen; `--list` shows their IDs\n")
+        }
         Row::Judged(verdicts) => {
             let mut text = String::new();
             for verdict in verdicts {
@@ -137,6 +142,13 @@ mod tests {
              language        cut        tls\n\
              go              1/2          -\n"
         );
+    }
+
+    #[test]
+    fn a_run_without_a_scenario_fails() {
+        let report = report(Row::Judged(Vec::new()), false);
+        assert!(!report.is_good());
+        assert!(report.text().starts_with("go: FAIL no scenario was chosen"));
     }
 
     #[test]

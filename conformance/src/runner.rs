@@ -28,24 +28,37 @@ pub(crate) struct Verdict {
     pub(crate) time: Duration,
 }
 
-/// The driver process that the scenarios share. If it ends, a new one is started.
+/// The driver process that the scenarios share. If it ends, the run has failed. A new one is
+/// started all the same, so that the report shows which scenario ends it.
 struct Drivers {
     language: Language,
     current: Mutex<Arc<Driver>>,
+    /// The drivers that have ended by themselves.
+    dead: Mutex<Vec<Arc<Driver>>>,
 }
 
 impl Drivers {
     fn start(language: &Language) -> std::io::Result<Self> {
         let driver = Driver::start(&language.run, &language.directory)?;
-        Ok(Self { language: language.clone(), current: Mutex::new(Arc::new(driver)) })
+        let current = Mutex::new(Arc::new(driver));
+        Ok(Self { language: language.clone(), current, dead: Mutex::default() })
     }
 
     fn get(&self) -> std::io::Result<Arc<Driver>> {
         let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
         if current.has_ended() {
-            *current = Arc::new(Driver::start(&self.language.run, &self.language.directory)?);
+            let new = Arc::new(Driver::start(&self.language.run, &self.language.directory)?);
+            let old = std::mem::replace(&mut *current, new);
+            self.dead.lock().unwrap_or_else(PoisonError::into_inner).push(old);
         }
         Ok(Arc::clone(&current))
+    }
+
+    fn check_none_has_died(&self) -> Check {
+        let dead = self.dead.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(first) = dead.first() else { return Ok(()) };
+        let seen = format!("{} ended early{}", dead.len(), first.log_tail());
+        fail("a driver that runs until the end of its input", seen)
     }
 }
 
@@ -78,7 +91,7 @@ pub(crate) async fn run(language: &Language, scenarios: Vec<Scenario>) -> Check<
     watch.abort();
     verdicts.sort_by_key(|(number, _)| *number);
     let mut verdicts: Vec<Verdict> = verdicts.into_iter().map(|(_, verdict)| verdict).collect();
-    verdicts.extend(end(drivers, &authority).await.into_iter().filter(|_| has_close_group));
+    verdicts.extend(end(drivers, has_close_group.then_some(&authority)).await?);
     Ok(verdicts)
 }
 
@@ -126,9 +139,9 @@ async fn run_scenario(
     result
 }
 
-/// Checks the driver itself: it must print only outcomes of commands, and exit cleanly while a
-/// broker is open.
-async fn end(drivers: Arc<Drivers>, authority: &Arc<Authority>) -> Vec<Verdict> {
+/// Checks the driver itself: it must never have ended, print only outcomes of commands, and exit
+/// cleanly. With an authority, it has to do so while a broker is open.
+async fn end(drivers: Arc<Drivers>, authority: Option<&Arc<Authority>>) -> Check<Vec<Verdict>> {
     let verdict = |name: &str, check| Verdict {
         id: format!("{}/{name}", Group::Close),
         group: Group::Close,
@@ -137,32 +150,31 @@ async fn end(drivers: Arc<Drivers>, authority: &Arc<Authority>) -> Vec<Verdict> 
         time: Duration::ZERO,
     };
     let start = clock::now();
-    let Ok(driver) = drivers.get() else {
-        return Vec::new();
-    };
+    let driver = drivers.get()?;
+    let lives = drivers.check_none_has_died();
     drop(drivers);
-    let context = TestContext::new(Arc::clone(&driver), Arc::clone(authority), "end");
-    let opened = context.single().await;
+    let opened = match authority {
+        Some(authority) => {
+            let context = TestContext::new(Arc::clone(&driver), Arc::clone(authority), "end");
+            context.single().await.map(|(server, _)| Some(server))
+        }
+        None => Ok(None),
+    };
     let stray = driver.stray();
     let lines = if stray.is_empty() {
         Ok(())
     } else {
         fail("one outcome for each command", stray.join(" | "))
     };
-    drop(context);
-    let finished = match opened {
-        Err(failure) => Err(failure),
-        Ok((mut server, broker)) => {
-            drop(broker);
-            match Arc::try_unwrap(driver) {
-                Err(_) => fail("an unused driver", "a scenario still uses it"),
-                Ok(driver) => finish(driver, &mut server).await,
-            }
-        }
+    let finished = match (opened, Arc::try_unwrap(driver)) {
+        (Err(failure), _) => Err(failure),
+        (_, Err(_)) => fail("an unused driver", "a scenario still uses it"),
+        (Ok(Some(mut server)), Ok(driver)) => finish(driver, &mut server).await,
+        (Ok(None), Ok(driver)) => driver.finish().await,
     };
     let mut ended = verdict("end-of-input", finished);
     ended.time = clock::now() - start;
-    vec![verdict("driver-lines", lines), ended]
+    Ok(vec![verdict("driver-lives", lives), verdict("driver-lines", lines), ended])
 }
 
 async fn finish(driver: Driver, server: &mut crate::mock_server::MockServer) -> Check {
@@ -176,4 +188,49 @@ async fn finish(driver: Driver, server: &mut crate::mock_server::MockServer) -> 
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::path::PathBuf;
+
+    /// Runs scenarios of one request each, and returns what has failed. `before_answer` is a
+    /// command of the shell, in which `$count` counts the requests of this driver process.
+    async fn failures(scenario_count: usize, before_answer: &str) -> Vec<String> {
+        let language = Language {
+            name: "shell".into(),
+            build: String::new(),
+            run: format!(
+                "count=0; while read verb tag; do \
+                 count=$((count + 1)); {before_answer}; echo $tag ok; done"
+            ),
+            directory: PathBuf::from("."),
+            readme: PathBuf::new(),
+        };
+        let request = |context: TestContext| async move {
+            context.send("ask", "").expect("ok").await.map(drop)
+        };
+        let scenarios = (0..scenario_count).map(|name| Scenario::new(Group::Reply, name, request));
+        let verdicts = run(&language, scenarios.collect()).await.expect("the driver starts");
+        let failure = |verdict: Verdict| Some(format!("{}: {}", verdict.id, verdict.check.err()?));
+        verdicts.into_iter().filter_map(failure).collect()
+    }
+
+    #[tokio::test]
+    async fn a_driver_that_crashes_once_in_100_requests_fails_the_run() {
+        let crash = "[ $count != 100 ] || exit 1";
+        assert_eq!(failures(99, crash).await, [""; 0]);
+        // Every scenario passes when it is repeated.
+        let expected = "close/driver-lives: expected a driver that runs until the end of its \
+                        input; seen 1 ended early";
+        assert_eq!(failures(150, crash).await, [expected]);
+    }
+
+    #[tokio::test]
+    async fn a_crash_at_the_end_fails_the_run_whatever_groups_are_chosen() {
+        let failures = failures(1, "trap 'exit 3' EXIT").await;
+        assert_eq!(failures.len(), 1, "{failures:?}");
+        assert!(failures[0].starts_with("close/end-of-input: "), "{failures:?}");
+    }
 }
