@@ -10,6 +10,7 @@ fn tool(arguments: &[&str]) -> Output {
 #[test]
 fn the_echo_server_is_measured() {
     if std::thread::available_parallelism().is_ok_and(|cores| cores.get() < 2) {
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "the program needs two cores");
         println!("skipped: the program needs two cores");
         return;
     }

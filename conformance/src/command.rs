@@ -23,12 +23,18 @@ struct Options {
     /// Test only this language (repeatable).
     #[arg(long, value_name = "NAME")]
     language: Vec<String>,
+    /// Leave out this language (repeatable).
+    #[arg(long, value_name = "NAME")]
+    skip_language: Vec<String>,
     /// Run only this group of scenarios (repeatable).
     #[arg(long, value_name = "NAME")]
     group: Vec<String>,
     /// Run only scenarios whose ID contains this text.
     #[arg(long, value_name = "TEXT", default_value = "")]
     scenario: String,
+    /// Leave out this group (repeatable).
+    #[arg(long, value_name = "NAME")]
+    skip_group: Vec<String>,
     /// Fail if a toolchain is missing.
     #[arg(long)]
     require_all: bool,
@@ -97,7 +103,11 @@ async fn run(options: &Options) -> Result<bool, String> {
     if let Some(page) = &options.documents {
         return documents::judge(root()?, Some(page).filter(|page| *page != "all")).await;
     }
-    let groups = chosen_groups(&options.group)?;
+    let mut groups = chosen_groups(&options.group)?;
+    if !options.skip_group.is_empty() {
+        let skipped = chosen_groups(&options.skip_group)?;
+        groups.retain(|group| !skipped.contains(group));
+    }
     let vectors = Vectors::load(&root()?.join("vectors"))?;
     let scenarios = || -> Vec<Scenario> {
         let mut all = groups::all(&vectors);
@@ -303,7 +313,7 @@ fn chosen_languages(options: &Options) -> Result<Vec<Language>, String> {
     let text = std::fs::read_to_string(&table)
         .map_err(|error| format!("cannot read {}: {error}", table.display()))?;
     let mut languages = registry::parse(&text, root)?;
-    for name in &options.language {
+    for name in options.language.iter().chain(&options.skip_language) {
         if !languages.iter().any(|language| language.name == *name) {
             return Err(format!("{} has no driver for `{name}`", table.display()));
         }
@@ -311,5 +321,6 @@ fn chosen_languages(options: &Options) -> Result<Vec<Language>, String> {
     languages.retain(|language| {
         options.language.is_empty() || options.language.contains(&language.name)
     });
+    languages.retain(|language| !options.skip_language.contains(&language.name));
     Ok(languages)
 }

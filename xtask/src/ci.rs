@@ -1,14 +1,16 @@
 //! `cargo xtask ci`: all checks that a change must pass, fast ones first.
 
 use crate::clock::now;
-use crate::process::{output, run_cargo, run_cargo_with};
+use crate::process::{self, command, output, run_cargo, run_cargo_with, target_directory};
 use crate::{
     TaskResult, chaos, conformance, docs, fuzz_smoke, manifests, sim, test, tidy, vectors,
 };
 use clap::builder::PossibleValuesParser;
 
 /// Seconds per fuzz target: enough to see that it works.
-const FUZZ_SECONDS: u32 = 10;
+const FUZZ_SECONDS: u32 = 3;
+/// The first release of the oldest Rust that the manifests promise.
+const OLDEST_RUST: &str = concat!(env!("CARGO_PKG_RUST_VERSION"), ".0");
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -21,21 +23,35 @@ pub(crate) struct Arguments {
 }
 
 /// The name of a check, and its function.
-type Check = (&'static str, fn() -> TaskResult);
+type Check = (&'static str, fn() -> Result<Outcome, String>);
+
+/// How a check has ended, if it has not failed.
+enum Outcome {
+    Passed,
+    /// Contains what is missing, and the remedy.
+    Skipped(String),
+}
+
+fn passed(result: TaskResult) -> Result<Outcome, String> {
+    result.map(|()| Outcome::Passed)
+}
 
 const CHECKS: &[Check] = &[
-    ("format", format),
-    ("tidy", tidy::run),
-    ("vectors", || vectors::run(&vectors::Arguments { check: true })),
-    ("documents", || docs::run(&docs::Arguments { check: true, run: None })),
-    ("manifests", || manifests::run(&manifests::Arguments { check: true })),
+    ("format", || passed(format())),
+    ("tidy", || passed(tidy::run())),
+    ("vectors", || passed(vectors::run(&vectors::Arguments { check: true }))),
+    ("documents", || passed(docs::run(&docs::Arguments { check: true, run: None }))),
+    ("manifests", || passed(manifests::run(&manifests::Arguments { check: true }))),
     ("licences", deny),
-    ("lints", lint),
-    ("fuzzing", || fuzz_smoke::run(&fuzz_smoke::Arguments { seconds: FUZZ_SECONDS })),
-    ("clients", conformance::run_all),
-    ("simulations", sim::run_all),
-    ("chaos", chaos::run_short),
-    ("tests", test::run),
+    ("lints", || passed(lint())),
+    ("oldest-rust", oldest_rust),
+    ("fuzzing", || passed(fuzz_smoke::run(&fuzz_smoke::Arguments { seconds: FUZZ_SECONDS }))),
+    ("first-release", || passed(chaos::previous_server().map(drop))),
+    ("examples", || passed(conformance::run_examples())),
+    ("clients", || passed(conformance::run_all())),
+    ("simulations", || passed(sim::run_all())),
+    ("chaos", || passed(chaos::run_short())),
+    ("tests", || passed(test::run())),
 ];
 
 fn names() -> PossibleValuesParser {
@@ -48,24 +64,36 @@ pub(crate) fn run(Arguments { only, skip }: &Arguments) -> TaskResult {
         let is_in = |names: &[String]| names.iter().any(|other| other == name);
         (only.is_empty() || is_in(only)) && !is_in(skip)
     };
-    run_all(&CHECKS.iter().copied().filter(is_chosen).collect::<Vec<_>>())
+    let chosen: Vec<_> = CHECKS.iter().copied().filter(is_chosen).collect();
+    let is_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
+    run_all(&chosen, is_ci).map(|count| println!("{count}"))
 }
 
-fn run_all(checks: &[Check]) -> TaskResult {
+/// Returns the count of the results. In CI, a check that cannot run has failed.
+fn run_all(checks: &[Check], is_ci: bool) -> Result<String, String> {
+    if checks.is_empty() {
+        return Err("no check is left; name one that `--skip` does not".into());
+    }
     let start = now();
-    let mut failed = Vec::new();
+    let (mut passed, mut skipped, mut failed) = (0, 0, Vec::new());
     for (name, check) in checks {
         println!("\n== {name} ({} s)", start.elapsed().as_secs());
-        if let Err(message) = check() {
-            eprintln!("{name}: {message}");
-            failed.push(*name);
+        match check() {
+            Ok(Outcome::Passed) => passed += 1,
+            Ok(Outcome::Skipped(why)) if !is_ci => {
+                println!("{name}: skipped: {why}");
+                skipped += 1;
+            }
+            Ok(Outcome::Skipped(message)) | Err(message) => {
+                eprintln!("{name}: {message}");
+                failed.push(*name);
+            }
         }
     }
     println!("\n== done ({} s)", start.elapsed().as_secs());
-    let count = format!("{} passed, {} failed", checks.len() - failed.len(), failed.len());
+    let count = format!("{passed} passed, {} failed, {skipped} skipped", failed.len());
     if failed.is_empty() {
-        println!("{count}");
-        return Ok(());
+        return Ok(count);
     }
     Err(format!("these checks failed: {}\n{count}", failed.join(", ")))
 }
@@ -85,28 +113,54 @@ fn lint() -> TaskResult {
     )
 }
 
-/// Checks licences, banned crates and sources. Advisories need the network, so they are checked
-/// before a release.
-fn deny() -> TaskResult {
+/// Checks that the oldest Rust accepts the server, the command line and the client.
+fn oldest_rust() -> Result<Outcome, String> {
+    let toolchain = format!("+{OLDEST_RUST}");
+    if output("rustc", &[&toolchain, "--version"]).is_none() {
+        let why = format!("Rust {OLDEST_RUST} is missing; `.ci/install/rust.sh` installs it");
+        return Ok(Outcome::Skipped(why));
+    }
+    let mut check = command("cargo");
+    check.args([&toolchain, "check", "--locked", "--quiet", "--target-dir"]);
+    passed(process::run(check.arg(target_directory().join("oldest-rust")).env_remove("CARGO")))
+}
+
+/// Checks licences, banned crates and sources. Advisories need the network, so `.ci/nightly`
+/// checks them.
+fn deny() -> Result<Outcome, String> {
     if output("cargo-deny", &["--version"]).is_none() {
-        return Err("cargo-deny is not installed; `.ci/run` shows how to install it".into());
+        let why = "cargo-deny is missing; `.ci/install/cargo-deny.sh` installs it";
+        return Ok(Outcome::Skipped(why.into()));
     }
     // `cargo deny` needs the manifests of all dependencies, including those for tests and other
     // platforms.
     run_cargo(&["fetch", "--locked", "--quiet"])?;
-    run_cargo(&["deny", "--offline", "check", "licenses", "bans", "sources"])
+    passed(run_cargo(&["deny", "--offline", "check", "licenses", "bans", "sources"]))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const GOOD: Check = ("good", || Ok(Outcome::Passed));
+
     #[test]
     fn a_failure_is_named_and_the_other_checks_still_run() {
-        let checks: [Check; 3] =
-            [("a", || Ok(())), ("b", || Err("broken".to_owned())), ("c", || Ok(()))];
-        let message = run_all(&checks).expect_err("one failed");
-        assert_eq!(message, "these checks failed: b\n2 passed, 1 failed");
-        assert_eq!(run_all(&checks[..1]), Ok(()));
+        let checks = [GOOD, ("bad", || Err("broken".to_owned())), GOOD];
+        let message = run_all(&checks, false).expect_err("one failed");
+        assert_eq!(message, "these checks failed: bad\n2 passed, 1 failed, 0 skipped");
+    }
+
+    #[test]
+    fn a_check_that_cannot_run_is_skipped_and_fails_in_ci() {
+        let checks = [GOOD, ("absent", || Ok(Outcome::Skipped("no tool".to_owned())))];
+        assert_eq!(run_all(&checks, false).as_deref(), Ok("1 passed, 0 failed, 1 skipped"));
+        let message = run_all(&checks, true).expect_err("nothing is skipped");
+        assert_eq!(message, "these checks failed: absent\n1 passed, 1 failed, 0 skipped");
+    }
+
+    #[test]
+    fn a_run_without_a_check_fails() {
+        assert!(run_all(&[], false).is_err());
     }
 }

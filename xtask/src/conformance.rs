@@ -2,7 +2,7 @@
 
 use crate::TaskResult;
 use crate::chaos::previous_server;
-use crate::process::run_cargo;
+use crate::process::run_package;
 
 #[derive(clap::Args, Default)]
 #[command(disable_help_flag = true)]
@@ -12,13 +12,21 @@ pub(crate) struct Arguments {
     pub(crate) options: Vec<String>,
 }
 
+/// Compiles and runs the examples in the README of every client. Fails if a toolchain is missing.
+pub(crate) fn run_examples() -> TaskResult {
+    run_with(&["--require-all", "--group", "readme"])
+}
+
 /// Tests every client, then all of them at the same time against real servers, also while leaders
 /// are killed, connections cut, calls cancelled and servers restarted. Fails if a toolchain is
 /// missing.
 pub(crate) fn run_all() -> TaskResult {
     let previous = previous_server()?.display().to_string();
     let restarts = ["--restarts", "4", "--previous", &previous];
-    run_with(&["--require-all"])?;
+    // `cargo xtask test` has the scenarios of the Rust client.
+    run_with(&["--require-all", "--skip-group", "readme", "--skip-language", "rust"])?;
+    // This builds the one driver that is left.
+    run_with(&["--language", "rust", "--group", "events"])?;
     let together: [&[&str]; 3] = [&["--live"], &["--losses", "1"], &restarts];
     together.iter().try_for_each(|options| run_with(&[*options, &["--no-build"]].concat()))
 }
@@ -29,6 +37,5 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
 
 /// Runs the conformance tests with the given options.
 pub(crate) fn run_with(options: &[&str]) -> TaskResult {
-    let arguments = ["run", "--quiet", "--package", "ticketing-conformance", "--"];
-    run_cargo(&[&arguments, options].concat())
+    run_package("ticketing-conformance", options)
 }

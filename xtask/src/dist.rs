@@ -1,7 +1,7 @@
 //! `cargo xtask dist`: builds and runs `packaging`, which makes the packages of a release.
 
 use crate::TaskResult;
-use crate::process::run_cargo;
+use crate::process::run_package;
 
 /// Arguments of `dist`.
 #[derive(clap::Args)]
@@ -14,7 +14,5 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let mut words = vec!["run", "--quiet", "--locked", "--package", "ticketing-dist", "--"];
-    words.extend(arguments.words.iter().map(String::as_str));
-    run_cargo(&words)
+    run_package("ticketing-dist", &arguments.words.iter().map(String::as_str).collect::<Vec<_>>())
 }

@@ -1,9 +1,9 @@
-//! `cargo xtask fuzz-smoke`: builds every fuzz target and runs it for a few seconds.
+//! `cargo xtask fuzz-smoke`: builds every fuzz target and runs it for some time.
 //!
-//! This task starts libFuzzer itself, with the flags that `cargo fuzz` uses, so it needs only the
-//! nightly toolchain. For longer runs, use `cargo +nightly fuzz run TARGET` in `fuzz/`.
+//! This task starts libFuzzer itself, with the flags that `cargo fuzz` uses. A short run needs only
+//! stable Rust. A long one is optimised and has AddressSanitizer, which needs nightly Rust.
 
-use crate::process::output;
+use crate::process::{command, output, target_directory};
 use crate::root::repository;
 use crate::{TaskResult, vectors};
 use std::fs;
@@ -12,11 +12,13 @@ use std::process::Command;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Seconds per target.
+    /// Seconds per target. From 60 on, the build is optimised and needs nightly Rust.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=3600))]
     pub(crate) seconds: u32,
 }
 
+/// For a shorter run, the optimised build takes longer than it saves.
+const LONG_RUN_SECONDS_MIN: u32 = 60;
 /// Several times the largest frame.
 const INPUT_SIZE_BYTES_MAX: u32 = 8_192;
 const MEMORY_MEBIBYTES_MAX: u32 = 2_048;
@@ -24,26 +26,69 @@ const MEMORY_MEBIBYTES_MAX: u32 = 2_048;
 const FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-coverage-level=4 \
     -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
     -Cllvm-args=-sanitizer-coverage-pc-table -Cllvm-args=-sanitizer-coverage-trace-compares \
-    -Zsanitizer=address -Ccodegen-units=1 --cfg fuzzing";
+    --cfg fuzzing";
 
-/// Passes without the nightly toolchain, so that it also works on machines with only stable Rust.
-pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let Some(host) = nightly_host() else {
-        println!("fuzz-smoke: skipped, the nightly toolchain is missing");
-        return Ok(());
-    };
-    for target in targets()? {
-        let binary = build(&target, &host)?;
-        fuzz(&target, &binary, arguments.seconds)?;
-    }
-    Ok(())
+/// How the targets are built.
+struct Build {
+    /// Rustup's argument that chooses another toolchain.
+    toolchain: Option<&'static str>,
+    profile: &'static str,
+    /// Cargo's folder for the profile.
+    folder: &'static str,
+    more_flags: &'static str,
 }
 
-/// Returns the host triple of the nightly toolchain, if it is installed.
-fn nightly_host() -> Option<String> {
-    let text = String::from_utf8(output("rustc", &["+nightly", "-vV"])?).ok()?;
-    let host = text.lines().find_map(|line| line.strip_prefix("host: "))?;
-    Some(host.to_owned())
+const SHORT: Build = Build { toolchain: None, profile: "dev", folder: "debug", more_flags: "" };
+const LONG: Build = Build {
+    toolchain: Some("+nightly"),
+    profile: "release",
+    folder: "release",
+    more_flags: "-Zsanitizer=address -Ccodegen-units=1",
+};
+
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    let build = if arguments.seconds < LONG_RUN_SECONDS_MIN { SHORT } else { LONG };
+    let folder = build.run()?;
+    let targets = targets()?;
+    if targets.is_empty() {
+        return Err("fuzz/fuzz_targets has no target".into());
+    }
+    targets.iter().try_for_each(|target| fuzz(target, &folder.join(target), arguments.seconds))
+}
+
+impl Build {
+    /// Builds all targets, and returns their folder.
+    fn run(&self) -> Result<PathBuf, String> {
+        let host = self.host().ok_or(
+            "the Rust toolchain is missing; `rustup toolchain install nightly` installs that of \
+             long runs",
+        )?;
+        let directory = target_directory().join("fuzz");
+        println!("$ cargo build --profile {} --manifest-path fuzz/Cargo.toml", self.profile);
+        let status = command("cargo")
+            .args(self.toolchain)
+            .args(["build", "--quiet", "--locked", "--profile", self.profile])
+            // With `--target`, build scripts and macros are built without the flags.
+            .args(["--manifest-path", "fuzz/Cargo.toml", "--target", &host])
+            .arg("--target-dir")
+            .arg(&directory)
+            .env("RUSTFLAGS", format!("{FLAGS} {}", self.more_flags))
+            .env_remove("CARGO")
+            .status()
+            .map_err(|error| format!("cargo build: {error}"))?;
+        if status.success() {
+            Ok(directory.join(host).join(self.folder))
+        } else {
+            Err(format!("the fuzz targets do not build ({status})"))
+        }
+    }
+
+    /// Returns the host triple of the toolchain, if it is installed.
+    fn host(&self) -> Option<String> {
+        let arguments: Vec<_> = self.toolchain.into_iter().chain(["-vV"]).collect();
+        let text = String::from_utf8(output("rustc", &arguments)?).ok()?;
+        text.lines().find_map(|line| line.strip_prefix("host: ")).map(str::to_owned)
+    }
 }
 
 /// Returns the names of the fuzz targets, one for each file in `fuzz/fuzz_targets`.
@@ -58,36 +103,8 @@ fn targets() -> Result<Vec<String>, String> {
     Ok(names)
 }
 
-fn build(target: &str, host: &str) -> Result<PathBuf, String> {
-    let directory = fuzz_target_directory();
-    println!("$ cargo +nightly build --release --manifest-path fuzz/Cargo.toml --bin {target}");
-    let status = Command::new("cargo")
-        .args(["+nightly", "build", "--quiet", "--release", "--locked"])
-        // With `--target`, build scripts and macros are built without the sanitizer.
-        .args(["--manifest-path", "fuzz/Cargo.toml", "--bin", target, "--target", host])
-        .arg("--target-dir")
-        .arg(&directory)
-        .env("RUSTFLAGS", FLAGS)
-        .env_remove("RUSTUP_TOOLCHAIN")
-        .env_remove("CARGO")
-        .current_dir(repository())
-        .status()
-        .map_err(|error| format!("cargo +nightly build: {error}"))?;
-    if status.success() {
-        Ok(directory.join(host).join("release").join(target))
-    } else {
-        Err(format!("fuzz target {target} does not build ({status})"))
-    }
-}
-
-/// In the target directory, so that `cargo clean` removes it.
-fn fuzz_target_directory() -> PathBuf {
-    let target = std::env::var_os("CARGO_TARGET_DIR").map(PathBuf::from);
-    target.unwrap_or_else(|| repository().join("target")).join("fuzz")
-}
-
 fn fuzz(target: &str, binary: &Path, seconds: u32) -> TaskResult {
-    let corpus = fuzz_target_directory().join("corpus").join(target);
+    let corpus = target_directory().join("fuzz/corpus").join(target);
     let artifacts = repository().join("fuzz/artifacts").join(target);
     for directory in [&corpus, &artifacts] {
         fs::create_dir_all(directory).map_err(|e| format!("{}: {e}", directory.display()))?;

@@ -43,7 +43,7 @@ enum Command {
     /// Update the generated parts of documents and clients, and compare the protocol page with the
     /// code.
     Docs(docs::Arguments),
-    /// Build every fuzz target and run it for a few seconds.
+    /// Build every fuzz target and run it for some time.
     FuzzSmoke(fuzz_smoke::Arguments),
     /// Update all manifests from project.toml.
     Manifests(manifests::Arguments),

@@ -3,7 +3,11 @@
 use crate::TaskResult;
 use crate::root::repository;
 use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
+
+/// Names a folder with the programs of this workspace, if they have been built.
+const PROGRAMS_VARIABLE: &str = "PROGRAMS";
 
 /// Creates a command without cargo's variables for this package.
 ///
@@ -24,6 +28,27 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
 /// Returns the cargo that started this program.
 pub(crate) fn cargo() -> Command {
     command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+/// Returns the directory that cargo builds in, and that `cargo clean` removes.
+pub(crate) fn target_directory() -> PathBuf {
+    repository().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
+}
+
+/// Runs the program of a package of this workspace. Builds it first, unless that has been done.
+pub(crate) fn run_package(package: &str, arguments: &[&str]) -> TaskResult {
+    let Some(folder) = std::env::var_os(PROGRAMS_VARIABLE) else {
+        let words = ["run", "--quiet", "--locked", "--package", package, "--"];
+        return run_cargo(&[&words, arguments].concat());
+    };
+    run(command(Path::new(&folder).join(package)).args(arguments))
+}
+
+/// Shows a command and runs it.
+pub(crate) fn run(command: &mut Command) -> TaskResult {
+    let shown = shown(command);
+    println!("$ {shown}");
+    check(&shown, command.status().map_err(|error| format!("{shown}: {error}"))?)
 }
 
 pub(crate) fn run_cargo(arguments: &[&str]) -> TaskResult {
@@ -51,12 +76,16 @@ pub(crate) fn read_cargo(arguments: &[&str]) -> Result<String, String> {
 
 /// Runs a program and returns its standard output. Its errors are shown.
 pub(crate) fn read(command: &mut Command) -> Result<String, String> {
-    let words = std::iter::once(command.get_program()).chain(command.get_args());
-    let shown = words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
+    let shown = shown(command);
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("{shown}: {error}"))?;
     check(&shown, output.status)?;
     String::from_utf8(output.stdout).map_err(|error| format!("{shown}: {error}"))
+}
+
+fn shown(command: &Command) -> String {
+    let words = std::iter::once(command.get_program()).chain(command.get_args());
+    words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")
 }
 
 fn check(shown: &str, status: ExitStatus) -> TaskResult {

@@ -1,7 +1,7 @@
 //! `cargo xtask sim`: simulates clusters with random faults in virtual time.
 
 use crate::TaskResult;
-use crate::process::run_cargo_with;
+use crate::process::{read_cargo, run_cargo_with};
 
 /// Number of seeds that a change must pass.
 pub(crate) const SEED_COUNT: u64 = 500;
@@ -56,6 +56,10 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     for Simulation { target: [package, target], module, .. } in SIMULATIONS {
         let test = format!("{module}{SEEDS_TEST}");
         let words = ["test", profile, package, target, "--locked", "--quiet", &test];
+        // Cargo passes if no test has the name.
+        if !read_cargo(&[&words[..], &["--", "--list"]].concat())?.contains(&test) {
+            return Err(format!("{package} has no test {test}; update `SIMULATIONS`"));
+        }
         run_cargo_with(&words, &[(name, &value)])?;
     }
     Ok(())
