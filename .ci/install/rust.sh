@@ -1,15 +1,12 @@
 #!/usr/bin/env bash
-# Nightly Rust for fuzzing, the oldest supported Rust, and the target of the published programs.
+# The oldest supported Rust, the target of the published programs, and what fuzzing and the chaos scenarios need.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 cd "$(dirname "$0")/../.."
 oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
-installed=$(rustup toolchain list)
-for toolchain in nightly "$oldest"; do
-  grep --quiet "^$toolchain-$(uname -m)-" <<<"$installed" ||
-    rustup toolchain install --no-self-update --profile minimal "$toolchain"
-done
+rustc "+$oldest" --version >/dev/null 2>&1 || rustup toolchain install --no-self-update --profile minimal "$oldest"
 [ -d "$(rustc --print target-libdir --target x86_64-unknown-linux-musl)" ] || rustup target add x86_64-unknown-linux-musl
 # libFuzzer is compiled from C++.
 program c++ g++
+debian iproute2 openssl

@@ -148,6 +148,7 @@ fn a_watched_list_is_shown_again_and_again() {
     let mut client = rig.client();
     client.take(1, "first", 200);
     let mut watch = Command::new(PROGRAM);
+    watch.env_clear();
     watch.args(["locks", "--watch", "--admin-socket"]).arg(rig.socket()).stdout(Stdio::piped());
     let mut watch = watch.spawn().expect("the binary starts");
     let mut lines = BufReader::new(watch.stdout.take().expect("a pipe")).lines();

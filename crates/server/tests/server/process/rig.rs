@@ -1,7 +1,7 @@
 //! Runs the binary and kills it at the end of a test.
 
 use crate::support::{PATIENCE, eventually};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -9,10 +9,23 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus, Stdio};
+use std::sync::LazyLock;
 use ticketing_test_servers::{Process, free_address};
 
 const NOTHING: &[(&str, &str)] = &[];
-pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_ticketing-server");
+pub(crate) const PROGRAM: &Program = &Program;
+
+/// The path of the server under test: the one that cargo has built, unless the variable names
+/// another, such as a published one.
+pub(crate) struct Program;
+
+impl AsRef<OsStr> for Program {
+    fn as_ref(&self) -> &OsStr {
+        static NAMED: LazyLock<Option<OsString>> =
+            LazyLock::new(|| std::env::var_os("TICKETING_TEST_SERVER"));
+        NAMED.as_deref().unwrap_or(env!("CARGO_BIN_EXE_ticketing-server").as_ref())
+    }
+}
 
 pub(crate) struct Server {
     process: Process,
