@@ -33,7 +33,7 @@ pypi() {
   python3 -m pip --version >/dev/null 2>&1 || debian python3-pip
   # A pip of its own would take seconds to install.
   python3 -m venv --clear --without-pip "$folder"
-  python3 -m pip --python "$folder/bin/python" install --quiet --disable-pip-version-check --no-compile "$@"
+  python3 -m pip --python "$folder/bin/python" install --quiet --disable-pip-version-check --root-user-action=ignore --no-compile "$@"
   echo "$*" >"$folder/complete"
 }
 

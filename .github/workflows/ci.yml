@@ -1,0 +1,43 @@
+# Runs .ci/run for each change, and .ci/nightly once a day or on request. The scripts contain all checks.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  checks:
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1-bookworm
+      # Some tests create namespaces and mounts.
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The released commits are built and compared.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: "20"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Let root use the checkout of the runner's user
+        run: git config --global --add safe.directory '*'
+      - if: github.event_name == 'push' || github.event_name == 'pull_request'
+        run: .ci/run
+      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+        run: .ci/nightly
