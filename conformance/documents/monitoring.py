@@ -28,7 +28,7 @@ WORK_SECONDS = 0.01
 # The test's "yesterday".
 EARLIER = "1s"
 # A stalled machine causes these, and they last for minutes.
-ALERTS_OF_STALLS = {"TicketingManyLeaderChanges", "TicketingWaitsGrowing"}
+ALERTS_OF_STALLS = {"TicketingManyLeaderChanges", "TicketingSlowDisk", "TicketingWaitsGrowing"}
 
 
 def block(language):
@@ -179,12 +179,13 @@ def lose_leader(prometheus, cluster):
 
 
 def lose_majority(prometheus, cluster):
-    """The leader stays alone. Without state directories, new processes cannot help it."""
+    """The leader stays alone. With empty state directories, new processes cannot help it."""
     followers = set(SLOTS) - {eventually(leader_slot, cluster)}
     for slot in followers:
         cluster.kill(slot)
     expect_alerts(prometheus, CLUSTER, "NoLeader", "NodeDown", "MembersMissing")
     for slot in followers:
+        shutil.rmtree(cluster.state_directory(slot))
         cluster.start(slot)
     prometheus.expect(f'ALERTS{{job="{CLUSTER}", alertname="TicketingIdentityOver"}}')
 
@@ -216,7 +217,7 @@ def main():
     logging.getLogger("ticketing").setLevel(logging.ERROR)
     with temporary_processes() as processes, contextlib.ExitStack() as stack:
         tls = certificate(processes.directory, days=90)
-        cluster, single = Cluster(processes, CLUSTER, **tls), free_address()
+        cluster, single = Cluster(processes, CLUSTER, is_durable=True, **tls), free_address()
         stack.enter_context(load(cluster.broker(ssl=tls["TICKETING_TLS_CERT"])))
         broker = stack.enter_context(load(start_single(processes, single)))
         configure(processes.directory, [*cluster.http_addresses, single])

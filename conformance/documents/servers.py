@@ -53,9 +53,10 @@ def temporary_processes():
 
 
 class Cluster:
-    """Three running nodes without state directories. `settings` are further variables."""
+    """Three running nodes. `settings` are further variables."""
 
-    def __init__(self, processes, name, **settings):
+    def __init__(self, processes, name, *, is_durable=False, **settings):
+        self.is_durable = is_durable
         self.processes = processes
         self.name = name
         self.addresses = [free_address() for _ in SLOTS]
@@ -68,8 +69,13 @@ class Cluster:
         for slot in SLOTS:
             self.start(slot)
 
+    def state_directory(self, slot):
+        """Return the path that a durable node uses."""
+        return self.processes.directory / f"{self.name}-{slot}.state"
+
     def start(self, slot):
         """Start a process for a slot."""
+        state = {"TICKETING_STATE_DIR": str(self.state_directory(slot))} if self.is_durable else {}
         self.processes.start(
             f"{self.name}-{slot}",
             "ticketing-server",
@@ -77,6 +83,7 @@ class Cluster:
             TICKETING_LISTEN=self.addresses[slot],
             TICKETING_HTTP_LISTEN=self.http_addresses[slot],
             TICKETING_ADMIN_SOCKET=str(self.processes.directory / f"{self.name}-{slot}.socket"),
+            **state,
             **self.settings,
         )
 

@@ -224,6 +224,39 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 30m, exp_samples: [] }
 
+  - name: a disk syncs slowly for 20 minutes
+    interval: 1m
+    input_series:
+      # One sync in ten is slow.
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a0", le="0.004"}
+        values: 0+900x20 19000+1000x19
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a0", le="0.5"}
+        values: 0+1000x40
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a0", le="+Inf"}
+        values: 0+1000x40
+      # One in a thousand.
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a1", le="0.004"}
+        values: 0+999x40
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a1", le="0.5"}
+        values: 0+1000x40
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a1", le="+Inf"}
+        values: 0+1000x40
+      # No syncs.
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a2", le="0.004"}
+        values: 0x40
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a2", le="0.5"}
+        values: 0x40
+      - series: ticketing_disk_sync_seconds_bucket{job="ticketing-a", instance="a2", le="+Inf"}
+        values: 0x40
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - labels: '{alertname="TicketingSlowDisk", severity="warning", job="ticketing-a", instance="a0"}'
+            value: 1
+      - { expr: *firing, eval_time: 30m, exp_samples: [] }
+
   - name: waits grow after 25 hours
     interval: 1m
     input_series:

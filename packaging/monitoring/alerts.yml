@@ -32,7 +32,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.job }} grants no locks until it gets a new identity."
+          summary: "{{ $labels.job }} grants no locks until an operator recovers it."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingidentityover
 
       - alert: TicketingNotServing
@@ -105,6 +105,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} reports a fault."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingfault
+
+      # The bounds of the buckets double, so the percentile is only roughly known.
+      - alert: TicketingSlowDisk
+        expr: histogram_quantile(0.99, rate(ticketing_disk_sync_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} of {{ $labels.job }} syncs slowly."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingslowdisk
 
       # With `unless`, the first condition decides alone if there were no grants yesterday.
       - alert: TicketingWaitsGrowing

@@ -114,9 +114,9 @@ pub struct Settings {
     #[arg(long, env = "TICKETING_PEER_TLS_CA", value_name = "PATH", requires = "peer_tls_cert")]
     pub peer_tls_ca: Option<PathBuf>,
 
-    /// Directory for state that survives the process. A server keeps its locks over an orderly
-    /// restart, and so does a cluster if all its nodes are stopped. After a crash, a single server
-    /// waits for old leases to end.
+    /// Directory for state that survives the process. A cluster node keeps its log there, so no
+    /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
+    /// a crash waits for old leases to end.
     #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH")]
     pub state_dir: Option<PathBuf>,
 
