@@ -123,7 +123,7 @@ fn a_node_whose_locks_exceed_its_memory_exits_and_loses_nothing() {
     let words = ["the locks of the last run need more memory", "raise TICKETING_MEMORY_LIMIT"];
     is_refused(&cluster, Command::new(PROGRAM), &[("TICKETING_MEMORY_LIMIT", "32M")], &words);
     let mut limited = Command::new("prlimit");
-    limited.args(["--data=28000000", PROGRAM]);
+    limited.arg("--data=28000000").arg(PROGRAM);
     is_refused(&cluster, limited, &[], &words);
 
     cluster.start_all();
