@@ -7,9 +7,9 @@ program npm npm
 debian postgresql
 pypi ticket-shop 'psycopg[binary]==3.3.10' ruff==0.14.0
 
-# At its first start the shop installs the JavaScript client anew. That must not happen while other checks use the client.
-cd "$(dirname "$0")/../.."
-if [ ! -e examples/ticket-shop/node_modules ]; then
-  PYTHONPATH=examples/ticket-shop python3 -B -c 'import run; run.prepare_worker()'
-  .ci/install/javascript.sh
+# Otherwise the shop would install the JavaScript client anew at its first start, while other checks use it.
+cd "$(dirname "$0")/../../examples/ticket-shop"
+if [ ! -e node_modules ]; then
+  ../../.ci/install/javascript.sh
+  npm install --silent --no-package-lock
 fi
