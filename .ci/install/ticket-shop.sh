@@ -5,7 +5,8 @@ set -euo pipefail
 
 program npm npm
 debian postgresql
-pypi ticket-shop 'psycopg[binary]==3.3.10' ruff==0.14.0
+# The tutorial runs pip, which must not be that of the machine.
+pypi ticket-shop pip==23.2.1 'psycopg[binary]==3.3.10' ruff==0.14.0
 
 # Otherwise the shop would install the JavaScript client anew at its first start, while other checks use it.
 cd "$(dirname "$0")/../../examples/ticket-shop"
