@@ -6,30 +6,38 @@ use crate::root::repository;
 use std::collections::BTreeSet;
 
 const PAGE: &str = "docs/src/guarantees.md";
+/// It names the code and the tests of each guarantee.
+const TESTS_PAGE: &str = "docs/src/guarantee-tests.md";
 
 /// This file has examples of invalid references in its tests.
 const SELF: &str = "xtask/src/tidy/guarantees.rs";
 
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
-    let Some(page) = sources.iter().find(|source| source.path == PAGE) else {
-        return vec![format!("{PAGE} is missing")];
+    let find = |path| sources.iter().find(|source| source.path == path);
+    let (Some(page), Some(tests)) = (find(PAGE), find(TESTS_PAGE)) else {
+        return vec![format!("{PAGE} or {TESTS_PAGE} is missing")];
     };
     let mut names = BTreeSet::new();
     let mut errors = Vec::new();
-    for (index, line) in page.text.lines().enumerate() {
-        let Some(row) = line.strip_prefix("| `") else { continue };
-        let mut cells = row.split(" | ");
-        let name = cells.next().unwrap_or_default().trim_end_matches('`');
+    for (index, name, _) in rows(page) {
         if !names.insert(name) {
             errors.push(at(page, index, &format!("duplicate guarantee `{name}`")));
         }
-        let [_, kept_by, tested_by] = cells.collect::<Vec<_>>()[..] else {
-            errors.push(at(page, index, "the columns must be name, promise, kept by, tested by"));
+        if !rows(tests).any(|(_, tested, _)| tested == name) {
+            errors.push(at(page, index, &format!("{TESTS_PAGE} has no row for `{name}`")));
+        }
+    }
+    for (index, name, cells) in rows(tests) {
+        if !names.contains(name) {
+            errors.push(at(tests, index, &format!("{PAGE} has no guarantee `{name}`")));
+        }
+        let [kept_by, tested_by] = cells[..] else {
+            errors.push(at(tests, index, "the columns must be name, kept by, tested by"));
             continue;
         };
         for path in quoted(kept_by).chain(quoted(tested_by)) {
             if !repository().join(path).is_file() {
-                errors.push(at(page, index, &format!("{path} does not exist")));
+                errors.push(at(tests, index, &format!("{path} does not exist")));
             }
         }
     }
@@ -41,6 +49,14 @@ pub(super) fn check(sources: &[Source]) -> Vec<String> {
         }
     }
     errors
+}
+
+/// Returns the index of each row of a page's tables, its name, and its further cells.
+fn rows(page: &Source) -> impl Iterator<Item = (usize, &str, Vec<&str>)> {
+    page.text.lines().enumerate().filter_map(|(index, line)| {
+        let mut cells = line.strip_prefix("| `")?.split(" | ");
+        Some((index, cells.next()?.trim_end_matches('`'), cells.collect()))
+    })
 }
 
 /// Returns the parts in backticks.
@@ -72,10 +88,15 @@ mod tests {
     #[test]
     fn wrong_names_and_files_are_reported() {
         let source = |path: &str, text: &str| Source { path: path.into(), text: text.into() };
-        let row = "| `good` | It holds. | `README.md` | `no/such/file.rs` |\n";
-        let sources =
-            [source(PAGE, row), source("a.rs", "// Guarantee `good`.\n// Guarantee `bad`.")];
-        let errors = check(&sources);
-        assert_eq!(errors.len(), 2, "{errors:?}");
+        let promises = "| `good` | It holds. |\n| `untested` | It may hold. |\n";
+        let tests = "| `good` | `README.md` | `no/such/file.rs` |\n| `gone` | `README.md` |\n";
+        let code = "// Guarantee `good`.\n// Guarantee `bad`.";
+        let errors =
+            check(&[source(PAGE, promises), source(TESTS_PAGE, tests), source("a.rs", code)]);
+        let named = ["`untested`", "no/such/file.rs", "`gone`", "the columns", "`bad`"];
+        assert_eq!(errors.len(), named.len(), "{errors:?}");
+        for (error, name) in errors.iter().zip(named) {
+            assert!(error.contains(name), "{error}");
+        }
     }
 }
