@@ -5,16 +5,18 @@ use super::distance::start_proxy;
 use super::history::History;
 use super::network::Network;
 use super::status::Status;
+use super::storage::Storage;
+use super::{Plan, programs};
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Deref;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 use ticketing_test_servers::{Process, Slot, free_address, free_slots, wait_until};
 
 /// Time limit from the start of all processes to the first leader.
-const START_TIME_MAX: Duration = Duration::from_secs(20);
+pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(20);
 /// Time limit for all nodes to reach the same state after the load has ended.
 const AGREEMENT_TIME_MAX: Duration = Duration::from_secs(15);
 /// Time limit for a process to exit after SIGTERM.
@@ -31,8 +33,8 @@ pub(crate) struct Cluster {
     memory: Vec<String>,
     /// The shell script that starts each slot's process, if they have one.
     scripts: Vec<String>,
-    /// If set, every slot has a state directory, which is kept when its process ends.
-    has_state: bool,
+    /// The state directory of each slot, if they have one.
+    pub(crate) storage: Vec<Storage>,
     history: History,
 }
 
@@ -40,6 +42,14 @@ impl Cluster {
     /// Creates the identity of a cluster on loopback. No process is started.
     pub(crate) fn new(server: &Path, slot_count: usize) -> Result<Self, String> {
         Self::on_loopback(server, slot_count, &[])
+    }
+
+    /// Like [`Self::new`], with state directories on simulated disks.
+    pub(crate) fn on_disks(server: &Path, slot_count: usize, plan: Plan) -> Result<Self, String> {
+        let mut cluster = Self::new(&programs::with_glibc(server, plan.is_release)?, slot_count)?;
+        cluster.keep_state()?;
+        cluster.storage.iter_mut().try_for_each(Storage::simulate_disk)?;
+        Ok(cluster)
     }
 
     /// Like [`Self::new`], with a shorter bootstrap window.
@@ -86,14 +96,17 @@ impl Cluster {
             behind_proxies: Vec::new(),
             memory: Vec::new(),
             scripts: Vec::new(),
-            has_state: false,
+            storage: Vec::new(),
             history: History::new(),
         })
     }
 
     /// Gives every slot a state directory.
-    pub(crate) fn keep_state(&mut self) {
-        self.has_state = true;
+    pub(crate) fn keep_state(&mut self) -> Result<(), String> {
+        for slot in self.storage.len()..self.slot_count() {
+            self.storage.push(Storage::new(&self.nodes.path(&format!("{slot}.storage")))?);
+        }
+        Ok(())
     }
 
     /// Limits the memory of each slot's process.
@@ -133,6 +146,34 @@ impl Cluster {
         Ok(())
     }
 
+    /// Starts these processes side by side, as their machines would.
+    pub(crate) fn start_together(&mut self, slots: &[usize]) -> Result<(), String> {
+        let processes: Vec<_> = std::thread::scope(|scope| {
+            let start = |slot| {
+                scope.spawn({
+                    let cluster = &*self;
+                    move || cluster.spawn(slot, &[])
+                })
+            };
+            let threads: Vec<_> = slots.iter().copied().map(start).collect();
+            threads.into_iter().map(|thread| thread.join().expect("no panic")).collect()
+        });
+        for (slot, process) in slots.iter().zip(processes) {
+            self.nodes.nodes[*slot] = Some(process?);
+        }
+        Ok(())
+    }
+
+    /// Runs a command of the server with the slot's settings.
+    pub(crate) fn run(&self, slot: usize, arguments: &[&str]) -> Result<(), String> {
+        let mut command = Command::new(&self.nodes.server);
+        command.args(arguments).env_clear().envs(self.settings(slot));
+        match command.envs(self.storage_variables(slot)).output() {
+            Ok(output) if output.status.success() => Ok(()),
+            other => Err(format!("slot {slot}: `{}`: {other:?}", arguments.join(" "))),
+        }
+    }
+
     /// Starts a process in the slot's place with other settings. It is not part of the cluster.
     pub(crate) fn spawn(&self, slot: usize, other: &[(&str, &str)]) -> Result<Process, String> {
         let command = match (&self.network, self.scripts.get(slot)) {
@@ -146,17 +187,17 @@ impl Cluster {
         };
         let peers = self.behind_proxies.get(slot).copied();
         let peers = peers.unwrap_or(self.nodes.identity.slots[slot].peers).to_string();
-        let state = self.directory(slot).display().to_string();
+        let storage = self.storage_variables(slot);
         let mut settings = vec![("TICKETING_PEER_LISTEN", peers.as_str())];
         settings
             .extend(self.memory.get(slot).map(|size| ("TICKETING_MEMORY_LIMIT", size.as_str())));
-        settings.extend(self.has_state.then_some(("TICKETING_STATE_DIR", state.as_str())));
+        settings.extend(storage.iter().map(|(name, value)| (*name, value.as_str())));
         settings.extend(other);
         self.nodes.spawn(slot, command, &settings)
     }
 
-    fn directory(&self, slot: usize) -> PathBuf {
-        self.nodes.path(&format!("{slot}.state"))
+    fn storage_variables(&self, slot: usize) -> Vec<(&'static str, String)> {
+        self.storage.get(slot).map(Storage::variables).unwrap_or_default()
     }
 
     /// Returns a client with this number in the history. The scenario itself has 0.
@@ -190,6 +231,19 @@ impl Cluster {
         until_served(|| match self.ask(|leader| leader.acquire(key, 0, lease_seconds))? {
             Answer::Granted(token) => Ok(token),
             other => Err(format!("key {key}: {other:?}")),
+        })
+    }
+
+    /// Gets a short lock on a key that begins like this, and returns its token. Each attempt has
+    /// its own key, because one without an answer may have been granted.
+    pub(crate) fn acquire_free(&self, prefix: &str) -> Result<u64, String> {
+        let mut attempt = 0;
+        until_served(|| {
+            attempt += 1;
+            match self.connect()?.acquire(&format!("{prefix}-{attempt}"), 0, 1) {
+                Ok(Answer::Granted(token)) => Ok(token),
+                other => Err(format!("a free key: {other:?}")),
+            }
         })
     }
 
@@ -239,14 +293,39 @@ impl Cluster {
         self.nodes.take(slot).map(drop)
     }
 
+    /// Kills these processes in the same moment, so that none can react to the end of another.
+    pub(crate) fn kill_together(&mut self, slots: &[usize]) -> Result<(), String> {
+        self.signal_together(slots, "KILL").map(drop)
+    }
+
+    /// Stops these processes in order, at the same time.
+    pub(crate) fn stop_together(&mut self, slots: &[usize]) -> Result<(), String> {
+        for (slot, mut process) in slots.iter().zip(self.signal_together(slots, "TERM")?) {
+            let status = process.wait(STOP_TIME_MAX)?;
+            if !status.success() {
+                return Err(format!("slot {slot} stopped with {status}:\n{}", self.log(*slot)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes these processes from the cluster, and sends them one signal.
+    fn signal_together(&mut self, slots: &[usize], name: &str) -> Result<Vec<Process>, String> {
+        let taken: Result<Vec<_>, _> = slots.iter().map(|slot| self.nodes.take(*slot)).collect();
+        let processes = taken?;
+        let ids: Vec<_> = processes.iter().map(|process| process.id().to_string()).collect();
+        let script = format!("kill -{name} {}", ids.join(" "));
+        match Command::new("sh").args(["-c", &script]).status() {
+            Ok(status) if status.success() => Ok(processes),
+            other => Err(format!("{script}: {other:?}")),
+        }
+    }
+
     /// Kills these processes, removes the state directories of the `lost` slots, and only then
     /// starts new processes.
     pub(crate) fn crash(&mut self, slots: &[usize], lost: &[usize]) -> Result<(), String> {
         slots.iter().try_for_each(|slot| self.kill(*slot))?;
-        for slot in lost {
-            std::fs::remove_dir_all(self.directory(*slot))
-                .map_err(|error| format!("the state directory of slot {slot}: {error}"))?;
-        }
+        lost.iter().try_for_each(|slot| self.storage[*slot].remove())?;
         slots.iter().try_for_each(|slot| self.start(*slot))
     }
 
@@ -261,7 +340,7 @@ impl Cluster {
     }
 }
 
-fn until_served<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
+pub(crate) fn until_served<T>(mut attempt: impl FnMut() -> Result<T, String>) -> Result<T, String> {
     let mut result = Err(String::new());
     wait_until(SERVICE_TIME_MAX, || {
         result = attempt();

@@ -12,7 +12,9 @@
 mod client;
 mod cluster;
 mod distance;
+mod etcd;
 mod history;
+mod kept;
 mod measurement;
 mod memory_limit;
 mod needs;
@@ -24,17 +26,20 @@ mod scenarios;
 mod single;
 mod stall;
 mod status;
+mod storage;
 mod strangers;
+mod subject;
 mod vanished_host;
 mod workload;
 
 use crate::TaskResult;
 use crate::clock::now;
-use scenarios::{SCENARIOS, Scenario, WAITING};
+use crate::process::output;
+use scenarios::{RECOVERY, SCENARIOS, STORAGE, Scenario, WAITING};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub(crate) struct Arguments {
     /// Run few rounds with a development build, and allow more time.
     #[arg(long)]
@@ -44,6 +49,12 @@ pub(crate) struct Arguments {
     /// TICKETING_TEST_RELEASED names a directory with `COMMIT/ticketing-server` for each.
     #[arg(long)]
     server: Option<PathBuf>,
+    /// Rounds of each `recovery` scenario [default: 50, with --short 1].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    rounds: Option<u16>,
+    /// Measure the `recovery` scenarios on etcd too.
+    #[arg(long)]
+    etcd: bool,
     /// Run only the scenarios whose names contain this text, also those that `--short` omits.
     #[arg(default_value = "")]
     filter: String,
@@ -54,6 +65,8 @@ pub(crate) struct Arguments {
 pub(crate) struct Plan {
     /// Whether programs that have to be built are optimised.
     is_release: bool,
+    /// Whether etcd gets the same faults.
+    has_etcd: bool,
     /// Number of rounds.
     rounds: usize,
     /// Number of rounds if they are slow.
@@ -90,6 +103,7 @@ pub(crate) struct Plan {
 
 const FULL: Plan = Plan {
     is_release: true,
+    has_etcd: false,
     rounds: 30,
     slow_rounds: 20,
     long_rounds: 10,
@@ -109,6 +123,7 @@ const FULL: Plan = Plan {
 };
 const SHORT: Plan = Plan {
     is_release: false,
+    has_etcd: false,
     rounds: 4,
     slow_rounds: 1,
     long_rounds: 1,
@@ -135,28 +150,60 @@ impl Plan {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let plan = if arguments.short { SHORT } else { FULL };
+    let mut plan = if arguments.short { SHORT } else { FULL };
+    plan.crash_rounds = arguments.rounds.map_or(plan.crash_rounds, usize::from);
+    plan.has_etcd = arguments.etcd;
+    if plan.has_etcd && output("etcd", &["--version"]).is_none() {
+        return Err("--etcd needs the program `etcd`, such as from Debian's etcd-server".into());
+    }
+    let lanes = choose(arguments)?;
+    let server = programs::server(arguments.server.as_deref(), plan.is_release)?;
+    let run_lane = |lane: &[&'static Scenario]| -> Vec<_> {
+        lane.iter().map(|scenario| (scenario.name, figures(scenario, &server, plan))).collect()
+    };
+    let mut results = run_lane(&lanes[0]);
+    std::thread::scope(|scope| {
+        let threads: Vec<_> =
+            lanes[1..].iter().map(|lane| scope.spawn(|| run_lane(lane))).collect();
+        results.extend(threads.into_iter().flat_map(|thread| thread.join().expect("no panic")));
+    });
+    let is_row = |name| RECOVERY.iter().any(|scenario| scenario.name == name);
+    for (index, (name, cells)) in results.iter().filter(|(name, _)| is_row(*name)).enumerate() {
+        if index == 0 {
+            println!("\n{}", scenarios::recovery::table_head(plan));
+        }
+        println!("| {name} | {} |", cells.as_deref().unwrap_or("failed"));
+    }
+    let failed = results.iter().filter(|(_, figures)| figures.is_none());
+    let failed: Vec<_> = failed.map(|(name, _)| *name).collect();
+    if failed.is_empty() { Ok(()) } else { Err(format!("chaos: failed: {}", failed.join(", "))) }
+}
+
+/// Returns lanes of scenarios. The first lane has the machine for itself. Then the others run side
+/// by side.
+fn choose(arguments: &Arguments) -> Result<Vec<Vec<&'static Scenario>>, String> {
     let is_chosen = |scenario: &&Scenario| match arguments.filter.as_str() {
         "" => scenario.is_short || !arguments.short,
         filter => scenario.name.contains(filter),
     };
-    if !SCENARIOS.iter().chain(WAITING).any(|scenario| is_chosen(&scenario)) {
-        let names: Vec<_> = SCENARIOS.iter().chain(WAITING).map(|scenario| scenario.name).collect();
+    let chosen = |list: &'static [Scenario]| list.iter().filter(is_chosen).collect::<Vec<_>>();
+    let (first_rows, last_rows) = RECOVERY.split_at(RECOVERY.len().div_ceil(2));
+    let mut lanes = [SCENARIOS, first_rows, last_rows, STORAGE].map(chosen).to_vec();
+    // Only the limits of the short run leave room for other work.
+    if !arguments.short {
+        lanes = vec![lanes.concat()];
+    }
+    lanes.extend(chosen(WAITING).into_iter().map(|scenario| vec![scenario]));
+    if lanes.iter().all(Vec::is_empty) {
+        let all = [SCENARIOS, RECOVERY, STORAGE, WAITING].into_iter().flatten();
+        let names: Vec<_> = all.map(|scenario| scenario.name).collect();
         return Err(format!("no scenario `{}`; there are {}", arguments.filter, names.join(", ")));
     }
-    let server = programs::server(arguments.server.as_deref(), plan.is_release)?;
-    let failure = |scenario: &Scenario| (!passes(scenario, &server, plan)).then_some(scenario.name);
-    let mut failed: Vec<_> = SCENARIOS.iter().filter(is_chosen).filter_map(failure).collect();
-    std::thread::scope(|scope| {
-        let chosen = WAITING.iter().filter(is_chosen);
-        let threads: Vec<_> = chosen.map(|scenario| scope.spawn(|| failure(scenario))).collect();
-        failed.extend(threads.into_iter().filter_map(|thread| thread.join().expect("no panic")));
-    });
-    if failed.is_empty() { Ok(()) } else { Err(format!("chaos: failed: {}", failed.join(", "))) }
+    Ok(lanes)
 }
 
-/// Runs a scenario and prints its result.
-fn passes(scenario: &Scenario, server: &Path, plan: Plan) -> bool {
+/// Runs a scenario and prints its result. Returns `None` if it fails.
+fn figures(scenario: &Scenario, server: &Path, plan: Plan) -> Option<String> {
     let Scenario { name, run, need, .. } = scenario;
     let begun = now();
     let result = match need.and_then(needs::Need::missing) {
@@ -167,11 +214,11 @@ fn passes(scenario: &Scenario, server: &Path, plan: Plan) -> bool {
         Ok(figures) => println!("{name} ({:.0?}): {figures}", begun.elapsed()),
         Err(error) => println!("{name}: FAILED: {error}"),
     }
-    result.is_ok()
+    result.ok()
 }
 
 pub(crate) fn run_short() -> TaskResult {
-    run(&Arguments { short: true, server: None, filter: String::new() })
+    run(&Arguments { short: true, ..Arguments::default() })
 }
 
 /// Returns the server of the first released commit, in a development build.

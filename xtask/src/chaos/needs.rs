@@ -1,16 +1,20 @@
 //! What a scenario needs from the machine. Without it, the scenario is skipped, except in CI.
 
 use super::network;
+use crate::process::output;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Need {
     Namespaces,
+    /// For the simulated disk.
+    Compiler,
 }
 
 impl Need {
     /// Returns what is missing, if anything is.
     pub(crate) fn missing(self) -> Option<&'static str> {
         match self {
+            Self::Compiler => output("cc", &["--version"]).is_none().then_some("a C compiler"),
             Self::Namespaces => {
                 (!network::is_available()).then_some("root, `ip` and network namespaces")
             }

@@ -1,6 +1,8 @@
 //! Finds or builds the programs under test.
 
 use crate::process::run_cargo;
+use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// Names the server to test, like `--server`.
@@ -8,6 +10,8 @@ const SERVER_VARIABLE: &str = "TICKETING_TEST_SERVER";
 /// Names a directory with development builds of this commit, which are used instead of new ones.
 const BUILDS_VARIABLE: &str = "PROGRAMS";
 const DRIVER_VARIABLE: &str = "CONFORMANCE_RUST_DRIVER";
+/// A program names its loader within this part of its file.
+const HEAD_SIZE_BYTES: u64 = 4_096;
 
 /// Returns the server that the option or the variable names, or builds one.
 pub(super) fn server(option: Option<&Path>, is_release: bool) -> Result<PathBuf, String> {
@@ -15,6 +19,19 @@ pub(super) fn server(option: Option<&Path>, is_release: bool) -> Result<PathBuf,
         Some(path) => existing(&path, &format!("--server or {SERVER_VARIABLE}")),
         None => build(is_release),
     }
+}
+
+/// Returns this server if libraries can be preloaded into it, and builds one otherwise.
+pub(super) fn with_glibc(server: &Path, is_release: bool) -> Result<PathBuf, String> {
+    const LOADER: &[u8] = b"/ld-linux";
+    let mut head = Vec::new();
+    let read =
+        File::open(server).and_then(|file| file.take(HEAD_SIZE_BYTES).read_to_end(&mut head));
+    read.map_err(|error| format!("{}: {error}", server.display()))?;
+    if head.windows(LOADER.len()).any(|bytes| bytes == LOADER) {
+        return Ok(server.to_owned());
+    }
+    build(is_release)
 }
 
 pub(super) fn path_in(variable: &str) -> Option<PathBuf> {

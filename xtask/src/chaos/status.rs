@@ -21,7 +21,7 @@ pub(crate) struct Status {
 pub(crate) struct State {
     applied: u64,
     checksum: u64,
-    locks: u64,
+    pub(crate) locks: u64,
     waiters: u64,
 }
 

@@ -3,6 +3,7 @@
 use super::client::{Answer, Caller, Connection};
 use super::cluster::Cluster;
 use super::history::History;
+use super::kept::{self, Kept};
 use crate::clock::now;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,7 +16,7 @@ use ticketing_test_servers::wait_until;
 const WORKER_COUNT: usize = 8;
 /// Number of busy keys, which half of the clients share. The others use a free key each time.
 const KEY_COUNT: usize = 4;
-pub(crate) const LEASE_SECONDS: u8 = 2;
+const LEASE_SECONDS: u8 = 2;
 const WAIT_SECONDS: u8 = 2;
 /// Time for which each lock is held.
 const HOLD: Duration = Duration::from_micros(500);
@@ -40,6 +41,7 @@ struct Observations {
     held: BTreeMap<String, Vec<Held>>,
     grants: Vec<Instant>,
     busy_grants: [Vec<Instant>; KEY_COUNT],
+    kept: Vec<Kept>,
     indeterminate: usize,
     lost: usize,
     failures: Vec<String>,
@@ -102,6 +104,23 @@ impl Workload {
             std::thread::spawn(move || work(&target, &shared, worker))
         });
         Self { workers: workers.collect(), shared, history: cluster.caller(0).history }
+    }
+
+    /// Like [`Self::start`], with one more client. It takes free keys and never releases them.
+    pub(crate) fn start_keeping(cluster: &Cluster) -> Self {
+        let mut workload = Self::start(cluster);
+        let (target, shared) = (cluster.caller(WORKER_COUNT + 1), Arc::clone(&workload.shared));
+        workload.workers.push(std::thread::spawn(move || keep(&target, &shared)));
+        workload
+    }
+
+    pub(crate) fn kept_count(&self) -> usize {
+        self.seen().kept.len()
+    }
+
+    /// Returns the locks that this client has got since the last call.
+    pub(crate) fn take_kept(&self) -> Vec<Kept> {
+        std::mem::take(&mut self.seen().kept)
     }
 
     pub(crate) fn grant_count(&self) -> usize {
@@ -259,6 +278,32 @@ fn work(cluster: &Caller, shared: &Shared, worker: usize) {
                     seen.failures.push(format!("slot {slot}: {error} after {:.0?}", now() - sent));
                 });
                 slot = give_up(&mut connections, cluster, shared, slot, busy.is_some());
+            }
+        }
+    }
+}
+
+/// It has a request in flight most of the time, so a fault follows right after one of its grants.
+fn keep(cluster: &Caller, shared: &Shared) {
+    let (mut connections, mut slot) = (BTreeMap::new(), 0);
+    for turn in (0_u64..).take_while(|_| !shared.stop.load(Ordering::Relaxed)) {
+        let Some(connected) = connect(&mut connections, cluster, slot) else {
+            slot = next_slot(cluster, shared, slot);
+            continue;
+        };
+        slot = connected;
+        let key = format!("kept-{turn}");
+        let connection = connections.get_mut(&slot).expect("just connected");
+        match connection.acquire(&key, 0, kept::LEASE_SECONDS) {
+            Ok(Answer::Granted(token)) => {
+                record(shared, |seen| seen.kept.push(Kept { key, token }));
+            }
+            other => {
+                if other.is_err() {
+                    connections.remove(&slot);
+                }
+                slot = next_slot(cluster, shared, slot);
+                sleep(RETRY_PAUSE);
             }
         }
     }

@@ -45,7 +45,7 @@ pub(super) fn lost_all_late(server: &Path, _: Plan) -> Result<String, String> {
 /// The one directory that is left may have missed leases and tokens.
 pub(super) fn lost_two_directories(server: &Path, _: Plan) -> Result<String, String> {
     let mut cluster = Cluster::new(server, 3)?;
-    cluster.keep_state();
+    cluster.keep_state()?;
     cluster.start_all()?;
     let workload = Workload::start(&cluster);
     workload.wait_for_grant()?;

@@ -100,7 +100,7 @@ fn any(number: u64, seconds: u8) -> Vec<u8> {
 pub(super) fn hostile(server: &Path, plan: Plan) -> Result<String, String> {
     let limits = [MEMORY_MEGABYTES; 3].map(MemoryLimit::new);
     let mut cluster = Cluster::new(server, limits.len())?;
-    cluster.keep_state();
+    cluster.keep_state()?;
     cluster.start_through(limits.iter().map(MemoryLimit::script).collect());
     cluster.start_all()?;
     let mut request_count = 0;

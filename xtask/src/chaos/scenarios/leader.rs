@@ -28,6 +28,12 @@ pub(super) fn kill_leader(server: &Path, plan: Plan) -> Result<String, String> {
     kill_leaders(Cluster::new(server, 3)?, plan, plan.rounds, LOAD_TIME, limits)
 }
 
+pub(super) fn kill_durable_leader(server: &Path, plan: Plan) -> Result<String, String> {
+    let mut cluster = Cluster::new(server, 3)?;
+    cluster.keep_state()?;
+    kill_leaders(cluster, plan, plan.rounds, LOAD_TIME, [GAP_MEDIAN_MAX, GAP_MAX])
+}
+
 /// Kills the leader in each round, after a pause. The limits are the documented ones for the median
 /// and the longest time without a grant.
 pub(crate) fn kill_leaders(

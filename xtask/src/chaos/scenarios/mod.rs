@@ -1,13 +1,15 @@
 //! The scenarios.
 
+mod disks;
 mod endings;
 mod hostile;
 pub(super) mod leader;
 mod memory;
 mod neighbours;
-mod next_life;
 mod observers;
+mod old_directories;
 mod partition;
+pub(super) mod recovery;
 mod refusals;
 mod rolling;
 mod small_node;
@@ -60,6 +62,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("memory", memory::memory),
     scenario("planned-stop", leader::planned_stop),
     scenario("kill-leader", leader::kill_leader),
+    scenario("kill-leader-durable", leader::kill_durable_leader).long(),
     scenario("rolling-3", rolling::three),
     scenario("rolling-5", rolling::five),
     scenario("upgrade-37c7201", upgrade::from_first),
@@ -67,12 +70,35 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("stop-two", stops::two_of_three),
     scenario("stop-all", stops::all),
     scenario("suspend-leader", leader::suspend_leader),
-    scenario("lost-all-kept", next_life::all_directories),
-    scenario("lost-one-directory", next_life::one_directory_lost),
     scenario("hostile", hostile::hostile),
     scenario("small-node", small_node::small_node),
     scenario("far-apart", distance::far_apart),
     scenario("partition", partition::partition).needs(Need::Namespaces),
+];
+
+/// Each of these is a row in the table of recovery times.
+pub(crate) const RECOVERY: &[Scenario] = &[
+    scenario("recovery-all-killed", recovery::all_killed),
+    scenario("recovery-power-cut", recovery::power_cut).needs(Need::Compiler),
+    scenario("recovery-during-join", recovery::during_join),
+    scenario("recovery-one-away", recovery::one_away),
+    scenario("recovery-maintenance", recovery::maintenance),
+    scenario("recovery-never-returns", recovery::never_returns),
+    scenario("recovery-moved", recovery::moved),
+];
+
+/// Faults of disks and directories.
+pub(crate) const STORAGE: &[Scenario] = &[
+    scenario("disks-first-start", disks::first_start).needs(Need::Compiler),
+    scenario("disk-hangs", disks::leader_hangs).needs(Need::Compiler),
+    scenario("disk-full", disks::leader_full).needs(Need::Compiler),
+    scenario("disks-all-full", disks::all_full).needs(Need::Compiler).long(),
+    scenario("disks-all-slow", disks::all_slow).needs(Need::Compiler).long(),
+    scenario("directories-emptied", disks::emptied),
+    scenario("directories-restored", old_directories::backup),
+    scenario("directories-bounded", disks::bounded).needs(Need::Compiler).long(),
+    scenario("directories-large", disks::large_start).long(),
+    scenario("upgrade-stopped", old_directories::stopped_release).long(),
 ];
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
@@ -83,6 +109,8 @@ pub(crate) const WAITING: &[Scenario] = &[
     scenario("lost-all-late", endings::lost_all_late),
     scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
     scenario("lost-two-directories", endings::lost_two_directories),
+    scenario("new-life-by-command", old_directories::begin_again).long(),
+    scenario("new-life-after-672a9c0", old_directories::crashed_release).long(),
 ];
 
 /// Longest allowed time without a grant after a fault.

@@ -32,7 +32,7 @@ fn stop_and_start(
     choose: impl Fn(usize) -> Vec<usize>,
 ) -> Result<String, String> {
     let mut cluster = Cluster::new(server, 3)?;
-    cluster.keep_state();
+    cluster.keep_state()?;
     cluster.start_all()?;
     let workload = Workload::start(&cluster);
     let token = cluster.acquire(KEY, LEASE_SECONDS)?;

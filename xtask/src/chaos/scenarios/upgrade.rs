@@ -60,7 +60,7 @@ impl Upgrade<'_> {
         let Self { previous, current, knows_withdrawals, .. } = *self;
         let mut cluster = Cluster::new(previous, 3)?;
         if has_state {
-            cluster.keep_state();
+            cluster.keep_state()?;
         }
         let leader = cluster.start_all()?;
         let token = cluster.acquire(KEY, LEASE_SECONDS)?;
@@ -86,9 +86,7 @@ impl Upgrade<'_> {
             return Err("withdrawals are not confirmed although all nodes know them".into());
         }
         gaps.push(workload.longest_gap(from));
-        if !knows_withdrawals {
-            refuse_previous(&mut cluster, order[0], previous, current)?;
-        }
+        refuse_previous(&mut cluster, order[0], previous, current)?;
         match cluster.ask(|leader| leader.release(KEY, token))? {
             Answer::Released => finish(&cluster, workload).map(|outcome| outcome.to_string()),
             other => Err(format!("the lock was lost: its release was answered {other:?}")),
