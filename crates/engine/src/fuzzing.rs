@@ -7,8 +7,8 @@ use super::peer::hello::{AcceptorHello, DialerHello, PEER_VERSION, PeerProcess};
 use super::peer::limits::{CHUNK_SIZE_BYTES, FRAME_HEAD_SIZE_BYTES};
 use super::peer::message::{Beginning, PeerMessage};
 use super::peer::wire::kind;
-use crate::cluster::membership::bootstrap::{BootstrapSettings, later};
-use crate::cluster::node::replicated::{NodeSettings, Replicated};
+use crate::cluster::membership::past::BootstrapSettings;
+use crate::cluster::node::{Node, NodeSettings};
 use crate::requests::Engine;
 use bytes::Bytes;
 use std::time::Duration;
@@ -39,7 +39,7 @@ const PAUSES: [Duration; 4] = [
 pub(crate) fn exercise(bytes: &[u8]) {
     hellos(bytes);
     let Some((start_state, mut rest)) = bytes.split_first() else { return };
-    let mut node = Node::new(*start_state);
+    let mut node = Fixture::new(*start_state);
     while let Some((how, after)) = rest.split_first() {
         let Some((head, after)) = after.split_first_chunk::<FRAME_HEAD_SIZE_BYTES>() else {
             return;
@@ -74,20 +74,20 @@ fn hellos(bytes: &[u8]) {
 }
 
 /// A node, and the snapshots that its peers are sending to it.
-struct Node {
-    engine: Engine<Replicated>,
+struct Fixture {
+    engine: Engine<Node>,
     now: Instant,
     assemblies: [Option<Assembly>; 2],
 }
 
-impl Node {
+impl Fixture {
     /// A fresh process, a founding follower or an admitted learner.
     fn new(start_state: u8) -> Self {
         let bootstrap = BootstrapSettings {
             slot: SLOT,
             slot_count: SLOT_COUNT,
             incarnation: INCARNATIONS[usize::from(SLOT)],
-            bootstrap_until: later(Instant::from_nanos(0), Duration::from_secs(60)),
+            bootstrap_until: Instant::from_nanos(0).after(Duration::from_secs(60)),
             has_directory: false,
             unix_milliseconds_at_zero: 1_700_000_000_000,
         };
@@ -98,7 +98,7 @@ impl Node {
             seed: 1,
         };
         let now = Instant::from_nanos(0);
-        let engine = Engine::over(Replicated::new(settings, now), 1, 1);
+        let engine = Engine::over(Node::new(settings, now), 1, 1);
         let mut node = Self { engine, now, assemblies: [None, None] };
         for slot in 0..SLOT {
             let incarnation = INCARNATIONS[usize::from(slot)];
@@ -127,7 +127,7 @@ impl Node {
 
     /// Advances the time. Some values also close the link from a peer.
     fn turn(&mut self, how: u8) {
-        self.now = later(self.now, PAUSES[usize::from(how >> 1 & 3)]);
+        self.now = self.now.after(PAUSES[usize::from(how >> 1 & 3)]);
         self.engine.handle_timeouts(self.now);
         if how & 0x78 == 0x78 {
             self.close(how & 1);

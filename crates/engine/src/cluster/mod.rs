@@ -3,7 +3,7 @@
 pub mod disk;
 pub mod health;
 pub(crate) mod leader;
-pub(crate) mod log;
+pub mod log;
 pub mod membership;
 pub mod node;
 #[cfg(test)]

@@ -35,8 +35,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_auth::SINGLE_FINGERPRINT;
-use ticketing_engine::cluster::membership::bootstrap::{BootstrapSettings, later};
-use ticketing_engine::cluster::node::replicated::{Exit, NodeSettings, Replicated};
+use ticketing_engine::cluster::membership::past::BootstrapSettings;
+use ticketing_engine::cluster::node::{Exit, Node, NodeSettings};
 use ticketing_engine::requests::{Counters, EndReason, Engine, EngineSettings, Persisted};
 use ticketing_lock_core::{Instant, TableLimits};
 use ticketing_wire_codec::{Mode, Slot};
@@ -322,7 +322,7 @@ fn cluster_node(
     let seed = u64::from_be_bytes(random()?);
     let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
     let (locks, store) = match &settings.state_dir {
-        None => (Replicated::new(node_settings, now), None),
+        None => (Node::new(node_settings, now), None),
         Some(path) => {
             let names = Names::new(path, &config.fingerprint());
             let restarted = node::restart(&names, node_settings, random()?, now);
@@ -351,7 +351,7 @@ fn bootstrap_until(config: &ClusterConfig, now: Instant) -> Instant {
         return now;
     }
     let seconds_left = config.window_end_unix_seconds().saturating_sub(unix_seconds);
-    later(now, Duration::from_secs(seconds_left))
+    now.after(Duration::from_secs(seconds_left))
 }
 
 impl fmt::Display for Server {

@@ -117,7 +117,7 @@ pub(crate) fn exercise(bytes: &[u8]) {
     }
     let resumed = open(files, &SETTINGS, NOW).ok().and_then(|(_, restart)| restart.resumed);
     if let Some(mut resumed) = resumed {
-        resumed.replica.table.check_invariants();
+        resumed.replica.table().check_invariants();
         for _ in 0..ELECTION_TICKS_MAX {
             resumed.log.tick(&mut resumed.replica, &mut Output::default());
         }

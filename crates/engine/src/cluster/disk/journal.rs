@@ -282,7 +282,7 @@ impl Journal {
     }
 
     fn record(&mut self, write: Write, replica: &Replica, now: Instant) -> Record {
-        let token_last = replica.table.token_last();
+        let token_last = replica.table().token_last();
         self.token_floor = self.token_floor.max(token_last);
         let Self { restart_count, version, .. } = *self;
         Record { write, time: self.running_time(now), token_last, restart_count, version }

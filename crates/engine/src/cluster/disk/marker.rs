@@ -1,6 +1,6 @@
 //! The marker: one sector that says what the slot is.
 //!
-//! The bytes are `format u32 = 2 · length-delimited Protocol Buffers message · zeros · BLAKE3 hash`.
+//! The bytes are `format u32 = 2 · delimited Protocol Buffers message · zeros · BLAKE3 hash`.
 //! Its format stands for the log and snapshot files too. Nodes of protocol version 4 check the same
 //! hash, and refuse to use another format than 1.
 

@@ -9,7 +9,7 @@ use super::recovery::{Failure, INCONSISTENT, OpenError, Recovered, Recovery};
 use super::released::{self, Stopped, life_floor};
 use super::store::{Sizes, Store};
 use crate::cluster::log::replica::Replica;
-use crate::cluster::membership::bootstrap::{NEVER, Past, Permit, Promise};
+use crate::cluster::membership::past::{NEVER, Past, Permit, Promise};
 use crate::limits::OTHER_MACHINE_TIME;
 use std::fmt;
 use ticketing_lock_core::{Instant, TableLimits};
@@ -226,8 +226,8 @@ fn resume(
         return Err(Failure::Removed);
     }
     let log = RaftLog::resume(log, settings.seed).map_err(|_| INCONSISTENT)?;
-    replica.table.change_clock(record.time, now);
-    replica.now = now;
+    replica.table_mut().change_clock(record.time, now);
+    replica.set_time(now);
 
     let writer = Writer::resume(&mut store.files, id, &last)?;
     store.write_marker(marker, Some(writer))?;
@@ -238,7 +238,7 @@ fn resume(
 
     let journal = Journal::new(slot, version, sizes, marker.token_floor);
     Ok(Restart {
-        finding: Finding::Resumed { grant_count: replica.table.grant_count() },
+        finding: Finding::Resumed { grant_count: replica.table().grant_count() },
         journal: journal.resuming(member, &record, now),
         past: past_of(marker),
         resumed: Some(Box::new(Resumed { member, log: log.on_disk(), replica, restart_count })),

@@ -7,7 +7,7 @@ use super::open::Content;
 use super::record::Record;
 use super::recovery::OpenError;
 use super::released::life_floor;
-use crate::cluster::membership::bootstrap::{Permit, clock_floor};
+use crate::cluster::membership::past::{Permit, clock_floor};
 
 /// Replaces what a stopped node's directory has by a permit. Returns the floor for its tokens. No
 /// entry is applied, so this also leaves a table that crashes every node.

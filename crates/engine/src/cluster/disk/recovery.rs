@@ -101,7 +101,7 @@ impl Recovery<'_> {
             let Some(next) = next.filter(follows) else { break };
             (record, last) = (self.decode(&next)?.0, next);
         }
-        // A bad last record cannot be told from a torn one, and a power cut tears those of all nodes.
+        // A bad last record cannot be told from a torn one, and a power cut tears all nodes.
         if reader.newest_from(files, last.sequence.saturating_add(1))?.is_some() {
             return Err(Failure::Damage("a record in the middle of its log is damaged"));
         }
@@ -126,7 +126,7 @@ impl Recovery<'_> {
         if blake3::hash(&data) != base.checksum {
             return Err(DAMAGED);
         }
-        self.replica.now = base.snapshot.time;
+        self.replica.set_time(base.snapshot.time);
         match self.replica.load(&data, base.snapshot.form, self.memory_left) {
             Ok(()) => Ok(()),
             Err(SnapshotFault::Memory) => Err(Failure::Error(OpenError::Memory(file))),
@@ -144,7 +144,7 @@ impl Recovery<'_> {
         let write = ticketing_raft_log::Write { entries, ..record.write };
         replay.add(write, record.time.as_nanos()).map_err(|_| INCONSISTENT)?;
         replay.apply(|entry, time| {
-            self.replica.now = Instant::from_nanos(time);
+            self.replica.set_time(Instant::from_nanos(time));
             let fits = self.replica.replay(entry, (self.memory_left)());
             if fits { Ok(()) } else { Err(Failure::Error(OpenError::Memory(FileId::Log(side)))) }
         })

@@ -47,7 +47,7 @@ fn leases_go_on_from_the_time_of_their_records() {
         assert_eq!((restart.finding, resumed.restart_count), (WHOLE, restart_count));
         // The first one began two seconds before the last record.
         let left = lease_time(8) - std::time::Duration::from_secs(RECORD_COUNT - 1);
-        assert_eq!(resumed.replica.table.next_deadline(), Some(NOW.after(left)));
+        assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
     }
 }
 

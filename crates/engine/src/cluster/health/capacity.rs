@@ -2,8 +2,9 @@
 //! how many there can be. Only the leader refuses requests, before it proposes them: a command that
 //! is recorded takes effect on every node.
 
-use crate::cluster::node::replicated::Replicated;
+use crate::cluster::log::replica::Replica;
 use crate::limits::{KEY_COUNT_ALWAYS, KEY_MEMORY_SIZE_BYTES, RECORD_MEMORY_SIZE_BYTES};
+use ticketing_raft_log::RaftLog;
 use ticketing_raft_log::limits::LOG_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{Keys, Operation};
 
@@ -11,7 +12,7 @@ use ticketing_wire_codec::{Keys, Operation};
 #[derive(Debug)]
 pub(crate) struct Capacity {
     /// How much more memory the locks of this node may take.
-    pub(crate) own_bytes: usize,
+    own_bytes: usize,
     /// The latest report of the process in each slot.
     reported: Vec<Option<Room>>,
 }
@@ -41,45 +42,44 @@ impl Capacity {
     pub(crate) fn forget(&mut self, slot: u8) {
         self.reported[usize::from(slot)] = None;
     }
-}
 
-impl Replicated {
+    pub(crate) const fn set_own(&mut self, bytes_left: usize) {
+        self.own_bytes = bytes_left;
+    }
+
     /// Notes the room for locks in another node's memory. Its `load` may lag behind that of this
     /// node.
-    pub(crate) fn note_room(&mut self, slot: u8, size_bytes: u64, load: Option<u64>) {
+    pub(crate) fn note(&mut self, slot: u8, size_bytes: u64, load: Option<u64>, own: &Replica) {
         let size = |number| usize::try_from(number).unwrap_or(usize::MAX);
-        let room = Room { size_bytes: size(size_bytes), load: load.map_or(self.load(), size) };
-        self.capacity.reported[usize::from(slot)] = Some(room);
+        let room = Room { size_bytes: size(size_bytes), load: load.map_or(own.load_count(), size) };
+        self.reported[usize::from(slot)] = Some(room);
     }
 
     /// The room for locks in this node's memory. A snapshot of them has to fit in too, and the log
     /// for a node that is behind.
-    pub(crate) fn own_room_bytes(&self) -> usize {
-        let log = self.log.as_ref().map_or(0, |log| log.log_size_bytes());
-        let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log);
-        let snapshot = self.load().saturating_mul(RECORD_MEMORY_SIZE_BYTES);
-        self.capacity.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
+    pub(crate) fn own_room_bytes(&self, log: Option<&RaftLog<Replica>>, own: &Replica) -> usize {
+        let reserve = LOG_SIZE_BYTES_MAX.saturating_sub(log.map_or(0, RaftLog::log_size_bytes));
+        let snapshot = own.load_count().saturating_mul(RECORD_MEMORY_SIZE_BYTES);
+        self.own_bytes.saturating_sub(reserve).saturating_sub(snapshot)
     }
 
     /// Whether every node has memory for the request.
-    pub(crate) fn fits_everywhere(&self, operation: &Operation<'_>) -> bool {
+    pub(crate) fn fits_everywhere(
+        &self,
+        operation: &Operation<'_>,
+        log: Option<&RaftLog<Replica>>,
+        own: &Replica,
+    ) -> bool {
         let key_count = match acquired_key_count(operation) {
             0 => return true,
-            count => count + self.replica.undecided_key_count,
+            count => count + own.undecided_key_count(),
         };
-        let load = self.load();
+        let load = own.load_count();
         if load + key_count <= KEY_COUNT_ALWAYS {
             return true;
         }
-        let own = Room { size_bytes: self.own_room_bytes(), load };
-        let others = self.capacity.reported.iter().flatten().copied();
-        others.chain([own]).all(|room| room.fits(load, key_count))
-    }
-
-    /// A measure of the table's size that is the same on all nodes. A key counts once for every
-    /// request that holds it or waits for it.
-    pub(crate) fn load(&self) -> usize {
-        self.replica.table.node_count()
+        let own = Room { size_bytes: self.own_room_bytes(log, own), load };
+        self.reported.iter().flatten().copied().chain([own]).all(|room| room.fits(load, key_count))
     }
 }
 

@@ -2,6 +2,6 @@
 
 pub(crate) mod capacity;
 pub(crate) mod divergence;
-pub(crate) mod majority;
+pub(crate) mod liveness;
 pub(crate) mod round_trips;
 pub mod status;

@@ -1,7 +1,7 @@
 //! What a node tells its operator: whether it is ready, and how it sees the others.
 
-use super::majority::{Missing, NoLeader};
-use crate::cluster::membership::lives::OldLeases;
+use super::liveness::{Missing, NoLeader};
+use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::limits::READY_LAG_ENTRIES_MAX;
 use crate::requests::Counters;

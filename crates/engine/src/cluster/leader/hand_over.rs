@@ -1,15 +1,16 @@
 //! A planned stop: the leader hands its leadership over before it ends.
 
-use crate::cluster::membership::bootstrap::later;
-use crate::cluster::node::replicated::Replicated;
 use crate::limits::HAND_OVER_TIME_MAX;
 use crate::requests::sessions::Sessions;
-use ticketing_lock_core::{Command, Instant};
+use std::collections::BTreeMap;
+use ticketing_lock_core::{Instant, SessionId};
+use ticketing_wire_codec::{Reply, RequestId, Slot};
 
 /// The progress of a planned stop.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HandOver {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Stage {
     /// No stop was requested.
+    #[default]
     Inactive,
     /// The node stops but does not lead. If it becomes leader after all, it hands leadership on,
     /// but only once: nodes that all stop would pass it around for ever.
@@ -24,52 +25,78 @@ pub(crate) enum HandOver {
     Done,
 }
 
-impl Replicated {
-    /// Starts to hand leadership over, for a planned stop.
-    pub(crate) fn begin_hand_over(&mut self, sessions: &mut Sessions, now: Instant) {
-        if self.hand_over == HandOver::Inactive {
-            let is_needed = self.is_leader();
-            self.hand_over = if is_needed { HandOver::Draining } else { HandOver::Following };
-            self.hand_over_until = later(now, HAND_OVER_TIME_MAX);
-            self.drive(sessions, now);
+#[derive(Debug, Default)]
+pub(crate) struct HandOver {
+    stage: Stage,
+    until: Instant,
+    /// Waiters that the stop has removed. They are redirected once the next leader is known.
+    waiters: BTreeMap<SessionId, Vec<RequestId>>,
+}
+
+impl HandOver {
+    pub(crate) const fn stage(&self) -> Stage {
+        self.stage
+    }
+
+    pub(crate) fn begin(&mut self, is_leader: bool, now: Instant) {
+        if self.stage == Stage::Inactive {
+            self.stage = if is_leader { Stage::Draining } else { Stage::Following };
+            self.until = now.after(HAND_OVER_TIME_MAX);
         }
     }
 
-    /// Whether a planned stop can proceed: this node does not lead, and the waiters that it removed
-    /// were redirected or the time for that is over.
-    pub(crate) fn is_handed_over(&self, now: Instant) -> bool {
-        let is_told = self.moved_waiters.is_empty() || now >= self.hand_over_until;
-        matches!(self.hand_over, HandOver::Following | HandOver::Done) && is_told
+    /// Notes that the node has become the leader.
+    pub(crate) fn note_leadership(&mut self) {
+        if self.stage == Stage::Following {
+            self.stage = Stage::Draining;
+        }
     }
 
-    /// Takes the next step of a planned stop, if it is due. Returns whether it did.
-    pub(crate) fn continue_hand_over(&mut self, now: Instant) -> bool {
-        let Some(log) = &mut self.log else { return false };
-        let is_over = now >= self.hand_over_until || self.leadership.is_none();
-        let is_applied = self.leadership.as_ref().is_none_or(|leader| leader.in_flight.is_empty());
-        let is_quiet = self.pending.is_empty() && is_applied;
-        match self.hand_over {
-            HandOver::Inactive | HandOver::Following | HandOver::Done => return false,
-            _ if is_over => {
-                self.hand_over = HandOver::Done;
-                self.has_stalled = true;
-                return false;
-            }
-            HandOver::Draining if is_quiet => {
-                self.hand_over = HandOver::Clearing;
-                self.enqueue(Command::ClearWaiters);
-            }
-            HandOver::Clearing if is_quiet => {
-                self.hand_over = HandOver::Transferring;
-                log.hand_over(&mut self.replica, &mut self.out);
-            }
+    /// Whether the stop can proceed: this node does not lead, and the waiters that it removed were
+    /// redirected or the time for that is over.
+    pub(crate) fn is_finished(&self, now: Instant) -> bool {
+        let is_told = self.waiters.is_empty() || now >= self.until;
+        matches!(self.stage, Stage::Following | Stage::Done) && is_told
+    }
+
+    /// Returns the stage that begins now, if one does. `is_quiet` says whether all own entries are
+    /// applied, and is `None` unless the node leads.
+    pub(crate) fn advance(
+        &mut self,
+        is_quiet: Option<bool>,
+        is_transferring: bool,
+        now: Instant,
+    ) -> Option<Stage> {
+        self.stage = match (self.stage, is_quiet) {
+            (Stage::Inactive | Stage::Following | Stage::Done, _) => return None,
+            _ if is_quiet.is_none() || now >= self.until => Stage::Done,
+            (Stage::Draining, Some(true)) => Stage::Clearing,
+            (Stage::Clearing, Some(true)) => Stage::Transferring,
             // The chosen successor has crashed or does not respond; try another one.
-            HandOver::Transferring if !log.is_handing_over() => {
-                log.hand_over(&mut self.replica, &mut self.out);
-                return log.is_handing_over();
-            }
-            HandOver::Draining | HandOver::Clearing | HandOver::Transferring => return false,
+            (Stage::Transferring, _) if !is_transferring => Stage::Transferring,
+            _ => return None,
+        };
+        Some(self.stage)
+    }
+
+    pub(crate) fn add_waiter(&mut self, session: SessionId, request_id: RequestId) {
+        self.waiters.entry(session).or_default().push(request_id);
+    }
+
+    pub(crate) fn redirect_session(
+        &mut self,
+        sessions: &mut Sessions,
+        session: SessionId,
+        leader: Option<Slot>,
+    ) {
+        for request_id in self.waiters.remove(&session).unwrap_or_default() {
+            sessions.post(session, Reply::Moved { request_id, leader });
         }
-        true
+    }
+
+    pub(crate) fn redirect_all(&mut self, sessions: &mut Sessions, leader: Option<Slot>) {
+        while let Some(session) = self.waiters.keys().next().copied() {
+            self.redirect_session(sessions, session, leader);
+        }
     }
 }

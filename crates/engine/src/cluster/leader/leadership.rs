@@ -1,117 +1,156 @@
-//! What a node has only while it leads: requests without a reply, entries without a majority.
+//! What a node has only while it leads.
 
-use super::clients::RecordedClients;
+use super::admissions::Admissions;
 use super::lease_demand::LeaseDemand;
-use crate::cluster::log::batch::Batch;
+use super::proposals::Proposals;
+use super::unanswered::Unanswered;
+use crate::cluster::log::batch::{Operation, Operations};
+use crate::cluster::log::orphans::Orphans;
+use crate::peer::message::Orphan;
+use crate::requests::histogram::Histogram;
+use crate::requests::replies::request_id;
 use crate::requests::sessions::Sessions;
-use bytes::Bytes;
-use std::collections::{BTreeMap, VecDeque};
-use ticketing_lock_core::{Instant, Owner, SessionId};
-use ticketing_raft_log::{NodeId, ProposalId};
-use ticketing_wire_codec::Reply;
+use ticketing_lock_core::{Command, Instant, Owner, SessionId};
+use ticketing_raft_log::ProposalId;
+use ticketing_wire_codec::{Reply, Slot};
 
 /// Created when a term of this node begins, and dropped when it ends.
 #[derive(Debug, Default)]
 pub(crate) struct Leadership {
-    /// Entries that are proposed and not applied yet, and when they were proposed.
-    pub(crate) in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
-    /// The memory of the last batch, for the next one.
-    pub(crate) spare_batch: Option<Batch>,
-    /// Every unanswered request, by session and request id. Each one gets exactly one reply.
-    pub(crate) unanswered: BTreeMap<(SessionId, u64), Unanswered>,
-    /// Whether an entry that this leader proposed in its term is applied. The first one removes
-    /// the waiters of earlier terms, so from then on every waiter belongs to this leader.
-    pub(crate) has_applied_own_entry: bool,
-    /// The version of the protocol that this leader has proposed to use. 0 if none.
-    pub(crate) proposed_version: u16,
-    /// Processes whose admission is proposed: slot and incarnation.
-    pub(crate) admissions: BTreeMap<ProposalId, (u8, u64)>,
-    /// Processes admitted in this term, by incarnation.
-    pub(crate) admitted: BTreeMap<u64, NodeId>,
-    /// The sessions whose clients this leader has recorded.
-    pub(crate) clients: RecordedClients,
-    pub(crate) lease_demand: LeaseDemand,
-    pub(crate) has_lifted_tokens: bool,
-}
-
-/// The unanswered requests that share one id. There is more than one only if a client reuses an id
-/// before its reply.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Unanswered {
-    pub(crate) acquires: u32,
-    pub(crate) releases: u32,
-    /// Acquires that are recorded and wait in a queue.
-    pub(crate) queued: u32,
+    proposals: Proposals,
+    unanswered: Unanswered,
+    admissions: Admissions,
+    lease_demand: LeaseDemand,
+    /// The last session with each index whose client this leader has recorded.
+    recorded_clients: Vec<Option<SessionId>>,
+    has_applied_own_entry: bool,
+    has_lifted_tokens: bool,
+    proposed_version: u16,
 }
 
 impl Leadership {
-    /// Answers an acquire. Returns `false` if no such request is open.
-    pub(crate) fn answer_acquire(
+    pub(crate) const fn proposals(&self) -> &Proposals {
+        &self.proposals
+    }
+
+    pub(crate) const fn proposals_mut(&mut self) -> &mut Proposals {
+        &mut self.proposals
+    }
+
+    pub(crate) const fn unanswered(&self) -> &Unanswered {
+        &self.unanswered
+    }
+
+    pub(crate) const fn unanswered_mut(&mut self) -> &mut Unanswered {
+        &mut self.unanswered
+    }
+
+    pub(crate) const fn admissions(&self) -> &Admissions {
+        &self.admissions
+    }
+
+    pub(crate) const fn admissions_mut(&mut self) -> &mut Admissions {
+        &mut self.admissions
+    }
+
+    pub(crate) const fn lease_demand(&self) -> &LeaseDemand {
+        &self.lease_demand
+    }
+
+    pub(crate) const fn lease_demand_mut(&mut self) -> &mut LeaseDemand {
+        &mut self.lease_demand
+    }
+
+    /// Whether an entry that this leader proposed in its term is applied. The first one removes
+    /// the waiters of earlier terms, so from then on every waiter belongs to this leader.
+    pub(crate) const fn has_applied_own_entry(&self) -> bool {
+        self.has_applied_own_entry
+    }
+
+    pub(crate) fn entry_applied(
         &mut self,
+        proposal: ProposalId,
+        commits: &mut Histogram,
+        now: Instant,
+    ) {
+        self.proposals.applied(proposal, commits, now);
+        self.has_applied_own_entry = true;
+    }
+
+    /// Returns `true` the first time.
+    pub(crate) const fn take_token_lift(&mut self) -> bool {
+        !std::mem::replace(&mut self.has_lifted_tokens, true)
+    }
+
+    /// The version of the protocol that this leader has proposed to use. 0 if none.
+    pub(crate) const fn proposed_version(&self) -> u16 {
+        self.proposed_version
+    }
+
+    pub(crate) const fn note_version(&mut self, proposed: u16) {
+        self.proposed_version = proposed;
+    }
+
+    /// Proposes the address of a session's client before its first acquire of the term, so that
+    /// every node can name the holder of a lock. Replicas may have forgotten it since an earlier
+    /// term, because other leaders use the same indices.
+    pub(crate) fn record_client(&mut self, sessions: &Sessions, session: SessionId) {
+        let index = session.index() as usize;
+        if self.recorded_clients.len() <= index {
+            self.recorded_clients.resize(index + 1, None);
+        }
+        if self.recorded_clients[index].replace(session) != Some(session)
+            && let Some(client) = sessions.clients.get(session)
+        {
+            self.proposals.push(|batch| batch.push_client(client));
+        }
+    }
+
+    /// Answers every open request. One that was not proposed has no effect, so its client is
+    /// redirected. Any other may have taken effect or still may.
+    pub(crate) fn end(
+        mut self,
         sessions: &mut Sessions,
-        owner: Owner,
-        reply: Reply,
-    ) -> bool {
-        let is_open = self.take_unanswered(owner, |counts| &mut counts.acquires);
-        if is_open {
-            sessions.end_waiting(owner.session);
-            sessions.post(owner.session, reply);
+        leader: Option<Slot>,
+        orphans: &mut Orphans,
+    ) {
+        for entry in self.proposals.unproposed() {
+            each_owner(entry, |owner, is_acquire| {
+                let reply = Reply::Moved { request_id: request_id(owner), leader };
+                if is_acquire {
+                    self.unanswered.answer_acquire(sessions, owner, reply);
+                } else {
+                    self.unanswered.answer_release(sessions, owner, reply);
+                }
+            });
         }
-        is_open
-    }
-
-    /// Answers a release. Returns `false` if no such request is open.
-    pub(crate) fn answer_release(
-        &mut self,
-        sessions: &mut Sessions,
-        owner: Owner,
-        reply: Reply,
-    ) -> bool {
-        let is_open = self.take_unanswered(owner, |counts| &mut counts.releases);
-        if is_open {
-            sessions.post(owner.session, reply);
+        // The connections of these acquires have ended, so no client learns who has the lock.
+        for entry in self.proposals.undecided() {
+            each_owner(entry, |owner, is_acquire| {
+                if is_acquire && !self.unanswered.contains(owner) {
+                    orphans.add(Orphan { owner, token: 0 });
+                }
+            });
         }
-        is_open
-    }
-
-    /// Removes one request from the count. Returns `false` if there was none.
-    pub(crate) fn take_unanswered(
-        &mut self,
-        owner: Owner,
-        count: impl FnOnce(&mut Unanswered) -> &mut u32,
-    ) -> bool {
-        let id = (owner.session, owner.request_id);
-        let Some(counts) = self.unanswered.get_mut(&id) else { return false };
-        let count = count(counts);
-        let is_any = *count > 0;
-        *count = count.saturating_sub(1);
-        counts.queued = counts.queued.min(counts.acquires);
-        if counts.acquires + counts.releases == 0 {
-            self.unanswered.remove(&id);
+        self.unanswered.give_up(sessions);
+        for session in sessions.ids() {
+            sessions.end_all_waiting(session);
         }
-        is_any
     }
+}
 
-    /// Removes all requests of a session. Returns whether one of them may wait in a queue.
-    pub(crate) fn remove_session(&mut self, session: SessionId) -> bool {
-        let requests: Vec<_> = self.of_session(session).collect();
-        for (id, _) in &requests {
-            self.unanswered.remove(id);
+/// Visits the owner of every request in an entry, and whether it is an acquire.
+fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, bool)) {
+    let mut operations = Operations::new(entry);
+    while let Some(operation) = operations.next() {
+        match operation {
+            Operation::Command(Command::Acquire { owner, .. }) => visit(owner, true),
+            Operation::Command(
+                Command::Release { owner, .. } | Command::Withdraw { owner, .. },
+            ) => {
+                visit(owner, false);
+            }
+            _ => {}
         }
-        requests.iter().any(|(_, counts)| counts.acquires > 0)
-    }
-
-    /// Whether the effect of some request of the session is still undecided.
-    pub(crate) fn is_undecided(&self, session: SessionId) -> bool {
-        self.of_session(session)
-            .any(|(_, counts)| counts.releases > 0 || counts.acquires > counts.queued)
-    }
-
-    fn of_session(
-        &self,
-        session: SessionId,
-    ) -> impl Iterator<Item = ((SessionId, u64), Unanswered)> {
-        let of_session = self.unanswered.range((session, 0)..=(session, u64::MAX));
-        of_session.map(|(id, counts)| (*id, *counts))
     }
 }

@@ -1,6 +1,8 @@
 //! What exists only while a node leads, and the hand-over.
 
-pub(crate) mod clients;
+pub(crate) mod admissions;
 pub(crate) mod hand_over;
 pub(crate) mod leadership;
 pub(crate) mod lease_demand;
+pub(crate) mod proposals;
+pub(crate) mod unanswered;

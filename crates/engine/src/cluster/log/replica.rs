@@ -1,9 +1,9 @@
 //! The state machine behind the log: the lock table that every node computes.
 
 use super::batch::{Operation, Operations};
+use super::old_leases::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
 use super::orphans::Orphans;
 use super::versions::{VERSION_FIRST, VERSION_WITHDRAWALS};
-use crate::cluster::membership::lives::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
 use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
 use crate::peer::message::Checksum;
 use crate::requests::Clients;
@@ -33,42 +33,42 @@ pub(crate) enum Effect {
 
 /// A decoded snapshot.
 pub(crate) struct Image {
-    pub(crate) table: LockTable,
-    pub(crate) clients: Clients,
-    pub(crate) version: u16,
+    table: LockTable,
+    clients: Clients,
+    version: u16,
 }
 
 /// The replicated state of one node.
 #[derive(Debug)]
 pub(crate) struct Replica {
-    pub(crate) table: LockTable,
+    table: LockTable,
     /// No decision depends on these, so replicas may forget clients at different times.
-    pub(crate) clients: Clients,
+    clients: Clients,
     /// The time at which entries are applied, set by the driver.
-    pub(crate) now: Instant,
+    now: Instant,
     /// Results for the driver to route, in order.
-    pub(crate) answers: Vec<Answer>,
+    answers: Vec<Answer>,
     /// Checksums of the state for the driver to report, in order.
-    pub(crate) checksums: Vec<Checksum>,
+    checksums: Vec<Checksum>,
     /// The events of entries that this node has proposed, and of all others.
-    pub(crate) led: Counters,
-    pub(crate) followed: Counters,
-    /// Whether leases of the identity's last life may still run.
-    pub(crate) has_old_leases: bool,
+    led: Counters,
+    followed: Counters,
+    /// Whether leases of the identity's last epoch may still run.
+    has_old_leases: bool,
     /// The version of the protocol that all members know.
-    pub(crate) version: u16,
+    version: u16,
     /// Connections that were named by a withdrawal on another one. Those of this node must end
     /// before the driver reads from them again.
-    pub(crate) named_sessions: Vec<SessionId>,
+    named_sessions: Vec<SessionId>,
     /// Requests of this node that may hold a lock without a client.
-    pub(crate) orphans: Orphans,
+    orphans: Orphans,
     /// Keys of the acquires that this node has admitted in its term and not applied yet.
-    pub(crate) undecided_key_count: usize,
+    undecided_key_count: usize,
     hash_seed: [u8; 16],
     snapshot: Vec<u8>,
     /// Every grant and every withdrawal, so that tests can compare them with the replies.
     #[cfg(test)]
-    pub(crate) effects: Vec<Effect>,
+    effects: Vec<Effect>,
 }
 
 impl Replica {
@@ -91,6 +91,101 @@ impl Replica {
             #[cfg(test)]
             effects: Vec::new(),
         }
+    }
+
+    pub(crate) const fn table(&self) -> &LockTable {
+        &self.table
+    }
+
+    /// For the deadlines, which are not replicated.
+    pub(crate) const fn table_mut(&mut self) -> &mut LockTable {
+        &mut self.table
+    }
+
+    pub(crate) const fn clients(&self) -> &Clients {
+        &self.clients
+    }
+
+    pub(crate) const fn orphans(&self) -> &Orphans {
+        &self.orphans
+    }
+
+    pub(crate) const fn orphans_mut(&mut self) -> &mut Orphans {
+        &mut self.orphans
+    }
+
+    pub(crate) const fn version(&self) -> u16 {
+        self.version
+    }
+
+    pub(crate) const fn has_old_leases(&self) -> bool {
+        self.has_old_leases
+    }
+
+    pub(crate) const fn led(&self) -> Counters {
+        self.led
+    }
+
+    pub(crate) const fn followed(&self) -> Counters {
+        self.followed
+    }
+
+    pub(crate) const fn set_time(&mut self, now: Instant) {
+        self.now = now;
+    }
+
+    /// A measure of the table's size that is the same on all nodes. A key counts once for every
+    /// request that holds it or waits for it.
+    pub(crate) fn load_count(&self) -> usize {
+        self.table.node_count()
+    }
+
+    pub(crate) const fn undecided_key_count(&self) -> usize {
+        self.undecided_key_count
+    }
+
+    /// Notes an acquire that this node has admitted.
+    pub(crate) const fn expect_keys(&mut self, count: usize) {
+        self.undecided_key_count += count;
+    }
+
+    /// Notes that this node leads. What it proposed in an earlier term may be lost.
+    pub(crate) fn begin_term(&mut self) {
+        self.undecided_key_count = 0;
+        self.table.rearm_due();
+    }
+
+    /// See [`LockTable::shrink_if_sparse`].
+    pub(crate) fn shrink_if_sparse(&mut self, bytes_left: usize) -> bool {
+        let has_moved = self.table.shrink_if_sparse(bytes_left);
+        if has_moved {
+            self.clients.restart_search();
+        }
+        has_moved
+    }
+
+    pub(crate) fn take_answers(&mut self) -> Vec<Answer> {
+        std::mem::take(&mut self.answers)
+    }
+
+    /// Takes the memory of handled answers for the next ones, unless new ones have arrived.
+    pub(crate) fn reuse_answers(&mut self, empty: Vec<Answer>) {
+        if self.answers.is_empty() {
+            self.answers = empty;
+        }
+    }
+
+    pub(crate) fn take_checksums(&mut self) -> Vec<Checksum> {
+        std::mem::take(&mut self.checksums)
+    }
+
+    pub(crate) fn take_named_sessions(&mut self) -> Vec<SessionId> {
+        std::mem::take(&mut self.named_sessions)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
+        std::mem::take(&mut self.effects)
     }
 
     fn command(&mut self, command: Command<'_>, entry: &Applied<'_>) {
@@ -131,7 +226,7 @@ impl Replica {
         }
     }
 
-    /// Takes the state from a snapshot on the disk. Its leases go on at [`Self::now`].
+    /// Takes the state from a snapshot on the disk. Its leases go on at the time that is set.
     pub(crate) fn load(
         &mut self,
         snapshot: &[u8],

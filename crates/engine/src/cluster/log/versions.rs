@@ -4,10 +4,9 @@
 //! So a leader writes an operation of a newer version only after the log contains the agreement on
 //! that version, and from then on it admits no older process.
 
-use crate::cluster::node::replicated::Replicated;
 use crate::peer::hello::{PEER_VERSION, PeerProcess};
 use std::collections::BTreeMap;
-use ticketing_raft_log::NodeId;
+use ticketing_raft_log::{Membership, NodeId};
 
 /// The version with which every cluster begins.
 pub(crate) const VERSION_FIRST: u16 = 1;
@@ -20,11 +19,10 @@ pub(crate) const VERSION_DURABLE: u16 = 5;
 /// What this node knows about the versions of others.
 #[derive(Debug)]
 pub(crate) struct Versions {
-    /// The newest version that this process knows.
-    pub(crate) own: u16,
+    own: u16,
     /// The process at the other end of the link to each slot.
     linked: Vec<Option<PeerProcess>>,
-    /// The version of each node that sent a message. A node id belongs to one process for ever.
+    /// The version of each node that sent a message. No older version resumes a member.
     nodes: BTreeMap<NodeId, u16>,
 }
 
@@ -56,42 +54,33 @@ impl Versions {
         let process = self.linked.get(usize::from(slot)).copied().flatten();
         process.filter(|process| process.incarnation == incarnation).map(|process| process.version)
     }
-}
 
-impl Replicated {
     /// Notes that a process sent a message as this node.
-    pub(crate) fn note_version(&mut self, slot: u8, incarnation: u64, node: NodeId) {
-        if self.replica.version < self.versions.own
-            && self.is_leader()
-            && let Some(version) = self.versions.of_process(slot, incarnation)
-        {
-            self.versions.nodes.insert(node, version);
+    pub(crate) fn note(&mut self, slot: u8, incarnation: u64, node: NodeId) {
+        if let Some(version) = self.of_process(slot, incarnation) {
+            self.nodes.insert(node, version);
         }
     }
 
-    /// Proposes the newest version that all members know, if the cluster uses an older one.
-    pub(crate) fn agree_on_version(&mut self) {
-        let (Some(log), Some(leadership)) = (&self.log, &mut self.leadership) else { return };
-        let used = self.replica.version.max(leadership.proposed_version);
-        let is_settled = leadership.has_applied_own_entry && leadership.admissions.is_empty();
-        if used >= self.versions.own || !is_settled {
-            return;
-        }
-        let members = log.membership();
+    /// The newest version that all members know.
+    pub(crate) fn common(&self, own: NodeId, members: &Membership) -> u16 {
         let all = members.voters.iter().chain(&members.outgoing).chain(&members.learners);
-        let others = all.filter(|node| **node != log.id());
-        let version_of = |node| self.versions.nodes.get(node).copied().unwrap_or(VERSION_FIRST);
-        let common = others.map(version_of).min().unwrap_or(VERSION_FIRST).min(self.versions.own);
-        if common > used {
-            leadership.proposed_version = common;
-            self.enqueue_with(|batch, _| batch.push_version(common));
-        }
+        let others = all.filter(|node| **node != own);
+        let version_of = |node| self.nodes.get(node).copied().unwrap_or(VERSION_FIRST);
+        others.map(version_of).min().unwrap_or(VERSION_FIRST).min(self.own)
     }
 
-    /// Whether the process knows the version that the cluster uses.
-    pub(crate) fn knows_version(&self, slot: u8, incarnation: u64) -> bool {
-        let proposed = self.leadership.as_ref().map_or(0, |of_term| of_term.proposed_version);
-        let version = self.versions.of_process(slot, incarnation).unwrap_or(VERSION_FIRST);
-        version >= self.replica.version.max(proposed)
+    pub(crate) fn knows(&self, slot: u8, incarnation: u64, version: u16) -> bool {
+        self.of_process(slot, incarnation).unwrap_or(VERSION_FIRST) >= version
+    }
+
+    /// The newest version that this process knows.
+    pub(crate) const fn own(&self) -> u16 {
+        self.own
+    }
+
+    #[cfg(test)]
+    pub(crate) const fn pretend(&mut self, own: u16) {
+        self.own = own;
     }
 }

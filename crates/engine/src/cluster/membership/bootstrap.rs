@@ -20,12 +20,12 @@
 
 mod reasons;
 
+use super::past::{BootstrapSettings, Past, Permit, Promise};
 use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
-    PERMIT_TIME, STATUS_PAUSE, TOKENS_PER_MILLISECOND,
+    STATUS_PAUSE,
 };
 use crate::peer::message::{Beginning, FreshStatus, LifeRecord, PeerMessage, PeerStatus};
-use std::time::Duration;
 use ticketing_lock_core::Instant;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_raft_log::NodeId;
@@ -36,76 +36,6 @@ const COORDINATOR_SLOT: u8 = 0;
 const FIRST_GENERATION: u32 = 1;
 /// The rounds of a coordinator differ by multiples of this, also after a restart with its directory.
 const ROUND_STEP: u64 = 1 << 32;
-/// When a process takes part in a further epoch whose directory has locks of another slot.
-pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
-
-/// The identity of this process and its permission to bootstrap.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(test, derive(Hash))]
-pub struct BootstrapSettings {
-    pub slot: u8,
-    pub slot_count: u8,
-    /// Random. Distinguishes the processes that run in a slot one after another.
-    pub incarnation: u64,
-    /// The end of the bootstrap window. Not in the future if this process must not bootstrap.
-    pub bootstrap_until: Instant,
-    /// Whether there is a state directory.
-    pub has_directory: bool,
-    /// Unix time at instant 0.
-    pub unix_milliseconds_at_zero: u64,
-}
-
-impl BootstrapSettings {
-    pub(crate) const fn unix_milliseconds(&self, now: Instant) -> u64 {
-        self.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000
-    }
-
-    pub(crate) const fn clock_floor(&self, now: Instant) -> u64 {
-        clock_floor(self.unix_milliseconds(now))
-    }
-}
-
-/// The wall clock as a token. A clock beyond the year 2248 counts for nothing, because it would use
-/// up the tokens.
-pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
-    let floor = unix_milliseconds.saturating_mul(TOKENS_PER_MILLISECOND);
-    if floor > i64::MAX as u64 { 0 } else { floor }
-}
-
-/// What the state directory says about a process that has no log.
-#[derive(Clone, Copy, Debug, Default)]
-#[cfg_attr(test, derive(Hash))]
-pub(crate) struct Past {
-    /// Whether the slot has been a member. Then it never bootstraps the first epoch.
-    pub(crate) was_member: bool,
-    pub(crate) permit: Option<Permit>,
-    /// From when on this process may take part in a further epoch.
-    pub(crate) again_from: Instant,
-    /// The round that the slot has promised last.
-    pub(crate) promise: Option<Promise>,
-}
-
-/// The permission to count towards the majority that bootstraps a further epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Permit {
-    /// Every token granted is at most [`LIFE_TOKEN_COUNT_MAX`] above it. Not 0.
-    pub(crate) token_floor: u64,
-    /// Unix time.
-    pub(crate) until_milliseconds: u64,
-}
-
-impl Permit {
-    pub(crate) fn new(token_floor: u64, unix_milliseconds: u64) -> Self {
-        let until_milliseconds = unix_milliseconds.saturating_add(PERMIT_TIME.as_millis() as u64);
-        Self { token_floor: token_floor.max(1), until_milliseconds }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Promise {
-    pub(crate) round: u64,
-    pub(crate) beginning: Beginning,
-}
 
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -237,7 +167,7 @@ impl Bootstrap {
             return;
         }
         if now >= self.next_status {
-            self.next_status = later(now, STATUS_PAUSE);
+            self.next_status = now.after(STATUS_PAUSE);
             let status = PeerStatus::Fresh(self.own_status(now));
             for slot in self.others() {
                 actions.push(Action::Send(slot, PeerMessage::Status(status)));
@@ -248,7 +178,7 @@ impl Bootstrap {
         }
         if let Some(slot) = self.member_to_ask(now) {
             if now >= self.next_join {
-                self.next_join = later(now, JOIN_REQUEST_PAUSE);
+                self.next_join = now.after(JOIN_REQUEST_PAUSE);
                 actions.push(Action::Send(slot, PeerMessage::Join));
             }
         } else if self.settings.slot == COORDINATOR_SLOT && self.round.is_none() {
@@ -393,7 +323,7 @@ impl Bootstrap {
         incarnations[usize::from(self.settings.slot)] = self.settings.incarnation;
         let mut promised = vec![false; incarnations.len()];
         promised[usize::from(self.settings.slot)] = true;
-        let until = later(now, BOOTSTRAP_ROUND_TIME_MAX);
+        let until = now.after(BOOTSTRAP_ROUND_TIME_MAX);
         for slot in self.others() {
             let incarnations = incarnations.clone();
             let prepare = PeerMessage::Prepare { round: number, incarnations, beginning };
@@ -430,7 +360,7 @@ impl Bootstrap {
     fn promise(&mut self, promise: Promise, now: Instant, actions: &mut Vec<Action>) {
         self.past.promise = Some(promise);
         self.past.was_member |= !promise.beginning.is_first();
-        self.promised_until = later(now, BOOTSTRAP_ROUND_TIME_MAX);
+        self.promised_until = now.after(BOOTSTRAP_ROUND_TIME_MAX);
         if self.settings.has_directory {
             actions.push(Action::Record { promise, permit: self.past.permit });
         }
@@ -607,17 +537,13 @@ impl Bootstrap {
     /// The latest status of a slot, unless it is out of date.
     fn status(&self, slot: u8, now: Instant) -> Option<PeerStatus> {
         let (status, at) = self.peers[usize::from(slot)]?.status?;
-        (now < later(at, PEER_STATUS_TIME_MAX)).then_some(status)
+        (now < at.after(PEER_STATUS_TIME_MAX)).then_some(status)
     }
 
     fn others(&self) -> impl Iterator<Item = u8> + Clone + use<> {
         let own = self.settings.slot;
         (0..self.settings.slot_count).filter(move |slot| *slot != own)
     }
-}
-
-pub fn later(now: Instant, duration: Duration) -> Instant {
-    Instant::from_nanos(now.as_nanos().saturating_add(duration.as_nanos() as u64))
 }
 
 #[cfg(test)]

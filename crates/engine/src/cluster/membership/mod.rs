@@ -1,8 +1,9 @@
-//! How a process becomes a member: bootstrap, joining and later lives.
+//! How a process becomes a member: bootstrap, joining and further epochs.
 
-pub mod bootstrap;
-pub mod lives;
+pub(crate) mod bootstrap;
+pub(crate) mod epoch;
+pub(crate) mod lineage;
 pub(crate) mod outlook;
+pub mod past;
 pub mod slots;
-pub(crate) mod speakers;
 pub mod waiting;

@@ -1,9 +1,7 @@
 //! How a cluster without a majority can go on.
 
 use super::slots::Slots;
-use crate::cluster::node::replicated::Replicated;
 use std::fmt;
-use ticketing_lock_core::Instant;
 
 /// What to do if no majority has a log.
 pub(super) const IDENTITY_OVER: &str = "this identity is over; create a new one with \
@@ -18,28 +16,6 @@ pub enum Outlook {
     Over { lost: Vec<u8> },
     /// Too few nodes answer to know more.
     Unknown { has_directory: bool },
-}
-
-impl Replicated {
-    /// The outlook, as far as the other nodes have told this one. An identity is over only if no
-    /// silent node can change that.
-    pub(crate) fn outlook(&self, now: Instant) -> Outlook {
-        let settings = &self.settings.bootstrap;
-        let (slot_count, has_directory) =
-            (usize::from(settings.slot_count), settings.has_directory);
-        let needed = slot_count / 2 + 1;
-        let others = (0..settings.slot_count).filter(|slot| *slot != settings.slot);
-        let fresh_count = others.filter_map(|slot| self.bootstrap.fresh_status(slot, now)).count()
-            + usize::from(self.log.is_none());
-        let lost = self.bootstrap.slots_without_record(now);
-        if fresh_count < needed {
-            Outlook::Unknown { has_directory }
-        } else if fresh_count - lost.len() >= needed {
-            Outlook::BeginsAgain
-        } else {
-            Outlook::Over { lost }
-        }
-    }
 }
 
 impl fmt::Display for Outlook {

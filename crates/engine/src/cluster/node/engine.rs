@@ -1,28 +1,15 @@
-//! The cluster-specific calls of the engine.
+//! The calls of the shell to an engine whose locks are those of a node.
 
-use super::replicated::{Exit, PeerViolation, Replicated};
-use crate::cluster::disk::journal::Journal;
+use super::{Exit, Node, PeerViolation};
 use crate::cluster::disk::{Job, Outcome};
 use crate::cluster::health::status::NodeStatus;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
-use crate::requests::locks::Inspect;
-use crate::requests::{Clients, Engine};
-use ticketing_lock_core::{Instant, LockTable};
-use ticketing_raft_log::{Message, NodeId, RaftLog, SnapshotOutcome};
+use crate::requests::Engine;
+use ticketing_lock_core::Instant;
+use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
-impl Inspect for Replicated {
-    fn table(&self) -> &LockTable {
-        &self.replica.table
-    }
-
-    fn recorded_clients(&self) -> Option<&Clients> {
-        Some(&self.replica.clients)
-    }
-}
-
-#[doc(hidden)]
-impl Engine<Replicated> {
+impl Engine<Node> {
     /// Notes that a peer has opened its link to this node.
     pub fn peer_connected(&mut self, slot: u8, incarnation: u64) {
         self.locks.peer_connected(slot, incarnation);
@@ -30,7 +17,8 @@ impl Engine<Replicated> {
 
     /// Notes that the link to or from a peer is closed.
     pub fn peer_closed(&mut self, slot: u8, incarnation: u64, now: Instant) {
-        self.locks.peer_closed(&mut self.sessions, slot, incarnation, now);
+        self.locks.peer_closed(slot, incarnation, now);
+        self.propose(now);
     }
 
     /// Handles a message from a peer.
@@ -41,7 +29,7 @@ impl Engine<Replicated> {
         message: PeerMessage,
         now: Instant,
     ) -> Result<(), PeerViolation> {
-        self.locks.peer_message(&mut self.sessions, slot, incarnation, message, now)
+        self.locks.peer_message(&mut self.sessions, (slot, incarnation), message, now)
     }
 
     /// Notes that the link to a slot leads to this process, or is closed. Frames for a slot without
@@ -52,12 +40,13 @@ impl Engine<Replicated> {
 
     /// Reports the outcome of a snapshot transfer.
     pub fn snapshot_sent(&mut self, to: NodeId, outcome: SnapshotOutcome, now: Instant) {
-        self.locks.snapshot_sent(&mut self.sessions, to, outcome, now);
+        self.locks.snapshot_sent(to, outcome, now);
+        self.propose(now);
     }
 
     /// Whether [`Self::propose`] is due.
     pub const fn has_proposals(&self) -> bool {
-        self.locks.has_work
+        self.locks.has_work()
     }
 
     /// Proposes what turns and deadlines have asked for. The caller lets the other connections that
@@ -77,7 +66,7 @@ impl Engine<Replicated> {
     }
 
     pub fn has_snapshots(&self) -> bool {
-        !self.locks.snapshots.is_empty()
+        self.locks.has_snapshots()
     }
 
     /// Takes the snapshots to be sent, each with its group.
@@ -92,32 +81,23 @@ impl Engine<Replicated> {
 
     /// The group and this process's node id, once it is a member.
     pub fn member(&self) -> Option<(u64, NodeId)> {
-        self.locks.bootstrap.member()
+        self.locks.member()
     }
 
     /// Whether [`Self::take_job`] is due.
     #[inline]
     pub fn has_job(&self) -> bool {
-        let Replicated { journal, log, .. } = &self.locks;
-        journal.as_ref().is_some_and(|journal| journal.has_job(log.as_ref()))
+        self.locks.has_job()
     }
 
     /// Takes the next job for the state directory. [`Self::finish_job`] has to follow.
     pub fn take_job(&mut self, now: Instant) -> Option<Job> {
-        let Replicated { journal, log, replica, .. } = &mut self.locks;
-        journal.as_mut()?.take_job(log.as_mut(), replica, now)
+        self.locks.take_job(now)
     }
 
     /// Reports the result of a job, or its error in words for the operator.
     pub fn finish_job(&mut self, job: Job, result: Result<Outcome, String>, now: Instant) {
-        let Replicated { journal, log, replica, out, .. } = &mut self.locks;
-        let journal = journal.as_mut().expect("it gave the job");
-        replica.now = now;
-        if journal.finish((job, result), log.as_mut(), replica, now)
-            && let Some(log) = log
-        {
-            log.written(replica, out);
-        }
+        self.locks.finish_job((job, result), now);
         self.propose(now);
     }
 
@@ -126,17 +106,13 @@ impl Engine<Replicated> {
     pub fn close_directory(&mut self, now: Instant) -> bool {
         // Connections that the stop has ended may have given grants back.
         self.propose(now);
-        let Replicated { journal: Some(journal), log, replica, .. } = &mut self.locks else {
-            return true;
-        };
-        journal.close(log.as_mut(), replica);
-        journal.tick(log.as_mut(), replica, now);
-        journal.is_closed(log.as_ref())
+        self.locks.close_directory(now)
     }
 
     /// Starts to hand leadership over, for a planned stop.
     pub fn begin_hand_over(&mut self, now: Instant) {
-        self.locks.begin_hand_over(&mut self.sessions, now);
+        self.locks.begin_hand_over(now);
+        self.propose(now);
     }
 
     /// Whether a planned stop can proceed.
@@ -145,35 +121,6 @@ impl Engine<Replicated> {
     }
 
     pub fn status(&self, now: Instant) -> NodeStatus {
-        let log = self.locks.log.as_ref().map(|log| log.status());
-        let waiting = log.is_none().then(|| self.locks.waiting(now));
-        let table = &self.locks.replica.table;
-        // The time until old leases are over is itself a lock.
-        let own_count = usize::from(self.locks.replica.has_old_leases);
-        let differing = log.as_ref().map(|log| self.locks.checksums.differing(log.id).collect());
-        let in_flight_count = self.locks.leadership.as_ref().map_or(0, |own| own.in_flight.len());
-        NodeStatus {
-            slot: self.locks.settings.bootstrap.slot,
-            slot_count: self.locks.settings.bootstrap.slot_count,
-            log,
-            silent: self.locks.absent_voters().collect(),
-            waiting,
-            no_leader: self.locks.no_leader(now),
-            missing: self.locks.missing(now),
-            old_leases: self.locks.old_leases(now),
-            disk_fault: self.locks.disk_fault(now).map(str::to_owned),
-            syncs: self.locks.journal.as_ref().map(Journal::syncs),
-            is_change_unwritten: self.locks.log.as_ref().is_some_and(RaftLog::is_change_unwritten),
-            failing_disks: self.locks.survey.failing_disks.iter().copied().collect(),
-            key_count: table.key_count() - own_count,
-            grant_count: table.grant_count() - own_count,
-            waiter_count: table.waiter_count(),
-            checksum: table.history(),
-            differing: differing.unwrap_or_default(),
-            followed: self.locks.replica.followed,
-            commits: self.locks.commits,
-            pending_count: self.locks.pending.len() + in_flight_count,
-            leader_change_count: self.locks.leader_change_count,
-        }
+        self.locks.status(now)
     }
 }

@@ -1,7 +1,334 @@
-//! The node: events go in, effects come out.
+//! The node: events go in, effects come out. Requests take effect once a majority has recorded them.
+//!
+//! The state is in parts, which know nothing of the node. It passes events from one part to the
+//! next: here those of time and of the disk, in `clients.rs` requests and the output of the log, and
+//! in `members.rs` the messages of peers.
 
-pub(crate) mod engine;
-pub mod replicated;
-pub(crate) mod reports;
-pub(crate) mod routing;
-pub(crate) mod withdrawals;
+mod clients;
+mod engine;
+mod members;
+mod outbox;
+#[cfg(test)]
+pub(crate) mod view;
+
+use crate::cluster::disk::journal::Journal;
+use crate::cluster::disk::{Job, Member, Outcome, Restart, Standing};
+use crate::cluster::health::capacity::Capacity;
+use crate::cluster::health::divergence::Checksums;
+use crate::cluster::health::liveness::Liveness;
+use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::health::status::NodeStatus;
+use crate::cluster::leader::hand_over::HandOver;
+use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::log::old_leases::OldLeases;
+use crate::cluster::log::replica::Replica;
+use crate::cluster::log::versions::Versions;
+use crate::cluster::membership::bootstrap::Bootstrap;
+use crate::cluster::membership::epoch::Epoch;
+use crate::cluster::membership::lineage::Lineages;
+use crate::cluster::membership::outlook::Outlook;
+use crate::cluster::membership::past::{BootstrapSettings, Past, Permit};
+use crate::cluster::membership::waiting::WaitReason;
+use crate::peer::message::PeerMessage;
+use crate::requests::histogram::Histogram;
+use crate::requests::sessions::Sessions;
+use outbox::Outbox;
+use std::time::Duration;
+use ticketing_lock_core::{Instant, TableLimits};
+use ticketing_raft_log::limits::TICK_MILLISECONDS;
+use ticketing_raft_log::{Message, NodeId, Output, RaftLog, StepFault};
+
+const TICK: Duration = Duration::from_millis(TICK_MILLISECONDS);
+
+/// What a node is created with.
+#[derive(Clone, Copy, Debug)]
+pub struct NodeSettings {
+    pub bootstrap: BootstrapSettings,
+    pub table: TableLimits,
+    pub hash_seed: [u8; 16],
+    /// Seeds the random election timeouts.
+    pub seed: u64,
+}
+
+/// Why the process has to exit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    /// A majority of the nodes agrees on another state at this log index.
+    Diverged(u64),
+    /// Nodes of an earlier version have crashed, and wait for this member to begin again.
+    Over,
+    /// Another process has taken over the slot.
+    Removed,
+}
+
+/// A message that no correct peer sends. It ends the link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerViolation(pub StepFault);
+
+/// The locks of a cluster node, and everything that the node does for its cluster.
+pub struct Node {
+    settings: NodeSettings,
+    next_tick: Instant,
+    exit: Option<Exit>,
+
+    bootstrap: Bootstrap,
+    epoch: Epoch,
+    lineages: Lineages,
+    versions: Versions,
+    outbox: Outbox,
+
+    /// `None` until this process is a member.
+    log: Option<RaftLog<Replica>>,
+    replica: Replica,
+    out: Output,
+    /// `None` without a state directory.
+    journal: Option<Journal>,
+
+    leader_slot: Option<u8>,
+    /// `None` while another node leads, or none does.
+    leadership: Option<Leadership>,
+    hand_over: HandOver,
+    /// Whether operations were asked for since the last [`Self::drive`].
+    has_work: bool,
+    /// Whether sessions have to be woken once requests are admitted or refused again.
+    has_stalled: bool,
+
+    liveness: Liveness,
+    checksums: Checksums,
+    round_trips: RoundTrips,
+    capacity: Capacity,
+    next_report: Instant,
+    /// How long this node's entries took until a majority had them.
+    commits: Histogram,
+    leader_change_count: u64,
+}
+
+impl Node {
+    /// A node without a state directory.
+    pub fn new(settings: NodeSettings, now: Instant) -> Self {
+        Self::with_past(settings, Past::default(), now)
+    }
+
+    /// A node with what its state directory has.
+    pub fn restart(settings: NodeSettings, restart: Restart, now: Instant) -> Self {
+        let mut node = Self::with_past(settings, restart.past, now);
+        node.journal = Some(restart.journal);
+        if let Some(resumed) = restart.resumed {
+            let Member { group, node: id, beginning } = resumed.member;
+            node.bootstrap.resume(group, id);
+            node.epoch = Epoch::new(group, beginning, settings.bootstrap.clock_floor(now));
+            node.lineages = Lineages::resumed(resumed.restart_count);
+            (node.log, node.replica) = (Some(resumed.log), resumed.replica);
+        }
+        node
+    }
+
+    fn with_past(settings: NodeSettings, past: Past, now: Instant) -> Self {
+        let slot_count = settings.bootstrap.slot_count;
+        Self {
+            settings,
+            next_tick: now,
+            exit: None,
+            bootstrap: Bootstrap::new(settings.bootstrap, past, now),
+            epoch: Epoch::default(),
+            lineages: Lineages::default(),
+            versions: Versions::new(slot_count),
+            outbox: Outbox::new(slot_count),
+            log: None,
+            replica: Replica::new(settings.hash_seed, settings.table),
+            out: Output::default(),
+            journal: None,
+            leader_slot: None,
+            leadership: None,
+            hand_over: HandOver::default(),
+            has_work: false,
+            has_stalled: false,
+            liveness: Liveness::new(slot_count, now),
+            checksums: Checksums::default(),
+            round_trips: RoundTrips::new(slot_count),
+            capacity: Capacity::new(slot_count),
+            next_report: now,
+            commits: Histogram::default(),
+            leader_change_count: 0,
+        }
+    }
+
+    const fn is_leader(&self) -> bool {
+        self.leadership.is_some()
+    }
+
+    fn tick(&mut self, sessions: &mut Sessions, now: Instant) {
+        if now < self.next_tick {
+            return;
+        }
+        // Ticks missed during a pause are skipped. They would count towards the election timeout,
+        // although this process could not receive anything.
+        self.next_tick = now.after(TICK);
+        self.replica.set_time(now);
+        if let Some(journal) = &mut self.journal {
+            journal.tick(self.log.as_mut(), &mut self.replica, now);
+        }
+        if let Some(log) = &mut self.log {
+            // An election waits for the disks as for the network.
+            let sync_time = self.journal.as_ref().map_or(Duration::ZERO, Journal::sync_time);
+            log.set_round_trip(self.round_trips.longest() + sync_time);
+            log.tick(&mut self.replica, &mut self.out);
+        }
+        self.remove_stale_learner();
+        self.agree_on_version();
+        let is_complete = self.absent_voters().next().is_none();
+        self.liveness.update(self.leader_slot.is_some(), is_complete, now);
+        self.report_regularly(now);
+        self.give_up_if_outnumbered(now);
+        let mut actions = Vec::new();
+        self.bootstrap.tick(now, &mut actions);
+        self.apply_actions(sessions, actions, now);
+    }
+
+    /// Has the process exit. Its directory gives up the log, or the next process would exit again.
+    fn end(&mut self, exit: Exit, now: Instant) {
+        if self.exit.is_some() {
+            return;
+        }
+        self.exit = Some(exit);
+        let Permit { token_floor, until_milliseconds } =
+            Permit::new(self.token_floor(), self.settings.bootstrap.unix_milliseconds(now));
+        let standing = match exit {
+            Exit::Over => Standing::Permit { until_milliseconds },
+            Exit::Diverged(_) | Exit::Removed => Standing::Retired,
+        };
+        if let Some(journal) = &mut self.journal {
+            journal.mark(standing, token_floor);
+        }
+    }
+
+    /// The newest token that this member knows.
+    fn token_floor(&self) -> u64 {
+        self.epoch.beginning().token_floor.max(self.replica.table().token_last())
+    }
+
+    #[inline]
+    fn has_job(&self) -> bool {
+        self.journal.as_ref().is_some_and(|journal| journal.has_job(self.log.as_ref()))
+    }
+
+    fn take_job(&mut self, now: Instant) -> Option<Job> {
+        self.journal.as_mut()?.take_job(self.log.as_mut(), &self.replica, now)
+    }
+
+    fn finish_job(&mut self, done: (Job, Result<Outcome, String>), now: Instant) {
+        let journal = self.journal.as_mut().expect("it gave the job");
+        self.replica.set_time(now);
+        if journal.finish(done, self.log.as_mut(), &mut self.replica, now)
+            && let Some(log) = &mut self.log
+        {
+            log.written(&mut self.replica, &mut self.out);
+        }
+    }
+
+    fn close_directory(&mut self, now: Instant) -> bool {
+        let Some(journal) = &mut self.journal else { return true };
+        journal.close(self.log.as_mut(), &mut self.replica);
+        journal.tick(self.log.as_mut(), &mut self.replica, now);
+        journal.is_closed(self.log.as_ref())
+    }
+
+    /// Why the state directory cannot be written, if it cannot.
+    fn disk_fault(&self, now: Instant) -> Option<&str> {
+        self.journal.as_ref()?.fault(now)
+    }
+
+    /// Whether frames have to wait for the state directory.
+    #[inline]
+    fn is_silent(&self) -> bool {
+        self.journal.as_ref().is_some_and(Journal::is_silent)
+    }
+
+    fn send(&mut self, slot: u8, message: PeerMessage) {
+        if !self.is_silent() || self.outbox.may_hold_more(slot) {
+            self.outbox.send(slot, message);
+        }
+    }
+
+    #[inline]
+    fn frames_size_bytes(&self, slot: u8) -> usize {
+        if self.is_silent() { 0 } else { self.outbox.size_bytes(slot) }
+    }
+
+    fn take_frames(&mut self, slot: u8, mut spare: Vec<u8>) -> Vec<u8> {
+        spare.clear();
+        if self.is_silent() { spare } else { self.outbox.take_frames(slot, spare) }
+    }
+
+    const fn has_snapshots(&self) -> bool {
+        self.outbox.has_snapshots()
+    }
+
+    fn take_snapshots(&mut self) -> Vec<(u64, Message)> {
+        self.outbox.take_snapshots()
+    }
+
+    const fn has_work(&self) -> bool {
+        self.has_work
+    }
+
+    const fn exit(&self) -> Option<Exit> {
+        self.exit
+    }
+
+    fn member(&self) -> Option<(u64, NodeId)> {
+        self.bootstrap.member()
+    }
+
+    /// The voters that this node should have heard lately, but has not.
+    fn absent_voters(&self) -> impl Iterator<Item = NodeId> {
+        let follows = self.leader_slot.is_some() && !self.is_leader();
+        let silent = self.log.iter().flat_map(|log| log.silent_voters());
+        silent.filter(move |node| !(follows && self.versions.is_quiet(node.slot())))
+    }
+
+    /// Why this process is not a member yet.
+    fn waiting(&self, now: Instant) -> WaitReason {
+        let is_leaderless = self.liveness.is_leaderless(now);
+        match self.bootstrap.waiting(now) {
+            _ if is_leaderless && self.bootstrap.has_unused_locks() => WaitReason::SavedStateUnused,
+            WaitReason::Admission if is_leaderless => {
+                WaitReason::NoLeader(self.bootstrap.outlook(now))
+            }
+            reason => reason,
+        }
+    }
+
+    fn status(&self, now: Instant) -> NodeStatus {
+        let (log, table) = (self.log.as_ref(), self.replica.table());
+        let BootstrapSettings { slot, slot_count, .. } = self.settings.bootstrap;
+        let silent: Vec<_> = self.absent_voters().collect();
+        let outlook = || -> Outlook { self.bootstrap.outlook(now) };
+        let leaderless = log.filter(|_| self.leader_slot.is_none());
+        // The time until old leases are over is itself a lock.
+        let own_count = usize::from(self.replica.has_old_leases());
+        NodeStatus {
+            slot,
+            slot_count,
+            log: log.map(RaftLog::status),
+            waiting: log.is_none().then(|| self.waiting(now)),
+            no_leader: leaderless.and_then(|log| self.liveness.no_leader(log, outlook, now)),
+            missing: log.and_then(|log| self.liveness.missing(log, &silent, now)),
+            silent,
+            old_leases: OldLeases::of(table, now).filter(|_| self.replica.has_old_leases()),
+            disk_fault: self.disk_fault(now).map(str::to_owned),
+            syncs: self.journal.as_ref().map(Journal::syncs),
+            is_change_unwritten: log.is_some_and(RaftLog::is_change_unwritten),
+            failing_disks: self.liveness.failing_disks().collect(),
+            key_count: table.key_count() - own_count,
+            grant_count: table.grant_count() - own_count,
+            waiter_count: table.waiter_count(),
+            checksum: table.history(),
+            differing: log.iter().flat_map(|log| self.checksums.differing(log.id())).collect(),
+            followed: self.replica.followed(),
+            commits: self.commits,
+            pending_count: self.leadership.as_ref().map_or(0, |own| own.proposals().count()),
+            leader_change_count: self.leader_change_count,
+        }
+    }
+}

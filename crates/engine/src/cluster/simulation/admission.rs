@@ -1,6 +1,7 @@
 //! Two processes that claim the same slot.
 
 use super::world::Simulation;
+use crate::cluster::node::view::send_admitted;
 use crate::peer::hello::{PEER_VERSION, PeerProcess};
 use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
 use ticketing_raft_log::NodeId;
@@ -17,13 +18,13 @@ impl Simulation {
     /// The node id of the process in a slot, if it is a member.
     fn member_in(&self, slot: u8) -> Option<NodeId> {
         let process = self.slots[usize::from(slot)].as_ref()?;
-        process.engine.locks.bootstrap.member().map(|(_, node)| node)
+        process.view().bootstrap.member().map(|(_, node)| node)
     }
 
     /// Whether the leader trusts the current process of a slot.
     fn is_linked(&self, leader: u8, slot: u8) -> bool {
         let process = self.slots[usize::from(leader)].as_ref().expect("leads");
-        process.engine.locks.bootstrap.incarnation_of(slot)
+        process.view().bootstrap.incarnation_of(slot)
             == self.slots[usize::from(slot)].as_ref().map(|process| process.incarnation)
     }
 
@@ -44,14 +45,14 @@ impl Simulation {
 
     fn is_voter(&self, slot: u8) -> bool {
         let process = self.slots[usize::from(slot)].as_ref().expect("lives");
-        let log = process.engine.locks.log.as_ref();
+        let log = process.view().log;
         log.is_some_and(|log| log.membership().is_voter(log.id()))
     }
 
     fn is_admitted(&self, leader: u8, incarnation: u64) -> bool {
         let process = self.slots[usize::from(leader)].as_ref().expect("leads");
-        let leadership = process.engine.locks.leadership.as_ref();
-        leadership.is_some_and(|leadership| leadership.admitted.contains_key(&incarnation))
+        let leadership = process.view().leadership;
+        leadership.is_some_and(|leadership| leadership.admissions().node_of(incarnation).is_some())
     }
 }
 
@@ -184,7 +185,7 @@ fn a_process_admitted_by_two_leaders_takes_the_later_id() {
         until_admitted(&mut simulation, second);
         assert_eq!(simulation.member_in(slot), None, "seed {seed}");
         let leader = simulation.slots[usize::from(first)].as_ref().expect("lives");
-        let (group, leader) = (leader.engine.locks.group, leader.incarnation);
+        let (group, leader) = (leader.view().group, leader.incarnation);
         let node = NodeId::new(2, slot).expect("valid");
         simulation.with(slot, own, |process, now| {
             let late = PeerMessage::Admitted { group, node, token_floor: 0 };
@@ -205,10 +206,10 @@ fn a_delayed_admission_is_not_sent_to_another_process() {
     let leader = simulation.leader().expect("a leader");
     let slot = (leader + 1) % 3;
     let node = NodeId::new(2, slot).expect("valid");
-    let locks = &mut simulation.slots[usize::from(leader)].as_mut().expect("leads").engine.locks;
-    let linked = locks.bootstrap.linked_to(slot).expect("is linked");
-    locks.send_admitted(slot, MISCONFIGURED, node);
-    assert_eq!(locks.frames_size_bytes(slot), 0, "a process is told the id of another one");
-    locks.send_admitted(slot, linked, node);
-    assert!(locks.frames_size_bytes(slot) > 0, "the linked process is not told its id");
+    let process = simulation.slots[usize::from(leader)].as_mut().expect("leads");
+    let linked = process.view().bootstrap.linked_to(slot).expect("is linked");
+    send_admitted(&mut process.engine.locks, MISCONFIGURED, node);
+    assert_eq!(process.engine.frames_size_bytes(slot), 0, "a process is told another one's id");
+    send_admitted(&mut process.engine.locks, linked, node);
+    assert!(process.engine.frames_size_bytes(slot) > 0, "the linked process is not told its id");
 }

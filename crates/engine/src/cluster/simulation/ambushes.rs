@@ -4,7 +4,7 @@
 use super::event::Event;
 use super::severed::NOTICE_MICROSECONDS_MAX;
 use super::world::Simulation;
-use crate::cluster::node::replicated::Replicated;
+use crate::cluster::node::view::View;
 use crate::peer::message::PeerMessage;
 use ticketing_raft_log::Role;
 
@@ -27,13 +27,13 @@ pub(super) enum Stage {
 }
 
 impl Stage {
-    fn of(locks: &Replicated) -> Option<Self> {
-        let log = locks.log.as_ref()?;
+    fn of(locks: &View<'_>) -> Option<Self> {
+        let log = locks.log?;
         let members = log.membership();
-        match &locks.leadership {
-            Some(leadership) if !leadership.has_applied_own_entry => Some(Self::Elected),
+        match locks.leadership {
+            Some(leadership) if !leadership.has_applied_own_entry() => Some(Self::Elected),
             Some(leadership) => {
-                leadership.admissions.values().next().map(|(slot, _)| Self::Admitting(*slot))
+                leadership.admissions().proposed().next().map(|(slot, _)| Self::Admitting(slot))
             }
             None if log.role() == Role::Learner => {
                 log.leader().map(|_| Self::Learning { has_state: log.applied() > 0 })
@@ -55,7 +55,7 @@ impl Simulation {
     /// May set an ambush for a process that has just entered a stage.
     pub(super) fn watch_stage(&mut self, slot: u8) {
         let Some(process) = &mut self.slots[usize::from(slot)] else { return };
-        let stage = Stage::of(&process.engine.locks);
+        let stage = Stage::of(&process.view());
         let is_new = std::mem::replace(&mut process.stage, stage) != stage;
         if is_new && stage == Some(Stage::Elected) {
             process.late_requests.drain(..).for_each(|request| self.world.after(1, request));
@@ -118,7 +118,7 @@ impl Simulation {
         let target = process.incarnation;
         if let Some(late) = process.late_admission.take() {
             self.deliver(late.from, late.incarnation, (to, target), late.message);
-        } else if holds_back && process.engine.locks.log.is_none() {
+        } else if holds_back && process.view().log.is_none() {
             process.late_admission = Some(LateAdmission { from, incarnation, message });
             self.transfer_leadership(from);
             return self.cut(from, to);

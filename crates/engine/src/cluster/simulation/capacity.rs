@@ -21,12 +21,12 @@ impl Simulation {
     pub(super) fn measure_memory(&mut self, slot: u8) {
         let Some(limits) = &self.conditions.key_counts_max else { return };
         let Some(process) = &mut self.slots[usize::from(slot)] else { return };
-        let locks = &mut process.engine.locks;
-        let count = locks.replica.table.key_count();
+        let locks = process.view();
+        let count = locks.replica.table().key_count();
         assert!(limits.iter().any(|limit| count <= *limit), "{count} keys, memory for {limits:?}");
-        let for_log = LOG_SIZE_BYTES_MAX - locks.log.as_ref().map_or(0, |log| log.log_size_bytes());
+        let for_log = LOG_SIZE_BYTES_MAX - locks.log.map_or(0, |log| log.log_size_bytes());
         let for_keys = limits[usize::from(slot)].saturating_sub(count) * KEY_MEMORY_SIZE_BYTES;
-        locks.set_memory_left(for_log + for_keys);
+        process.engine.locks.set_memory_left(for_log + for_keys);
     }
 
     /// Floods a healthy cluster whose nodes have little memory. Now the smallest limit has to hold.
@@ -35,7 +35,7 @@ impl Simulation {
         self.flood(self.leader().expect("is healthy"));
         self.run(REPORT_MICROSECONDS);
         for process in self.slots.iter().flatten() {
-            let count = process.engine.locks.replica.table.key_count();
+            let count = process.view().replica.table().key_count();
             assert!(count <= least, "{count} keys, but one node has memory for {least}");
         }
     }
@@ -67,7 +67,7 @@ fn the_node_with_the_least_memory_decides_how_many_locks_there_are() {
             .slots
             .iter()
             .flatten()
-            .map(|process| process.engine.locks.replica.table.grant_count())
+            .map(|process| process.view().replica.table().grant_count())
             .collect();
         // The others have memory for all of them.
         assert!(
@@ -83,7 +83,7 @@ fn the_node_with_the_least_memory_decides_how_many_locks_there_are() {
 fn waiting_sets_leave_memory_for_a_snapshot() {
     let (mut simulation, leader, session) = started(0);
     let process = simulation.slots[usize::from(leader)].as_mut().expect("lives");
-    let log = process.engine.locks.log.as_ref().expect("a member").log_size_bytes();
+    let log = process.view().log.expect("a member").log_size_bytes();
     process
         .engine
         .locks
@@ -99,7 +99,7 @@ fn waiting_sets_leave_memory_for_a_snapshot() {
     simulation.run(REPORT_MICROSECONDS);
     let process = simulation.slots[usize::from(leader)].as_ref().expect("lives");
     let mut snapshot = Vec::new();
-    process.engine.locks.replica.table.encode_snapshot(&mut snapshot);
+    process.view().replica.table().encode_snapshot(&mut snapshot);
     assert!((20_000..100_000).contains(&snapshot.len()), "{} bytes", snapshot.len());
 }
 
@@ -111,7 +111,7 @@ fn a_cluster_with_few_locks_grants_although_it_has_no_memory_left() {
     let _ = simulation.turn_of(leader, session, &acquire(1));
     simulation.run(REPORT_MICROSECONDS);
     let process = simulation.slots[usize::from(leader)].as_ref().expect("lives");
-    assert!(process.engine.locks.replica.table.refuses(0, &[b"order-1"]), "the key is not held");
+    assert!(process.view().replica.table().refuses(0, &[b"order-1"]), "the key is not held");
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn every_key_of_a_set_counts_before_it_is_recorded() {
         simulation.flood(leader);
         simulation.run(REPORT_MICROSECONDS);
         let process = simulation.slots[small].as_ref().expect("lives");
-        let count = process.engine.locks.replica.table.key_count();
+        let count = process.view().replica.table().key_count();
         assert!((SMALL_KEY_COUNT / 2..=SMALL_KEY_COUNT).contains(&count), "{distance}: {count}");
     }
 }
@@ -143,12 +143,12 @@ fn keys_that_a_follower_has_not_applied_yet_count_against_its_memory() {
         let _ = simulation.turn_of(leader, session, &frames);
         simulation.run(5_000);
         let follower = simulation.slots[usize::from(small)].as_mut().expect("lives");
-        follower.engine.locks.next_report = Instant::from_nanos(0);
+        *follower.view_mut().next_report = Instant::from_nanos(0);
         simulation.run(20_000);
     }
     simulation.heal_link(leader, small);
     simulation.run(REPORT_MICROSECONDS);
     let process = simulation.slots[usize::from(small)].as_ref().expect("lives");
-    let count = process.engine.locks.replica.table.key_count();
+    let count = process.view().replica.table().key_count();
     assert!((SMALL_KEY_COUNT / 2..=SMALL_KEY_COUNT).contains(&count), "{count}");
 }

@@ -55,7 +55,10 @@ impl Simulation {
         self.try_now_and_then(10 * START_MICROSECONDS);
         assert_eq!((self.leader(), self.groups.len()), (None, epoch_count));
         let process = self.slots[usize::from(slot)].as_ref().expect("lives");
-        assert_eq!(&process.engine.locks.waiting(process.local(self.world.now)), reason);
+        assert_eq!(
+            &process.engine.status(process.local(self.world.now)).waiting.expect("no member"),
+            reason
+        );
     }
 
     /// A cluster whose first two slots have lost their directories, after the window.
@@ -124,7 +127,7 @@ fn an_interrupted_round_of_a_further_epoch_is_repeated() {
         simulation.cut_power(0..3);
         simulation.serves_within(START_MICROSECONDS);
         let leader = simulation.running(simulation.leader().expect("a leader")).expect("runs");
-        assert!(leader.engine.locks.replica.has_old_leases);
+        assert!(leader.view().replica.has_old_leases());
     }
 }
 
@@ -164,7 +167,7 @@ fn tokens_of_a_further_epoch_are_higher_although_the_clocks_were_set_back() {
     simulation.permit(1..3, 0);
     simulation.serves_within(START_MICROSECONDS);
     let leader = simulation.running(simulation.leader().expect("a leader")).expect("runs");
-    assert!(leader.engine.locks.replica.table.token_last() > newest + (1 << 46));
+    assert!(leader.view().replica.table().token_last() > newest + (1 << 46));
 }
 
 impl Simulation {
@@ -175,7 +178,7 @@ impl Simulation {
         simulation.keep_directories(0..3);
         simulation.run(START_MICROSECONDS / 4);
         assert_eq!(
-            simulation.running(0).expect("runs").engine.locks.replica.version,
+            simulation.running(0).expect("runs").view().replica.version(),
             VERSION_WITHDRAWALS
         );
         simulation
@@ -188,7 +191,7 @@ fn during_an_upgrade_a_member_gives_way_to_a_majority_that_waits_for_it() {
     simulation.permit(1..3, 0);
     simulation.run(START_MICROSECONDS);
     simulation.serves_within(START_MICROSECONDS);
-    assert!(simulation.running(0).expect("runs").engine.locks.replica.has_old_leases);
+    assert!(simulation.running(0).expect("runs").view().replica.has_old_leases());
 }
 
 /// Nodes of version 4 would begin a further epoch from a floor that knows no later lift.

@@ -4,7 +4,7 @@ use super::admission::MISCONFIGURED;
 use super::client::Client;
 use super::event::Event;
 use super::world::{Process, Simulation};
-use crate::cluster::leader::hand_over::HandOver;
+use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
@@ -124,8 +124,8 @@ impl Simulation {
 
     /// Has a leader that does not stop pass its leadership on. Returns the slot of the successor.
     pub(super) fn transfer_leadership(&mut self, leader: u8) -> Option<u8> {
-        let locks = &mut self.slots[usize::from(leader)].as_mut()?.engine.locks;
-        Some(locks.log.as_mut()?.hand_over(&mut locks.replica, &mut locks.out)?.slot())
+        let locks = self.slots[usize::from(leader)].as_mut()?.view_mut();
+        Some(locks.log?.hand_over(locks.replica, locks.out)?.slot())
     }
 
     /// Drops everything in one direction for a while, then breaks the connection.
@@ -210,7 +210,7 @@ impl Simulation {
         }
     }
 
-    /// Whether the loss of this slot's state leaves a majority of active voters. The slot itself may be in
+    /// Whether a majority of active voters is left without this slot's state. The slot may be in
     /// any state, so a process can crash repeatedly while it joins.
     pub(super) fn may_crash(&self, slot: u8) -> bool {
         let count = self.slots.len() as u8;
@@ -358,7 +358,7 @@ impl Simulation {
 
     /// Bootstraps the cluster without the last slot's process, then restarts all others.
     pub(super) fn lose_founders(&mut self) {
-        while self.slots[0].as_ref().is_some_and(|process| process.engine.locks.log.is_none()) {
+        while self.slots[0].as_ref().is_some_and(|process| process.view().log.is_none()) {
             self.run(10);
         }
         let last = self.slots.len() as u8 - 1;
@@ -369,7 +369,7 @@ impl Simulation {
         self.run(4_000_000);
         let before = self.granted_count();
         assert!(before > 0);
-        assert!(self.slots[usize::from(last)].as_ref().expect("lives").engine.locks.log.is_none());
+        assert!(self.slots[usize::from(last)].as_ref().expect("lives").view().log.is_none());
         (0..last).for_each(|slot| self.crash(slot));
         (0..last).for_each(|slot| self.heal_link(slot, last));
         (0..last).for_each(|slot| self.heal_link(last, slot));
@@ -378,7 +378,10 @@ impl Simulation {
         assert_eq!(self.granted_count(), before, "a lock was granted");
         let process = self.slots[usize::from(last)].as_ref().expect("lives");
         let local = process.local(self.world.now);
-        assert_eq!(process.engine.locks.waiting(local), WaitReason::MaybeBootstrapped);
+        assert_eq!(
+            process.engine.status(local).waiting.expect("no member"),
+            WaitReason::MaybeBootstrapped
+        );
     }
 
     /// Stops all nodes at the same time. None waits for a successor that does not exist.
@@ -406,7 +409,7 @@ impl Simulation {
         let incarnation = self.begin_hand_over(leader);
         let is_on_its_way = |simulation: &mut Self| {
             let process = simulation.process(leader, incarnation).expect("lives");
-            process.engine.locks.hand_over == HandOver::Transferring
+            process.view().hand_over.stage() == Stage::Transferring
         };
         while !is_on_its_way(self) {
             self.run(1);
@@ -433,7 +436,7 @@ impl Simulation {
         let process = self.slots[0].as_ref().expect("lives");
         let local = process.local(self.world.now);
         let over = WaitReason::NoLeader(Outlook::Over { lost: vec![0, 1] });
-        assert_eq!(process.engine.locks.waiting(local), over);
+        assert_eq!(process.engine.status(local).waiting.expect("no member"), over);
     }
 
     /// Restarts all nodes after the bootstrap window.
@@ -448,6 +451,9 @@ impl Simulation {
         self.check_records();
         let process = self.slots[0].as_ref().expect("lives");
         let local = process.local(self.world.now);
-        assert_eq!(process.engine.locks.waiting(local), WaitReason::CannotBootstrap);
+        assert_eq!(
+            process.engine.status(local).waiting.expect("no member"),
+            WaitReason::CannotBootstrap
+        );
     }
 }

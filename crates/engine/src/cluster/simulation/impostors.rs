@@ -17,7 +17,7 @@ impl Simulation {
         let choice = self.world.random.below(4);
         let Some(process) = self.running(slot) else { return };
         let Some((group, _)) = process.engine.member() else { return };
-        let known = process.engine.locks.speakers.heard().find(|node| node.slot() == other);
+        let known = process.view().lineages.heard().find(|node| node.slot() == other);
         let unknown = NodeId::new(UNUSED_GENERATION, other).expect("valid");
         match (choice, known) {
             (0, _) => self.claim_leadership(slot, group ^ 1, unknown, "a member of another group"),
@@ -30,13 +30,13 @@ impl Simulation {
     fn claim_leadership(&mut self, slot: u8, group: u64, from: NodeId, sender: &str) {
         let own = self.running(slot).expect("runs").incarnation;
         self.with(slot, own, |process, now| {
-            let log = process.engine.locks.log.as_ref().expect("is a member");
+            let log = process.view().log.expect("is a member");
             let (to, term) = (log.id(), log.term());
             let body = Body::Heartbeat { commit: 0, unneeded: 0 };
             let message = Message { from, to, term: term + 1, body };
             let message = PeerMessage::Raft { group, message };
             process.engine.peer_message(from.slot(), IMPOSTOR, message, now).expect("valid");
-            let after = process.engine.locks.log.as_ref().map(RaftLog::term);
+            let after = process.view().log.map(RaftLog::term);
             assert!(after == Some(term), "{to} follows {sender}");
         });
     }
@@ -45,8 +45,8 @@ impl Simulation {
     fn admit_again(&mut self, slot: u8, other: u8) {
         let own = self.running(slot).expect("runs").incarnation;
         self.with(slot, own, |process, now| {
-            let locks = &process.engine.locks;
-            let voter = locks.log.as_ref().filter(|log| log.role() != Role::Learner);
+            let locks = process.view();
+            let voter = locks.log.filter(|log| log.role() != Role::Learner);
             let (Some(log), Some(sender)) = (voter, locks.bootstrap.linked_to(other)) else {
                 return;
             };
@@ -63,12 +63,12 @@ impl Simulation {
     fn ask_for_taken_slot(&mut self, slot: u8) {
         let Some(leader) = self.leader() else { return };
         let (Some(process), Some(old)) = (self.running(leader), self.running(slot)) else { return };
-        let version = old.engine.locks.versions.own;
+        let version = old.view().versions.own();
         let old = PeerProcess { incarnation: old.incarnation, version };
-        let locks = &process.engine.locks;
+        let locks = process.view();
         let lives =
             |member: &MemberStatus| member.id.slot() == slot && member.is_heard == Some(true);
-        let is_heard = locks.log.as_ref().expect("leads").status().members.iter().any(lives);
+        let is_heard = locks.log.expect("leads").status().members.iter().any(lives);
         if !is_heard || locks.bootstrap.linked_to(slot) != Some(old.incarnation) {
             return;
         }
@@ -77,8 +77,8 @@ impl Simulation {
             process.engine.set_link(slot, Some(new));
             process.engine.peer_message(slot, IMPOSTOR, PeerMessage::Join, now).expect("valid");
             process.engine.set_link(slot, Some(old));
-            let leadership = process.engine.locks.leadership.as_ref().expect("leads");
-            let is_admitted = leadership.admissions.values().any(|it| *it == (slot, IMPOSTOR));
+            let leadership = process.view().leadership.expect("leads");
+            let is_admitted = leadership.admissions().proposed().any(|it| it == (slot, IMPOSTOR));
             assert!(!is_admitted, "slot {slot} is given away while its process lives");
         });
     }

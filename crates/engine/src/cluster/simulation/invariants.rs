@@ -1,6 +1,6 @@
 //! Invariants of all grants that clients have received, in simulated real time.
 
-use crate::cluster::membership::lives::OLD_LEASES_OWNER;
+use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
 use std::collections::{BTreeMap, BTreeSet};
 use ticketing_lock_core::{Owner, SessionId};
 

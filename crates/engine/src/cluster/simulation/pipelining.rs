@@ -3,6 +3,7 @@
 
 use super::event::Event;
 use super::world::Simulation;
+use crate::cluster::leader::leadership::Leadership;
 use crate::requests::{Outgoing, Turn};
 use std::collections::BTreeMap;
 use ticketing_lock_core::SessionId;
@@ -210,11 +211,12 @@ fn run(seed: u64) {
     clients.simulation.is_closing = true;
     clients.simulation.run(8_000_000);
     for process in clients.simulation.slots.iter().flatten() {
-        let locks = &process.engine.locks;
-        let unanswered = locks.leadership.as_ref().map_or(0, |of_term| of_term.unanswered.len());
-        assert_eq!(unanswered, 0);
-        assert_eq!((process.engine.sessions.in_flight_count(), locks.pending_size_bytes), (0, 0));
-        let table = &locks.replica.table;
+        let locks = process.view();
+        let is_idle =
+            |own: &Leadership| own.unanswered().is_empty() && own.proposals().count() == 0;
+        assert!(locks.leadership.is_none_or(is_idle));
+        assert_eq!(process.engine.sessions.in_flight_count(), 0);
+        let table = locks.replica.table();
         table.check_invariants();
         assert_eq!((table.grant_count(), table.waiter_count()), (0, 0), "locks are left");
     }

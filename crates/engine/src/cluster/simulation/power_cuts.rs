@@ -175,9 +175,9 @@ fn a_start_counts_and_reports_nothing_again() {
     simulation.crash_together(0..3);
     simulation.run(START_MICROSECONDS);
     simulation.crash(0);
-    let replica = &simulation.running(0).expect("runs").engine.locks.replica;
-    assert_eq!(replica.followed, Counters::default());
-    assert!(replica.checksums.is_empty() && replica.named_sessions.is_empty());
+    let replica = simulation.slots[0].as_mut().expect("runs").view_mut().replica;
+    assert_eq!(replica.followed(), Counters::default());
+    assert!(replica.take_checksums().is_empty() && replica.take_named_sessions().is_empty());
 }
 
 #[test]

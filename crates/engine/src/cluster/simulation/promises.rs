@@ -3,7 +3,8 @@
 
 use super::world::Simulation;
 use crate::cluster::log::versions::VERSION_WITHDRAWALS;
-use crate::cluster::node::replicated::{Exit, Replicated};
+use crate::cluster::node::view::{View, view, view_mut};
+use crate::cluster::node::{Exit, Node};
 use crate::peer::message::PeerMessage;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,9 +25,11 @@ pub(super) struct Promises {
 }
 
 impl Promises {
-    pub(super) fn note_admissions(&mut self, locks: &Replicated) {
-        for (incarnation, node) in locks.leadership.iter().flat_map(|of_term| &of_term.admitted) {
-            self.admitted.insert((locks.group, *node), *incarnation);
+    pub(super) fn note_admissions(&mut self, locks: &View<'_>) {
+        for (incarnation, node) in
+            locks.leadership.iter().flat_map(|own| own.admissions().admitted())
+        {
+            self.admitted.insert((locks.group, node), incarnation);
         }
     }
 
@@ -54,26 +57,27 @@ impl Promises {
         }
     }
 
-    pub(super) fn note_client(&mut self, locks: &Replicated, session: SessionId, at: SocketAddr) {
-        if locks.replica.version >= VERSION_WITHDRAWALS {
+    pub(super) fn note_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
+        if locks.replica.version() >= VERSION_WITHDRAWALS {
             self.clients.insert(session, at);
         }
     }
 
     /// Checks that a replica knows the clients of its locks. Floods fill only later places.
-    pub(super) fn check_clients(&self, locks: &Replicated) {
-        locks.replica.table.visit_sessions(0, 100, |session| {
+    pub(super) fn check_clients(&self, locks: &View<'_>) {
+        locks.replica.table().visit_sessions(0, 100, |session| {
             if let Some(address) = self.clients.get(&session) {
-                let known = locks.replica.clients.get(session).map(|client| client.address());
+                let known = locks.replica.clients().get(session).map(|client| client.address());
                 assert_eq!(known, Some(*address), "the client of a lock is not known");
             }
         });
     }
 
     /// Checks a member that a new process resumes.
-    pub(super) fn check_resumed(&self, locks: &mut Replicated) {
-        let Some(log) = &mut locks.log else { return };
-        let (member, last) = ((locks.group, log.id()), log.status().last);
+    pub(super) fn check_resumed(&self, locks: &mut Node) {
+        let group = view(locks).group;
+        let Some(log) = view_mut(locks).log else { return };
+        let (member, last) = ((group, log.id()), log.status().last);
         let Write { term, vote, .. } = log.take_write();
         let mut votes =
             self.votes.range((member.0, member.1, term)..(member.0, member.1, u64::MAX));
@@ -102,8 +106,8 @@ impl Simulation {
 
     /// Whether most of the voters that the slot's process knows still run.
     fn has_living_majority(&self, slot: u8) -> bool {
-        let locks = &self.slots[usize::from(slot)].as_ref().expect("lives").engine.locks;
-        let members = locks.log.as_ref().expect("is a member").membership();
+        let locks = self.slots[usize::from(slot)].as_ref().expect("lives").view();
+        let members = locks.log.expect("is a member").membership();
         let lives = |id: &&NodeId| {
             let process = self.slots[usize::from(id.slot())].as_ref();
             process.is_some_and(|process| process.engine.member() == Some((locks.group, **id)))

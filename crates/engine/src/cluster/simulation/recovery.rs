@@ -3,7 +3,7 @@
 use super::client::Client;
 use super::world::Simulation;
 use crate::cluster::health::status::NodeStatus;
-use crate::cluster::leader::hand_over::HandOver;
+use crate::cluster::leader::hand_over::Stage;
 use crate::peer::hello::PEER_VERSION;
 
 /// Interval at which a condition is checked.
@@ -76,22 +76,20 @@ impl Simulation {
     fn health(&self) -> Finding {
         let leader = self.leader().ok_or("there is no leader")?;
         let slots = 0..self.slots.len() as u8;
-        let applied = |slot| Some(self.running(slot)?.engine.locks.log.as_ref()?.applied());
+        let applied = |slot| Some(self.running(slot)?.view().log?.applied());
         for slot in slots.clone() {
-            let locks = &self.running(slot).ok_or("a node does not run")?.engine.locks;
+            let locks = self.running(slot).ok_or("a node does not run")?.view();
             let reaches =
                 |peer| self.world.is_up(slot, peer) && locks.bootstrap.linked_to(peer).is_some();
             require(slots.clone().all(|peer| peer == slot || reaches(peer)), "a link is down")?;
             require(self.is_active_voter(slot), "a process does not become a voter")?;
-            require(locks.hand_over == HandOver::Inactive, "a planned stop does not end")?;
+            require(locks.hand_over.stage() == Stage::Inactive, "a planned stop does not end")?;
             require(locks.leader_slot == Some(leader), "a node does not know the leader")?;
             require(applied(slot).map(|index| index + 200) > applied(leader), "a node lags")?;
-            require(
-                locks.disk_fault(self.running(slot).expect("runs").local(self.world.now)).is_none(),
-                "a disk fails",
-            )?;
+            let status = self.running(slot).map(|own| own.engine.status(own.local(self.world.now)));
+            require(status.is_some_and(|status| status.disk_fault.is_none()), "a disk fails")?;
             require(!self.is_corrupted(slot), "a node with a wrong value goes on")?;
-            require(locks.replica.version == PEER_VERSION, "the newest version is not used")?;
+            require(locks.replica.version() == PEER_VERSION, "the newest version is not used")?;
         }
         Ok(())
     }
@@ -101,15 +99,18 @@ impl Simulation {
         require(self.clients.iter().all(Client::is_idle), "a client does not finish")?;
         let mut first = None;
         for process in self.slots.iter().flatten() {
-            let locks = &process.engine.locks;
-            let table = &locks.replica.table;
-            let leadership = locks.leadership.as_ref();
-            require(leadership.is_none_or(|it| it.unanswered.is_empty()), "unanswered requests")?;
+            let locks = process.view();
+            let table = locks.replica.table();
+            let leadership = locks.leadership;
+            require(leadership.is_none_or(|it| it.unanswered().is_empty()), "unanswered requests")?;
             require(table.grant_count() + table.waiter_count() == 0, "locks are left")?;
-            require(locks.replica.orphans.is_empty(), "a request without a client is left")?;
-            let is_reserved = locks.is_leader() && locks.replica.undecided_key_count > 0;
+            require(
+                locks.replica.orphans().iter().next().is_none(),
+                "a request without a client is left",
+            )?;
+            let is_reserved = leadership.is_some() && locks.replica.undecided_key_count() > 0;
             require(!is_reserved, "memory stays reserved")?;
-            let state = (locks.log.as_ref().expect("is a member").applied(), table.digest());
+            let state = (locks.log.expect("is a member").applied(), table.digest());
             require(*first.get_or_insert(state) == state, "states differ")?;
         }
         Ok(())

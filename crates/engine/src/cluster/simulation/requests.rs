@@ -1,9 +1,10 @@
 //! Replies to single requests while the leader stops or fails.
 
 use super::world::{PROPOSE_MICROSECONDS_MAX, Simulation};
-use crate::cluster::leader::hand_over::HandOver;
+use crate::cluster::leader::hand_over::Stage;
+use crate::limits::HAND_OVER_TIME_MAX;
 use crate::requests::{Outgoing, Turn};
-use ticketing_lock_core::SessionId;
+use ticketing_lock_core::{Instant, SessionId};
 use ticketing_test_models::network::LinkState;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
@@ -153,7 +154,12 @@ fn replies_come_in_the_order_of_the_decisions() {
 fn a_stopping_leader_without_a_successor_refuses_requests() {
     let mut fixture = Fixture::new(3);
     let process = fixture.simulation.slots[usize::from(fixture.leader)].as_mut().expect("leads");
-    process.engine.locks.hand_over = HandOver::Done;
+    let (hand_over, now) = (process.view_mut().hand_over, Instant::from_nanos(0));
+    hand_over.begin(true, now);
+    assert_eq!(
+        hand_over.advance(Some(false), false, now.after(HAND_OVER_TIME_MAX)),
+        Some(Stage::Done)
+    );
     let refused = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };
     assert_eq!(fixture.turn(&acquire(1, "a", 1)), [refused]);
 }
@@ -163,7 +169,7 @@ fn a_removed_waiter_is_answered_moved_before_its_connection_ends() {
     let mut fixture = Fixture::new(4);
     let process = fixture.simulation.slots[usize::from(fixture.leader)].as_mut().expect("leads");
     let now = process.local(fixture.simulation.world.now);
-    process.engine.locks.moved_waiters.insert(fixture.session, vec![id(9)]);
+    process.view_mut().hand_over.add_waiter(fixture.session, id(9));
     process.engine.shut_down(now);
     let replies = fixture.turn(&[]);
     // The reply names no leader, because this node still leads but is stopping.
@@ -180,7 +186,7 @@ fn closing_a_connection_removes_its_waiters_and_keeps_its_grants() {
     assert!(matches!(fixture.wait()[..], [Reply::Granted { .. }]));
     let counts = |fixture: &Fixture| -> Vec<_> {
         let processes = fixture.simulation.slots.iter().flatten();
-        let tables = processes.map(|process| &process.engine.locks.replica.table);
+        let tables = processes.map(|process| process.view().replica.table());
         tables.map(|table| (table.grant_count(), table.waiter_count())).collect()
     };
     assert_eq!(counts(&fixture), [(1, 1); 3]);

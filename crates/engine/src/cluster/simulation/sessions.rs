@@ -64,11 +64,11 @@ impl Simulation {
         let session = process.engine.connect(random)?;
         let address = (random.to_be_bytes().map(u16::from), client as u16).into();
         process.engine.note_client(session, address, false);
-        self.promises.note_client(&process.engine.locks, session, address);
+        self.promises.note_client(&process.view(), session, address);
         process.sessions.insert(client, session);
         self.clients[client].connected(slot, session);
         for process in self.slots.iter().flatten() {
-            self.promises.check_clients(&process.engine.locks);
+            self.promises.check_clients(&process.view());
         }
         Some(session)
     }

@@ -5,8 +5,9 @@ use super::event::Event;
 use super::world::{Process, Simulation};
 use crate::cluster::disk::simulated::SimulatedFiles;
 use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, Restart, Store, open};
-use crate::cluster::membership::bootstrap::BootstrapSettings;
-use crate::cluster::node::replicated::{NodeSettings, Replicated};
+use crate::cluster::membership::past::BootstrapSettings;
+use crate::cluster::node::view::{view, view_mut};
+use crate::cluster::node::{Node, NodeSettings};
 use crate::requests::Engine;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, TableLimits};
@@ -53,12 +54,12 @@ impl Simulation {
             let Some((store, restart)) = self.open_directory(&settings, version) else {
                 return self.world.after(RETRY_MICROSECONDS, Event::Start { slot });
             };
-            (Replicated::restart(settings, restart, now), Some(Writer { store, job: None }))
+            (Node::restart(settings, restart, now), Some(Writer { store, job: None }))
         } else {
-            (Replicated::new(settings, now), None)
+            (Node::new(settings, now), None)
         };
         self.promises.check_resumed(&mut locks);
-        locks.versions.own = version;
+        view_mut(&mut locks).versions.pretend(version);
         self.add_process(Engine::over(locks, 100, 100), writer);
     }
 
@@ -100,8 +101,8 @@ impl Simulation {
         }
     }
 
-    fn add_process(&mut self, engine: Engine<Replicated>, writer: Option<Writer>) {
-        let BootstrapSettings { slot, incarnation, .. } = engine.locks.settings.bootstrap;
+    fn add_process(&mut self, engine: Engine<Node>, writer: Option<Writer>) {
+        let BootstrapSettings { slot, incarnation, .. } = view(&engine.locks).settings.bootstrap;
         let started_at = self.world.now;
         let rate = 90 + self.world.random.below(21);
         self.slots[usize::from(slot)] = Some(Process {

@@ -6,6 +6,7 @@ use super::event::Event;
 use super::promises::Promises;
 use super::world::Simulation;
 use crate::cluster::disk::simulated::Directory;
+use crate::cluster::node::view::enqueue;
 use ticketing_lock_core::Command;
 use ticketing_raft_log::Role;
 
@@ -50,7 +51,7 @@ impl Simulation {
         let end = self.world.now + time_max;
         let serves = |simulation: &Self| {
             let leader = simulation.leader().and_then(|slot| simulation.running(slot));
-            leader.is_some_and(|leader| leader.engine.locks.is_up_to_date())
+            leader.is_some_and(|leader| leader.view().is_up_to_date)
         };
         while !serves(self) {
             assert!(self.world.now < end, "nothing is granted\n{}", self.describe());
@@ -87,7 +88,7 @@ fn a_leader_saves_what_it_has_not_proposed_yet() {
     let last = |simulation: &Simulation| simulation.log_of(leader).status().last;
     let before = last(&simulation);
     let process = simulation.slots[usize::from(leader)].as_mut().expect("leads");
-    process.engine.locks.enqueue(Command::ClearWaiters);
+    enqueue(&mut process.engine.locks, Command::ClearWaiters);
     simulation.stop_at_once(leader);
     simulation.start(leader);
     assert_eq!(last(&simulation), before + 1);

@@ -103,7 +103,7 @@ fn leads_again(seed: u64) -> bool {
         return false;
     }
     let process = simulation.slots[usize::from(first)].as_ref().expect("leads");
-    if !process.engine.sessions.is_open(unread) || process.engine.locks.is_up_to_date() {
+    if !process.engine.sessions.is_open(unread) || process.view().is_up_to_date {
         return false;
     }
     // The records fail the test if this is granted later.

@@ -9,7 +9,8 @@ use super::invariants::Records;
 use super::promises::Promises;
 use super::severed::NO_CLIENT;
 use crate::cluster::log::replica::{Effect, Replica};
-use crate::cluster::node::replicated::Replicated;
+use crate::cluster::node::Node;
+use crate::cluster::node::view::{View, ViewMut, view, view_mut};
 use crate::peer::convert::{decode, decode_head};
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
@@ -33,7 +34,7 @@ const RUN_MICROSECONDS_MAX: u64 = 1_500_000_000;
 /// The process in a slot.
 pub(super) struct Process {
     pub(super) incarnation: u64,
-    pub(super) engine: Engine<Replicated>,
+    pub(super) engine: Engine<Node>,
     pub(super) started_at: u64,
     /// The speed of its clock in percent.
     pub(super) rate: u64,
@@ -55,6 +56,14 @@ pub(super) struct Process {
 }
 
 impl Process {
+    pub(super) fn view(&self) -> View<'_> {
+        view(&self.engine.locks)
+    }
+
+    pub(super) fn view_mut(&mut self) -> ViewMut<'_> {
+        view_mut(&mut self.engine.locks)
+    }
+
     /// The time on the process's own clock.
     pub(super) fn local(&self, now: u64) -> Instant {
         Instant::from_nanos((now - self.started_at) * 10 * self.rate)
@@ -287,7 +296,7 @@ impl Simulation {
         let dialer = self.slots[usize::from(from)].as_ref().map(|process| process.incarnation);
         let acceptor = self.slots[usize::from(to)].as_ref().map(|process| PeerProcess {
             incarnation: process.incarnation,
-            version: process.engine.locks.versions.own,
+            version: process.view().versions.own(),
         });
         if let (true, Some(dialer), Some(acceptor)) = (is_up, dialer, acceptor) {
             self.with(from, dialer, |process, _| process.engine.set_link(to, Some(acceptor)));
@@ -377,7 +386,7 @@ impl Simulation {
             let delay = self.world.random.below(PROPOSE_MICROSECONDS_MAX);
             self.world.after(delay, Event::Propose { slot, incarnation });
         }
-        self.promises.note_admissions(&process.engine.locks);
+        self.promises.note_admissions(&process.view());
         let exit = process.engine.exit();
         if process.engine.has_snapshots() {
             let snapshots = process.engine.take_snapshots();
@@ -434,16 +443,17 @@ impl Simulation {
 
     fn note_effects(&mut self, slot: u8) {
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
-        let locks = &mut process.engine.locks;
+        let effects = process.view_mut().replica.take_effects();
+        let locks = process.view();
         let life = life_base(&mut self.groups, locks.group);
-        if let Some(log) = locks.log.as_ref().filter(|log| log.role() == Role::Leader) {
+        if let Some(log) = locks.log.filter(|log| log.role() == Role::Leader) {
             self.records.leads(life + log.term(), process.incarnation);
         }
-        assert!(locks.replica.version <= locks.versions.own, "slot {slot} is too old for its log");
-        if locks.replica.effects.is_empty() {
-            return;
-        }
-        for effect in locks.replica.effects.drain(..) {
+        assert!(
+            locks.replica.version() <= locks.versions.own(),
+            "slot {slot} is too old for its log"
+        );
+        for effect in effects {
             match effect {
                 Effect::Granted { term, index, owner } => {
                     self.records.granted(life + term, life + index, owner);
@@ -455,23 +465,23 @@ impl Simulation {
 
     fn check_history(&mut self, slot: u8) {
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
-        let locks = &process.engine.locks;
-        let Some(log) = &locks.log else { return };
-        let (index, history) = (log.applied(), locks.replica.table.history());
-        let is_new = std::mem::replace(&mut process.compared, (index, history)) != (index, history);
+        let locks = process.view();
+        let Some(log) = locks.log else { return };
+        let (index, history) = (log.applied(), locks.replica.table().history());
+        let is_new = process.compared != (index, history);
         if is_new
-            && let Some(leadership) = &locks.leadership
-            && leadership.in_flight.is_empty()
-            && locks.pending.is_empty()
+            && let Some(leadership) = locks.leadership
+            && leadership.proposals().count() == 0
         {
-            let open: u32 = leadership.unanswered.values().map(|counts| counts.acquires).sum();
-            assert!(locks.replica.table.waiter_count() <= open as usize, "a waiter has no client");
+            let open = leadership.unanswered().acquire_count();
+            assert!(locks.replica.table().waiter_count() <= open, "a waiter has no client");
         }
         if is_new && index > 0 && !self.corrupted.contains(&(locks.group, log.id())) {
             let life = life_base(&mut self.groups, locks.group);
             let first = *self.histories.entry(life + index).or_insert(history);
             assert_eq!(first, history, "{} differs at index {index}", log.id());
         }
+        process.compared = (index, history);
     }
 
     /// Records the grants that a client has received and those that have ended.
@@ -506,7 +516,7 @@ impl Simulation {
     }
 
     pub(super) fn logs(&self) -> impl Iterator<Item = &RaftLog<Replica>> {
-        self.slots.iter().flatten().filter_map(|process| process.engine.locks.log.as_ref())
+        self.slots.iter().flatten().filter_map(|process| process.view().log)
     }
 
     pub(super) fn log_of(&self, slot: u8) -> &RaftLog<Replica> {

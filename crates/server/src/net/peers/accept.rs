@@ -168,7 +168,6 @@ async fn read(peers: &Peers, slot: u8, incarnation: u64, stream: Box<dyn PeerStr
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ticketing_engine::cluster::membership::bootstrap::later;
 
     #[test]
     fn each_refusal_is_logged_once_per_address_and_period() {
@@ -184,6 +183,6 @@ mod tests {
         assert!(should_log(2, "token"));
         let logged = (0..=u8::MAX).filter(|number| should_log(*number, "slot")).count();
         assert_eq!(logged, LOGGED_REFUSAL_COUNT_MAX - 3);
-        assert!(refusal_log.should_log(address(1), "token", later(start, LOGGED_REFUSAL_TIME)));
+        assert!(refusal_log.should_log(address(1), "token", start.after(LOGGED_REFUSAL_TIME)));
     }
 }

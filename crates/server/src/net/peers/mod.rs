@@ -24,7 +24,7 @@ use std::time::Duration;
 use ticketing_engine::cluster::health::status::NodeStatus;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
-use ticketing_engine::cluster::node::replicated::{Exit, PeerViolation};
+use ticketing_engine::cluster::node::{Exit, PeerViolation};
 use ticketing_engine::peer::message::PeerMessage;
 use ticketing_raft_log::Role;
 use tokio::io::{AsyncRead, AsyncWrite};

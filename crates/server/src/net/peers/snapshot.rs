@@ -134,8 +134,8 @@ mod tests {
     use crate::net::shared::engines::Engines;
     use crate::net::transport::credentials::{Current, PeerCredentials};
     use ticketing_auth::{ClusterId, PeerTokens};
-    use ticketing_engine::cluster::membership::bootstrap::BootstrapSettings;
-    use ticketing_engine::cluster::node::replicated::{NodeSettings, Replicated};
+    use ticketing_engine::cluster::membership::past::BootstrapSettings;
+    use ticketing_engine::cluster::node::{Node, NodeSettings};
     use ticketing_engine::peer::message::PeerMessage;
     use ticketing_engine::requests::Engine;
     use ticketing_lock_core::TableLimits;
@@ -166,7 +166,7 @@ mod tests {
             hash_seed: [1; 16],
             seed: 1,
         };
-        let engine = Engine::over(Replicated::new(settings, now), 10, 10);
+        let engine = Engine::over(Node::new(settings, now), 10, 10);
         let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
         let slots = ["a:1", "b:1", "c:1"].map(str::to_owned);
         let config = ClusterConfig {

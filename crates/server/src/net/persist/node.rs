@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, Thread};
 use ticketing_engine::cluster::disk::{self, Finding, OpenSettings, Outcome, Sizes, Store};
-use ticketing_engine::cluster::node::replicated::{NodeSettings, Replicated};
+use ticketing_engine::cluster::node::{Node, NodeSettings};
 use ticketing_engine::peer::hello::PEER_VERSION;
 use ticketing_lock_core::Instant;
 use tokio::time;
@@ -25,7 +25,7 @@ pub(crate) fn restart(
     settings: NodeSettings,
     log_id: [u8; 32],
     now: Instant,
-) -> Result<(Replicated, Store<NodeFiles>), StateError> {
+) -> Result<(Node, Store<NodeFiles>), StateError> {
     let open_settings = OpenSettings {
         slot: settings.bootstrap.slot,
         version: PEER_VERSION,
@@ -42,7 +42,7 @@ pub(crate) fn restart(
         Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", restart.finding),
         Finding::NoLog | Finding::Resumed { .. } => info!("{}", restart.finding),
     }
-    Ok((Replicated::restart(settings, restart, now), store))
+    Ok((Node::restart(settings, restart, now), store))
 }
 
 /// The thread that writes a node's files. It ends after this is dropped.

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::time::Duration;
-use ticketing_engine::cluster::node::replicated::Replicated;
+use ticketing_engine::cluster::node::Node;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
 };
@@ -10,7 +10,7 @@ use ticketing_lock_core::{Instant, LockTable, SessionId};
 use ticketing_wire_codec::Token;
 
 pub(crate) enum Engines {
-    Cluster(Box<Engine<Replicated>>),
+    Cluster(Box<Engine<Node>>),
     Single(Box<Engine>),
 }
 
@@ -167,7 +167,7 @@ impl Engines {
         }
     }
 
-    pub(crate) fn cluster(&mut self) -> Option<&mut Engine<Replicated>> {
+    pub(crate) fn cluster(&mut self) -> Option<&mut Engine<Node>> {
         match self {
             Self::Cluster(engine) => Some(engine),
             Self::Single(_) => None,

@@ -21,7 +21,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::task::Waker;
 use std::thread::Thread;
 use std::time::Duration;
-use ticketing_engine::cluster::node::replicated::Replicated;
+use ticketing_engine::cluster::node::Node;
 use ticketing_engine::requests::clients::AddressOf;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
@@ -310,7 +310,7 @@ impl Shared {
     /// Calls the engine of a cluster node. `None` on a single server.
     pub(crate) fn cluster<T>(
         &self,
-        change: impl FnOnce(&mut Engine<Replicated>, Instant) -> T,
+        change: impl FnOnce(&mut Engine<Node>, Instant) -> T,
     ) -> Option<T> {
         self.change(|state, now| {
             state.engine.set_memory_left(memory::left_for_locks_bytes());

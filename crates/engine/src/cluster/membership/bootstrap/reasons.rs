@@ -1,6 +1,8 @@
 //! Finds out what keeps a process from becoming a member.
 
-use super::{Bootstrap, NEVER};
+use super::Bootstrap;
+use crate::cluster::membership::outlook::Outlook;
+use crate::cluster::membership::past::NEVER;
 use crate::cluster::membership::waiting::WaitReason;
 use ticketing_lock_core::Instant;
 
@@ -46,8 +48,24 @@ impl Bootstrap {
         self.past.again_from == NEVER
     }
 
+    /// The outlook, as far as the other nodes have told this one. An identity is over only if no
+    /// silent node can change that.
+    pub(crate) fn outlook(&self, now: Instant) -> Outlook {
+        let needed = self.peers.len() / 2 + 1;
+        let fresh_count = self.others().filter_map(|slot| self.fresh_status(slot, now)).count()
+            + usize::from(self.member().is_none());
+        let lost = self.slots_without_record(now);
+        if fresh_count < needed {
+            Outlook::Unknown { has_directory: self.settings.has_directory }
+        } else if fresh_count - lost.len() >= needed {
+            Outlook::BeginsAgain
+        } else {
+            Outlook::Over { lost }
+        }
+    }
+
     /// The slots that are known to have neither a log nor a permit.
-    pub(crate) fn slots_without_record(&self, now: Instant) -> Vec<u8> {
+    fn slots_without_record(&self, now: Instant) -> Vec<u8> {
         let has_none = |slot: &u8| match *slot == self.settings.slot {
             true => self.member().is_none() && self.record(now).is_none(),
             false => self.fresh_status(*slot, now).is_some_and(|status| status.record.is_none()),

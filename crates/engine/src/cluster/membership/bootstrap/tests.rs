@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::membership::waiting::WaitReason;
+use std::time::Duration;
 
 mod model;
 
@@ -16,7 +17,7 @@ fn bootstrap(round: &[u64]) -> Bootstrap {
         slot: slot_count - 1,
         slot_count,
         incarnation: OWN,
-        bootstrap_until: later(NOW, Duration::from_secs(900)),
+        bootstrap_until: NOW.after(Duration::from_secs(900)),
         has_directory: false,
         unix_milliseconds_at_zero: 0,
     };
@@ -130,7 +131,7 @@ fn only_rounds_of_the_linked_coordinator_that_name_this_process_are_promised() {
 fn no_further_life_begins_before_every_process_is_ready_for_it() {
     let round = [10, 11, OWN];
     let mut bootstrap = bootstrap(&round);
-    let ready = later(NOW, Duration::from_secs(30));
+    let ready = NOW.after(Duration::from_secs(30));
     bootstrap.past.again_from = ready;
     let beginning = Beginning { token_floor: 1, old_lease_seconds: 1 };
     let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };

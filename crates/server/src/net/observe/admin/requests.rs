@@ -12,7 +12,7 @@ use crate::net::shared::Shared;
 use serde::Serialize;
 use std::io;
 use std::time::Duration;
-use ticketing_engine::cluster::membership::lives::is_of_clients;
+use ticketing_engine::cluster::log::old_leases::is_of_clients;
 use ticketing_engine::requests::clients::AddressOf;
 use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;

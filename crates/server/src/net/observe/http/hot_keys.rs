@@ -9,7 +9,7 @@ use crate::net::shared::Shared;
 use serde::Serialize;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use ticketing_engine::cluster::membership::lives::is_of_clients;
+use ticketing_engine::cluster::log::old_leases::is_of_clients;
 use ticketing_engine::requests::clients::AddressOf;
 use ticketing_lock_core::KeyState;
 use tokio::sync::{Semaphore, mpsc, watch};

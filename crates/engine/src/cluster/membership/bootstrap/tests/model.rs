@@ -1,5 +1,6 @@
 //! Explores every order of events in the bootstrap of three slots: processes crash and start again
-//! with or without their state directory, an operator gives permits, and messages are late, reordered or lost.
+//! with or without their state directory, an operator gives permits, and messages are late,
+//! reordered or lost.
 //!
 //! The processes are those of the server. What they know of each other is up to date whenever they
 //! act; the messages of a round may arrive at any time, also from processes that are gone.
@@ -97,7 +98,7 @@ impl World {
             slot: slot as u8,
             slot_count: SLOT_COUNT as u8,
             incarnation: self.incarnations,
-            bootstrap_until: later(NOW, Duration::from_secs(900)),
+            bootstrap_until: NOW.after(Duration::from_secs(900)),
             has_directory: true,
             unix_milliseconds_at_zero: 1,
         };
@@ -153,7 +154,7 @@ impl World {
         if self.budget.pauses > 0 {
             next.push(self.after(|world| {
                 world.budget.pauses -= 1;
-                world.now = later(world.now, BOOTSTRAP_ROUND_TIME_MAX);
+                world.now = world.now.after(BOOTSTRAP_ROUND_TIME_MAX);
             }));
         }
         next
@@ -329,7 +330,7 @@ impl World {
             if world.leading_group().is_some() {
                 return;
             }
-            world.now = later(world.now, BOOTSTRAP_ROUND_TIME_MAX);
+            world.now = world.now.after(BOOTSTRAP_ROUND_TIME_MAX);
             (0..SLOT_COUNT).for_each(|slot| world.act(slot));
             while !world.in_flight.is_empty() {
                 world.deliver(0);

@@ -1,19 +1,18 @@
 //! Notices which nodes are missing, and says what that means.
 
-use crate::cluster::membership::bootstrap::later;
+use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::slots::Slots;
-use crate::cluster::node::replicated::Replicated;
 use crate::limits::{LEADERLESS_TIME_MAX, PEER_STATUS_TIME_MAX};
 use crate::peer::message::{PeerMessage, PeerStatus};
 use std::collections::BTreeSet;
 use std::fmt;
 use ticketing_lock_core::Instant;
-use ticketing_raft_log::NodeId;
+use ticketing_raft_log::{NodeId, RaftLog};
 
 /// What this node knows about the others.
 #[derive(Debug)]
-pub(crate) struct Survey {
+pub(crate) struct Liveness {
     /// When this node or a member that it asked last knew a leader.
     leader_known_at: Instant,
     /// When this node last heard all voters.
@@ -21,7 +20,7 @@ pub(crate) struct Survey {
     /// When the process in each slot last said that it has no state of the cluster.
     fresh_at: Vec<Option<Instant>>,
     /// The slots whose members have last reported that they cannot write their state directories.
-    pub(crate) failing_disks: BTreeSet<u8>,
+    failing_disks: BTreeSet<u8>,
 }
 
 /// Why this member has had no leader for longer than elections take.
@@ -43,7 +42,7 @@ pub struct Missing {
     spare_count: usize,
 }
 
-impl Survey {
+impl Liveness {
     pub(crate) fn new(slot_count: u8, now: Instant) -> Self {
         let fresh_at = vec![None; usize::from(slot_count)];
         Self { leader_known_at: now, complete_at: now, fresh_at, failing_disks: BTreeSet::new() }
@@ -69,57 +68,61 @@ impl Survey {
         }
     }
 
-    /// Notes that the first election of a life begins. The time before it does not count.
+    /// Notes that the first election of an epoch begins. The time before it does not count.
     pub(crate) const fn expect_leader(&mut self, now: Instant) {
         self.leader_known_at = now;
     }
 
     /// Whether there has been no leader for longer than elections take.
     pub(crate) fn is_leaderless(&self, now: Instant) -> bool {
-        now >= later(self.leader_known_at, LEADERLESS_TIME_MAX)
+        now >= self.leader_known_at.after(LEADERLESS_TIME_MAX)
     }
 
     fn is_fresh(&self, slot: u8, now: Instant) -> bool {
         let at = self.fresh_at.get(usize::from(slot)).copied().flatten();
-        at.is_some_and(|at| now < later(at, PEER_STATUS_TIME_MAX))
-    }
-}
-
-impl Replicated {
-    /// The voters that this node should have heard lately, but has not.
-    pub(crate) fn absent_voters(&self) -> impl Iterator<Item = NodeId> {
-        let follows = self.leader_slot.is_some() && !self.is_leader();
-        let silent = self.log.iter().flat_map(|log| log.silent_voters());
-        silent.filter(move |node| !(follows && self.versions.is_quiet(node.slot())))
+        at.is_some_and(|at| now < at.after(PEER_STATUS_TIME_MAX))
     }
 
     /// Notes whether there is a leader, and whether all voters are heard.
-    pub(crate) fn update_survey(&mut self, now: Instant) {
-        if self.leader_slot.is_some() {
-            self.survey.leader_known_at = now;
+    pub(crate) const fn update(&mut self, has_leader: bool, is_complete: bool, now: Instant) {
+        if has_leader {
+            self.leader_known_at = now;
         }
-        if self.absent_voters().next().is_none() {
-            self.survey.complete_at = now;
+        if is_complete {
+            self.complete_at = now;
         }
     }
 
-    pub(crate) fn no_leader(&self, now: Instant) -> Option<NoLeader> {
-        let is_leaderless = self.leader_slot.is_none() && self.survey.is_leaderless(now);
-        let log = self.log.as_ref().filter(|_| is_leaderless)?;
-        let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
-        let (fresh, silent) = slots.into_iter().partition(|slot| self.survey.is_fresh(*slot, now));
-        let outlook = (!log.hears_majority()).then(|| self.outlook(now));
-        Some(NoLeader { silent, fresh, outlook })
+    pub(crate) fn failing_disks(&self) -> impl Iterator<Item = u8> {
+        self.failing_disks.iter().copied()
     }
 
-    pub(crate) fn missing(&self, now: Instant) -> Option<Missing> {
-        self.log.as_ref().filter(|log| log.hears_majority())?;
-        let slots: BTreeSet<_> = self.absent_voters().map(|node| node.slot()).collect();
-        if slots.is_empty() || now < later(self.survey.complete_at, LEADERLESS_TIME_MAX) {
+    /// For a member that knows no leader.
+    pub(crate) fn no_leader(
+        &self,
+        log: &RaftLog<Replica>,
+        outlook: impl FnOnce() -> Outlook,
+        now: Instant,
+    ) -> Option<NoLeader> {
+        self.is_leaderless(now).then(|| {
+            let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
+            let (fresh, silent) = slots.into_iter().partition(|slot| self.is_fresh(*slot, now));
+            NoLeader { silent, fresh, outlook: (!log.hears_majority()).then(outlook) }
+        })
+    }
+
+    pub(crate) fn missing(
+        &self,
+        log: &RaftLog<Replica>,
+        absent: &[NodeId],
+        now: Instant,
+    ) -> Option<Missing> {
+        let slots: BTreeSet<_> = absent.iter().map(|node| node.slot()).collect();
+        let is_recent = now < self.complete_at.after(LEADERLESS_TIME_MAX);
+        if slots.is_empty() || is_recent || !log.hears_majority() {
             return None;
         }
-        let tolerated_count = (usize::from(self.settings.bootstrap.slot_count) - 1) / 2;
-        let spare_count = tolerated_count.saturating_sub(slots.len());
+        let spare_count = ((self.fresh_at.len() - 1) / 2).saturating_sub(slots.len());
         Some(Missing { slots: slots.into_iter().collect(), spare_count })
     }
 }

@@ -1,0 +1,76 @@
+//! The processes that a leader admits to their slots.
+
+use crate::cluster::log::replica::Replica;
+use std::collections::BTreeMap;
+use ticketing_raft_log::{
+    MemberStatus, Membership, MembershipChange, NodeId, Output, ProposalId, RaftLog,
+};
+
+#[derive(Debug, Default)]
+pub(crate) struct Admissions {
+    /// Processes whose admission is proposed: slot and incarnation.
+    proposed: BTreeMap<ProposalId, (u8, u64)>,
+    /// Processes admitted in this term, by incarnation.
+    admitted: BTreeMap<u64, NodeId>,
+}
+
+impl Admissions {
+    pub(crate) fn is_idle(&self) -> bool {
+        self.proposed.is_empty()
+    }
+
+    /// The node id of an admitted process.
+    pub(crate) fn node_of(&self, incarnation: u64) -> Option<NodeId> {
+        self.admitted.get(&incarnation).copied()
+    }
+
+    /// Proposes the next step to give a process its slot, if that is free.
+    pub(crate) fn propose(
+        &mut self,
+        process @ (slot, _): (u8, u64),
+        log: &mut RaftLog<Replica>,
+        replica: &mut Replica,
+        out: &mut Output,
+    ) {
+        // Two processes in one slot could both vote, so the previous one has to be gone.
+        let lives =
+            |member: &MemberStatus| member.id.slot() == slot && member.is_heard == Some(true);
+        let is_proposed = self.proposed.values().any(|asked| *asked == process);
+        if !is_proposed
+            && !log.status().members.iter().any(lives)
+            && let Ok((proposal, _)) = log.admit(slot, replica, out)
+        {
+            self.proposed.insert(proposal, process);
+        }
+    }
+
+    /// Notes the change that a proposal has made. Returns the process that it has admitted, and its
+    /// node id.
+    pub(crate) fn decide(
+        &mut self,
+        proposal: ProposalId,
+        change: Option<MembershipChange>,
+        members: &Membership,
+    ) -> Option<(u64, NodeId)> {
+        let (_, incarnation) = self.proposed.remove(&proposal)?;
+        let MembershipChange::AddLearner(node) = change? else { return None };
+        self.admitted.retain(|_, node| members.contains(*node));
+        self.admitted.insert(incarnation, node);
+        Some((incarnation, node))
+    }
+
+    /// Forgets a learner that is being removed.
+    pub(crate) fn forget(&mut self, learner: NodeId) {
+        self.admitted.retain(|_, node| *node != learner);
+    }
+
+    #[cfg(test)]
+    pub(crate) fn proposed(&self) -> impl Iterator<Item = (u8, u64)> {
+        self.proposed.values().copied()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn admitted(&self) -> impl Iterator<Item = (u64, NodeId)> {
+        self.admitted.iter().map(|(incarnation, node)| (*incarnation, *node))
+    }
+}

@@ -1,0 +1,61 @@
+//! The epochs of an identity. Each one begins with a bootstrap and without locks. Clients may still
+//! rely on locks of the last one, so it grants nothing until the longest possible lease is over.
+
+use crate::cluster::log::old_leases::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
+use crate::limits::{LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX};
+use crate::peer::message::{Beginning, MemberReport};
+use ticketing_lock_core::{Command, Instant};
+use ticketing_wire_codec::limits::TOKEN_MIN;
+
+/// The epoch of a member.
+#[derive(Debug, Default)]
+pub(crate) struct Epoch {
+    group: u64,
+    /// For a member that has joined, the floor is the newest token at that time.
+    beginning: Beginning,
+    /// Since when a majority has waited for this member to give up.
+    outnumbered_since: Option<Instant>,
+}
+
+impl Epoch {
+    /// Nodes of the first version name no floor, so the clock stands in for it.
+    pub(crate) const fn new(group: u64, mut beginning: Beginning, clock_floor: u64) -> Self {
+        if beginning.token_floor == 0 {
+            beginning.token_floor = clock_floor;
+        }
+        Self { group, beginning, outnumbered_since: None }
+    }
+
+    pub(crate) const fn group(&self) -> u64 {
+        self.group
+    }
+
+    pub(crate) const fn beginning(&self) -> Beginning {
+        self.beginning
+    }
+
+    /// What the first entry has to contain.
+    pub(crate) fn first_commands(&self) -> impl Iterator<Item = Command<'static>> + use<> {
+        let Beginning { token_floor, old_lease_seconds: lease_seconds } = self.beginning;
+        let (owner, keys): (_, &[&[u8]]) = (OLD_LEASES_OWNER, &[OLD_LEASES_KEY]);
+        let wait = Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys };
+        let floor = Command::RaiseTokenFloor { floor: token_floor.max(TOKEN_MIN) };
+        [floor].into_iter().chain((lease_seconds > 0).then_some(wait))
+    }
+
+    /// Returns whether this member has been outnumbered for long enough to give up.
+    pub(crate) fn is_over(&mut self, is_outnumbered: bool, now: Instant) -> bool {
+        self.outnumbered_since = is_outnumbered.then(|| self.outnumbered_since.unwrap_or(now));
+        self.outnumbered_since.is_some_and(|since| since.until(now) >= LIFE_OVER_TIME_MIN)
+    }
+
+    /// Whether a member of another group shows that this one has no future. That is so if the other
+    /// epoch is a later one, or as old and has the only leader.
+    pub(crate) fn yields_to(&self, other: &MemberReport, has_leader: bool) -> bool {
+        // Floors of one epoch differ by the time between admissions, and by the errors of clocks.
+        let is_later = |one: u64, other: u64| one.saturating_sub(other) > LIFE_TOKEN_COUNT_MAX / 2;
+        let own = self.beginning.token_floor;
+        let has_only_leader = other.leader_slot.is_some() && !has_leader;
+        is_later(other.token_floor, own) || has_only_leader && !is_later(own, other.token_floor)
+    }
+}

@@ -1,0 +1,76 @@
+//! What a process starts with: its settings, and what its state directory says.
+
+use crate::limits::{PERMIT_TIME, TOKENS_PER_MILLISECOND};
+use crate::peer::message::Beginning;
+use ticketing_lock_core::Instant;
+
+/// When a process whose directory has the locks of another slot may take part in a further epoch.
+pub(crate) const NEVER: Instant = Instant::from_nanos(u64::MAX);
+
+/// The identity of this process and its permission to bootstrap.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(test, derive(Hash))]
+pub struct BootstrapSettings {
+    pub slot: u8,
+    pub slot_count: u8,
+    /// Random. Distinguishes the processes that run in a slot one after another.
+    pub incarnation: u64,
+    /// The end of the bootstrap window. Not in the future if this process must not bootstrap.
+    pub bootstrap_until: Instant,
+    /// Whether there is a state directory.
+    pub has_directory: bool,
+    /// Unix time at instant 0.
+    pub unix_milliseconds_at_zero: u64,
+}
+
+impl BootstrapSettings {
+    pub(crate) const fn unix_milliseconds(&self, now: Instant) -> u64 {
+        self.unix_milliseconds_at_zero + now.as_nanos() / 1_000_000
+    }
+
+    pub(crate) const fn clock_floor(&self, now: Instant) -> u64 {
+        clock_floor(self.unix_milliseconds(now))
+    }
+}
+
+/// The wall clock as a token. A clock beyond the year 2248 counts for nothing, because it would use
+/// up the tokens.
+pub(crate) const fn clock_floor(unix_milliseconds: u64) -> u64 {
+    let floor = unix_milliseconds.saturating_mul(TOKENS_PER_MILLISECOND);
+    if floor > i64::MAX as u64 { 0 } else { floor }
+}
+
+/// What the state directory says about a process that has no log.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(test, derive(Hash))]
+pub(crate) struct Past {
+    /// Whether the slot has been a member. Then it never bootstraps the first epoch.
+    pub(crate) was_member: bool,
+    pub(crate) permit: Option<Permit>,
+    /// From when on this process may take part in a further epoch.
+    pub(crate) again_from: Instant,
+    /// The round that the slot has promised last.
+    pub(crate) promise: Option<Promise>,
+}
+
+/// The permission to count towards the majority that bootstraps a further epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Permit {
+    /// Every token granted is at most [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above it. Not 0.
+    pub(crate) token_floor: u64,
+    /// Unix time.
+    pub(crate) until_milliseconds: u64,
+}
+
+impl Permit {
+    pub(crate) fn new(token_floor: u64, unix_milliseconds: u64) -> Self {
+        let until_milliseconds = unix_milliseconds.saturating_add(PERMIT_TIME.as_millis() as u64);
+        Self { token_floor: token_floor.max(1), until_milliseconds }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Promise {
+    pub(crate) round: u64,
+    pub(crate) beginning: Beginning,
+}

@@ -1,0 +1,462 @@
+//! The way of a request: from its session into the log, and from the applied entry to its reply.
+
+use super::{Exit, Node};
+use crate::cluster::health::capacity::acquired_key_count;
+use crate::cluster::leader::hand_over::Stage;
+use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::log::batch::Batch;
+use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
+use crate::cluster::log::orphans::had_client;
+use crate::cluster::log::replica::Answer;
+use crate::cluster::log::versions::{VERSION_DURABLE, VERSION_FIRST, VERSION_WITHDRAWALS};
+use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
+use crate::peer::message::{Orphan, PeerMessage};
+use crate::requests::command::{with_command, withdrawn_by};
+use crate::requests::locks::{Admission, Inspect, Locks};
+use crate::requests::replies::{Cause, Current, reply, request_id};
+use crate::requests::sessions::Sessions;
+use crate::requests::{BusyLimit, Clients, Counters, EndReason};
+use ticketing_lock_core::limits::SESSION_INDEX_BITS;
+use ticketing_lock_core::{Command, Due, Event, Instant, LockTable, Owner, SessionId};
+use ticketing_raft_log::{Event as LogEvent, Role};
+use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Slot, Token};
+
+impl Inspect for Node {
+    fn table(&self) -> &LockTable {
+        self.replica.table()
+    }
+
+    fn recorded_clients(&self) -> Option<&Clients> {
+        Some(self.replica.clients())
+    }
+}
+
+impl Locks for Node {
+    fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
+        let refused = |code| Some(Reply::Refused { request_id, code });
+        let Some(log) = self.log.as_ref().filter(|_| self.exit.is_none()) else {
+            return refused(ErrorCode::NotActive);
+        };
+        match log.role() {
+            // No successor took over in time, and the node stops anyway.
+            Role::Leader if self.is_leader() && self.hand_over.stage() == Stage::Done => {
+                refused(ErrorCode::NotActive)
+            }
+            Role::Leader if self.replica.has_old_leases() => refused(ErrorCode::NotActive),
+            Role::Leader if self.is_leader() => None,
+            Role::Learner => refused(ErrorCode::NotActive),
+            _ if self.leader_slot.is_some() => {
+                Some(Reply::Moved { request_id, leader: self.other_leader() })
+            }
+            _ => refused(ErrorCode::NoLeader),
+        }
+    }
+
+    fn set_memory_left(&mut self, bytes: usize) {
+        self.capacity.set_own(bytes);
+    }
+
+    fn shrink(&mut self, bytes_left: usize) -> bool {
+        self.capacity.set_own(bytes_left);
+        self.replica
+            .shrink_if_sparse(self.capacity.own_room_bytes(self.log.as_ref(), &self.replica))
+    }
+
+    fn admit(&mut self, operation: &Operation<'_>) -> Admission {
+        if !self.may_propose_more() || !self.is_up_to_date() {
+            self.has_stalled = true;
+            return Admission::Later;
+        }
+        let fits = self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica);
+        if fits { Admission::Now } else { Admission::Busy }
+    }
+
+    fn execute(
+        &mut self,
+        sessions: &mut Sessions,
+        _current: &mut Current<'_>,
+        owner: Owner,
+        operation: Operation<'_>,
+        now: Instant,
+    ) {
+        let leadership = self.leadership.as_mut().expect("only a leader admits requests");
+        let knows_withdrawals = self.replica.version() >= VERSION_WITHDRAWALS;
+        if let Operation::Acquire { .. } = operation {
+            self.replica.expect_keys(acquired_key_count(&operation));
+            leadership.unanswered_mut().add_acquire(owner);
+            sessions.begin_waiting(owner.session);
+            if knows_withdrawals {
+                leadership.record_client(sessions, owner.session);
+            }
+        } else {
+            leadership.unanswered_mut().add_release(owner);
+        }
+        // Until all members know withdrawals, one is recorded as a release, and answered `N`.
+        if let Some(target) = withdrawn_by(&operation).filter(|_| knows_withdrawals) {
+            if target.session != owner.session {
+                self.end_session(sessions, target.session, EndReason::Withdrawn, now);
+            }
+            self.enqueue(Command::Withdraw { owner, target });
+        } else {
+            with_command(owner, operation, |command| self.enqueue(command));
+        }
+    }
+
+    fn is_undecided(&self, session: SessionId) -> bool {
+        self.leadership.as_ref().is_some_and(|own| own.unanswered().is_undecided(session))
+    }
+
+    fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, _: Instant) -> bool {
+        sessions.end_all_waiting(session);
+        let leadership = self.leadership.as_mut();
+        let may_wait = leadership.is_some_and(|own| own.unanswered_mut().remove_session(session));
+        // Redirect them before the connection ends, so that the client can retry elsewhere.
+        self.hand_over.redirect_session(sessions, session, self.other_leader());
+        // Without a waiter no entry is needed. Otherwise connections that close would delay a
+        // planned stop, which waits until every entry is applied.
+        if may_wait {
+            self.enqueue(Command::CloseSession { session });
+        }
+        false
+    }
+
+    fn reclaim(&mut self, _: &mut Sessions, owner: Owner, token: Option<Token>, _now: Instant) {
+        self.abandon(Orphan { owner, token: token.map_or(0, Token::get) });
+    }
+
+    /// The first version takes a number above 2^20 in the low half of a session id for an error.
+    fn distinction(&self, random: u64) -> u64 {
+        let is_first = self.replica.version() == VERSION_FIRST;
+        if is_first { random << (u32::BITS - SESSION_INDEX_BITS) } else { random }
+    }
+
+    fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
+        if self.leader_slot.is_some() {
+            sessions.post(session, self.leader_reply());
+        }
+    }
+
+    fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
+        self.propose_due(now);
+        self.tick(sessions, now);
+    }
+
+    fn next_deadline(&self) -> Option<Instant> {
+        let due = self.replica.table().next_deadline().filter(|_| self.may_propose_due());
+        due.into_iter().chain([self.next_tick]).min()
+    }
+
+    fn counters(&self) -> Counters {
+        self.replica.led()
+    }
+}
+
+impl Node {
+    /// Adds a command to the next entries, if this node leads.
+    pub(super) fn enqueue(&mut self, command: Command<'_>) {
+        let version = self.replica.version();
+        self.enqueue_with(|batch| batch.push(command, version));
+    }
+
+    pub(super) fn enqueue_with(&mut self, push: impl FnOnce(&mut Batch)) {
+        if let Some(leadership) = &mut self.leadership {
+            leadership.proposals_mut().push(push);
+            self.has_work = true;
+        }
+    }
+
+    fn pending_size_bytes(&self) -> usize {
+        self.leadership.as_ref().map_or(0, |own| own.proposals().pending_size_bytes())
+    }
+
+    fn may_propose_more(&self) -> bool {
+        self.hand_over.stage() == Stage::Inactive
+            && self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX
+    }
+
+    fn may_propose_due(&self) -> bool {
+        self.leadership.as_ref().is_some_and(Leadership::has_applied_own_entry)
+            && self.may_propose_more()
+    }
+
+    /// If this node leads: whether all entries of earlier terms are applied, and nodes of version 4
+    /// have recorded the leases. Until then it reads nothing from clients, because such an entry may
+    /// withdraw an acquire that waits in a socket.
+    pub(super) fn is_up_to_date(&self) -> bool {
+        self.leadership.as_ref().is_none_or(Leadership::has_applied_own_entry)
+            && !self.awaits_lease_confirmations()
+    }
+
+    /// Proposes the expiries and timeouts that are due. They take effect once a majority has
+    /// recorded them.
+    fn propose_due(&mut self, now: Instant) {
+        for _ in 0..DUE_COUNT_PER_TURN_MAX {
+            if !self.may_propose_due() {
+                return;
+            }
+            match self.replica.table_mut().poll_due(now) {
+                Some(Due::Lease { token, key }) => {
+                    let key = Box::<[u8]>::from(key);
+                    self.enqueue(Command::Expire { token, key: &key });
+                }
+                Some(Due::Wait { arrival }) => self.enqueue(Command::TimeOut { arrival }),
+                None => return,
+            }
+        }
+    }
+
+    /// Handles the log's output and proposes pending operations until there is nothing left to do.
+    pub(super) fn drive(&mut self, sessions: &mut Sessions, now: Instant) {
+        self.replica.set_time(now);
+        loop {
+            // Such a connection may have an acquire that this node has not read yet.
+            for session in self.replica.take_named_sessions() {
+                self.end_session(sessions, session, EndReason::Withdrawn, now);
+            }
+            self.route_answers(sessions, now);
+            self.handle_log_events(sessions, now);
+            self.send_messages();
+            self.lift_tokens(now);
+            if !self.propose(now) && !self.continue_hand_over(now) {
+                break;
+            }
+        }
+        self.has_work = false;
+        self.report_checksums(now);
+        let may_go_on = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
+            && self.is_up_to_date()
+            && matches!(self.hand_over.stage(), Stage::Inactive | Stage::Following | Stage::Done);
+        if self.has_stalled && may_go_on {
+            self.has_stalled = false;
+            sessions.wake_stalled();
+        }
+    }
+
+    fn propose(&mut self, now: Instant) -> bool {
+        let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else {
+            return false;
+        };
+        leadership.proposals_mut().propose(log, &mut self.replica, &mut self.out, now)
+    }
+
+    fn route_answers(&mut self, sessions: &mut Sessions, now: Instant) {
+        let mut answers = self.replica.take_answers();
+        for answer in answers.drain(..) {
+            match (answer, &mut self.leadership) {
+                (Answer::Event(cause, event), _) => self.route(sessions, cause, event),
+                (Answer::Done(proposal), Some(leadership)) => {
+                    leadership.entry_applied(proposal, &mut self.commits, now);
+                }
+                // Entries of an earlier term may still be applied after it.
+                (Answer::Done(_), None) => {}
+            }
+        }
+        self.replica.reuse_answers(answers);
+    }
+
+    fn route(&mut self, sessions: &mut Sessions, cause: Cause, event: Event) {
+        let mut unanswered = self.leadership.as_mut().map(Leadership::unanswered_mut);
+        match (event, &mut unanswered) {
+            (Event::Queued { owner, .. }, Some(unanswered)) => unanswered.queue(sessions, owner),
+            (Event::Refused { owner, reason }, _) if sessions.is_open(owner.session) => {
+                if let Some(limit) = BusyLimit::of(reason) {
+                    sessions.busy.note(limit, owner.session);
+                }
+            }
+            // The first entry of a term removes waiters too, but those were answered in their own.
+            (Event::WaiterDropped { owner }, Some(unanswered))
+                if cause == Cause::ClearWaiters && self.hand_over.stage() == Stage::Clearing =>
+            {
+                if unanswered.take_acquire(sessions, owner) {
+                    self.hand_over.add_waiter(owner.session, request_id(owner));
+                }
+            }
+            _ => {}
+        }
+        let Some((owner, reply)) = reply(cause, event) else { return };
+        if owner == OLD_LEASES_OWNER {
+            return;
+        }
+        let is_release = matches!(event, Event::Withdrawn { .. })
+            || !matches!(event, Event::Granted { .. })
+                && matches!(cause, Cause::Release | Cause::ReleaseSet);
+        let is_answered = unanswered.is_some_and(|unanswered| match is_release {
+            true => unanswered.answer_release(sessions, owner, reply),
+            false => unanswered.answer_acquire(sessions, owner, reply),
+        });
+        if !is_answered && let Event::Granted { token, .. } = event {
+            // No request waits for the grant any more.
+            self.abandon(Orphan { owner, token });
+        }
+    }
+
+    fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
+        if let Some(((meta, data), journal)) = self.out.installed.take().zip(self.journal.as_mut())
+        {
+            journal.install(meta, data, now);
+        }
+        for event in std::mem::take(&mut self.out.events) {
+            match event {
+                LogEvent::Leadership { leader, role, .. } => {
+                    let leader_slot = leader.map(|leader| leader.slot());
+                    self.leadership_changed(sessions, leader_slot, role, now);
+                }
+                LogEvent::Membership { proposal: Some(proposal), change, refused } => {
+                    self.change_decided(proposal, Some(change).filter(|_| refused.is_none()));
+                }
+                LogEvent::Membership { proposal: None, .. } => {}
+                LogEvent::Removed => self.end(Exit::Removed, now),
+                // Some entries were skipped, and a withdrawal may have named any connection.
+                LogEvent::SnapshotInstalled { .. } => {
+                    for session in sessions.ids() {
+                        self.end_session(sessions, session, EndReason::Behind, now);
+                    }
+                }
+            }
+        }
+    }
+
+    fn send_messages(&mut self) {
+        let mut messages = std::mem::take(&mut self.out.messages);
+        for message in messages.drain(..) {
+            self.send(message.to.slot(), PeerMessage::Raft { group: self.epoch.group(), message });
+        }
+        self.out.messages = messages;
+    }
+
+    /// Handles a change of the term, the leader or this node's role.
+    fn leadership_changed(
+        &mut self,
+        sessions: &mut Sessions,
+        leader_slot: Option<u8>,
+        role: Role,
+        now: Instant,
+    ) {
+        let has_changed = self.leader_slot != leader_slot;
+        self.leader_slot = leader_slot;
+        // This node may lead again already, but in a later term.
+        if let Some(leadership) = self.leadership.take() {
+            leadership.end(sessions, self.other_leader(), self.replica.orphans_mut());
+            self.has_stalled = true;
+        }
+        if role == Role::Leader {
+            self.become_leader();
+        }
+        if has_changed {
+            self.next_report = now;
+            for session in sessions.ids() {
+                sessions.post(session, self.leader_reply());
+            }
+            if leader_slot.is_some() {
+                self.leader_change_count += 1;
+                self.hand_over.redirect_all(sessions, self.other_leader());
+            }
+        }
+    }
+
+    fn become_leader(&mut self) {
+        self.leadership = Some(Leadership::default());
+        self.hand_over.note_leadership();
+        self.replica.begin_term();
+        // These come before any request of the term.
+        self.enqueue(Command::ClearWaiters);
+        self.enqueue(Command::Configure { limits: self.settings.table });
+        if self.replica.table().token_last() == 0 {
+            self.epoch.first_commands().for_each(|command| self.enqueue(command));
+        }
+        let orphans: Vec<_> = self.replica.orphans().iter().collect();
+        orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
+    }
+
+    /// Raises the tokens to the clock, once in each term. So a cluster that is restored from a
+    /// backup repeats none. Nodes of version 4 would begin a further epoch below them.
+    fn lift_tokens(&mut self, now: Instant) {
+        if self.replica.version() >= VERSION_DURABLE
+            && self.leadership.as_mut().is_some_and(Leadership::take_token_lift)
+        {
+            let floor = self.settings.bootstrap.clock_floor(now);
+            self.enqueue(Command::RaiseTokenFloor { floor });
+        }
+    }
+
+    pub(super) fn begin_hand_over(&mut self, now: Instant) {
+        self.hand_over.begin(self.is_leader(), now);
+    }
+
+    pub(super) fn is_handed_over(&self, now: Instant) -> bool {
+        self.hand_over.is_finished(now)
+    }
+
+    /// Takes the next step of a planned stop, if it is due. Returns whether it did.
+    fn continue_hand_over(&mut self, now: Instant) -> bool {
+        let Some(log) = &mut self.log else { return false };
+        let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
+        match self.hand_over.advance(is_quiet, log.is_handing_over(), now) {
+            Some(Stage::Clearing) => {
+                self.enqueue(Command::ClearWaiters);
+                true
+            }
+            Some(Stage::Transferring) => {
+                log.hand_over(&mut self.replica, &mut self.out);
+                log.is_handing_over()
+            }
+            Some(_) => {
+                self.has_stalled = true;
+                false
+            }
+            None => false,
+        }
+    }
+
+    /// The leader to which requests are sent on. A leader redirects only when it stops.
+    fn other_leader(&self) -> Option<Slot> {
+        self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
+    }
+
+    /// An `L` reply with the current leader.
+    fn leader_reply(&self) -> Reply {
+        Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
+    }
+
+    /// Ends a connection, if it is open on this node.
+    fn end_session(
+        &mut self,
+        sessions: &mut Sessions,
+        session: SessionId,
+        reason: EndReason,
+        now: Instant,
+    ) {
+        if sessions.is_open(session) {
+            self.drop_waiters(sessions, session, now);
+            sessions.end(session, reason);
+        }
+    }
+
+    /// Takes a lock back, if this node leads. Otherwise the leader is told.
+    fn abandon(&mut self, orphan: Orphan) {
+        self.replica.orphans_mut().add(orphan);
+        if self.is_leader() {
+            self.end_orphan(orphan);
+        } else {
+            self.next_report = Instant::from_nanos(0);
+        }
+    }
+
+    /// Proposes to end a request, whatever it has. Before all members know withdrawals, a grant can
+    /// only be ended by its token.
+    fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
+        if token > 0 {
+            self.enqueue(Command::Reclaim { owner, token });
+        } else if self.replica.version() >= VERSION_WITHDRAWALS {
+            self.enqueue(Command::Withdraw { owner, target: owner });
+        }
+    }
+
+    /// Ends the orphans of a node. It reports them again until they have ended.
+    pub(super) fn end_reported_orphans(&mut self, orphans: &[Orphan]) {
+        if self.may_propose_more() {
+            // Nodes of an earlier version report the lock of the old leases too.
+            orphans.iter().copied().filter(had_client).for_each(|orphan| self.end_orphan(orphan));
+        }
+    }
+}

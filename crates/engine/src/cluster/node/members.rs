@@ -1,0 +1,442 @@
+//! The other members: links, admissions, and reports of what the log does not contain. Cluster
+//! protocol, "Reports".
+
+use super::{Exit, Node, PeerViolation};
+use crate::cluster::disk::{Member, Standing};
+use crate::cluster::leader::lease_demand::{LeaseDemand, confirmation};
+use crate::cluster::log::replica::Replica;
+use crate::cluster::log::versions::{VERSION_DURABLE, VERSION_WITHDRAWALS};
+use crate::cluster::membership::bootstrap::{Action, MemberState};
+use crate::cluster::membership::epoch::Epoch;
+use crate::cluster::membership::lineage::Verdict;
+use crate::cluster::membership::past::Promise;
+use crate::limits::REPORT_PAUSE;
+use crate::peer::hello::PeerProcess;
+use crate::peer::limits::ORPHANS_PER_REPORT_MAX;
+use crate::peer::message::{Beginning, Checksum, MemberReport, PeerMessage};
+use crate::requests::sessions::Sessions;
+use ticketing_lock_core::Instant;
+use ticketing_raft_log::{
+    MembershipChange, Message, NodeId, ProposalId, RaftLog, Role, SnapshotOutcome, StepFault,
+};
+
+impl Node {
+    pub(super) fn peer_connected(&mut self, slot: u8, incarnation: u64) {
+        self.bootstrap.observe(slot, incarnation);
+    }
+
+    /// A closed link probably means that its process has ended.
+    pub(super) fn peer_closed(&mut self, slot: u8, incarnation: u64, now: Instant) {
+        let is_current = self.bootstrap.incarnation_of(slot) == Some(incarnation);
+        self.bootstrap.peer_closed(slot, incarnation);
+        self.replica.set_time(now);
+        if let (true, Some(log)) = (is_current, &mut self.log) {
+            let mut members = log.membership().voters.clone();
+            members.extend(log.membership().learners.iter());
+            for peer in members.into_iter().filter(|peer| peer.slot() == slot) {
+                log.link_closed(peer, &mut self.replica, &mut self.out);
+            }
+        }
+    }
+
+    pub(super) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
+        self.outbox.set_link(slot, process.is_some());
+        self.capacity.forget(slot);
+        self.bootstrap.set_link(slot, process.map(|process| process.incarnation));
+        self.versions.set_link(slot, process);
+        if let Some((earlier, (group, node))) = self.lineages.own().zip(self.bootstrap.member()) {
+            self.send(slot, PeerMessage::GoesOn { group, node, earlier });
+        }
+        if process.is_some() {
+            // The peer may be of another epoch, or complete a majority.
+            self.next_report = Instant::from_nanos(0);
+            if let Some(log) = self.log.as_mut().filter(|log| log.leader().is_none()) {
+                log.elect_soon();
+            }
+        }
+    }
+
+    pub(super) fn snapshot_sent(&mut self, to: NodeId, outcome: SnapshotOutcome, now: Instant) {
+        self.replica.set_time(now);
+        if let Some(log) = &mut self.log {
+            log.snapshot_sent(to, outcome, &mut self.replica, &mut self.out);
+        }
+    }
+
+    fn is_linked(&self, slot: u8, incarnation: u64) -> bool {
+        self.bootstrap.linked_to(slot) == Some(incarnation)
+    }
+
+    /// Handles a message from the process that the handshake identified.
+    pub(super) fn peer_message(
+        &mut self,
+        sessions: &mut Sessions,
+        (slot, incarnation): (u8, u64),
+        message: PeerMessage,
+        now: Instant,
+    ) -> Result<(), PeerViolation> {
+        self.replica.set_time(now);
+        self.liveness.receive(slot, &message, now);
+        let mut actions = Vec::new();
+        match message {
+            PeerMessage::Raft { group, message } => {
+                if self.listens_to(slot, incarnation, group, message.from) {
+                    if self.is_leader() && self.replica.version() < self.versions.own() {
+                        self.versions.note(slot, incarnation, message.from);
+                    }
+                    self.step(message, now)?;
+                }
+            }
+            PeerMessage::GoesOn { earlier, .. } => {
+                let slots = 0..self.settings.bootstrap.slot_count;
+                let linked = slots.filter_map(|slot| self.bootstrap.linked_to(slot));
+                self.lineages.note_claim(incarnation, earlier, linked);
+            }
+            PeerMessage::Join => self.admit_joiner(slot, incarnation, now),
+            PeerMessage::Report(report) => self.receive_report(slot, incarnation, &report, now),
+            other => {
+                let is_learner = self.log.as_ref().is_some_and(|log| log.role() == Role::Learner);
+                let own = MemberState { leader_slot: self.leader_slot, is_learner };
+                self.bootstrap.receive(slot, incarnation, &other, own, now, &mut actions);
+            }
+        }
+        self.apply_actions(sessions, actions, now);
+        Ok(())
+    }
+
+    /// Whether this node listens to a process as this member. If another process has taken the
+    /// member's place, the process is told to exit.
+    fn listens_to(&mut self, slot: u8, incarnation: u64, group: u64, node: NodeId) -> bool {
+        let Some(log) = self.log.as_ref().filter(|_| node.slot() == slot) else { return false };
+        let is_linked = self.is_linked(slot, incarnation);
+        let verdict = if group == self.epoch.group() {
+            self.lineages.forget_others(log.membership());
+            self.lineages.judge(node, incarnation, is_linked)
+        } else if self.leader_slot.is_some() && !self.versions.is_durable(slot, incarnation) {
+            // The identity has begun again while the process was stopped. Later versions find that
+            // out by themselves.
+            Verdict::Refuse
+        } else {
+            Verdict::Ignore
+        };
+        if verdict == Verdict::Refuse && is_linked {
+            self.send(slot, PeerMessage::Removed { node });
+        }
+        verdict == Verdict::Accept
+    }
+
+    fn step(&mut self, message: Message, now: Instant) -> Result<(), PeerViolation> {
+        let Some(log) = &mut self.log else { return Ok(()) };
+        let from = message.from;
+        match log.step(message, &mut self.replica, &mut self.out) {
+            Err(StepFault::SenderRemoved) => {
+                self.send(from.slot(), PeerMessage::Removed { node: from });
+            }
+            // The leader knows that this member had more entries, so its directory is outdated.
+            Err(StepFault::Commit) if self.lineages.own().is_some() => self.end(Exit::Removed, now),
+            Err(fault) if fault.is_violation() => return Err(PeerViolation(fault)),
+            Ok(()) | Err(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Does what the bootstrap asks for, and all that follows from it.
+    pub(super) fn apply_actions(
+        &mut self,
+        sessions: &mut Sessions,
+        actions: Vec<Action>,
+        now: Instant,
+    ) {
+        let seed = self.settings.seed;
+        for action in actions {
+            match action {
+                Action::Bootstrap { group, node, voters, beginning } => {
+                    let mut log = RaftLog::bootstrap(node, &voters, seed);
+                    log.elect_soon();
+                    let member = self.become_member(log, group, beginning, now);
+                    self.liveness.expect_leader(now);
+                    if let Some(journal) = &mut self.journal {
+                        journal.found(member, now);
+                        journal.tick(self.log.as_mut(), &mut self.replica, now);
+                    }
+                }
+                Action::Join { group, node, token_floor } => {
+                    let beginning = Beginning { token_floor, ..Beginning::default() };
+                    let member =
+                        self.become_member(RaftLog::join(node, seed), group, beginning, now);
+                    if let Some(journal) = &mut self.journal {
+                        journal.join(member);
+                    }
+                }
+                Action::Record { promise: Promise { round, beginning }, permit } => {
+                    let permit_until_milliseconds = permit.map(|permit| permit.until_milliseconds);
+                    let standing =
+                        Standing::Promised { round, beginning, permit_until_milliseconds };
+                    self.journal.as_mut().expect("a directory").mark(standing, 0);
+                }
+                Action::Removed => self.end(Exit::Removed, now),
+                Action::Send(slot, message) => self.send(slot, message),
+            }
+        }
+        self.drive(sessions, now);
+    }
+
+    fn become_member(
+        &mut self,
+        log: RaftLog<Replica>,
+        group: u64,
+        beginning: Beginning,
+        now: Instant,
+    ) -> Member {
+        let node = log.id();
+        self.epoch = Epoch::new(group, beginning, self.settings.bootstrap.clock_floor(now));
+        self.replica = Replica::new(self.settings.hash_seed, self.settings.table);
+        self.log = Some(if self.journal.is_some() { log.on_disk() } else { log });
+        Member { group, node, beginning: self.epoch.beginning() }
+    }
+
+    /// Proposes the admission of a process that asks for its slot.
+    fn admit_joiner(&mut self, slot: u8, incarnation: u64, now: Instant) {
+        // Only the linked process can be told its node id. Until an own entry is applied, this node
+        // may not know yet which version the cluster uses.
+        let may_join = self.is_linked(slot, incarnation)
+            && self.is_up_to_date()
+            && self.versions.knows(slot, incarnation, self.version_in_use())
+            // An older version would not wait for the old leases.
+            && (!self.replica.has_old_leases() || self.bootstrap.may_begin_again(slot, now));
+        let (true, Some(log), Some(leadership)) = (may_join, &mut self.log, &mut self.leadership)
+        else {
+            return;
+        };
+        let admissions = leadership.admissions_mut();
+        match admissions.node_of(incarnation) {
+            Some(node) => self.send_admitted(slot, incarnation, node),
+            None => admissions.propose((slot, incarnation), log, &mut self.replica, &mut self.out),
+        }
+    }
+
+    /// Handles an own change of the members. `None` if it was refused.
+    pub(super) fn change_decided(
+        &mut self,
+        proposal: ProposalId,
+        change: Option<MembershipChange>,
+    ) {
+        let (Some(log), Some(leadership)) = (&self.log, &mut self.leadership) else { return };
+        let admitted = leadership.admissions_mut().decide(proposal, change, log.membership());
+        if let Some((incarnation, node)) = admitted {
+            self.send_admitted(node.slot(), incarnation, node);
+        }
+    }
+
+    /// Tells a process its node id. No other process of the slot may learn it: two with one id
+    /// could vote twice. Without a link to it, nothing is sent, and it asks again.
+    pub(super) fn send_admitted(&mut self, slot: u8, incarnation: u64, node: NodeId) {
+        if self.is_linked(slot, incarnation) {
+            let (group, token_floor) = (self.epoch.group(), self.token_floor());
+            self.send(slot, PeerMessage::Admitted { group, node, token_floor });
+        }
+    }
+
+    /// Removes a learner if the voter that it was to replace is back at the slot's address. It
+    /// would never catch up, and would keep the cluster from agreeing on a newer version.
+    pub(super) fn remove_stale_learner(&mut self) {
+        let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else { return };
+        let is_back = |voter: NodeId| {
+            let linked = self.bootstrap.linked_to(voter.slot());
+            let is_current = linked.is_some() && linked == self.lineages.current(voter);
+            // A link may stay open for a while after its host has vanished.
+            voter == log.id() || is_current && log.silent_voters().all(|silent| silent != voter)
+        };
+        let members = log.membership();
+        let is_stale = |learner: &NodeId| members.voter_in(learner.slot()).is_some_and(is_back);
+        let Some(stale) = members.learners.iter().copied().find(is_stale) else { return };
+        let change = MembershipChange::RemoveLearner(stale);
+        if log.propose_change(change, &mut self.replica, &mut self.out).is_ok() {
+            leadership.admissions_mut().forget(stale);
+        }
+    }
+
+    /// The version of the protocol that the cluster uses, or that this leader has proposed.
+    fn version_in_use(&self) -> u16 {
+        let proposed = self.leadership.as_ref().map_or(0, |own| own.proposed_version());
+        self.replica.version().max(proposed)
+    }
+
+    /// Proposes the newest version that all members know, if the cluster uses an older one.
+    pub(super) fn agree_on_version(&mut self) {
+        let used = self.version_in_use();
+        let (Some(log), Some(leadership)) = (&self.log, &mut self.leadership) else { return };
+        let is_settled = leadership.has_applied_own_entry() && leadership.admissions().is_idle();
+        let common = self.versions.common(log.id(), log.membership());
+        if is_settled && common > used {
+            leadership.note_version(common);
+            self.enqueue_with(|batch| batch.push_version(common));
+        }
+    }
+
+    /// Ends this process if the crashed nodes of an earlier version wait for it, so that all can
+    /// begin again together. From version 5 on, no member gives up its log by itself.
+    pub(super) fn give_up_if_outnumbered(&mut self, now: Instant) {
+        let is_outnumbered = self.log.is_some()
+            && self.replica.version() < VERSION_DURABLE
+            && self.bootstrap.is_outnumbered(now);
+        // A leader needs a second to notice that it is alone. That time counts too.
+        if self.epoch.is_over(is_outnumbered, now) && self.leader_slot.is_none() {
+            self.end(Exit::Over, now);
+        }
+    }
+
+    /// `None` until this process is a member.
+    fn empty_report(&self) -> Option<MemberReport> {
+        let (group, node) = self.bootstrap.member()?;
+        Some(MemberReport {
+            group,
+            node,
+            token_floor: self.epoch.beginning().token_floor,
+            leader_slot: self.leader_slot,
+            checksum: None,
+            orphans: Vec::new(),
+            question: 0,
+            answer: 0,
+            room_bytes: None,
+            load: None,
+            is_disk_failing: false,
+            lease_demand: None,
+            lease_confirmation: None,
+        })
+    }
+
+    /// Sends a report to every other node.
+    fn report(&mut self, fill: impl FnOnce(&mut MemberReport)) {
+        let Some(mut report) = self.empty_report() else { return };
+        fill(&mut report);
+        for slot in 0..self.settings.bootstrap.slot_count {
+            self.send(slot, PeerMessage::Report(report.clone()));
+        }
+    }
+
+    /// Reports the checksums that this node has computed since the last call.
+    pub(super) fn report_checksums(&mut self, now: Instant) {
+        for checksum in self.replica.take_checksums() {
+            let Some(node) = self.log.as_ref().map(RaftLog::id) else { return };
+            self.compare(node, checksum, now);
+            self.report(|report| report.checksum = Some(checksum));
+        }
+    }
+
+    /// Notes a member's checksum, and stops this node if its own state is wrong.
+    fn compare(&mut self, node: NodeId, checksum: Checksum, now: Instant) {
+        let Some(log) = &self.log else { return };
+        self.checksums.add(node, checksum);
+        self.checksums.retain(log.membership());
+        if self.checksums.is_outvoted(log.id(), checksum.index, log.membership()) {
+            self.end(Exit::Diverged(checksum.index), now);
+        }
+    }
+
+    /// Repeats what other nodes may have missed, and measures the way to them.
+    pub(super) fn report_regularly(&mut self, now: Instant) {
+        let is_due = now >= self.next_report;
+        if is_due || self.awaits_lease_confirmations() {
+            self.demand_leases();
+        }
+        let Some(log) = self.log.as_ref().filter(|_| is_due) else { return };
+        self.next_report = now.after(REPORT_PAUSE);
+        let checksum = self.checksums.latest(log.id());
+        let room_bytes = self.capacity.own_room_bytes(Some(log), &self.replica) as u64;
+        // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
+        let load = log.membership().is_voter(log.id()).then(|| self.replica.load_count() as u64);
+        let is_disk_failing = self.disk_fault(now).is_some();
+        self.report(|report| {
+            report.is_disk_failing = is_disk_failing;
+            report.checksum = checksum;
+            report.question = now.as_nanos();
+            report.room_bytes = Some(room_bytes);
+            report.load = load;
+        });
+        self.report_orphans();
+    }
+
+    /// Tells the leader which requests have lost their clients.
+    fn report_orphans(&mut self) {
+        let (Some(report), Some(leader)) = (self.empty_report(), self.leader_slot) else { return };
+        let orphans: Vec<_> = self.replica.orphans().iter().collect();
+        if self.is_leader() {
+            // The cluster may not have known withdrawals when this node began to lead.
+            return self.end_reported_orphans(&orphans);
+        }
+        for orphans in orphans.chunks(ORPHANS_PER_REPORT_MAX) {
+            let report = MemberReport { orphans: orphans.into(), ..report.clone() };
+            self.send(leader, PeerMessage::Report(report));
+        }
+    }
+
+    fn receive_report(&mut self, slot: u8, incarnation: u64, report: &MemberReport, now: Instant) {
+        let is_linked = self.is_linked(slot, incarnation);
+        let Some(log) = self.log.as_mut().filter(|_| report.node.slot() == slot) else { return };
+        if report.group != self.epoch.group() {
+            let yields = self.epoch.yields_to(report, self.leader_slot.is_some());
+            if yields && self.versions.is_durable(slot, incarnation) {
+                self.end(Exit::Removed, now);
+            }
+            return;
+        }
+        if !log.membership().contains(report.node) {
+            // A learner sends nothing else, so after a restart it would wait for ever.
+            let is_removed = log.membership().has_removed(report.node);
+            if is_removed && is_linked && self.lineages.is_resumed(incarnation) {
+                self.send(slot, PeerMessage::Removed { node: report.node });
+            }
+            return;
+        }
+        log.heard(report.node);
+        if report.answer > 0 {
+            self.round_trips.add(slot, Instant::from_nanos(report.answer).until(now));
+        }
+        if let Some(size_bytes) = report.room_bytes {
+            self.capacity.note(slot, size_bytes, report.load, &self.replica);
+        }
+        if let (true, Some(empty)) = (report.question > 0, self.empty_report()) {
+            let answer = MemberReport { answer: report.question, ..empty };
+            self.send(slot, PeerMessage::Report(answer));
+        }
+        if let Some(checksum) = report.checksum {
+            self.compare(report.node, checksum, now);
+        }
+        let is_about_leases = report.lease_demand.or(report.lease_confirmation).is_some();
+        if is_about_leases && self.listens_to(slot, incarnation, report.group, report.node) {
+            self.receive_leases(report);
+        }
+        self.end_reported_orphans(&report.orphans);
+    }
+
+    /// Whether this node leads nodes of version 4, and too few of them have recorded the leases.
+    pub(super) fn awaits_lease_confirmations(&self) -> bool {
+        let slot_count = self.settings.bootstrap.slot_count;
+        self.replica.version() == VERSION_WITHDRAWALS
+            && self
+                .leadership
+                .as_ref()
+                .is_some_and(|it| !it.lease_demand().is_confirmed(slot_count))
+    }
+
+    fn demand_leases(&mut self) {
+        let log = self.log.as_ref().filter(|_| self.is_leader());
+        if let Some(log) = log.filter(|_| self.replica.version() < VERSION_DURABLE) {
+            let demand = LeaseDemand::of_term(log.term());
+            self.report(|report| report.lease_demand = Some(demand));
+        }
+    }
+
+    fn receive_leases(&mut self, report: &MemberReport) {
+        let (Some(log), Some(empty)) = (&self.log, self.empty_report()) else { return };
+        let slot = report.node.slot();
+        if let Some((leadership, limit)) = self.leadership.as_mut().zip(report.lease_confirmation) {
+            leadership.lease_demand_mut().confirm(slot, limit, log.term());
+        }
+        if let Some(demand) = report.lease_demand {
+            let lease_confirmation = Some(confirmation(demand, report.group, log.membership()));
+            self.send(slot, PeerMessage::Report(MemberReport { lease_confirmation, ..empty }));
+        }
+    }
+}

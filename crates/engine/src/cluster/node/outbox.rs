@@ -1,0 +1,63 @@
+//! What a node has to send to its peers. The shell takes it from here.
+
+use crate::peer::convert::encode;
+use crate::peer::limits::HELD_FRAMES_SIZE_BYTES_MAX;
+use crate::peer::message::PeerMessage;
+use ticketing_raft_log::{Body, Message};
+
+#[derive(Debug)]
+pub(super) struct Outbox {
+    /// By slot. `None` without a link: Raft sends again what is still needed.
+    frames: Vec<Option<Vec<u8>>>,
+    /// Each with its group.
+    snapshots: Vec<(u64, Message)>,
+}
+
+impl Outbox {
+    pub(super) fn new(slot_count: u8) -> Self {
+        Self { frames: vec![None; usize::from(slot_count)], snapshots: Vec::new() }
+    }
+
+    /// Drops the frames of the last link.
+    pub(super) fn set_link(&mut self, slot: u8, is_open: bool) {
+        self.frames[usize::from(slot)] = is_open.then(Vec::new);
+    }
+
+    pub(super) fn send(&mut self, slot: u8, message: PeerMessage) {
+        match (message, self.frames.get_mut(usize::from(slot))) {
+            (PeerMessage::Raft { group, message }, _)
+                if matches!(message.body, Body::Snapshot { .. }) =>
+            {
+                self.snapshots.push((group, message));
+            }
+            (message, Some(Some(frames))) => encode(message, frames),
+            _ => {}
+        }
+    }
+
+    /// Whether further frames may wait while none is taken.
+    pub(super) fn may_hold_more(&self, slot: u8) -> bool {
+        self.size_bytes(slot) < HELD_FRAMES_SIZE_BYTES_MAX
+    }
+
+    #[inline]
+    pub(super) fn size_bytes(&self, slot: u8) -> usize {
+        self.frames.get(usize::from(slot)).and_then(Option::as_ref).map_or(0, Vec::len)
+    }
+
+    /// The next frames use the memory of `spare`, which is empty.
+    pub(super) fn take_frames(&mut self, slot: u8, spare: Vec<u8>) -> Vec<u8> {
+        match &mut self.frames[usize::from(slot)] {
+            Some(frames) => std::mem::replace(frames, spare),
+            None => spare,
+        }
+    }
+
+    pub(super) const fn has_snapshots(&self) -> bool {
+        !self.snapshots.is_empty()
+    }
+
+    pub(super) fn take_snapshots(&mut self) -> Vec<(u64, Message)> {
+        std::mem::take(&mut self.snapshots)
+    }
+}

@@ -1,0 +1,66 @@
+//! The one way in which the simulation looks into a node, and meddles with it.
+
+use super::{Node, NodeSettings};
+use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::leader::hand_over::HandOver;
+use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::log::replica::Replica;
+use crate::cluster::log::versions::Versions;
+use crate::cluster::membership::bootstrap::Bootstrap;
+use crate::cluster::membership::lineage::Lineages;
+use ticketing_lock_core::{Command, Instant};
+use ticketing_raft_log::{NodeId, Output, RaftLog};
+
+pub(crate) struct View<'a> {
+    pub(crate) settings: &'a NodeSettings,
+    pub(crate) group: u64,
+    pub(crate) bootstrap: &'a Bootstrap,
+    pub(crate) lineages: &'a Lineages,
+    pub(crate) versions: &'a Versions,
+    pub(crate) log: Option<&'a RaftLog<Replica>>,
+    pub(crate) replica: &'a Replica,
+    pub(crate) leader_slot: Option<u8>,
+    pub(crate) leadership: Option<&'a Leadership>,
+    pub(crate) hand_over: &'a HandOver,
+    pub(crate) round_trips: &'a RoundTrips,
+    pub(crate) is_up_to_date: bool,
+}
+
+pub(crate) struct ViewMut<'a> {
+    pub(crate) versions: &'a mut Versions,
+    pub(crate) log: Option<&'a mut RaftLog<Replica>>,
+    pub(crate) replica: &'a mut Replica,
+    pub(crate) out: &'a mut Output,
+    pub(crate) hand_over: &'a mut HandOver,
+    pub(crate) next_report: &'a mut Instant,
+}
+
+pub(crate) fn view(node: &Node) -> View<'_> {
+    View {
+        settings: &node.settings,
+        group: node.epoch.group(),
+        bootstrap: &node.bootstrap,
+        lineages: &node.lineages,
+        versions: &node.versions,
+        log: node.log.as_ref(),
+        replica: &node.replica,
+        leader_slot: node.leader_slot,
+        leadership: node.leadership.as_ref(),
+        hand_over: &node.hand_over,
+        round_trips: &node.round_trips,
+        is_up_to_date: node.is_up_to_date(),
+    }
+}
+
+pub(crate) fn view_mut(node: &mut Node) -> ViewMut<'_> {
+    let Node { versions, log, replica, out, hand_over, next_report, .. } = node;
+    ViewMut { versions, log: log.as_mut(), replica, out, hand_over, next_report }
+}
+
+pub(crate) fn enqueue(node: &mut Node, command: Command<'_>) {
+    node.enqueue(command);
+}
+
+pub(crate) fn send_admitted(node: &mut Node, incarnation: u64, id: NodeId) {
+    node.send_admitted(id.slot(), incarnation, id);
+}
