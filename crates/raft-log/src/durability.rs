@@ -138,8 +138,9 @@ impl Durability {
 
     /// Sends a message of a node that does not lead, or holds it until the disk has all that came
     /// before it. The reply to a heartbeat promises only the term, so a short stall of the
-    /// followers' disks does not depose their leader. A pre-vote promises nothing; if it waited,
-    /// two nodes would start their elections at the same time.
+    /// followers' disks does not depose their leader. A pre-vote promises nothing; if it waited
+    /// for entries, two nodes would start their elections at the same time. It does wait for a
+    /// vote, or a further election would begin before this one can end.
     pub(crate) fn send(&mut self, message: Message, out: &mut Vec<Message>) {
         if let Body::HeartbeatReply { .. } = message.body {
             if self.delay >= DISK_SILENCE_TIME {
@@ -153,7 +154,7 @@ impl Durability {
             message.body,
             Body::Vote { kind: VoteKind::Pre, .. } | Body::VoteReply { kind: VoteKind::Pre, .. }
         );
-        if self.is_settled() || is_pre_vote {
+        if self.is_settled() || is_pre_vote && self.is_vote_written() {
             out.push(message);
         } else if self.held.len() < HELD_MESSAGE_COUNT_MAX {
             self.held.push_back((self.needed_ready, message));

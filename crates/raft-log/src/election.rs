@@ -46,7 +46,7 @@ impl Elections {
     }
 
     /// Advances raft-rs and the series of elections by one tick.
-    pub(crate) fn tick(&mut self, node: &mut RawNode<Log>) {
+    pub(crate) fn tick(&mut self, node: &mut RawNode<Log>, has_disk: bool) {
         let elapsed = node.raft.election_elapsed;
         let is_due = self.advance();
         if is_due {
@@ -58,7 +58,7 @@ impl Elections {
         }
         if node.raft.leader_id != INVALID_ID || !node.raft.promotable() {
             self.campaign = None;
-        } else if self.is_next_due() {
+        } else if !(has_disk && awaits_votes(node)) && self.is_next_due() {
             // Fails only while a change of members is unapplied. The series continues.
             let _ = node.campaign();
         } else if matches!(node.raft.state, StateRole::Candidate | StateRole::PreCandidate)
@@ -164,4 +164,11 @@ impl Elections {
         self.campaign = Some(Campaign { ticks_left, tries_left });
         true
     }
+}
+
+/// Whether the node is a candidate that nobody has refused. A majority has agreed in the pre-vote,
+/// so only their disks are missing, and a further election would make them write again.
+fn awaits_votes(node: &RawNode<Log>) -> bool {
+    let (_, refused_count, _) = node.raft.prs().tally_votes();
+    node.raft.state == StateRole::Candidate && refused_count == 0
 }

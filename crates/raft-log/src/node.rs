@@ -230,7 +230,7 @@ impl<M: StateMachine> RaftLog<M> {
         let does_time_pass =
             self.role() == Role::Leader || self.may_campaign() && self.durability.is_vote_written();
         if does_time_pass && self.term() < TERM_OR_INDEX_LIMIT - 2 {
-            self.elections.tick(&mut self.raft);
+            self.elections.tick(&mut self.raft, self.durability.is_on());
         }
         self.promote_learner();
         if self.membership.is_joint() && !self.membership.is_voter(self.id) {

@@ -143,16 +143,18 @@ pub(super) fn cases() -> Vec<(&'static str, Vec<u8>)> {
             new().fixed(2, 5).number(3, 1 << 8 | 1).bytes(5, &incarnations).number(11, 300).frame(8)
         }),
         ("peer-032-report-load", status_with(new().number(11, 300))),
-        ("peer-033-report-floor", {
-            let member = new().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2);
-            member.fixed(7, 7).message(8, new()).frame(8)
-        }),
+        ("peer-033-report-floor", report_floor()),
     ]
 }
 
 /// Encodes the status of a member, which carries its report.
 fn status_with(report: Payload) -> Vec<u8> {
     Payload::default().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2).message(8, report).frame(8)
+}
+
+fn report_floor() -> Vec<u8> {
+    let member = Payload::default().fixed(2, 5).number(3, 1 << 8 | 1).number(4, 2);
+    member.fixed(7, 7).message(8, Payload::default()).frame(8)
 }
 
 fn report_leases() -> Vec<u8> {

@@ -101,13 +101,14 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
     let member = PeerStatus::Member { group: 5, node: node(1, 1), leader_slot: Some(0) };
     let fresh = FreshStatus { may_bootstrap: true, ..FreshStatus::default() };
     let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
+    let admitted = |token_floor| PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor };
     let first = Beginning::default();
     let again = Beginning { token_floor: 7, old_lease_seconds: 250 };
     let pre_vote =
         Body::Vote { kind: VoteKind::Pre, last_index: 8, last_term: 7, commit: 6, commit_term: 5 };
     let vote = Body::VoteReply { kind: VoteKind::Real, granted: true, commit: 0, commit_term: 0 };
     vec![
-        ("peer-003-admitted", PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor: 0 }),
+        ("peer-003-admitted", admitted(0)),
         (
             "peer-004-commit",
             PeerMessage::Commit { round: 5, incarnations: vec![1, 2, 3], beginning: first },
@@ -136,10 +137,7 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
         ("peer-017-pre-vote", raft(pre_vote)),
         ("peer-018-vote-reply", raft(vote)),
         ("peer-021-report", report()),
-        (
-            "peer-029-admitted-floor",
-            PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor: 7 },
-        ),
+        ("peer-029-admitted-floor", admitted(7)),
         (
             "peer-030-report-disk",
             PeerMessage::Report(MemberReport { is_disk_failing: true, ..empty_report() }),

@@ -177,7 +177,8 @@ fn a_newer_version_a_read_error_and_too_little_memory_change_nothing() {
     append(&mut store, newer).expect("the disk works");
     let (unreadable, _) = written(&sample());
     unreadable.faults().do_reads_fail = true;
-    let cases: [(_, usize, fn(&OpenError) -> bool); 4] = [
+    type IsExpected = fn(&OpenError) -> bool;
+    let cases: [(_, usize, IsExpected); 4] = [
         (newer_marker, 1 << 20, |error| matches!(error, OpenError::Newer(FileId::Marker))),
         (newer_log, 1 << 20, |error| matches!(error, OpenError::Newer(LOG))),
         (unreadable, 1 << 20, |error| matches!(error, OpenError::Io(_))),

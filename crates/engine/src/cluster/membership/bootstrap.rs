@@ -34,7 +34,7 @@ use ticketing_raft_log::NodeId;
 const COORDINATOR_SLOT: u8 = 0;
 /// The generation of every slot's first process.
 const FIRST_GENERATION: u32 = 1;
-/// The rounds of a coordinator differ by multiples of this, also after a restart with its directory.
+/// The rounds of a coordinator differ by multiples of this, also across its restarts.
 const ROUND_STEP: u64 = 1 << 32;
 
 /// What the caller has to do.

@@ -180,8 +180,8 @@ impl Node {
     }
 
     /// If this node leads: whether all entries of earlier terms are applied, and nodes of version 4
-    /// have recorded the leases. Until then it reads nothing from clients, because such an entry may
-    /// withdraw an acquire that waits in a socket.
+    /// have recorded the leases. Until then it reads nothing from clients, because such an entry
+    /// may withdraw an acquire that waits in a socket.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.leadership.as_ref().is_none_or(Leadership::has_applied_own_entry)
             && !self.awaits_lease_confirmations()
@@ -267,7 +267,8 @@ impl Node {
             (Event::WaiterDropped { owner }, Some(unanswered))
                 if cause == Cause::ClearWaiters && self.hand_over.stage() == Stage::Clearing =>
             {
-                if unanswered.take_acquire(sessions, owner) {
+                let is_open = unanswered.take_acquire(sessions, owner);
+                if is_open {
                     self.hand_over.add_waiter(owner.session, request_id(owner));
                 }
             }

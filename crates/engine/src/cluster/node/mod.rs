@@ -1,8 +1,8 @@
-//! The node: events go in, effects come out. Requests take effect once a majority has recorded them.
+//! The node: events go in, effects come out. A request takes effect once a majority has it.
 //!
 //! The state is in parts, which know nothing of the node. It passes events from one part to the
-//! next: here those of time and of the disk, in `clients.rs` requests and the output of the log, and
-//! in `members.rs` the messages of peers.
+//! next: here those of time and of the disk, in `clients.rs` requests and the output of the log,
+//! and in `members.rs` the messages of peers.
 
 mod clients;
 mod engine;
