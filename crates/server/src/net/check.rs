@@ -70,6 +70,9 @@ impl Findings {
             && let Some(Some(config)) = self.check(settings.cluster())
         {
             self.check_window(settings, &config);
+            if let Some(path) = settings.state_dir.as_deref().filter(|path| path.is_dir()) {
+                self.check(Names::new(path, &config.fingerprint()).check_version());
+            }
         }
         for name in missing {
             // A setting with a fault counts as missing.

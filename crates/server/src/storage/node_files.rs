@@ -12,7 +12,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_engine::cluster::disk::{FileId, Files, OpenError, Side};
+use ticketing_engine::cluster::disk::{FileId, Files, OpenError, Side, is_newer_marker};
 
 /// The files of one cluster, in a directory that is locked against other servers.
 #[derive(Debug)]
@@ -38,6 +38,17 @@ impl Names {
     /// Whether the slot has taken part in the cluster, or has a permit for it.
     pub(crate) fn has_marker(&self) -> bool {
         self.path(FileId::Marker).exists()
+    }
+
+    /// Checks that the marker has no newer format. Changes nothing.
+    pub(crate) fn check_version(&self) -> Result<(), StateError> {
+        match unless_missing(fs::read(self.path(FileId::Marker))) {
+            Ok(file) if file.as_deref().is_some_and(is_newer_marker) => {
+                Err(self.explain(OpenError::Newer(FileId::Marker)))
+            }
+            Ok(_) => Ok(()),
+            Err(error) => Err(self.explain(OpenError::Io(self.name_in(FileId::Marker, &error)))),
+        }
     }
 
     fn path(&self, file: FileId) -> PathBuf {

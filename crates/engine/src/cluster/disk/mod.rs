@@ -33,7 +33,7 @@ mod tests;
 pub use files::{FileId, Files, Side};
 pub use job::{Job, Outcome};
 pub(crate) use marker::{Member, Standing};
-pub use open::{Finding, OpenSettings, Restart, open};
+pub use open::{Finding, OpenSettings, Restart, is_newer_marker, open};
 pub use permit::permit;
 pub use recovery::OpenError;
 pub use store::{Sizes, Store};

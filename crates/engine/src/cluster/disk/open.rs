@@ -79,6 +79,12 @@ impl fmt::Display for Finding {
     }
 }
 
+/// Whether this is a marker that a start would refuse, because a newer version has written it.
+pub fn is_newer_marker(file: &[u8]) -> bool {
+    let format = checked_size(file).and_then(|size| file[..size].first_chunk());
+    format.is_some_and(|format| u32::from_be_bytes(*format) > marker::FORMAT)
+}
+
 /// What the marker's file contains.
 pub(super) enum Content {
     Damaged,

@@ -9,6 +9,8 @@ use crate::requests::Engine;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
+// The server re-exports `Engine`, and these are no part of its interface.
+#[doc(hidden)]
 impl Engine<Node> {
     /// Notes that a peer has opened its link to this node.
     pub fn peer_connected(&mut self, slot: u8, incarnation: u64) {

@@ -106,6 +106,9 @@ fn a_newer_format_is_refused_and_stays_untouched() {
     fs::write(file(&cluster, "member", ""), marker).expect("ours");
     let words = ["member-", "was written by a newer version"];
     is_refused(&cluster, Command::new(PROGRAM), &[], &words);
+    let mut check = Command::new(PROGRAM);
+    check.arg("check");
+    is_refused(&cluster, check, &[], &words);
 }
 
 #[test]
