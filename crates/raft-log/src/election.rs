@@ -166,7 +166,7 @@ impl Elections {
     }
 }
 
-/// Whether the node is a candidate that nobody has refused. A majority has agreed in the pre-vote,
+/// Whether the node is a candidate without a refusal. A majority has agreed in the pre-vote,
 /// so only their disks are missing, and a further election would make them write again.
 fn awaits_votes(node: &RawNode<Log>) -> bool {
     let (_, refused_count, _) = node.raft.prs().tally_votes();
