@@ -124,11 +124,11 @@ impl Durability {
     }
 
     /// The last `Ready` that needs nothing more from the disk.
-    pub(crate) const fn persisted_ready(&self) -> u64 {
+    pub(crate) fn persisted_ready(&self) -> u64 {
         if self.is_settled() { self.latest.ready } else { self.written.ready }
     }
 
-    const fn is_settled(&self) -> bool {
+    fn is_settled(&self) -> bool {
         self.needed_ready <= self.written.ready
     }
 

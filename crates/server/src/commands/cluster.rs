@@ -95,12 +95,13 @@ fn begin_again(settings: &Settings) -> Result<String, Box<dyn std::error::Error>
     let permitted = permit(&mut NodeFiles::open(names.clone())?, config.slot, now);
     permitted.map_err(|error| names.explain(error))?;
     Ok(format!(
-        "Slot {} has given up its locks, and may begin again until {}.\n\
+        "Slot {} has given up its locks in {}, and may begin again until {}.\n\
          Do the same on the other nodes, at least on a majority, and then start all {}.\n\
          They grant nothing for {:.0} s, until all earlier leases are over.\n\
          Risk: old nodes that still run, or return with their directories, grant the same keys \
          until they reach the new ones. Make sure that they are gone.\n",
         config.slot,
+        path.display(),
         date_and_time(now / 1_000 + PERMIT_TIME.as_secs()),
         config.slot_count(),
         lease_time(LEASE_SECONDS_MAX).as_secs_f64().ceil(),

@@ -160,7 +160,7 @@ impl Journal {
     }
 
     /// Whether no message may leave the node, because the directory does not know its role yet.
-    pub(crate) const fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         self.is_marker_unwritten || self.is_founding
     }
 
