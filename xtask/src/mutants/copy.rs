@@ -8,6 +8,8 @@ use std::{fs, io};
 
 /// The directory in the copy that cargo builds in.
 pub(super) const TARGET: &str = "target";
+/// Tests include these files, which are no text and so not among the sources.
+const BINARY_DIRECTORY: &str = "crates/engine/src/cluster/disk/testdata";
 
 /// Brings the copy up to date and returns its directory.
 pub(super) fn write(sources: &[Source]) -> Result<PathBuf, String> {
@@ -18,14 +20,21 @@ pub(super) fn write(sources: &[Source]) -> Result<PathBuf, String> {
 
 fn update(directory: &Path, sources: &[Source]) -> io::Result<()> {
     let mut kept = BTreeSet::from([directory.join(TARGET)]);
-    for source in sources {
-        let path = directory.join(&source.path);
+    let mut put = |path: PathBuf, content: &[u8]| {
         // Cargo compiles every file again that was written.
-        if !fs::read_to_string(&path).is_ok_and(|text| text == source.text) {
+        if !fs::read(&path).is_ok_and(|old| old == content) {
             fs::create_dir_all(path.parent().unwrap_or(directory))?;
-            fs::write(&path, &source.text)?;
+            fs::write(&path, content)?;
         }
         kept.insert(path);
+        io::Result::Ok(())
+    };
+    for source in sources {
+        put(directory.join(&source.path), source.text.as_bytes())?;
+    }
+    for entry in fs::read_dir(repository().join(BINARY_DIRECTORY))? {
+        let entry = entry?;
+        put(directory.join(BINARY_DIRECTORY).join(entry.file_name()), &fs::read(entry.path())?)?;
     }
     remove_others(directory, &kept)
 }
