@@ -74,7 +74,7 @@ def check_postgresql():
     with postgresql() as url, psycopg.connect(url, autocommit=True) as connection:
         connection.execute(TABLES)
         for sql in (
-            *blocks("README.md", "The one rule for your database"),
+            blocks("README.md", "Use it in your language")[-1],
             *blocks("docs/src/fencing.md", "Read, decide, write"),
             *blocks("docs/src/fencing.md", "PostgreSQL"),
         ):
