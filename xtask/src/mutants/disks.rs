@@ -183,7 +183,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     },
     // Replay
     Mutant {
-        name: "restart-renews-leases",
+        name: "restart-forgets-the-time-without-entries",
         package: ENGINE,
         file: "cluster/disk/open.rs",
         right: "change_clock(«record.time», now)",

@@ -6,6 +6,9 @@ mod distance;
 mod machine;
 
 use cluster::Cluster;
+use machine::TestMachine;
+use ticketing_raft_log::limits::ELECTION_TICKS_MAX;
+use ticketing_raft_log::{Body, Message, NodeId, Output, RaftLog, VoteKind};
 use ticketing_test_models::seeds;
 
 fn run(seed: u64) {
@@ -48,6 +51,38 @@ fn a_silent_leader_is_replaced_after_its_election_timeout() {
         assert!(gaps[50] < 650_000, "median {} us of {slot_count}", gaps[50]);
         assert!(gaps[99] < 800_000, "worst {} us of {slot_count}", gaps[99]);
     }
+}
+
+#[test]
+fn a_learner_forgets_a_silent_leader() {
+    let node = |generation, slot| NodeId::new(generation, slot).expect("valid");
+    let (from, to) = (node(1, 0), node(2, 1));
+    let (mut machine, mut out) = (TestMachine::default(), Output::default());
+    let mut log = RaftLog::join(to, 0);
+    let body = Body::Heartbeat { commit: 0, unneeded: 0 };
+    log.step(Message { from, to, term: 3, body }, &mut machine, &mut out).expect("valid");
+    assert_eq!(log.leader(), Some(from));
+    (0..=ELECTION_TICKS_MAX).for_each(|_| log.tick(&mut machine, &mut out));
+    assert_eq!(log.leader(), None);
+}
+
+#[test]
+fn an_election_does_not_time_out_while_the_own_vote_is_written() {
+    let voters = [0, 1, 2].map(|slot| NodeId::new(1, slot).expect("valid"));
+    let (mut machine, mut out) = (TestMachine::default(), Output::default());
+    let mut log = RaftLog::bootstrap(voters[0], &voters, 0).on_disk();
+    log.take_write();
+    log.written(&mut machine, &mut out);
+    (0..=ELECTION_TICKS_MAX).for_each(|_| log.tick(&mut machine, &mut out));
+    let Message { to: from, from: to, term, .. } = out.messages.pop().expect("a pre-vote");
+    let body = Body::VoteReply { kind: VoteKind::Pre, granted: true, commit: 0, commit_term: 0 };
+    log.step(Message { from, to, term, body }, &mut machine, &mut out).expect("valid");
+    out.messages.clear();
+    (0..2 * ELECTION_TICKS_MAX).for_each(|_| log.tick(&mut machine, &mut out));
+    log.take_write();
+    log.written(&mut machine, &mut out);
+    let is_vote = |it: &Message| matches!(it.body, Body::Vote { kind: VoteKind::Real, .. });
+    assert_eq!(out.messages.iter().map(is_vote).collect::<Vec<_>>(), [true; 2]);
 }
 
 #[test]

@@ -78,7 +78,7 @@ pub(crate) struct Journal {
 }
 
 impl Journal {
-    pub(super) fn new(slot: u8, version: u16, sizes: Sizes, token_floor: u64) -> Self {
+    pub(crate) fn new(slot: u8, version: u16, sizes: Sizes, token_floor: u64) -> Self {
         Self {
             slot,
             version,

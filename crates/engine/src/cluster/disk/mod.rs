@@ -5,7 +5,7 @@
 //!   further record for each sync.
 //! - Two *snapshot files*, one for each log file.
 //!
-//! The [`Journal`](journal::Journal) is part of the node and decides on the next [`Job`]. A
+//! The `Journal` is part of the node and decides on the next [`Job`]. A
 //! [`Store`] carries it out, outside the node's lock, on whatever [`Files`] it is given.
 //!
 //! **Invariant:** A write begins only after the sync of the one before has returned. So only the

@@ -52,6 +52,18 @@ fn leases_go_on_from_the_time_of_their_records() {
 }
 
 #[test]
+fn the_time_of_a_record_without_entries_counts_against_the_leases() {
+    let (files, mut store) = written(&sample());
+    let mut idle = record(RECORD_COUNT + 1);
+    idle.write.entries.clear();
+    idle.write.commit -= 1;
+    append(&mut store, idle).expect("the disk works");
+    let resumed = open(files, &SETTINGS, NOW).expect("it starts").1.resumed.expect("a member");
+    let left = lease_time(8) - std::time::Duration::from_secs(RECORD_COUNT);
+    assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
+}
+
+#[test]
 fn entries_beyond_the_commit_index_are_kept_and_not_applied() {
     let (files, mut store) = written(&sample());
     let mut record = record(RECORD_COUNT + 1);

@@ -91,8 +91,10 @@ fn an_expired_permit_does_nothing() {
 fn no_member_gives_up_its_log_by_itself() {
     let mut simulation = Simulation::without_majority(3);
     simulation.permit(0..2, 0);
+    let epoch_count = simulation.groups.len();
     simulation.try_now_and_then(10 * START_MICROSECONDS);
     assert!(simulation.has_log(2));
+    assert_eq!((simulation.leader(), simulation.groups.len()), (None, epoch_count));
 }
 
 /// Neither a change of the leader nor a power cut shortens the wait, and the permits are used up.

@@ -11,6 +11,7 @@ mod divergence;
 mod endings;
 mod epochs;
 mod event;
+mod exports;
 mod far;
 mod faults;
 mod flood;
