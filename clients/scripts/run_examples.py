@@ -2,7 +2,8 @@
 """Runs the examples of Markdown pages against real servers: run_examples.py CLIENT PAGE...
 
 The marks before the examples are those of the clients' READMEs. Each command runs in an empty
-directory, with the client's directory in $CLIENT. $CONFORMANCE_SERVER is the server program.
+directory, with the client's directory in $CLIENT and its server in $TICKETING_URL.
+$CONFORMANCE_SERVER is the server program.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import NamedTuple
+from urllib.parse import quote
 
 START_SECONDS_MAX = 60
 EXAMPLE_SECONDS_MAX = 300
@@ -95,7 +97,8 @@ def start_single(stack: ExitStack, directory: Path) -> Service:
     wait_until_ready(process, admin)
     assert process.stdout is not None
     address = process.stdout.readline().split("listening on ")[1].split()[0]
-    return Service({":5225": address.removeprefix("127.0.0.1")}, {}, [])
+    variables = {"TICKETING_URL": f"ticketing://{address}"}
+    return Service({":5225": address.removeprefix("127.0.0.1")}, variables, [])
 
 
 def free_addresses(count: int) -> list[str]:
@@ -130,6 +133,7 @@ def start_cluster(stack: ExitStack, directory: Path) -> Service:
     new = [str(SERVER), "cluster", "new", "--slots", slots]
     printed = subprocess.check_output(new, env=ENVIRONMENT, text=True)
     identity = dict(re.findall(r"(\w+)=(\S+)", printed))
+    identity.pop("TICKETING_URL", None)
     fingerprint = identity.pop("fingerprint")
     nodes = []
     for slot, address in enumerate(clients):
@@ -145,8 +149,11 @@ def start_cluster(stack: ExitStack, directory: Path) -> Service:
         nodes.append((stack.enter_context(server(settings)), admin))
     for node in nodes:
         wait_until_ready(*node)
+    token = identity["TICKETING_TOKEN"]
+    query = f"fingerprint={fingerprint}&ca={quote(str(directory / 'ca.pem'))}"
     variables = {
-        "TICKETING_TOKEN": identity["TICKETING_TOKEN"],
+        "TICKETING_URL": f"ticketings://{quote(token, safe='')}@{','.join(clients)}?{query}",
+        "TICKETING_TOKEN": token,
         "TICKETING_FINGERPRINT": fingerprint,
     }
     return Service(dict(zip(NODES, clients, strict=True)), variables, [directory / "ca.pem"])
@@ -156,8 +163,8 @@ def run(example: Example, service: Service, client: Path, directory: Path) -> st
     """Run an example. Returns why it has failed, or None."""
     text = example.text
     for shown, real in service.addresses.items():
-        if shown not in text:
-            return f"it does not connect to {shown}"
+        if shown not in text and "env" not in text.lower():
+            return f"it neither connects to {shown} nor reads the environment"
         text = text.replace(shown, real)
     (directory / example.file).parent.mkdir(parents=True, exist_ok=True)
     (directory / example.file).write_text(text)

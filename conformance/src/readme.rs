@@ -1,5 +1,5 @@
 //! Runs the examples in the clients' READMEs against a real server, or a real cluster with a token
-//! and TLS.
+//! and TLS. Each example finds its server in `TICKETING_URL`.
 
 use crate::clock;
 use crate::cluster_process::ClusterProcess;
@@ -77,30 +77,47 @@ async fn run_beside_server(language: &Language, program: &Program) -> Check {
     let server = ServerProcess::start(&["--long-holds=true"]).await.map_err(server_failure)?;
     let text = program.text.replace(ADDRESS, &format!(":{}", server.address.port()));
     let directory = tempfile::tempdir()?;
-    let check = run(language, program, &text, directory.path(), &[]).await;
+    let url = format!("ticketing://{}", server.address);
+    let check = run(language, program, &text, directory.path(), &[("TICKETING_URL", &url)]).await;
     server.stop().await.map_err(server_failure)?;
     check
 }
 
-/// Sets the token and the fingerprint in the environment, and writes the certificate authority to
-/// `ca.pem`.
+/// Sets the URL, the token and the fingerprint in the environment, and writes the certificate
+/// authority to `ca.pem`.
 async fn run_beside_cluster(language: &Language, program: &Program) -> Check {
     let authority = Authority::new()?;
     let cluster = ClusterProcess::start_with_tls(&authority).await.map_err(server_failure)?;
     let mut text = program.text.clone();
-    for (node, address) in NODES.iter().zip(cluster.addresses().split(',')) {
-        if !text.contains(node) {
+    let hosts = cluster.addresses().replace("127.0.0.1", "localhost");
+    let reads_environment = text.to_lowercase().contains("env");
+    for (node, address) in NODES.iter().zip(hosts.split(',')) {
+        if !text.contains(node) && !reads_environment {
             return fail(format!("an example for {}", NODES.join(", ")), format!("no {node}"));
         }
-        text = text.replace(node, &address.replace("127.0.0.1", "localhost"));
+        text = text.replace(node, address);
     }
     let directory = tempfile::tempdir()?;
     std::fs::copy(authority.ca_file(), directory.path().join("ca.pem"))?;
     let token = String::from_utf8_lossy(&cluster.identity.token);
     let fingerprint = cluster.identity.cluster.map(|cluster| hex(&cluster.fingerprint));
     let fingerprint = fingerprint.unwrap_or_default();
-    let variables = [("TICKETING_TOKEN", &*token), ("TICKETING_FINGERPRINT", &*fingerprint)];
+    let ca = escape(&authority.ca_file().to_string_lossy());
+    let url = format!("ticketings://{}@{hosts}?fingerprint={fingerprint}&ca={ca}", escape(&token));
+    let variables = [
+        ("TICKETING_URL", &*url),
+        ("TICKETING_TOKEN", &*token),
+        ("TICKETING_FINGERPRINT", &*fingerprint),
+    ];
     run(language, program, &text, directory.path(), &variables).await
+}
+
+/// Writes `text` as a part of a URL.
+fn escape(text: &str) -> String {
+    let escape = |byte: u8| {
+        if byte.is_ascii_alphanumeric() { char::from(byte).into() } else { format!("%{byte:02X}") }
+    };
+    text.bytes().map(escape).collect()
 }
 
 async fn run(
