@@ -23,6 +23,8 @@ mkfifo "$work/lines"
 trap 'kill -TERM -- "-${server:-}" 2>/dev/null || true; rm -r "$work"' EXIT
 say() { printf '\n$ %s (%s s)\n' "$1" "$SECONDS"; }
 
+# The build must not ask for a compiler of protocol buffers.
+export PROTOC=false
 export CARGO_INSTALL_ROOT="$work" PATH="$work/bin:$PATH"
 for install in "$install_server" "$install_client"; do
   say "$install"

@@ -18,6 +18,7 @@ const NORMAL: &[(&str, &[&str])] = &[
     ("dist", &["cli", "server"]),
     ("engine", &["lock-core", "raft-log", "wire-codec"]),
     ("lock-core", &[]),
+    ("protobuf-build", &[]),
     ("raft-log", &[]),
     ("server", &["auth", "engine", "lock-core", "raft-log", "wire-codec"]),
     ("table-bench", &[]),
