@@ -1,11 +1,13 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
-use crate::commands::{check, cluster, locks, release, status};
+use crate::commands::output::print_in_background;
+use crate::commands::{check, cluster, dev, locks, release, status};
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
 use crate::os::log::Log;
 use crate::os::memory;
+use crate::os::parent::Parent;
 use crate::os::service_manager;
 use crate::os::signals::{self, Signals};
 use crate::os::start_delay::report_delay;
@@ -46,6 +48,12 @@ enum Command {
     Check,
     /// Create or show the identity of a cluster.
     Cluster(cluster::Arguments),
+    /// Start a server or a cluster for development and tests, on free loopback ports.
+    ///
+    /// The first line of the output is TICKETING_URL=…, and comes when locks can be granted. It
+    /// stops with the process that has started it, or on Ctrl-C, and keeps nothing. It ignores all
+    /// TICKETING_* variables. Of a server's flags it takes --log and those of the limits.
+    Dev(dev::Arguments),
     /// Show who holds which keys of a running server, and who waits.
     Locks(locks::Arguments),
     /// Free a key of a running server whose holder does not release it. The holder is not told.
@@ -61,6 +69,7 @@ pub fn definition() -> clap::Command {
 
 /// The whole program.
 pub fn main() -> ExitCode {
+    let parent = Parent::find();
     let Reading { arguments, faults } = config::read(std::env::args_os(), std::env::vars_os());
     let result = match arguments {
         Some(Arguments { command: Some(Command::Check), settings }) => {
@@ -68,10 +77,11 @@ pub fn main() -> ExitCode {
         }
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
             Some(Command::Cluster(command)) => cluster::run(&command, &settings),
+            Some(Command::Dev(command)) => run(&settings, dev::serve(&command, &settings, parent)),
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),
-            Some(Command::Check) | None => run(&settings),
+            Some(Command::Check) | None => run(&settings, serve(&settings)),
         },
         _ => {
             faults.iter().for_each(|fault| report(fault));
@@ -89,8 +99,11 @@ fn report(error: &dyn Display) {
     let _ = writeln!(io::stderr(), "ticketing-server: {error}");
 }
 
-/// Runs the server. Errors before the log has started are returned.
-fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
+/// Prepares the process and runs its servers. Errors before the log has started are returned.
+fn run(
+    settings: &Settings,
+    servers: impl Future<Output = Result<ExitCode, Box<dyn std::error::Error>>>,
+) -> Result<ExitCode, Box<dyn std::error::Error>> {
     signals::ignore_early_reloads();
     save_memory();
     let log = Log::start().map_err(|error| {
@@ -101,7 +114,7 @@ fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
         .with(fmt::layer().with_writer(log.clone()))
         .init();
     stop_on_panic(log.clone());
-    let code = start(settings).unwrap_or_else(|error| {
+    let code = start(settings, servers).unwrap_or_else(|error| {
         log.append(&format!("ticketing-server: {error}\n"));
         match error.downcast_ref() {
             Some(StartError::Config(_)) => ExitCode::from(EXIT_SETTINGS),
@@ -112,7 +125,10 @@ fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
     Ok(code)
 }
 
-fn start(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
+fn start(
+    settings: &Settings,
+    servers: impl Future<Output = Result<ExitCode, Box<dyn std::error::Error>>>,
+) -> Result<ExitCode, Box<dyn std::error::Error>> {
     raise_file_limit(settings.max_connections);
     let threads = settings.thread_count();
     log_limits(settings, threads);
@@ -124,7 +140,7 @@ fn start(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
              limits of processes and open files"
         )
     })?;
-    let code = runtime.block_on(serve(settings));
+    let code = runtime.block_on(servers);
     // Dropping it would wait for the lookup of a peer's name, which may hang.
     runtime.shutdown_background();
     code
@@ -157,7 +173,7 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
             read_again();
         }
     });
-    print_start_line(&server)?;
+    print_in_background(format!("{server}\n"))?;
     service_manager::notify_ready();
     tokio::spawn(service_manager::keep_alive(server.counters()));
     let stop = async move {
@@ -169,19 +185,6 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
         End::Removed => ExitCode::from(EXIT_REMOVED),
         End::Stopped => ExitCode::SUCCESS,
     })
-}
-
-/// Prints the start line. Writing blocks if standard output is not read, so it has its own thread.
-fn print_start_line(server: &Server) -> Result<(), String> {
-    let line = format!("{server}\n");
-    let write = move || {
-        let mut stdout = io::stdout().lock();
-        let _ = stdout.write_all(line.as_bytes()).and_then(|()| stdout.flush());
-    };
-    match thread::Builder::new().name("start line".into()).spawn(write) {
-        Ok(_) => Ok(()),
-        Err(error) => Err(format!("cannot start a thread: {error}; raise the limit of processes")),
-    }
 }
 
 /// Ends the process on any panic, because the lock state may be inconsistent and must not be used.

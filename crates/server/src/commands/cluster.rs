@@ -2,13 +2,13 @@
 
 use crate::clock::unix_milliseconds;
 use crate::commands::output::{print, print_warnings};
+use crate::commands::random::{random, token};
 use crate::config::{ClusterConfig, Settings, parse_slots, seconds};
 use crate::limits::PERMIT_TIME;
 use crate::os::calendar::date_and_time;
 use crate::storage::node_files::{Names, NodeFiles};
 use base16ct::lower::encode_string as hex;
 use clap::Subcommand;
-use ring::rand::{SecureRandom, SystemRandom};
 use std::process::ExitCode;
 use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId};
 use ticketing_engine::cluster::disk::permit;
@@ -70,7 +70,7 @@ fn new(slots: &[String], window: u32) -> Result<String, Box<dyn std::error::Erro
     let parsed = parse_slots(slots)?;
     let id = ClusterId::new(random()?, unix_milliseconds() / 1_000, window);
     let fingerprint = hex(&id.fingerprint(parsed.len() as u8));
-    let (client_token, peer_token) = (hex(&random::<32>()?), hex(&random::<32>()?));
+    let (client_token, peer_token) = (token()?, token()?);
     // Without spaces and with all ports, so that a shell and nodes of any version read it.
     let clean = parsed.iter().zip(slots).map(|(slot, typed)| match typed.contains('/') {
         true => format!("{}/{}", slot.client, slot.peer),
@@ -131,12 +131,4 @@ fn show(settings: &Settings) -> Result<String, Box<dyn std::error::Error>> {
     }
     text += &format!("begins_until_unix={}\n", config.window_end_unix_seconds());
     Ok(text)
-}
-
-fn random<const SIZE: usize>() -> Result<[u8; SIZE], Box<dyn std::error::Error>> {
-    let mut bytes = [0; SIZE];
-    SystemRandom::new().fill(&mut bytes).map_err(
-        |_| "the operating system provides no random bytes; check that getrandom(2) is allowed",
-    )?;
-    Ok(bytes)
 }

@@ -1,6 +1,7 @@
 //! Output of commands.
 
 use std::io::{self, Write};
+use std::thread;
 
 /// Prints a command's whole output.
 ///
@@ -18,6 +19,18 @@ pub(crate) fn print_list(text: &str) -> Result<(), String> {
     match write(text) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(explain(&error)),
         _ => Ok(()),
+    }
+}
+
+/// Prints what a running server has to say. Writing blocks if standard output is not read, so it
+/// has its own thread. The server goes on if it fails.
+///
+/// # Errors
+/// If the system refuses the thread.
+pub(crate) fn print_in_background(text: String) -> Result<(), String> {
+    match thread::Builder::new().name("start line".into()).spawn(move || write(&text)) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(format!("cannot start a thread: {error}; raise the limit of processes")),
     }
 }
 

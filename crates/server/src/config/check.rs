@@ -20,6 +20,8 @@ const CLIENT_VARIABLES: [&str; 4] = [
     "TICKETING_FINGERPRINT",
     "TICKETING_VALID_BEFORE",
 ];
+/// Tells clients where their server is, which may be another one. Its value is never looked at.
+const URL: &str = "TICKETING_URL";
 /// Variables that make clients expect TLS.
 const CLIENT_TLS_VARIABLES: [&str; 3] =
     ["TICKETING_TLS", "TICKETING_TLS_CA", "TICKETING_TLS_SERVER_NAME"];
@@ -70,7 +72,7 @@ pub(super) fn check_environment(variables: &[(OsString, OsString)]) -> Vec<Confi
     let command = Settings::command();
     let mut known: Vec<_> = command.get_arguments().filter_map(|arg| arg.get_env()).collect();
     known.extend(CLIENT_VARIABLES.iter().chain(&CLIENT_TLS_VARIABLES).map(std::ffi::OsStr::new));
-    let is_ours = |name: &OsString| name.to_string_lossy().starts_with(PREFIX);
+    let is_ours = |name: &OsString| name.to_string_lossy().starts_with(PREFIX) && name != URL;
     let mut ours: Vec<_> = variables.iter().filter(|(name, _)| is_ours(name)).collect();
     ours.sort();
     let fault = |(name, value): &(OsString, OsString)| {
@@ -241,6 +243,7 @@ mod tests {
             ("TICKETING_FENCING_TOKEN", "7"),
             ("TICKETING_FINGERPRINT", "ab"),
             ("TICKETING_TLS", "off"),
+            ("TICKETING_URL", "ticketings://another.example?ca=ca.pem"),
             ("TICKETING_VALID_BEFORE", "7"),
         ];
         assert_eq!(faults(&[], &harmless), []);

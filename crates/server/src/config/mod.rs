@@ -2,6 +2,7 @@
 
 mod check;
 mod cluster;
+mod dev;
 mod former;
 mod reading;
 mod secret;

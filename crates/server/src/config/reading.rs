@@ -1,7 +1,7 @@
 //! Reads the command line and the environment, and finds all faults at once.
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
-use super::{ConfigError, Settings};
+use super::{ConfigError, Settings, dev};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
@@ -26,9 +26,10 @@ pub fn read<P: Parser>(
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Reading<P> {
     let mut arguments = with_settings_first(&P::command(), arguments);
-    let variables: Vec<_> = variables.collect();
+    let is_dev = dev::is_asked_for(&arguments);
+    let variables: Vec<_> = variables.filter(|_| !is_dev).collect();
     let mut faults = check_environment(&variables);
-    let mut command = P::command();
+    let mut command = if is_dev { dev::adapt(P::command()) } else { P::command() };
     for fault in &faults {
         if let ConfigError::VariableNotText(name) = fault {
             command = command.mut_args(|arg| match arg.get_env() {
@@ -56,6 +57,9 @@ pub fn read<P: Parser>(
     let is_server = SERVER_COMMANDS.contains(&matches.subcommand_name());
     if is_server && !matches.contains_id("tls_cert") {
         faults.extend(check_client_tls(&variables).err());
+    }
+    if is_dev {
+        faults.extend(dev::check(&matches));
     }
     match P::from_arg_matches_mut(&mut matches) {
         Ok(arguments) => Reading { arguments: Some(arguments), faults },

@@ -20,6 +20,7 @@ use crate::storage::start::Start;
 use std::fmt::Display;
 use std::io::{self, Read};
 use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
 use ticketing_wire_codec::Hello;
 use ticketing_wire_codec::limits::HELLO_SIZE_BYTES;
 
@@ -175,4 +176,12 @@ fn is_ticketing(address: SocketAddr) -> bool {
         Ok(hello)
     };
     hello().is_ok_and(|hello| Hello::decode(&hello).is_ok())
+}
+
+/// Checks that a server could have its admin socket at this path.
+///
+/// # Errors
+/// If it could not.
+pub(crate) fn check_admin_socket(path: &Path) -> Result<(), admin::AdminError> {
+    admin::check(path).map(drop)
 }

@@ -12,10 +12,11 @@ mod start_error;
 mod stop;
 mod transport;
 
-pub(crate) use check::{Findings, check};
+pub(crate) use check::{Findings, check, check_admin_socket};
 pub use observe::admin::AdminError;
 pub use server::{End, Server};
 pub use start_error::StartError;
 pub use transport::credentials::{CredentialError, RightsError, TlsError};
 pub use transport::listener::ListenError;
+pub(crate) use transport::reserved::ReservedPorts;
 pub use transport::runtime::runtime;

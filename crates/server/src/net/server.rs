@@ -6,6 +6,7 @@ use super::clients::logins;
 use super::engine_settings::{engine_settings, random};
 use super::observe::admin::Admin;
 use super::observe::http::{self, Http};
+use super::observe::status::Status;
 use super::peers::Peers;
 use super::persist::disk::Disk;
 use super::persist::node::{self, NodeDisk};
@@ -19,6 +20,7 @@ use super::transport::background::Background;
 use super::transport::credentials::{ClientCredentials, Files, PACE, PeerCredentials, Reload};
 use super::transport::linger::{self, Lingering};
 use super::transport::listener;
+use super::transport::reserved::ReservedPorts;
 use super::transport::runtime::start_lookup_thread;
 use super::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
 use crate::clock::{Clock, unix_milliseconds};
@@ -87,6 +89,14 @@ impl Server {
     /// # Errors
     /// If a setting cannot be used. The message names it and says what to do.
     pub fn bind(settings: &Settings) -> Result<Self, StartError> {
+        Self::bind_reserved(settings, &mut ReservedPorts::default())
+    }
+
+    /// The same, with listeners that are open already.
+    pub(crate) fn bind_reserved(
+        settings: &Settings,
+        ports: &mut ReservedPorts,
+    ) -> Result<Self, StartError> {
         settings.check_openness().map_err(StartError::Config)?;
         let mut files = Files::default();
         let credentials =
@@ -94,7 +104,7 @@ impl Server {
         let listeners = settings
             .listen
             .iter()
-            .map(|address| listener::bind(*address))
+            .map(|address| ports.bind(*address))
             .collect::<Result<Vec<_>, _>>()
             .map_err(StartError::Listen)?;
         for listener in &listeners {
@@ -119,7 +129,7 @@ impl Server {
                 (shared, disk, None)
             }
             Some(config) => {
-                let (shared, node) = cluster_node(settings, config, &mut files, clock)?;
+                let (shared, node) = cluster_node(settings, config, &mut files, ports, clock)?;
                 (shared, None, Some(node))
             }
         };
@@ -159,6 +169,17 @@ impl Server {
     /// The addresses that the server listens on. Port 0 is replaced by the actual port.
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
+    }
+
+    /// The address of the live page.
+    pub(crate) fn http_address(&self) -> Option<SocketAddr> {
+        self.http.as_ref().map(|http| http.address)
+    }
+
+    /// Returns a function that tells whether the server is ready for clients.
+    pub(crate) fn readiness(&self) -> impl Fn() -> bool + use<> {
+        let (shared, credentials) = (Arc::clone(&self.acceptor.shared), self.reload.status());
+        move || Status::read(&shared, &credentials).waiting_for().is_none()
     }
 
     /// Returns a function that reads the engine's counters.
@@ -306,11 +327,13 @@ fn cluster_node(
     settings: &Settings,
     config: ClusterConfig,
     files: &mut Files,
+    ports: &mut ReservedPorts,
     clock: Clock,
 ) -> Result<(Arc<Shared>, ClusterNode), StartError> {
     let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
     start_lookup_thread();
-    let listener = listener::bind(config.peer_listen)
+    let listener = ports
+        .bind(config.peer_listen)
         .map_err(|error| StartError::Listen(error.for_setting("TICKETING_PEER_LISTEN")))?;
     let now = clock.now();
     let bootstrap = BootstrapSettings {

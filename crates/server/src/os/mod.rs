@@ -3,6 +3,8 @@
 pub(crate) mod calendar;
 pub(crate) mod log;
 pub(crate) mod memory;
+pub(crate) mod parent;
+pub(crate) mod private_files;
 pub(crate) mod service_manager;
 pub(crate) mod signals;
 pub(crate) mod start_delay;

@@ -1,0 +1,105 @@
+//! The settings of all servers of a run, and the URL that leads to them.
+
+use super::directory::Directory;
+use crate::clock::unix_milliseconds;
+use crate::commands::authority::Authority;
+use crate::commands::random::{random, token};
+use crate::commands::url::Url;
+use crate::config::Settings;
+use crate::net::{ReservedPorts, check_admin_socket};
+use std::error::Error;
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
+use tracing::info;
+
+/// What the certificates are valid for.
+const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
+
+pub(super) struct Plan {
+    /// By slot.
+    pub(super) servers: Vec<Settings>,
+    /// Has every port that the settings name.
+    pub(super) ports: ReservedPorts,
+    fingerprint: Option<[u8; 32]>,
+    authority: Option<PathBuf>,
+}
+
+impl Plan {
+    /// One server, or the nodes of a cluster. Must be called within a tokio runtime.
+    pub(super) fn new(
+        common: &Settings,
+        count: u8,
+        directory: &Directory,
+    ) -> Result<Self, Box<dyn Error>> {
+        let (servers, ports) = (Vec::new(), ReservedPorts::default());
+        let mut plan = Self { servers, ports, fingerprint: None, authority: None };
+        for slot in 0..count {
+            let socket = directory.join(&format!("admin-{slot}"));
+            // Tests need none, and the temporary directory may have too long a path for a socket.
+            let usable =
+                check_admin_socket(&socket).inspect_err(|error| info!(%error, "no admin socket"));
+            plan.servers.push(Settings {
+                listen: vec![plan.ports.reserve()?],
+                http_listen: Some((Ipv4Addr::LOCALHOST, 0).into()),
+                admin_socket: usable.is_ok().then_some(socket),
+                ..common.clone()
+            });
+        }
+        if count > 1 {
+            plan.form_cluster(count)?;
+        }
+        Ok(plan)
+    }
+
+    fn form_cluster(&mut self, count: u8) -> Result<(), Box<dyn Error>> {
+        let id = ClusterId::new(random()?, unix_milliseconds() / 1_000, BOOTSTRAP_WINDOW_SECONDS);
+        let peer_token = token()?;
+        let mut slots = Vec::new();
+        for (slot, server) in (0..count).zip(&mut self.servers) {
+            slots.push(format!("{}/{}", server.listen[0], self.ports.reserve()?));
+            (server.cluster_id, server.slot) = (Some(id), Some(slot));
+            server.peer_token = Some(peer_token.parse()?);
+        }
+        self.servers.iter_mut().for_each(|server| server.cluster_slots.clone_from(&slots));
+        self.fingerprint = Some(id.fingerprint(count));
+        Ok(())
+    }
+
+    /// Adds TLS on all connections, and a token for clients.
+    pub(super) fn secure(&mut self, directory: &Directory) -> Result<(), Box<dyn Error>> {
+        let (now, token) = (unix_milliseconds() / 1_000, token()?);
+        let (authority, own) = Authority::new(now)?;
+        self.authority = Some(directory.write("ca.pem", &own.certificate)?);
+        for (slot, server) in self.servers.iter_mut().enumerate() {
+            let node = authority.certify(slot, &HOSTS, now)?;
+            let file =
+                directory.write(&format!("node-{slot}.pem"), &(node.certificate + &node.key));
+            server.token = Some(token.parse()?);
+            server.tls_cert = Some(file?);
+            server.tls_key.clone_from(&server.tls_cert);
+            if server.cluster_id.is_some() {
+                server.peer_tls_cert.clone_from(&server.tls_cert);
+                server.peer_tls_key.clone_from(&server.tls_cert);
+                server.peer_tls_ca.clone_from(&self.authority);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn url(&self) -> Result<String, String> {
+        let authority = self.authority.as_deref().map(|path| {
+            path.to_str().ok_or_else(|| {
+                let path = visible_path(path);
+                format!("{path}: a URL needs a path in UTF-8; set TMPDIR to another directory")
+            })
+        });
+        let url = Url {
+            token: self.servers[0].token.as_ref().map(|token| token.reveal()),
+            addresses: self.servers.iter().map(|server| server.listen[0].to_string()).collect(),
+            fingerprint: self.fingerprint,
+            authority: authority.transpose()?,
+        };
+        Ok(url.to_string())
+    }
+}
