@@ -7,11 +7,20 @@ import contextlib
 import os
 import selectors
 import socket
+import sys
 from collections.abc import Callable, Coroutine
 from time import monotonic
 from typing import Any, TypeAlias
 
 _Done: TypeAlias = Callable[[Exception | None, float], None]
+
+
+def _socket_error(code: int) -> OSError:
+    if sys.platform == "win32":  # There, os.strerror() calls every error of a socket unknown.
+        import ctypes  # noqa: PLC0415
+
+        return ctypes.WinError(code)
+    return OSError(code, os.strerror(code))
 
 
 class SelectorConnector:
@@ -28,7 +37,7 @@ class SelectorConnector:
                 return  # Another socket has won in the same round.
             self._selector.unregister(tcp)
             code = tcp.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-            done(OSError(code, os.strerror(code)) if code else None, monotonic())
+            done(_socket_error(code) if code else None, monotonic())
 
         with contextlib.suppress(BlockingIOError):
             tcp.connect(address)

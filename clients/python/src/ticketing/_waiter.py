@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 from collections.abc import Callable
+from time import monotonic
 from typing import Generic, TypeVar
 
 T = TypeVar("T")
+
+#: On Windows, Ctrl-C does not end the wait for a lock. Python handles it between two waits.
+_WAITS_IN_STEPS = sys.platform == "win32"
+_STEP_SECONDS = 0.1
 
 
 class Waiter(Generic[T]):
@@ -39,8 +45,16 @@ class Waiter(Generic[T]):
         After the time, it returns the result of `overdue`. The time does not depend on the clock
         of the engine.
         """
-        if not self._lock.acquire(True, seconds):
+        if not (self._step(seconds) if _WAITS_IN_STEPS else self._lock.acquire(True, seconds)):
             return overdue()
         outcome = self._outcome
         del self._outcome
         return outcome
+
+    def _step(self, seconds: float) -> bool:
+        end = monotonic() + seconds
+        while not self._lock.acquire(True, min(seconds, _STEP_SECONDS)):
+            seconds = end - monotonic()
+            if seconds <= 0:
+                return False
+        return True
