@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the Python client, and checks that released programs still work with it.
 set -euo pipefail
-cd "$(dirname "$0")/../clients/python"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+cd clients/python
 ../../.ci/install/python.sh
-export PATH="${CI_TOOLS:-$PWD/../../target/ci-tools}/python/bin:$PATH"
+export PATH="${CI_TOOLS:-$PWD/../../target/ci-tools}/python/bin:$PROGRAMS:$PATH"
 packages=$(mktemp --directory)
 trap 'rm -rf "$packages"' EXIT
 

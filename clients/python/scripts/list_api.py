@@ -75,6 +75,9 @@ def main() -> None:
     assert isinstance(package, griffe.Module)
     for name in map(str, package.exports or ()):
         print(*entries(name, package.members[name]), sep="\n")
+    for module in (package.modules["testing"], package.modules["pytest_plugin"]):
+        for name in map(str, module.exports or ()):
+            print(*entries(f"{module.name}.{name}", module.members[name]), sep="\n")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Client for the Ticketing lock server: fair distributed locks with leases and fencing tokens.
 
-    with Broker("127.0.0.1:5225") as broker:
+    with Broker.from_env() as broker:
         with broker.acquire("order-1234", wait=5, lease=30) as ticket:
             save(order, fence=ticket.token)
 

@@ -5,14 +5,19 @@ from __future__ import annotations
 import os
 import ssl as _ssl
 import warnings
-from collections.abc import Callable, Sequence
-from typing import ClassVar, NoReturn
+from collections.abc import Callable, Mapping, Sequence
+from typing import ClassVar, NoReturn, TypeVar
 
 from . import _limits as limits
 from ._engine import Engine
+from ._environment import read_environment
 from ._listener import Listener
 from ._owner import Owner
 from ._settings import Domain, Settings
+from ._target import Target
+from ._url import parse_url
+
+B = TypeVar("B", bound="BaseBroker")
 
 
 class BaseBroker:
@@ -75,6 +80,69 @@ class BaseBroker:
 
     # Python shows this name in errors about the arguments.
     __init__.__qualname__ = "Broker.__init__"
+
+    @classmethod
+    def from_url(
+        cls: type[B],
+        url: str,
+        *,
+        token: bytes | str | None = None,
+        ssl: _ssl.SSLContext | None = None,
+        pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
+        listener: Listener | None = None,
+    ) -> B:
+        """Create a broker for a URL, and connect in the background.
+
+        Args:
+            url: ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]. With
+                ticketings:// it uses TLS, and can also have ca=PATH and server_name=NAME.
+            token: the client token, for a URL that has none.
+            ssl: replaces the system's authorities, for a URL with TLS and without ca.
+            pending_limit: number of acquires that may be pending: 1 to 16,384.
+            listener: gets the events of connections, acquires and releases.
+
+        Raises:
+            InvalidInputError: the URL or a file is invalid, or an argument contradicts the URL.
+
+        """
+        return cls._of(parse_url(url).beside(token, ssl), pending_limit, listener)
+
+    @classmethod
+    def from_env(
+        cls: type[B],
+        environment: Mapping[str, str] | None = None,
+        *,
+        pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
+        listener: Listener | None = None,
+    ) -> B:
+        """Create a broker for TICKETING_URL or the other variables of the command line.
+
+        Without any of them, the address is 127.0.0.1:5225.
+
+        Args:
+            environment: the variables. The default is os.environ.
+            pending_limit: number of acquires that may be pending: 1 to 16,384.
+            listener: gets the events of connections, acquires and releases.
+
+        Raises:
+            InvalidInputError: a variable or a file is invalid, or variables contradict each other.
+
+        """
+        target = read_environment(os.environ if environment is None else environment)
+        return cls._of(target, pending_limit, listener)
+
+    @classmethod
+    def _of(cls: type[B], target: Target, pending_limit: int, listener: Listener | None) -> B:
+        target.check()
+        return cls(
+            [str(address) for address in target.addresses],
+            fingerprint=target.fingerprint,
+            token=target.read_token(),
+            ssl=target.trust(),
+            server_hostname=target.server_name,
+            pending_limit=pending_limit,
+            listener=listener,
+        )
 
     def _start(self) -> None:
         """Create the engine and start to connect."""

@@ -37,6 +37,7 @@ RESTARTS_PER_LEASE: Final = 3
 #: The port of an address that has none.
 PORT_DEFAULT: Final = 5225
 CA_FILE_SIZE_BYTES_MAX: Final = 4 << 20
+TOKEN_FILE_SIZE_BYTES_MAX: Final = 256 << 10
 
 PENDING_LIMIT_DEFAULT: Final = 1024
 PENDING_LIMIT_MAX: Final = 16_384

@@ -83,7 +83,7 @@ class Settings:
             raise InvalidInputError(
                 "server_hostname without ssl: enable ssl, or remove server_hostname"
             )
-        secret = _token(token)
+        secret = check_token(token)
         parsed = tuple(_address(text, secret) for text in listed)
         if not isinstance(pending_limit, int):
             raise InvalidInputError(f"pending_limit must be an int, not {pending_limit!r}")
@@ -107,14 +107,21 @@ class Settings:
 def _listed(addresses: str | Sequence[str]) -> list[str]:
     listed: object = [addresses] if isinstance(addresses, str) else addresses
     if not isinstance(listed, Sequence) or not all(isinstance(text, str) for text in listed):
-        raise InvalidInputError(f"addresses must be a str or a list of them, not {addresses!r}")
+        raise InvalidInputError(
+            f"addresses must be a str or a list of them, not this {type(addresses).__name__}"
+        )
+    if any("://" in text or "@" in text for text in listed):  # It can have a token.
+        raise InvalidInputError(
+            "an address is host:port, not a URL; give a URL to Broker.from_url or "
+            "AsyncBroker.from_url"
+        )
     return list(listed)
 
 
 def _bytes(name: str, value: object) -> bytes:
     """Convert a value to bytes. It must not be an int: bytes(32) is 32 zeros."""
     if isinstance(value, str):
-        return value.encode()
+        return value.encode(errors="surrogateescape")  # As os.environ has bytes that are no UTF-8.
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value)
     raise InvalidInputError(f"{name} must be a str or bytes, not {type(value).__name__}")
@@ -134,7 +141,8 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
     return trusting(ssl)
 
 
-def _token(token: bytes | str | None) -> bytes:
+def check_token(token: bytes | str | None) -> bytes:
+    """Return the bytes of a token without a final line end, or none."""
     if token is None:
         return b""
     secret = _bytes("token", token).removesuffix(b"\n").removesuffix(b"\r")
@@ -181,7 +189,7 @@ def _address(text: str, token: bytes) -> Address:
     port = int(digits) if digits.isascii() and digits.isdecimal() and len(digits) <= 5 else 0
     if not 1 <= port <= 65535:
         raise invalid
-    if not token and not _is_loopback(host):
+    if not token and not is_loopback(host):
         raise InvalidInputError(
             f"address {text} without a token: give the server's client token; only loopback "
             "addresses work without one"
@@ -189,7 +197,8 @@ def _address(text: str, token: bytes) -> Address:
     return Address(host, port)
 
 
-def _is_loopback(host: str) -> bool:
+def is_loopback(host: str) -> bool:
+    """Whether a host can be reached without a token."""
     if host == "localhost":
         return True
     try:
