@@ -1,7 +1,10 @@
 #!/usr/bin/env bash
 # Lints and tests the Ruby client, and checks that released programs still work with it.
 set -euo pipefail
-cd "$(dirname "$0")/../clients/ruby"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+export PATH="$PROGRAMS:$PATH"
+cd clients/ruby
 ../../.ci/install/ruby.sh
 
 scripts/public-api.sh

@@ -3,4 +3,4 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-debian openssl puma rake redis-server rubocop ruby ruby-minitest ruby-sidekiq
+debian openssl puma rake redis-server rubocop ruby ruby-minitest ruby-rspec-core ruby-sidekiq

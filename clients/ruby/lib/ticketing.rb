@@ -11,6 +11,11 @@ require_relative "ticketing/session"
 require_relative "ticketing/timers"
 require_relative "ticketing/authorities"
 require_relative "ticketing/settings"
+require_relative "ticketing/text"
+require_relative "ticketing/token_file"
+require_relative "ticketing/target"
+require_relative "ticketing/url"
+require_relative "ticketing/environment"
 require_relative "ticketing/listener"
 require_relative "ticketing/callbacks"
 require_relative "ticketing/call"
@@ -47,5 +52,15 @@ module Ticketing
   # Calls {Broker.open}.
   def self.open(addresses, **settings, &block)
     Broker.open(addresses, **settings, &block)
+  end
+
+  # Calls {Broker.from_url}.
+  def self.from_url(url, **settings, &block)
+    Broker.from_url(url, **settings, &block)
+  end
+
+  # Calls {Broker.from_env}.
+  def self.from_env(environment = ENV, **settings, &block)
+    Broker.from_env(environment, **settings, &block)
   end
 end

@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 require "rbs"
-require_relative "../lib/ticketing"
+require_relative "../lib/ticketing/testing"
 
 # Lists the public API, one entry a line, so that a compatible change only adds lines. The signatures say
 # what is public, and its types. Parameters, ancestors and values are those of the loaded library.
@@ -22,6 +22,7 @@ module PublicApi
   def entries(owner, node)
     case node.class.name.split("::").last
     when "Module", "Class" then module_entries(owner.const_get(node.name.name, false), node)
+    when "Interface" then node.members.map { |member| "interface #{node.name} needs #{member.name}" }
     when "Constant" then constant_entries(owner, node)
     when "Alias", "TypeAlias" then node.type.to_s.split(" | ").map { |type| "type #{node.name}: #{type}" }
     when "AttrReader" then ["#{owner}##{owner.public_instance_method(node.name).name} () -> #{node.type}"]

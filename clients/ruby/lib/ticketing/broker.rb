@@ -7,7 +7,7 @@ module Ticketing
   # #close has no effect.
   #
   # @example
-  #   Ticketing.open("127.0.0.1:5225") do |broker|
+  #   Ticketing.from_env do |broker|
   #     broker.acquire("order-1234", wait: 5, lease: 30) do |ticket|
   #       save(order, fence: ticket.token)
   #     end
@@ -24,6 +24,30 @@ module Ticketing
       ensure
         broker.close
       end
+    end
+
+    # Like {.open}, with the settings of a URL.
+    #
+    # @param url [String] `ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]`. With
+    #   `ticketings://` it uses TLS, and can also have `ca=PATH` and `server_name=NAME`
+    # @param token [String, nil] the client token, for a URL that has none
+    # @param tls [OpenSSL::SSL::SSLContext, nil] replaces the system's authorities, for a URL with TLS and
+    #   without `ca`
+    # @raise [InvalidInputError] the URL or a file is invalid, or an argument contradicts the URL
+    def self.from_url(url, token: nil, tls: nil, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil,
+                      &block)
+      target = Url.parse(url).beside(token, tls)
+      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
+    end
+
+    # Like {.open}, with the settings of TICKETING_URL or the other variables of the command line. Without
+    # any of them, the address is 127.0.0.1:5225.
+    #
+    # @param environment [ENV, Hash{String => String}]
+    # @raise [InvalidInputError] a variable or a file is invalid, or variables contradict each other
+    def self.from_env(environment = ENV, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, &block)
+      target = Environment.read(environment)
+      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
     end
 
     # Checks the settings and starts to connect in the background.

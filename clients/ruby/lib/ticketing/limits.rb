@@ -36,6 +36,7 @@ module Ticketing
     # The port of an address that has none.
     PORT_DEFAULT = 5225
     CA_FILE_SIZE_BYTES_MAX = 4 << 20
+    TOKEN_FILE_SIZE_BYTES_MAX = 256 << 10
 
     PENDING_LIMIT_DEFAULT = 1024
     PENDING_LIMIT_MAX = 16_384

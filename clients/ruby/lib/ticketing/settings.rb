@@ -37,6 +37,17 @@ module Ticketing
     def to_s
       host.include?(":") ? "[#{host}]:#{port}" : "#{host}:#{port}"
     end
+
+    # @return [IPAddr, nil] nil if the host is a name
+    def ip
+      IPAddr.new(host)
+    rescue IPAddr::Error
+      nil
+    end
+
+    def loopback?
+      host == "localhost" || ip&.loopback? || false
+    end
   end
 
   # The times of an acquire: wait and lease in whole seconds, budget in seconds.
@@ -53,7 +64,8 @@ module Ticketing
     attr_reader :addresses, :domain, :token, :tls, :server_name, :pending_limit, :listener
 
     def initialize(addresses, fingerprint:, token:, tls:, server_name:, pending_limit:, listener:)
-      @token = check_token(token)
+      @token = Settings.check_token(token)
+      refuse_urls(Array(addresses))
       @addresses = Array(addresses).map { |text| address(text) }
       check_count(fingerprint)
       @domain = Domain.new(fingerprint && check_fingerprint(fingerprint))
@@ -71,7 +83,7 @@ module Ticketing
 
     # Whether the host is an IP address.
     def numeric?(host)
-      !ip(host).nil?
+      !Address.new(host).ip.nil?
     end
 
     # The default output would contain the token.
@@ -94,6 +106,19 @@ module Ticketing
         end
 
         Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease))
+      end
+
+      # @return [String] the bytes of a token without a final line end, or none
+      def check_token(token)
+        return "".b.freeze if token.nil?
+
+        token = token.b.chomp
+        size = token.bytesize
+        unless size.between?(Limits::TOKEN_SIZE_BYTES_MIN, Limits::TOKEN_SIZE_BYTES_MAX)
+          raise InvalidInputError, "token: the token has #{size} bytes; give the server's client token, " \
+                                   "#{Limits::TOKEN_SIZE_BYTES_MIN} to #{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
+        end
+        token.freeze
       end
 
       # Checks a key: 1-128 bytes of UTF-8 without space, LF and CR.
@@ -176,6 +201,13 @@ module Ticketing
 
     private
 
+    # Other messages would quote a URL with its token.
+    def refuse_urls(addresses)
+      return unless addresses.any? { |address| address.to_s.b.match?(%r{://|@}) }
+
+      raise InvalidInputError, "an address is host:port, not a URL; give a URL to Ticketing.from_url"
+    end
+
     def check_count(fingerprint)
       count = @addresses.size
       return if (fingerprint ? [3, 5] : [1]).include?(count)
@@ -183,18 +215,6 @@ module Ticketing
       raise InvalidInputError,
             "#{count} addresses and #{fingerprint ? "a" : "no"} fingerprint: give 1 address and no " \
             "fingerprint for a single server, or 3 or 5 addresses and a fingerprint for a cluster"
-    end
-
-    def check_token(token)
-      return "".b.freeze if token.nil?
-
-      token = token.b.chomp
-      size = token.bytesize
-      unless size.between?(Limits::TOKEN_SIZE_BYTES_MIN, Limits::TOKEN_SIZE_BYTES_MAX)
-        raise InvalidInputError, "token: the token has #{size} bytes; give the server's client token, " \
-                                 "#{Limits::TOKEN_SIZE_BYTES_MIN} to #{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
-      end
-      token.freeze
     end
 
     def check_fingerprint(fingerprint)
@@ -226,7 +246,7 @@ module Ticketing
                                  "address in brackets: [::1]:#{Limits::PORT_DEFAULT}"
       end
 
-      if @token.empty? && !loopback?(host)
+      if @token.empty? && !Address.new(host).loopback?
         raise InvalidInputError, "address #{text} without a token: give the server's client token; " \
                                  "only loopback addresses work without one"
       end
@@ -237,19 +257,9 @@ module Ticketing
     # Returns the host and the port, or nil.
     def split(text)
       match = %r{\A(?:\[(?<ip6>[\h:.]+)\]|(?<host>[^\s:\[\],/]+))(?::(?<port>\d{1,5}))?\z}.match(text)
-      return if match.nil? || (match[:ip6] && !ip(match[:ip6])&.ipv6?)
+      return if match.nil? || (match[:ip6] && !Address.new(match[:ip6]).ip&.ipv6?)
 
       [match[:ip6] || match[:host], match[:port]&.to_i || Limits::PORT_DEFAULT]
-    end
-
-    def loopback?(host)
-      host == "localhost" || ip(host)&.loopback? || false
-    end
-
-    def ip(host)
-      IPAddr.new(host)
-    rescue IPAddr::Error
-      nil
     end
 
     def tls_context(tls)

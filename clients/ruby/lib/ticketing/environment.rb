@@ -1,0 +1,99 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Reads the variables of the command line. No message quotes a value.
+  # @api private
+  module Environment
+    URL = "TICKETING_URL"
+    # The other variables, by the value of a Target that each one gives.
+    NAMES = {
+      addresses: "TICKETING_ADDRESSES", fingerprint: "TICKETING_FINGERPRINT", token: "TICKETING_TOKEN",
+      token_file: "TICKETING_TOKEN_FILE", tls: "TICKETING_TLS", ca: "TICKETING_TLS_CA",
+      server_name: "TICKETING_TLS_SERVER_NAME"
+    }.freeze
+    # These keep their white space and quotes.
+    VERBATIM = %i[token token_file ca].freeze
+    DEFAULTS = { addresses: [Address.new("127.0.0.1", Limits::PORT_DEFAULT)], tls: "off" }.freeze
+    private_constant :VERBATIM, :DEFAULTS
+
+    class << self
+      # @return [Target] what the URL and the other variables say together
+      def read(environment)
+        url = environment[URL]&.then { |text| url(text) }
+        given = NAMES.to_h { |key, name| [key, environment[name]&.then { |text| value(key, text) }] }.compact
+        check_exclusions(given)
+        check_agreement(url, given) if url
+        values = DEFAULTS.merge(given, url&.values || {})
+        values[:tls] = "ca" if values[:ca]
+        if values[:server_name] && values[:tls] == "off"
+          refuse("#{NAMES[:server_name]} needs TLS; unset it, or set #{NAMES[:tls]} or #{NAMES[:ca]}")
+        end
+        Target.new(**values)
+      end
+
+      private
+
+      def url(text)
+        check_present(URL, Text.trimmed(text))
+        Url.parse(text, URL)
+      end
+
+      def value(key, text)
+        text = Text.trimmed(text) unless VERBATIM.include?(key)
+        check_present(NAMES[key], text)
+        Url.naming(NAMES[key]) do
+          case key
+          when :addresses then addresses(text)
+          when :fingerprint then Url.fingerprint(text)
+          when :token then Settings.check_token(text)
+          when :tls then mode(text)
+          else Text.utf8(text) || text # As a URL's, whatever the locale.
+          end
+        end
+      end
+
+      def check_present(name, text)
+        refuse("#{name} is empty; give it a value, or unset it") if text.empty?
+      end
+
+      def addresses(text)
+        refuse("an address is host:port, not a URL; set #{URL} instead") if text.match?(%r{://|@})
+        Url.hosts(text.split(",", -1).map(&:strip))
+      end
+
+      def mode(text)
+        %w[off system insecure].find { |mode| mode == text.downcase } or
+          refuse("it must be off, system or insecure; #{NAMES[:ca]} names a CA file")
+      end
+
+      def check_exclusions(given)
+        [%i[token token_file], %i[tls ca]].each do |one, other|
+          next unless given[one] && given[other]
+
+          refuse("#{NAMES[one]} and #{NAMES[other]} exclude each other; unset one of them")
+        end
+      end
+
+      def check_agreement(url, given)
+        key, = given.find { |name, value| excludes?(url, name) || differ?(url[name], value) }
+        refuse("#{NAMES[key]} contradicts #{URL}; unset one of them") if key
+      end
+
+      def excludes?(url, key)
+        case key
+        when :token then url[:token_file]
+        when :token_file then url[:token]
+        when :ca, :server_name then url[:tls] == "off"
+        end
+      end
+
+      def differ?(one, other)
+        one.is_a?(Array) ? one.tally != other.tally : one && one != other
+      end
+
+      def refuse(message)
+        raise InvalidInputError, message
+      end
+    end
+  end
+end

@@ -1,0 +1,83 @@
+# frozen_string_literal: true
+
+require "openssl"
+
+module Ticketing
+  # What a URL or the environment says of the servers, before any file is read. BEHAVIOUR.md, "URL and
+  # environment".
+  # @api private
+  class Target
+    # @return [Hash] those that are set of :addresses, :tls ("off", "system", "ca" or "insecure"),
+    #   :fingerprint, :token, :token_file, :ca, :server_name, and :context, which replaces the system's
+    #   authorities
+    attr_reader :values
+
+    def initialize(**values)
+      @values = values.compact.freeze
+    end
+
+    def [](name) = values[name]
+
+    def addresses = self[:addresses].map(&:to_s)
+
+    # Adds the arguments that a program gives beside a URL.
+    def beside(token, context)
+      token &&= Settings.check_token(token)
+      if token && (self[:token_file] || values.fetch(:token, token) != token)
+        refuse("the URL has another token, or a token_file, beside the argument token; remove one of them")
+      end
+      check_context(context) unless context.nil?
+      Target.new(**values, token: token || self[:token], context: context)
+    end
+
+    # Checks that the parts fit together. The broker's own messages would quote them.
+    def check
+      if addresses.size > 1 && !self[:fingerprint]
+        refuse("a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set " \
+               "TICKETING_FINGERPRINT for from_env")
+      elsif addresses.size == 1 && self[:fingerprint]
+        refuse("a single server has no fingerprint: remove it, or name all nodes of the cluster")
+      elsif !self[:token] && !self[:token_file] && !self[:addresses].all?(&:loopback?)
+        refuse("a host that is not loopback needs the server's client token: write TOKEN@ before the " \
+               "hosts of the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env")
+      end
+      self
+    end
+
+    # Reads the token file.
+    # @return [Hash] the keywords of Broker.new
+    def settings
+      check
+      token = self[:token_file] ? TokenFile.read(self[:token_file]) : self[:token]
+      # The broker removes a final line end, and this token has lost its own already.
+      { token: token && "#{token}\r\n", tls: trust, **values.slice(:fingerprint, :server_name) }
+    end
+
+    # A token can stand in the wrong place, so it shows no value.
+    def inspect = "#<#{self.class}>"
+
+    private
+
+    def check_context(context)
+      unless context.is_a?(OpenSSL::SSL::SSLContext)
+        refuse("tls: beside a URL is a #{context.class}: give an OpenSSL::SSL::SSLContext; ticketings:// " \
+               "turns TLS on, and its parameter ca names a CA file")
+      end
+      return if self[:tls] == "system"
+
+      refuse("the argument tls contradicts the URL; remove it, or use ticketings:// without ca")
+    end
+
+    def trust
+      return self[:context] || self[:ca] || self[:tls] == "system" unless self[:tls] == "insecure"
+
+      context = OpenSSL::SSL::SSLContext.new
+      context.set_params(verify_mode: OpenSSL::SSL::VERIFY_NONE, verify_hostname: false)
+      context
+    end
+
+    def refuse(message)
+      raise InvalidInputError, message
+    end
+  end
+end

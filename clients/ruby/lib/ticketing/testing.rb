@@ -1,0 +1,55 @@
+# frozen_string_literal: true
+
+require_relative "../ticketing"
+require_relative "dev_process"
+require_relative "dev_server"
+
+module Ticketing
+  # Gives each test of Minitest or RSpec a real server of its own. The server starts when the test first
+  # asks for it, and stops after the test.
+  #
+  # @example
+  #   class SeatTest < Minitest::Test
+  #     include Ticketing::TestHelper
+  #   end
+  #
+  #   RSpec.configure { |config| config.include Ticketing::TestHelper }
+  module TestHelper
+    # @api private
+    def self.included(base)
+      super
+      is_rspec = defined?(::RSpec::Core::Hooks) && base.is_a?(::RSpec::Core::Hooks)
+      base.after { close_ticketing_server } if is_rspec
+    end
+
+    # The test's server. The first call starts it, with the options of {DevServer.start}.
+    # @return [DevServer]
+    def ticketing_server(**options)
+      @ticketing_server ||= DevServer.start(**(@ticketing_options = options))
+      return @ticketing_server if options.empty? || options == @ticketing_options
+
+      raise DevServerError, "the test's server runs already with other options; give them in the first " \
+                            "call of ticketing_server, before ticketing_broker"
+    end
+
+    # The test's broker for {#ticketing_server}.
+    # @return [Broker]
+    def ticketing_broker
+      @ticketing_broker ||= ticketing_server.broker
+    end
+
+    # Minitest calls it.
+    # @api private
+    def after_teardown
+      close_ticketing_server
+    ensure
+      super
+    end
+
+    private
+
+    def close_ticketing_server
+      @ticketing_server&.close
+    end
+  end
+end

@@ -1,0 +1,48 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Reads a token file as editors and shells save it.
+  # @api private
+  module TokenFile
+    UTF16_MARKS = ["\xFF\xFE".b, "\xFE\xFF".b].freeze
+    SIZES = (Limits::TOKEN_SIZE_BYTES_MIN..Limits::TOKEN_SIZE_BYTES_MAX)
+    # A line without its outer spaces and tabs.
+    INNER = /[^ \t](.*[^ \t])?/
+    private_constant :UTF16_MARKS, :SIZES, :INNER
+
+    class << self
+      # @return [String] the first line that is neither blank nor a comment
+      def read(path)
+        lines = content(path).split(/[\r\n]/).filter_map { |text| text.delete_prefix(Text::BOM)[INNER] }
+        line = lines.find { |text| !text.start_with?("#") } or refuse(path, "it has no token")
+        token = Text.unquoted(line)
+        SIZES.cover?(token.bytesize) ? token : refuse(path, "its token has #{token.bytesize} bytes")
+      end
+
+      private
+
+      # Returns the text as bytes of UTF-8.
+      def content(path)
+        size_max = Limits::TOKEN_FILE_SIZE_BYTES_MAX
+        data = File.open(path, "rb") { |file| file.read(size_max + 1) } || "".b
+        refuse(path, "it is larger than #{size_max >> 10} KiB") if data.bytesize > size_max
+        decoded(data)&.b or refuse(path, "it is neither UTF-8 nor UTF-16 with a byte order mark")
+      rescue SystemCallError => e
+        refuse(path, e.class.new.message) # Without the path.
+      rescue ArgumentError => e
+        refuse(path, e.message)
+      end
+
+      def decoded(data)
+        Text.utf8(data.start_with?(*UTF16_MARKS) ? data.encode(Encoding::UTF_8, Encoding::UTF_16) : data)
+      rescue EncodingError
+        nil
+      end
+
+      def refuse(path, cause)
+        raise InvalidInputError, "token file #{path}: #{cause}; use a text file with the server's client " \
+                                 "token, #{SIZES.begin} to #{SIZES.end} bytes, in a line of its own"
+      end
+    end
+  end
+end

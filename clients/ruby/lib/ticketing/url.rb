@@ -1,0 +1,129 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Parses a URL. No message quotes it, because a token can stand in the wrong place.
+  # @api private
+  module Url
+    PARAMETERS = %w[fingerprint token_file ca server_name].freeze
+    # In bytes of UTF-8: a number sign, a space, and the control characters C0, DEL and C1.
+    FORBIDDEN = /[#\x00-\x20\x7f]|\xc2[\x80-\x9f]/n
+    PORTS = (1..65_535)
+    private_constant :PARAMETERS, :FORBIDDEN, :PORTS
+
+    class << self
+      # @param source [String] what messages begin with
+      # @return [Target]
+      def parse(url, source = "URL")
+        refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
+        naming(source) { target(Text.trimmed(url)) }
+      end
+
+      # Begins the messages of the block's errors with the name.
+      def naming(name)
+        yield
+      rescue InvalidInputError => e
+        raise InvalidInputError, "#{name}: #{e.message}", cause: nil
+      end
+
+      # @return [Array<Address>] of a server or a cluster
+      def hosts(texts)
+        addresses = (texts.empty? ? [""] : texts).map { |text| address(text) }
+        return addresses if [1, 3, 5].include?(addresses.size)
+
+        refuse("it has #{addresses.size} hosts; give 1 for a single server, or 3 or 5 for a cluster")
+      end
+
+      # @return [String] in lower case
+      def fingerprint(text)
+        digits = 2 * Limits::FINGERPRINT_SIZE_BYTES
+        return Text.utf8(text.downcase) if text.match?(/\A\h{#{digits}}\z/o)
+
+        refuse("the fingerprint must be #{digits} hexadecimal digits, as the server prints it")
+      end
+
+      private
+
+      def target(url)
+        has_tls, authority, query = split(url)
+        escaped, at, names = authority.rpartition("@")
+        token = token(escaped) unless at.empty?
+        addresses = hosts(names.split(",", -1))
+        values = parameters(query)
+        if !has_tls && (values[:ca] || values[:server_name])
+          refuse("ca and server_name need TLS; begin with ticketings://")
+        end
+        refuse("it has a token and a token_file; remove one of them") if token && values[:token_file]
+        values[:fingerprint] &&= fingerprint(values[:fingerprint])
+        Target.new(addresses: addresses, token: token, tls: mode(has_tls, values[:ca]), **values)
+      end
+
+      def mode(has_tls, authority)
+        return "off" unless has_tls
+
+        authority ? "ca" : "system"
+      end
+
+      # Returns whether it has TLS, the token with the hosts, and the parameters.
+      def split(url)
+        scheme = %r{\Aticketing(s)?://}i.match(url)
+        refuse("it must begin with ticketing://, or with ticketings:// for TLS") unless scheme
+        if url.match?(FORBIDDEN)
+          refuse("it has a #, a space or a control character; write them as %23, %20 and so on")
+        end
+        rest, _, query = scheme.post_match.partition("?")
+        authority, _, path = rest.partition("/")
+        refuse("it has a path; remove it, or write a / in the token as %2F") unless path.empty?
+        [!scheme[1].nil?, authority, query]
+      end
+
+      def token(escaped)
+        refuse("the token before the @ is empty; give it, or remove the @") if escaped.empty?
+        Settings.check_token(unescaped(escaped, "the token"))
+      end
+
+      def address(text)
+        host, port = (text.start_with?("[") || text.count(":") > 1 ? ipv6(text) : named(text)).captures
+        number = port ? port[/\A\d{1,5}\z/].to_i : Limits::PORT_DEFAULT
+        return Address.new(Text.utf8(host), number) if PORTS.cover?(number)
+
+        refuse("a port must be 1 to #{PORTS.end}; without the colon it is #{Limits::PORT_DEFAULT}")
+      end
+
+      def ipv6(text)
+        match = /\A\[([\h:.]+)\](?::(.*))?\z/.match(text)
+        return match if match && Address.new(match[1]).ip&.ipv6?
+
+        refuse("write an IPv6 address, and no other host, in brackets: [::1]:#{Limits::PORT_DEFAULT}")
+      end
+
+      def named(text)
+        /\A([A-Za-z0-9._-]+)(?::(.*))?\z/.match(text) or
+          refuse("a host is missing or invalid; write an IP address, or a name of letters, digits, " \
+                 "'.', '-' and '_'")
+      end
+
+      def parameters(query)
+        query.split("&", -1).each_with_object({}) do |pair, values|
+          name, _, value = pair.partition("=")
+          unless PARAMETERS.include?(name)
+            refuse("it has an unknown parameter; use #{PARAMETERS.join(", ")}, and write a ? in the " \
+                   "token as %3F")
+          end
+          refuse("it has the parameter #{name} twice; remove one") if values.key?(name.to_sym)
+          refuse("the parameter #{name} is empty; give a value, or remove it") if value.empty?
+          values[name.to_sym] = unescaped(value, "the parameter #{name}")
+        end
+      end
+
+      def unescaped(text, part)
+        refuse("#{part} has a % without two hexadecimal digits; write it as %25") if text.match?(/%(?!\h\h)/)
+        Text.utf8(text.gsub(/%\h\h/) { |escape| [escape[1, 2]].pack("H*") }) or
+          refuse("#{part} must be UTF-8 without a zero; check its % escapes")
+      end
+
+      def refuse(message)
+        raise InvalidInputError, message
+      end
+    end
+  end
+end
