@@ -3,6 +3,7 @@
 
 mod files;
 mod go;
+mod npm;
 mod places;
 mod project;
 mod template;
@@ -28,6 +29,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let mut files = Files::default();
     places::fill(&mut files, &project)?;
     go::fill(&mut files, &project)?;
+    npm::fill(&mut files)?;
     let changed = files.changed()?;
     if changed.is_empty() {
         println!("manifests: all match project.toml");

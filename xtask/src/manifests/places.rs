@@ -19,11 +19,12 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("clients/c/CMakeLists.txt", &["project(ticketing VERSION {{version}} LANGUAGES"]),
-    ("clients/c/README.md", &["cmake -S {{client}}-c-{{version}} -B"]),
+    ("clients/c/README.md", &["cmake -S {{client}}-c-{{version}} -B", FETCH]),
     ("clients/c/vcpkg.json", VCPKG),
     ("clients/cpp/CMakeLists.txt", &["project(ticketing-cpp VERSION {{version}} LANGUAGES"]),
-    ("clients/cpp/README.md", &["cmake -S {{client}}-cpp-{{version}} -B"]),
+    ("clients/cpp/README.md", &["cmake -S {{client}}-cpp-{{version}} -B", FETCH]),
     ("clients/cpp/vcpkg.json", VCPKG),
+    ("clients/csharp/README.md", &[CLONE]),
     (
         "clients/csharp/src/Ticketing.csproj",
         &[
@@ -39,7 +40,7 @@ const PLACES: &[(&str, &[&str])] = &[
         "clients/go/README.md",
         &[
             "```sh\ngo get {{go_module}}\n",
-            "go mod edit -replace {{go_module}}=PATH",
+            "```sh\ngo mod edit -replace {{go_module}}={{repository_path}}/clients/go@",
             "go mod edit -replace \"{{go_module}}=$CLIENT\" && go mod tidy &&",
         ],
     ),
@@ -86,7 +87,12 @@ const PLACES: &[(&str, &[&str])] = &[
     ),
     (
         "clients/java/README.md",
-        &["<groupId>{{maven_group}}</groupId>", "<version>{{version}}</version>"],
+        &[
+            "<groupId>{{maven_group}}</groupId>",
+            "<version>{{version}}</version>",
+            "implementation(\"{{maven_group}}:{{client}}:{{version}}\")",
+            CLONE,
+        ],
     ),
     (
         "clients/java/pom.xml",
@@ -102,6 +108,7 @@ const PLACES: &[(&str, &[&str])] = &[
     ("clients/java/kotlin/pom.xml", PARENT),
     ("clients/java/kotlin-oldest/pom.xml", PARENT),
     ("clients/java/spring-boot/pom.xml", PARENT),
+    ("clients/javascript/README.md", &[" git+{{repository}}.git\n", "@git+{{repository}}.git "]),
     (
         "clients/javascript/node-cron/package.json",
         &[
@@ -134,6 +141,7 @@ const PLACES: &[(&str, &[&str])] = &[
             "\n      \"name\": \"{{client}}\",\n      \"version\": \"{{version}}\",\n",
         ],
     ),
+    ("clients/python/README.md", &["\"git+{{repository}}.git#"]),
     (
         "clients/python/pyproject.toml",
         &[
@@ -144,6 +152,7 @@ const PLACES: &[(&str, &[&str])] = &[
             "\nChangelog = \"{{files}}/clients/python/CHANGELOG.md\"\n",
         ],
     ),
+    ("clients/ruby/README.md", &[" git: \"{{repository}}.git\""]),
     ("clients/ruby/lib/ticketing/version.rb", &["VERSION = \"{{version}}\"\n"]),
     (
         "clients/ruby/ticketing-client.gemspec",
@@ -156,6 +165,7 @@ const PLACES: &[(&str, &[&str])] = &[
             "\"changelog_uri\" => \"{{files}}/clients/ruby/CHANGELOG.md\"",
         ],
     ),
+    ("crates/client/README.md", &[" --git {{repository}}.git\n"]),
     ("docs/src/errors.md", &["\"{{go_module}}=$REPOSITORY/clients/go\" && go mod tidy &&"]),
     (
         "packaging/helm/ticketing/Chart.yaml",
@@ -167,6 +177,10 @@ const PLACES: &[(&str, &[&str])] = &[
     ),
     ("packaging/monitoring/alerts.yml", &["runbook_url: {{files}}/docs/src/runbooks.md#"]),
 ];
+
+/// Templates for installs from git.
+const CLONE: &str = "git clone {{repository}}.git ";
+const FETCH: &str = "GIT_REPOSITORY {{repository}}.git ";
 
 /// Templates for both manifests of vcpkg.
 const LAST_IMPORT: &[&str] = &["\t\"{{go_module}}\"\n)\n"];

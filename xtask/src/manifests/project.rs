@@ -28,6 +28,10 @@ impl Project {
                 _ => return Err(format!("{PATH}: write name = \"value\", not `{line}`")),
             };
         }
+        // Go names a repository without its scheme.
+        if let Some((_, path)) = values.get("repository").and_then(|url| url.split_once("://")) {
+            values.insert("repository_path".to_owned(), path.to_owned());
+        }
         Ok(Self(values))
     }
 

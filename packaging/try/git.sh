@@ -1,0 +1,167 @@
+#!/usr/bin/env bash
+# Installs clients from a git URL with the commands of their READMEs, and takes a lock with each README's program. The URL is that
+# of a local repository with the files of this work tree. FOLDER has the program ticketing-server: git.sh FOLDER [TRIAL...]
+. "$(dirname "$0")/empty-place.sh"
+all=(npm pnpm pip bundler cargo go c cpp java csharp)
+trials=("${@:2}")
+[ $# -gt 1 ] || trials=("${all[@]}")
+published="$(project repository)"
+local_url="file://$work/ticketing"
+
+# block README MARK: prints the fenced block after the first comment that begins with MARK.
+block() {
+  awk -v mark="<!-- $2" '
+    index($0, mark) == 1 { is_marked = 1 }
+    is_marked && /^```/ { if (is_open) exit; is_open = 1; next }
+    is_open' "$checkout/$1/README.md" | grep '' || fail "$1/README.md has no block with the mark \`$2\`"
+}
+
+# shown CLIENT TOOL: prints what the README shows for the tool, with the local URL.
+shown() {
+  local text
+  text="$(block "$1" "from git: $2 ")" || exit
+  echo "${text//"$published"/$local_url}"
+}
+
+# follow CLIENT TOOL: runs the commands that the README shows for the tool.
+follow() {
+  local commands
+  commands="$(shown "$@")"
+  echo "$commands"
+  bash -e -c "$commands"
+}
+
+# program CLIENT FILE: writes the README's program, with the server's address.
+program() { block "$1" "run: $2:" | sed "s/127.0.0.1:5225/$address/" >"$2"; }
+
+# locks COMMAND...: runs the program, which must get a lock.
+locks() {
+  local output
+  output="$("$@")"
+  grep 'with fencing token [1-9]' <<<"$output" || fail "\`$*\` printed no token: $output"
+}
+
+javascript() {
+  echo '{ "private": true }' >package.json
+  follow clients/javascript "$1"
+  program clients/javascript example.mjs
+  locks node example.mjs
+  # Every file that the package exports is there, and both kinds of module load.
+  node --input-type=module - <<'JS'
+import { accessSync } from "node:fs";
+import { createRequire } from "node:module";
+const require = createRequire(`${process.cwd()}/`);
+const { exports } = require("ticketing-client/package.json");
+const files = (entry) => (typeof entry === "string" ? [entry] : Object.values(entry).flatMap(files));
+for (const file of files(exports)) accessSync(`node_modules/ticketing-client/${file}`);
+for (const path of Object.keys(exports).filter((path) => !path.endsWith(".json"))) {
+  require(`ticketing-client${path.slice(1)}`);
+  await import(`ticketing-client${path.slice(1)}`);
+}
+JS
+}
+try_npm() { javascript npm; }
+try_pnpm() { javascript pnpm; }
+
+try_pip() {
+  enter_python_environment
+  follow clients/python pip
+  program clients/python example.py
+  locks python example.py
+}
+
+try_bundler() {
+  # Debian's Ruby has the command only with its version in the name.
+  bundle() { ruby -e 'load Gem.activate_bin_path("bundler", "bundle")' -- "$@"; }
+  export BUNDLE_PATH="$PWD/gems" BUNDLE_USER_HOME="$PWD/bundler"
+  shown clients/ruby bundler >Gemfile
+  bundle install
+  program clients/ruby example.rb
+  locks bundle exec ruby example.rb
+}
+
+try_cargo() {
+  # Cargo keeps its clones in its home. Only the downloaded crates are shared.
+  local usual="${CARGO_HOME:-$HOME/.cargo}"
+  export CARGO_HOME="$PWD/../cargo" CARGO_PROFILE_DEV_DEBUG=0
+  mkdir "$CARGO_HOME"
+  ln --symbolic "$usual/registry" "$usual/config.toml" "$CARGO_HOME"
+  cargo init --quiet --name example --vcs none
+  follow crates/client cargo
+  cargo add --quiet tokio --features macros,rt-multi-thread
+  program crates/client src/main.rs
+  locks cargo run --quiet
+}
+
+try_go() {
+  # Go takes no URL. With `.git` in the path it asks no web server, and git turns to the local repository.
+  local path="${published#*://}" commands
+  git config --file "$GIT_CONFIG_GLOBAL" "url.$local_url.insteadOf" "https://$path"
+  export GOPROXY=off GOPRIVATE="$path.git" GOMODCACHE="$PWD/../modules" GOFLAGS=-modcacherw
+  go mod init example
+  program clients/go main.go
+  commands="$(shown clients/go go)"
+  bash -e -x -c "${commands//"=$path/"/=$path.git/}"
+  locks go run .
+}
+
+# fetch_content CLIENT LANGUAGE FILE
+fetch_content() {
+  program "$1" "$3"
+  printf '%s\n' 'cmake_minimum_required(VERSION 3.18)' "project(example $2)" "add_executable(example $3)" >CMakeLists.txt
+  shown "$1" cmake >>CMakeLists.txt
+  cmake -S . -B build -DCMAKE_BUILD_TYPE=Debug
+  cmake --build build
+  locks build/example
+}
+try_c() { fetch_content clients/c C example.c; }
+try_cpp() { fetch_content clients/cpp CXX example.cpp; }
+
+try_java() {
+  # Reuses Maven's downloads, but not an installed version of this client.
+  local repository="$PWD/../repository" dependency
+  mkdir -p ~/.m2/repository
+  cp -r ~/.m2/repository "$repository"
+  rm -rf "${repository:?}/$(project maven_group | tr . /)"
+  export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -Dmaven.repo.local=$repository"
+  follow clients/java maven
+  program clients/java Example.java
+  dependency="$(shown clients/java gradle)"
+  touch settings.gradle
+  cat >build.gradle <<GRADLE
+plugins { id("application") }
+repositories { mavenLocal() }
+dependencies { $dependency }
+sourceSets.main.java.srcDir(".")
+application { mainClass = "Example" }
+GRADLE
+  locks gradle --quiet --offline --no-daemon --gradle-user-home ../gradle -Dmaven.repo.local="$repository" run
+}
+
+try_csharp() {
+  . "$checkout/clients/csharp/scripts/env.sh"
+  cat >Example.csproj <<'XML'
+<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup>
+    <OutputType>Exe</OutputType>
+    <TargetFramework>netcoreapp3.1</TargetFramework>
+    <UseAppHost>false</UseAppHost>
+  </PropertyGroup>
+</Project>
+XML
+  follow clients/csharp dotnet
+  program clients/csharp Program.cs
+  dotnet build "${BUILD_FLAGS[@]}"
+  locks dotnet bin/Debug/netcoreapp3.1/Example.dll
+}
+
+# No command can reach another repository than the local one.
+export GIT_CONFIG_GLOBAL="$work/gitconfig"
+printf '%s\n' '[user]' 'name = Trial' 'email = trial@ticketing.example' '[protocol]' 'allow = never' \
+  '[protocol "file"]' 'allow = always' '[core]' 'compression = 1' >"$GIT_CONFIG_GLOBAL"
+git init --quiet --bare --initial-branch=main "$work/ticketing.git"
+git -C "$checkout" --git-dir="$work/ticketing.git" --work-tree=. add --all
+git -C "$checkout" --git-dir="$work/ticketing.git" --work-tree=. commit --quiet --message "The work tree"
+
+start "$packages/ticketing-server" --listen 127.0.0.1:0 --log error
+run_trials "${trials[@]}"
