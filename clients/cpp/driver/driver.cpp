@@ -186,9 +186,6 @@ void acquire(const std::string &tag, const Arguments &arguments) {
     ticketing::AcquireOptions options{
         milliseconds(std::stoll(arguments.at("wait_ms"))), seconds(std::stoll(arguments.at("lease"))),
         milliseconds(arguments.count("budget_ms") ? std::stoll(arguments.at("budget_ms")) : 0)};
-    if (arguments.count("hold_max")) {
-        options.hold_max = seconds(std::stoll(arguments.at("hold_max")));
-    }
     std::vector<std::string> keys;
     if (arguments.count("key")) {
         keys.push_back(unhex(arguments.at("key")));
@@ -214,8 +211,11 @@ void acquire(const std::string &tag, const Arguments &arguments) {
         tickets.put(tag, std::move(ticket));
         print(tag, text);
     };
-    operations.put(tag,
-                   std::make_shared<ticketing::Operation>(broker->acquire_async(views, options, std::move(report))));
+    ticketing::Operation operation =
+        arguments.count("hold_max")
+            ? broker->hold_async(views, options, seconds(std::stoll(arguments.at("hold_max"))), std::move(report))
+            : broker->acquire_async(views, options, std::move(report));
+    operations.put(tag, std::make_shared<ticketing::Operation>(std::move(operation)));
 }
 
 void release(const std::string &tag, const Arguments &arguments) {

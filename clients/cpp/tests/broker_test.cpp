@@ -381,18 +381,15 @@ TEST_F(BrokerTest, ALongHoldOutlastsItsLeaseUntilItIsLost) {
         server().restart_answer = 'N';
         EXPECT_EQ(ended->get_future().wait_for(seconds(5)), std::future_status::ready);
     };
-    EXPECT_THROW(broker_.with_lock("k", {.lease = seconds(2), .hold_max = seconds(60)}, work), ticketing::LeaseEnded);
+    EXPECT_THROW(broker_.with_hold("k", {.lease = seconds(2)}, seconds(60), work), ticketing::LeaseEnded);
 }
 
 TEST_F(BrokerTest, ARefusedOrInvalidLongHoldThrows) {
     server().restart_answer = 'E';
-    ticketing::AcquireOptions options = times;
-    options.hold_max = std::chrono::hours(1);
-    EXPECT_THROW((void)broker_.acquire_set({"a", "b"}, options), ticketing::HoldRefused);
+    EXPECT_THROW((void)broker_.hold_set({"a", "b"}, times, std::chrono::hours(1)), ticketing::HoldRefused);
     for (const int bound : {-1, 0, 29, 2592001}) {
-        options.hold_max = seconds(bound);
         try {
-            (void)broker_.acquire("k", options);
+            (void)broker_.hold("k", times, seconds(bound));
             FAIL() << "accepted " << bound;
         } catch (const ticketing::InvalidInput &failure) {
             EXPECT_STREQ(failure.what(), "hold_max: it must be whole seconds, from the lease to 30 days");
@@ -400,6 +397,15 @@ TEST_F(BrokerTest, ARefusedOrInvalidLongHoldThrows) {
     }
     broker_.close();
     EXPECT_EQ(server().releases, 1);
+}
+
+// One more field would break the first line, and an overload the others.
+TEST_F(BrokerTest, ReleasedProgramsTakeOptionsApartAndPointToMethods) {
+    const auto [wait, lease, budget] = times;
+    const auto acquire = &ticketing::Broker::acquire;
+    [[maybe_unused]] const auto acquire_set = &ticketing::Broker::acquire_set;
+    [[maybe_unused]] const auto acquire_async = &ticketing::Broker::acquire_async;
+    EXPECT_EQ((broker_.*acquire)("k", {wait, lease, budget}).release(), ticketing::ReleaseOutcome::released);
 }
 
 TEST_F(BrokerTest, ClosedAndUnreachableBrokersThrow) {

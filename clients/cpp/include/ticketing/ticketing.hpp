@@ -140,10 +140,6 @@ struct AcquireOptions {
     std::chrono::seconds lease{0};
     // Least time that the work needs, less than the lease. A grant with less time left is released.
     std::chrono::milliseconds budget{0};
-    // Makes it a long hold: the lease is restarted after each third of it, for at most this time, from the lease to 30
-    // days. A hold that is lost or reaches this bound ends like a lease. The acquire throws HoldRefused unless the
-    // server runs with TICKETING_LONG_HOLDS=true.
-    std::optional<std::chrono::seconds> hold_max{};
 };
 
 // The server's answer to a release.
@@ -392,48 +388,47 @@ class Broker {
 
     // Acquires up to 16 keys under one token: all of them or none. Order and duplicates do not matter.
     Ticket acquire_set(const std::vector<std::string_view> &keys, const AcquireOptions &options) {
-        const std::vector<ticketing_key> list = c_keys(keys);
-        const ticketing_acquire_options times = c_options(options);
-        ticketing_ticket *ticket = nullptr;
-        const std::optional<std::uint32_t> bound = c_hold_max(options);
-        const ticketing_status status =
-            bound ? ticketing_hold_set(handle(), list.data(), list.size(), &times, *bound, &ticket)
-                  : ticketing_acquire_set(handle(), list.data(), list.size(), &times, &ticket);
-        check(status, list, times, bound);
-        return Ticket(ticket);
+        return take(keys, options, std::nullopt);
     }
 
     // Holds the lock while `work` runs with the ticket, and returns the result. Throws LeaseEnded if the work took
     // longer than the lease, unless it released the lock before.
     template <typename Work>
     std::invoke_result_t<Work, Ticket &> with_lock(std::string_view key, const AcquireOptions &options, Work &&work) {
-        Ticket ticket = acquire(key, options);
-        if constexpr (std::is_void_v<std::invoke_result_t<Work, Ticket &>>) {
-            std::forward<Work>(work)(ticket);
-            ticket.check_lease();
-        } else {
-            std::invoke_result_t<Work, Ticket &> result = std::forward<Work>(work)(ticket);
-            ticket.check_lease();
-            return result;
-        }
+        return run(acquire(key, options), std::forward<Work>(work));
     }
 
     // Starts to acquire keys. The callback runs on the broker's thread, must be short and must not throw. It is not
     // called if this function throws.
     Operation acquire_async(const std::vector<std::string_view> &keys, const AcquireOptions &options,
                             Acquired callback) {
-        const std::vector<ticketing_key> list = c_keys(keys);
-        const ticketing_acquire_options times = c_options(options);
-        auto context = std::make_unique<Acquired>(std::move(callback));
-        ticketing_operation *operation = nullptr;
-        const std::optional<std::uint32_t> bound = c_hold_max(options);
-        const ticketing_status status = bound ? ticketing_hold_start(handle(), list.data(), list.size(), &times, *bound,
-                                                                     &acquired, context.get(), &operation)
-                                              : ticketing_acquire_start(handle(), list.data(), list.size(), &times,
-                                                                        &acquired, context.get(), &operation);
-        check(status, list, times, bound);
-        context.release();
-        return Operation(operation);
+        return start(keys, options, std::nullopt, std::move(callback));
+    }
+
+    // Acquires a long hold: the lease is restarted after each third of it, for at most `hold_max`, from the lease to 30
+    // days. A hold that is lost or reaches this bound ends like a lease. Throws HoldRefused unless the server runs with
+    // TICKETING_LONG_HOLDS=true.
+    Ticket hold(std::string_view key, const AcquireOptions &options, std::chrono::seconds hold_max) {
+        return hold_set({key}, options, hold_max);
+    }
+
+    // The same for acquire_set.
+    Ticket hold_set(const std::vector<std::string_view> &keys, const AcquireOptions &options,
+                    std::chrono::seconds hold_max) {
+        return take(keys, options, c_hold_max(hold_max));
+    }
+
+    // The same for with_lock.
+    template <typename Work>
+    std::invoke_result_t<Work, Ticket &> with_hold(std::string_view key, const AcquireOptions &options,
+                                                   std::chrono::seconds hold_max, Work &&work) {
+        return run(hold(key, options, hold_max), std::forward<Work>(work));
+    }
+
+    // The same for acquire_async.
+    Operation hold_async(const std::vector<std::string_view> &keys, const AcquireOptions &options,
+                         std::chrono::seconds hold_max, Acquired callback) {
+        return start(keys, options, c_hold_max(hold_max), std::move(callback));
     }
 
     // Explains the latest NotConnected, whose message contains this, or else says which connection failed last.
@@ -463,6 +458,45 @@ class Broker {
         std::shared_ptr<Listener> listener;
     };
     using Handle = std::unique_ptr<ticketing_broker, Free>;
+
+    // With a bound, it is a long hold.
+    Ticket take(const std::vector<std::string_view> &keys, const AcquireOptions &options,
+                const std::optional<std::uint32_t> &bound) {
+        const std::vector<ticketing_key> list = c_keys(keys);
+        const ticketing_acquire_options times = c_options(options);
+        ticketing_ticket *ticket = nullptr;
+        const ticketing_status status =
+            bound ? ticketing_hold_set(handle(), list.data(), list.size(), &times, *bound, &ticket)
+                  : ticketing_acquire_set(handle(), list.data(), list.size(), &times, &ticket);
+        check(status, list, times, bound);
+        return Ticket(ticket);
+    }
+
+    Operation start(const std::vector<std::string_view> &keys, const AcquireOptions &options,
+                    const std::optional<std::uint32_t> &bound, Acquired callback) {
+        const std::vector<ticketing_key> list = c_keys(keys);
+        const ticketing_acquire_options times = c_options(options);
+        auto context = std::make_unique<Acquired>(std::move(callback));
+        ticketing_operation *operation = nullptr;
+        const ticketing_status status = bound ? ticketing_hold_start(handle(), list.data(), list.size(), &times, *bound,
+                                                                     &acquired, context.get(), &operation)
+                                              : ticketing_acquire_start(handle(), list.data(), list.size(), &times,
+                                                                        &acquired, context.get(), &operation);
+        check(status, list, times, bound);
+        context.release();
+        return Operation(operation);
+    }
+
+    template <typename Work> static std::invoke_result_t<Work, Ticket &> run(Ticket ticket, Work &&work) {
+        if constexpr (std::is_void_v<std::invoke_result_t<Work, Ticket &>>) {
+            std::forward<Work>(work)(ticket);
+            ticket.check_lease();
+        } else {
+            std::invoke_result_t<Work, Ticket &> result = std::forward<Work>(work)(ticket);
+            ticket.check_lease();
+            return result;
+        }
+    }
 
     // Throws unless the status is TICKETING_OK. The message says which argument is invalid, or why no server could be
     // reached.
@@ -509,11 +543,8 @@ class Broker {
             c_number(options.budget.count(), "work budget: it must be less than the lease")};
     }
 
-    static std::optional<std::uint32_t> c_hold_max(const AcquireOptions &options) {
-        if (!options.hold_max) {
-            return std::nullopt;
-        }
-        return c_number(options.hold_max->count(), "hold_max: it must be whole seconds, from the lease to 30 days");
+    static std::uint32_t c_hold_max(std::chrono::seconds hold_max) {
+        return c_number(hold_max.count(), "hold_max: it must be whole seconds, from the lease to 30 days");
     }
 
     static void acquired(void *context, ticketing_status status, ticketing_ticket *ticket) noexcept {
