@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the JavaScript client, and checks that released programs still work with it.
 set -euo pipefail
-cd "$(dirname "$0")/../clients/javascript"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+# The test helper looks for the server there.
+export PATH="$PROGRAMS:$PATH"
+cd clients/javascript
 ../../.ci/install/javascript.sh
 
 npm run --silent lint

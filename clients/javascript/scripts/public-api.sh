@@ -3,5 +3,5 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/prepare.sh
-entries=$(node scripts/list-api.mjs)
+entries=$(node scripts/list-api.mjs && node scripts/list-api.mjs dist/esm/testing.d.ts | sed 's|^|testing/|')
 ../scripts/compare-api.sh public-api.txt clients/javascript/scripts/public-api.sh "$@" <<<"$entries"

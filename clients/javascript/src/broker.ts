@@ -8,9 +8,10 @@ import { checkedKey, checkedKeySet, keyText, type Key } from "./keys.js";
 import type { Lease } from "./lease.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
 import { Once } from "./once.js";
-import { checkedBrokerOptions, checkedTimes, type AcquireOptions, type BrokerOptions } from "./options.js";
+import { checkedBrokerOptions, checkedTimes, type AcquireOptions, type BrokerOptions, type UrlOptions } from "./options.js";
 import { Releaser } from "./releasing.js";
 import { Router } from "./router.js";
+import { brokerOptions, targetOfEnvironment, targetOfUrl } from "./target.js";
 import { Ticket, type TicketDomain } from "./ticket.js";
 
 /**
@@ -43,6 +44,26 @@ export class Broker {
       config.fingerprint === undefined
         ? { mode: "single" }
         : { mode: "cluster", fingerprint: config.fingerprint.toString("hex") };
+  }
+
+  /**
+   * Creates a broker for `ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&token_file=PATH]`. `ticketings://` uses TLS, and
+   * also takes `ca=PATH` and `server_name=NAME`.
+   *
+   * @throws InvalidInputError if the URL, a file that it names, or an option is invalid.
+   */
+  static fromUrl(url: string, options: UrlOptions = {}): Broker {
+    return new Broker(brokerOptions(targetOfUrl(url), options));
+  }
+
+  /**
+   * Creates a broker for `TICKETING_URL` and the other variables of the command line, such as `TICKETING_TOKEN_FILE`. Without
+   * any, the address is 127.0.0.1:5225.
+   *
+   * @throws As {@link Broker.fromUrl}, and if a variable is empty or contradicts the URL.
+   */
+  static fromEnv(options: UrlOptions = {}): Broker {
+    return new Broker(brokerOptions(targetOfEnvironment(process.env), options));
   }
 
   /**

@@ -21,7 +21,8 @@ export {
   type TicketingErrorCode,
 } from "./errors.js";
 export type { BrokerListener } from "./events.js";
+export type { BrokerLike, TicketLike } from "./interfaces.js";
 export type { Key } from "./keys.js";
-export type { AcquireOptions, BrokerOptions, TlsOptions } from "./options.js";
+export type { AcquireOptions, BrokerOptions, TlsOptions, UrlOptions } from "./options.js";
 export type { ReleaseOutcome } from "./releasing.js";
 export { Ticket, type TicketDomain } from "./ticket.js";

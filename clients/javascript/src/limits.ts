@@ -29,6 +29,8 @@ export const PENDING_COUNT_MAX = 16_384;
 
 /** The port of an address that has none. */
 export const PORT_DEFAULT = 5225;
+export const PORT_MAX = 65_535;
+export const TOKEN_FILE_SIZE_BYTES_MAX = 256 * 2 ** 10;
 export const CA_FILE_SIZE_BYTES_MAX = 4 * 2 ** 20;
 
 /** Time to look up a name. The resolver asks the next name server only after 5 s. */

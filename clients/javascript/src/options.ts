@@ -14,6 +14,7 @@ import {
   PENDING_COUNT_DEFAULT,
   PENDING_COUNT_MAX,
   PORT_DEFAULT,
+  PORT_MAX,
   TOKEN_SIZE_BYTES_MAX,
   TOKEN_SIZE_BYTES_MIN,
   WAIT_SECONDS_MAX,
@@ -46,6 +47,9 @@ export interface BrokerOptions {
   readonly listener?: BrokerListener | undefined;
 }
 
+/** The options that a URL cannot give. */
+export type UrlOptions = Pick<BrokerOptions, "pendingCountMax" | "listener">;
+
 export interface AcquireOptions {
   /** Longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one immediate try. */
   readonly wait: number;
@@ -77,6 +81,7 @@ const BROKER_NAMES: Names<BrokerOptions> = {
   pendingCountMax: true,
   listener: true,
 };
+const URL_NAMES: Names<UrlOptions> = { pendingCountMax: true, listener: true };
 const ACQUIRE_NAMES: Names<AcquireOptions> = { wait: true, lease: true, budget: true, holdMax: true, signal: true };
 
 export interface Endpoint {
@@ -105,6 +110,7 @@ export interface AcquireTimes {
 }
 
 export function checkedBrokerOptions(options: BrokerOptions): BrokerConfig {
+  if (typeof options === "string") refuseUrl(options);
   checkObject(options, BROKER_NAMES, 'a broker needs options, such as { addresses: "127.0.0.1:5225" }');
   const endpoints = checkedAddresses(options.addresses).map(endpoint);
   const fingerprint = options.fingerprint === undefined ? undefined : checkedFingerprint(options.fingerprint);
@@ -125,6 +131,10 @@ export function checkedBrokerOptions(options: BrokerOptions): BrokerConfig {
     throw new InvalidInputError("listener is an object with functions such as acquired and released");
   }
   return { endpoints, fingerprint, token, tls: tlsOptions(options.tls), pendingCountMax, listener };
+}
+
+export function checkUrlOptions(options: UrlOptions): void {
+  checkObject(options, URL_NAMES, "the options are an object, such as { listener }");
 }
 
 export function checkedTimes(options: AcquireOptions): AcquireTimes {
@@ -174,7 +184,7 @@ export function tlsConnectionOptions(options: TlsOptions, host: string): Connect
 }
 
 /** Checks an options object for callers without TypeScript. A misspelt `tls` or `budget` must not be ignored. */
-function checkObject<T extends object>(options: T, names: Names<T>, needed: string): void {
+export function checkObject<T extends object>(options: T, names: Names<T>, needed: string): void {
   if (typeof options !== "object" || options === null) throw new InvalidInputError(needed);
   const known = Object.keys(names);
   const unknown = Object.keys(options).find((name) => !known.includes(name));
@@ -212,7 +222,13 @@ function checkedAddresses(addresses: string | readonly string[]): readonly strin
   if (!Array.isArray(listed) || !listed.every((address) => typeof address === "string")) {
     throw new InvalidInputError('addresses is a string such as "127.0.0.1:5225", or an array of them for a cluster');
   }
+  listed.forEach(refuseUrl);
   return listed;
+}
+
+/** Other messages quote an address, and this one may have a token. */
+function refuseUrl(address: string): void {
+  if (/:\/|[@?]/.test(address)) throw new InvalidInputError("an address is host:port; give a URL to Broker.fromUrl");
 }
 
 function endpoint(given: string): Endpoint {
@@ -224,7 +240,13 @@ function endpoint(given: string): Endpoint {
   const host = bracketed ?? name;
   const port = Number(digits ?? PORT_DEFAULT);
   // A number alone is a port without its host.
-  if (host === undefined || /^\d+$/.test(address) || port < 1 || port > 65_535 || (bracketed !== undefined && isIP(host) !== 6)) {
+  if (
+    host === undefined ||
+    /^\d+$/.test(address) ||
+    port < 1 ||
+    port > PORT_MAX ||
+    (bracketed !== undefined && isIP(host) !== 6)
+  ) {
     throw invalid("write it as host:port or [ipv6]:port");
   }
   return { address: digits === undefined ? `${address}:${port}` : address, host, port };
@@ -263,6 +285,6 @@ function checkedToken(token: string | Uint8Array | undefined, endpoints: readonl
   return bytes;
 }
 
-function isLoopback(host: string): boolean {
+export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }

@@ -1,0 +1,88 @@
+// A process of `ticketing-server dev`. BEHAVIOUR.md, "Test servers".
+
+import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+
+/** Time for the server to print its URL. */
+const START_MS_MAX = 30_000;
+/** Time for it to end, before it is killed. */
+const STOP_MS_MAX = 5_000;
+/** Time for the rest of its output after its end. A process that it started could keep the pipes open for ever. */
+const DRAIN_MS_MAX = 1_000;
+/** How much of its first line, and of the end of its standard error, is kept. */
+const OUTPUT_CHARACTER_COUNT_MAX = 65_536;
+const URL_PREFIX = "TICKETING_URL=";
+
+export class DevProcess {
+  readonly #child: ChildProcessWithoutNullStreams;
+  /** Resolves when the process has ended, or could not start. */
+  readonly #ended: Promise<void>;
+  #startError: Error | undefined;
+  #errors = "";
+  #stopped: Promise<void> | undefined;
+
+  constructor(program: string, flags: readonly string[]) {
+    const child = spawn(program, ["dev", "--stop-with-input", ...flags], { windowsHide: true });
+    this.#child = child;
+    child.stdin.on("error", () => undefined);
+    child.stderr.setEncoding("utf8").on("data", (text: string) => {
+      this.#errors = (this.#errors + text).slice(-OUTPUT_CHARACTER_COUNT_MAX);
+    });
+    child.on("error", (error) => (this.#startError ??= error));
+    child.on("exit", () => {
+      const close = (): void => [child.stdout, child.stderr].forEach((pipe) => pipe.destroy());
+      const drain = setTimeout(close, DRAIN_MS_MAX);
+      child.on("close", () => clearTimeout(drain));
+    });
+    this.#ended = new Promise((resolve) => child.on("close", () => resolve()));
+  }
+
+  /** Waits until the server is ready, and returns its URL. Otherwise it stops the process. `remedy` is for a missing program. */
+  async ready(remedy: string, startMsMax = START_MS_MAX): Promise<string> {
+    const child = this.#child;
+    let limit: NodeJS.Timeout | undefined;
+    const late = new Promise<{ fault: string }>((resolve) => {
+      limit = setTimeout(() => resolve({ fault: `was not ready after ${startMsMax / 1000} s` }), startMsMax);
+    });
+    const early = this.#ended.then(() => ({ fault: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
+    const first = await Promise.race([this.#firstLine(), late, early]);
+    clearTimeout(limit);
+    if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
+      // A server that is never stopped must not keep the tests running. It ends with them, at the end of its input.
+      for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as { unref?(): unknown }).unref?.();
+      return first.slice(URL_PREFIX.length).trim();
+    }
+    await this.stop();
+    const cause = this.#startError;
+    if (cause !== undefined) throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, { cause });
+    const fault = typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.fault;
+    throw new Error(`\`${child.spawnfile} dev\` ${fault}; its standard error:\n${this.#errors}`);
+  }
+
+  /** Resolves when the process has ended. */
+  stop(stopMsMax = STOP_MS_MAX): Promise<void> {
+    this.#stopped ??= this.#stop(stopMsMax);
+    return this.#stopped;
+  }
+
+  async #stop(stopMsMax: number): Promise<void> {
+    const child = this.#child;
+    child.ref();
+    child.stdin.destroy();
+    // On Windows, every signal kills at once, and the server could not remove its files.
+    if (process.platform !== "win32" && child.pid !== undefined) child.kill("SIGTERM");
+    const limit = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
+    await this.#ended;
+    clearTimeout(limit);
+  }
+
+  /** Later lines are read and dropped, so that they never block the server. */
+  #firstLine(): Promise<string> {
+    return new Promise((resolve) => {
+      let start = "";
+      this.#child.stdout.setEncoding("utf8").on("data", (text: string) => {
+        start = (start + text).slice(0, OUTPUT_CHARACTER_COUNT_MAX);
+        if (start.includes("\n")) resolve(start.slice(0, start.indexOf("\n")));
+      });
+    });
+  }
+}

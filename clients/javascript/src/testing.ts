@@ -1,0 +1,100 @@
+// A real server for tests, with any test runner: `ticketing-client/testing`.
+
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+import { Broker } from "./broker.js";
+import { DevProcess } from "./dev-process.js";
+import { ClosedError, InvalidInputError } from "./errors.js";
+import { checkObject, type UrlOptions } from "./options.js";
+
+/** The name of the program, and of the npm package that has it. */
+const SERVER = "ticketing-server";
+const REMEDY = `install it with \`npm install --save-dev ${SERVER}\`, put it on the PATH, or give its path as the option program`;
+
+export interface TestServerOptions {
+  /** 1 for a single server, or 3 or 5 for a cluster. Default: 1. */
+  readonly nodes?: 1 | 3 | 5 | undefined;
+  /** Uses TLS, with an authority of its own. */
+  readonly tls?: boolean | undefined;
+  /** Allows long holds. */
+  readonly longHolds?: boolean | undefined;
+  /** Path of `ticketing-server`. Default: the program of the npm package of that name, or else the one on the `PATH`. */
+  readonly program?: string | undefined;
+}
+
+/** A running server or cluster on free loopback ports. */
+export interface TestServer extends AsyncDisposable {
+  /** Returns the value for `TICKETING_URL` or `Broker.fromUrl`. It may have a token. */
+  url(): string;
+  /** Returns a new broker, which is closed when the server stops. */
+  broker(options?: UrlOptions): Broker;
+  /** Closes these brokers, and waits until the server has ended. It can be called more than once. */
+  stop(): Promise<void>;
+}
+
+/**
+ * Starts `ticketing-server dev`, and waits until it grants locks. The server ends with this process at the latest.
+ *
+ * @throws An error with the server's standard error, if it ends or is not ready within 30 s.
+ */
+export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
+  const flags = checkedFlags(options);
+  const { program, remedy } = options.program === undefined ? await findProgram() : { program: options.program, remedy: REMEDY };
+  const dev = new DevProcess(program, flags);
+  const url = await dev.ready(remedy);
+  const brokers: Broker[] = [];
+  let isStopped = false;
+  const stop = async (): Promise<void> => {
+    isStopped = true;
+    await Promise.all(brokers.map((broker) => broker.close()));
+    await dev.stop();
+  };
+  const server: Omit<TestServer, typeof Symbol.asyncDispose> = {
+    url: () => url,
+    broker(brokerOptions) {
+      if (isStopped) throw new ClosedError("the test server is stopped; start a new one");
+      const broker = Broker.fromUrl(url, brokerOptions);
+      brokers.push(broker);
+      return broker;
+    },
+    stop,
+  };
+  // Node.js has the symbol from 18.18.
+  return (typeof Symbol.asyncDispose === "symbol" ? { ...server, [Symbol.asyncDispose]: stop } : server) as TestServer;
+}
+
+function checkedFlags(options: TestServerOptions): string[] {
+  checkObject(options, { nodes: true, tls: true, longHolds: true, program: true }, "give options, such as { nodes: 3 }");
+  const { nodes = 1, tls = false, longHolds = false, program = SERVER } = options;
+  if (![1, 3, 5].includes(nodes)) throw new InvalidInputError("nodes is 1 for a single server, or 3 or 5 for a cluster");
+  if (typeof tls !== "boolean" || typeof longHolds !== "boolean") {
+    throw new InvalidInputError("tls and longHolds are true or false");
+  }
+  if (typeof program !== "string" || program === "") throw new InvalidInputError(`program is the path of ${SERVER}`);
+  return [...(nodes > 1 ? ["--nodes", String(nodes)] : []), ...(tls ? ["--tls"] : []), ...(longHolds ? ["--long-holds"] : [])];
+}
+
+interface ServerPackage {
+  programPath(name: string): string;
+}
+
+/** Looks for the package from the working directory, and then from this file. */
+async function findProgram(): Promise<{ program: string; remedy: string }> {
+  let remedy = REMEDY;
+  const loaders: (() => unknown)[] = [
+    (): unknown => createRequire(resolve("package.json"))(SERVER),
+    async () => ((await import(SERVER)) as { default: unknown }).default,
+  ];
+  for (const load of loaders) {
+    const found = (await Promise.resolve()
+      .then(load)
+      .catch(() => undefined)) as ServerPackage | undefined;
+    try {
+      if (found !== undefined) return { program: found.programPath(SERVER), remedy };
+    } catch (error) {
+      // The package has no program for this platform. The PATH may have one.
+      remedy = `${REMEDY}. The package says: ${String(error)}`;
+    }
+  }
+  return { program: SERVER, remedy };
+}

@@ -1,0 +1,115 @@
+// Parses a URL, without I/O. BEHAVIOUR.md, "URL and environment".
+// No message quotes the URL, because a token may stand in the wrong place.
+
+import { isIP } from "node:net";
+import { InvalidInputError } from "./errors.js";
+import { PORT_DEFAULT, PORT_MAX } from "./limits.js";
+
+/** Where the servers are and how to connect to them, as a URL or the environment says. It has the token, so it is never shown. */
+export interface Target {
+  /** Each with its port. */
+  readonly addresses: readonly string[];
+  /** With `system`, `ca` replaces the system's authorities. */
+  readonly tls: "off" | "system" | "insecure";
+  readonly fingerprint?: string | undefined;
+  readonly token?: string | undefined;
+  readonly tokenFile?: string | undefined;
+  readonly ca?: string | undefined;
+  readonly serverName?: string | undefined;
+}
+
+const PARAMETERS = ["fingerprint", "token_file", "ca", "server_name"];
+
+/** Parses a URL that variables may still complete. `source` names it in errors. */
+export function parseUrl(given: string, source: string): Target {
+  const url = unquoted(given.trim());
+  const scheme = /^ticketing(s?):\/\//i.exec(url);
+  if (scheme === null) throw fault(source, "it must begin with ticketing://, or with ticketings:// for TLS");
+  if (url.includes("#")) throw fault(source, "it has a #; write it as %23");
+  if (/[ \p{Control}]/u.test(url)) {
+    throw fault(source, "it has a space or a control character; remove it, or write it as %20 and so on");
+  }
+  const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
+  const [authority, path = ""] = cut(location, "/");
+  if (path !== "") throw fault(source, "it has a path; remove it, or write a / in the token as %2F");
+  const at = authority.lastIndexOf("@");
+  if (at === 0) throw fault(source, "the token before the @ is empty; give it, or remove the @");
+  const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
+  const addresses = parseHosts(authority.slice(at + 1).split(","), source);
+  const parameters = parseQuery(query, source);
+  const tls = scheme[1] === "" ? "off" : "system";
+  const [fingerprint, tokenFile, ca, serverName] = PARAMETERS.map((name) => parameters.get(name));
+  if (tls === "off" && (ca ?? serverName) !== undefined) {
+    throw fault(source, "ca and server_name need TLS; begin the URL with ticketings://");
+  }
+  if (token !== undefined && tokenFile !== undefined) throw fault(source, "it has a token and token_file; give only one");
+  return { addresses, tls, fingerprint: parseFingerprint(fingerprint, source), token, tokenFile, ca, serverName };
+}
+
+/** Returns the addresses, each with its port. */
+export function parseHosts(hosts: readonly string[], source: string): string[] {
+  const addresses = hosts.map((host) => parseHost(host, source));
+  if ([1, 3, 5].includes(addresses.length)) return addresses;
+  throw fault(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
+}
+
+/** Returns the digits in lower case. */
+export function parseFingerprint(digits: string | undefined, source: string): string | undefined {
+  if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
+  throw fault(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");
+}
+
+/** Removes one pair of quotes, which some readers of env files leave. */
+export function unquoted(text: string): string {
+  return /^(["'])(.*)\1$/s.exec(text)?.[2] ?? text;
+}
+
+export function fault(source: string, text: string): InvalidInputError {
+  return new InvalidInputError(`${source}: ${text}`);
+}
+
+function parseHost(text: string, source: string): string {
+  const bracketed = /^(\[([0-9a-f:.]+)\])(?::(.*))?$/is.exec(text);
+  const [host, port = String(PORT_DEFAULT)] = bracketed === null ? cut(text, ":") : [bracketed[1]!, bracketed[3]];
+  if (bracketed === null ? /[[\]]/.test(text) || port.includes(":") : isIP(bracketed[2]!) !== 6) {
+    throw fault(source, `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`);
+  }
+  if (bracketed === null && !/^[\w.-]+$/.test(host)) {
+    throw fault(source, "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'");
+  }
+  if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > PORT_MAX) {
+    throw fault(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
+  }
+  return `${host}:${Number(port)}`;
+}
+
+function parseQuery(query: string, source: string): Map<string, string> {
+  const parameters = new Map<string, string>();
+  for (const pair of query === "" ? [] : query.split("&")) {
+    const [name, value = ""] = cut(pair, "=");
+    if (!PARAMETERS.includes(name)) {
+      throw fault(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}, and write a ? in the token as %3F`);
+    }
+    if (parameters.has(name)) throw fault(source, `${name} stands twice; give it once`);
+    if (value === "") throw fault(source, `${name} is empty; give its value, or remove it`);
+    parameters.set(name, decoded(value, source, name));
+  }
+  return parameters;
+}
+
+function decoded(text: string, source: string, part: string): string {
+  if (/%(?![0-9a-f]{2})/i.test(text)) throw fault(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
+  const invalid = (): Error => fault(source, `${part} is not UTF-8 without a zero; correct its escapes`);
+  if (/%00|\p{Surrogate}/u.test(text)) throw invalid();
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw invalid();
+  }
+}
+
+/** Splits a text at the first separator. */
+function cut(text: string, separator: string): [string, string | undefined] {
+  const index = text.indexOf(separator);
+  return index < 0 ? [text, undefined] : [text.slice(0, index), text.slice(index + 1)];
+}
