@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
 # Builds, lints and tests the Go client, and checks that released programs still work with it.
 set -euo pipefail
-cd "$(dirname "$0")/../clients/go"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+# The test helper looks for the server there.
+export PATH="$PROGRAMS:$PATH"
+cd clients/go
 ../../.ci/install/go.sh
 
 unformatted=$("$(go env GOROOT)/bin/gofmt" -l .)
 [ -z "$unformatted" ] || { echo "gofmt: $unformatted"; exit 1; }
 go vet ./...
+for system in windows darwin; do GOOS=$system go vet . ./ticketingtest; done
 # Its settings are in staticcheck.conf.
 "${CI_TOOLS:-$PWD/../../target/ci-tools}/staticcheck/bin/staticcheck" ./...
 scripts/public-api.sh

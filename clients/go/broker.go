@@ -3,6 +3,7 @@ package ticketing
 import (
 	"context"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -116,6 +117,9 @@ func (b *Broker) start() {
 
 // Domain returns the fencing domain of this broker's tokens.
 func (b *Broker) Domain() Domain { return b.settings.domain }
+
+// String returns the addresses, for logs. It never shows the token.
+func (b *Broker) String() string { return "broker for " + strings.Join(b.settings.addresses, ",") }
 
 // Ready waits until a connection is usable. If ctx ends first, the error matches ErrNotConnected, or
 // ErrUnauthorized if the server refused the token. It also matches the context's error and its cause.

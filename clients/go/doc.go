@@ -1,7 +1,7 @@
 // Package ticketing is a client for the Ticketing lock server: fair distributed locks with leases
 // and fencing tokens.
 //
-//	broker, err := ticketing.Open("127.0.0.1:5225")
+//	broker, err := ticketing.FromEnv() // TICKETING_URL, by default 127.0.0.1:5225
 //	if err != nil { ... }
 //	defer broker.Close()
 //

@@ -15,8 +15,9 @@ const (
 	connectionsSingle = 2
 
 	// portDefault is the port of an address that has none.
-	portDefault        = "5225"
-	caFileSizeBytesMax = 4 << 20
+	portDefault           = "5225"
+	caFileSizeBytesMax    = 4 << 20
+	tokenFileSizeBytesMax = 256 << 10
 
 	// votersCountMax is the number of nodes of the largest cluster.
 	votersCountMax = 5

@@ -126,6 +126,10 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 		}
 	}
 	for i, address := range s.addresses {
+		// Other messages quote an address, and this one may have a token.
+		if strings.Contains(address, ":/") || strings.ContainsAny(address, "@?") {
+			return nil, invalidf("an address is host:port; give a URL to FromURL")
+		}
 		address = withPort(strings.TrimSpace(address))
 		s.addresses[i] = address
 		host, err := splitAddress(address)

@@ -12,8 +12,11 @@ import (
 // Ticket is a held lock. It is safe for concurrent use. If the garbage collector finds a ticket
 // that was not released, it releases the lock and logs a warning. So while the work runs, keep the
 // ticket or its Context, or defer its Release.
+//
+// The zero Ticket holds no lock, and its lease has ended. FakeTicket makes others for tests.
 type Ticket struct {
-	broker    *Broker
+	broker    *Broker // Nil if no server has granted the ticket.
+	fake      *fake
 	keys      []string
 	token     uint64
 	grantedAt time.Time
@@ -39,7 +42,12 @@ func (t *Ticket) String() string {
 }
 
 // Key returns the key, or the first one of a set.
-func (t *Ticket) Key() string { return t.keys[0] }
+func (t *Ticket) Key() string {
+	if len(t.keys) == 0 {
+		return ""
+	}
+	return t.keys[0]
+}
 
 // Keys returns all keys in ascending byte order.
 func (t *Ticket) Keys() []string { return append([]string(nil), t.keys...) }
@@ -50,7 +58,15 @@ func (t *Ticket) Keys() []string { return append([]string(nil), t.keys...) }
 func (t *Ticket) Token() uint64 { return t.token }
 
 // Domain returns the fencing domain of the token.
-func (t *Ticket) Domain() Domain { return t.broker.settings.domain }
+func (t *Ticket) Domain() Domain {
+	switch {
+	case t.broker != nil:
+		return t.broker.settings.domain
+	case t.fake != nil:
+		return t.fake.domain
+	}
+	return Domain{}
+}
 
 // ValidBefore returns the time, on the monotonic clock, after which the holder must not use the lock.
 // It is never later than the end of the lease at the server, and at most about 2 s earlier. It moves
@@ -66,7 +82,11 @@ func (t *Ticket) read() (validBefore, now time.Time) {
 	if t.hold != nil {
 		return t.hold.read()
 	}
-	now, wall := t.broker.settings.clocks()
+	clocks := readClocks
+	if t.broker != nil {
+		clocks = t.broker.settings.clocks
+	}
+	now, wall := clocks()
 	return t.term.end(now, wall), now
 }
 
@@ -137,6 +157,9 @@ func (t *Ticket) stopRestarts() {
 // ErrCancelled. A call during another one waits for its result. Once the lock has ended, further calls
 // return the same result. After any other error, a further call tries again for up to 5 s.
 func (t *Ticket) Release(ctx context.Context) error {
+	if t.broker == nil {
+		return t.fake.release(ctx)
+	}
 	call, isNew, err := t.beginRelease()
 	if err != nil {
 		t.broker.settings.listener.released(t.keys, err, t.grantedAt)
@@ -161,7 +184,9 @@ func (t *Ticket) Release(ctx context.Context) error {
 // Abandon releases the lock in the background. It does not block. If the program ends without
 // Broker.Close, the release may be lost.
 func (t *Ticket) Abandon() {
-	if call, isNew, err := t.beginRelease(); err == nil && isNew {
+	if t.broker == nil {
+		t.fake.release(context.Background())
+	} else if call, isNew, err := t.beginRelease(); err == nil && isNew {
 		go call.finish()
 	}
 }

@@ -1,0 +1,146 @@
+package ticketing
+
+import (
+	"crypto/tls"
+	"net"
+	"os"
+	"slices"
+	"strings"
+)
+
+// FromURL returns a broker for ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&token_file=PATH].
+// ticketings:// uses TLS, and also takes ca=PATH and server_name=NAME. WithToken and WithTLS may add to
+// the URL, but not contradict it. The broker connects in the background, so FromURL fails only on invalid
+// input, with ErrInvalidInput.
+func FromURL(url string, options ...Option) (*Broker, error) {
+	t, err := source("URL").parseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	return t.open(options)
+}
+
+// FromEnv is like FromURL, for TICKETING_URL and the other variables of the command line, such as
+// TICKETING_TOKEN_FILE. Without any, the address is 127.0.0.1:5225. A variable that is empty or
+// contradicts the URL is invalid input.
+func FromEnv(options ...Option) (*Broker, error) {
+	t, err := environment(os.LookupEnv).target()
+	if err != nil {
+		return nil, err
+	}
+	return t.open(options)
+}
+
+// tlsMode is empty if neither a URL nor a variable gives it.
+type tlsMode string
+
+const (
+	tlsOff      tlsMode = "off"
+	tlsVerified tlsMode = "verified" // With the system's authorities, unless others are given.
+	tlsSystem   tlsMode = "system"
+	tlsInsecure tlsMode = "insecure"
+)
+
+// target is what a URL or the environment says. What is not given is empty. It has the token, so it is
+// never shown.
+type target struct {
+	source           source   // Of the addresses.
+	addresses        []string // Each with its port.
+	domain           Domain
+	token, tokenFile string
+	tls              tlsMode
+	ca, serverName   string
+}
+
+func (t target) open(options []Option) (*Broker, error) {
+	options, err := t.options(options)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.domain.cluster:
+		return OpenCluster(t.domain.fingerprint, t.addresses, options...)
+	}
+	return Open(t.addresses[0], options...)
+}
+
+// options reads the files, and adds token and TLS to the caller's options.
+func (t target) options(options []Option) ([]Option, error) {
+	given, err := newSettings(nil, t.domain, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.check(given); err != nil {
+		return nil, err
+	}
+	if t.tokenFile != "" {
+		if t.token, err = readToken(t.tokenFile); err != nil {
+			return nil, err
+		}
+	}
+	options = slices.Clone(options)
+	if t.token != "" {
+		options = append(options, WithToken([]byte(t.token)))
+	}
+	if given.tls == nil && either(t.tls, tlsOff) == tlsOff {
+		return options, nil
+	}
+	config := either(given.tls, &tls.Config{MinVersion: tls.VersionTLS12})
+	config.ServerName = either(config.ServerName, t.serverName)
+	config.InsecureSkipVerify = config.InsecureSkipVerify || t.tls == tlsInsecure
+	if t.ca != "" {
+		trusted, err := TrustCAFile(t.ca)
+		if err != nil {
+			return nil, err
+		}
+		if config.RootCAs != nil && !config.RootCAs.Equal(trusted.RootCAs) {
+			return nil, errContradicts("RootCAs of WithTLS")
+		}
+		config.RootCAs = trusted.RootCAs
+	}
+	return append(options, WithTLS(config)), nil
+}
+
+// check finds what is missing, and what the caller's options contradict. Open would find some of it too,
+// but it quotes the host, which may be a token in the wrong place.
+func (t target) check(given *settings) error {
+	isRemote := func(address string) bool {
+		host, _, _ := net.SplitHostPort(address)
+		return !isLoopback(host)
+	}
+	switch isCluster := len(t.addresses) > 1; {
+	case isCluster && !t.domain.cluster:
+		return t.source.fault("a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed")
+	case !isCluster && t.domain.cluster:
+		return t.source.fault("a single server has no fingerprint; remove it, or give the hosts of all nodes")
+	case t.token == "" && t.tokenFile == "" && given.token == nil && slices.ContainsFunc(t.addresses, isRemote):
+		return t.source.fault("a host without a token; give the server's client token: " +
+			"only loopback addresses work without one")
+	case given.token != nil && t.hasOtherToken(string(given.token)):
+		return errContradicts("WithToken")
+	case given.tls == nil && t.serverName != "" && either(t.tls, tlsOff) == tlsOff:
+		return variableServerName.fault("it needs TLS; set %s or %s, or remove it", variableTLS, variableCA)
+	case given.tls == nil:
+		return nil
+	case t.tls == tlsOff:
+		return errContradicts("WithTLS")
+	case t.tls != "" && given.tls.InsecureSkipVerify != (t.tls == tlsInsecure):
+		return errContradicts("InsecureSkipVerify of WithTLS")
+	case t.tls == tlsSystem && given.tls.RootCAs != nil:
+		return errContradicts("RootCAs of WithTLS")
+	case differ(t.serverName, given.tls.ServerName):
+		return errContradicts("ServerName of WithTLS")
+	}
+	return nil
+}
+
+func (t target) hasOtherToken(token string) bool {
+	return t.tokenFile != "" || differ(withoutLineEnd(t.token), token)
+}
+
+func errContradicts(option string) error {
+	return invalidf("%s contradicts the URL or the environment; give the setting in one place", option)
+}
+
+func withoutLineEnd(token string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(token, "\n"), "\r")
+}

@@ -1,0 +1,96 @@
+package ticketingtest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	// startMax is the time for the server to print its URL.
+	startMax = 30 * time.Second
+	// stopMax is the time for it to end, before it is killed.
+	stopMax = 5 * time.Second
+	// outputSizeBytesMax limits what is kept of its first line, and of the end of its standard error.
+	outputSizeBytesMax = 64 << 10
+
+	urlPrefix = "TICKETING_URL="
+	remedy    = "install it, for example with `pip install ticketing-server`, and put it on the PATH or give its path to WithProgram"
+)
+
+// run starts the program and waits for its URL. stop returns when the process has ended.
+func run(s settings, arguments []string) (url string, stop func(), err error) {
+	running, cancel := context.WithCancel(context.Background())
+	command := exec.CommandContext(running, s.program, arguments...)
+	first, log := &firstLine{complete: make(chan struct{})}, &tail{}
+	command.Stdout, command.Stderr, command.WaitDelay = first, log, s.stopMax
+	input, err := command.StdinPipe()
+	if err == nil {
+		command.Cancel = func() error {
+			input.Close()
+			return command.Process.Signal(syscall.SIGTERM) // Windows refuses it, and the end of the input is enough.
+		}
+		err = command.Start()
+	}
+	if err != nil {
+		cancel()
+		return "", nil, fmt.Errorf("%s cannot be started (%w); %s", s.program, err, remedy)
+	}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		command.Wait() // ProcessState has the result.
+	}()
+	stop = func() {
+		cancel()
+		<-ended
+	}
+
+	limit := time.NewTimer(s.startMax)
+	defer limit.Stop()
+	var fault string
+	select {
+	case <-first.complete:
+		if url, ok := strings.CutPrefix(string(first.line), urlPrefix); ok {
+			return strings.TrimSpace(url), stop, nil
+		}
+		fault = "printed another first line than " + urlPrefix
+	case <-ended:
+		fault = fmt.Sprintf("ended (%v)", command.ProcessState)
+	case <-limit.C:
+		fault = fmt.Sprintf("was not ready after %v", s.startMax)
+	}
+	stop()
+	return "", nil, fmt.Errorf("`%s dev` %s; its standard error:\n%s", s.program, fault, log.bytes)
+}
+
+// firstLine keeps the first line of what is written, and drops the rest.
+type firstLine struct {
+	line       []byte
+	isComplete bool
+	complete   chan struct{}
+}
+
+func (f *firstLine) Write(data []byte) (int, error) {
+	if !f.isComplete {
+		part, _, hasEnd := bytes.Cut(data, []byte("\n"))
+		f.line = append(f.line, part...)
+		if f.isComplete = hasEnd || len(f.line) > outputSizeBytesMax; f.isComplete {
+			close(f.complete)
+		}
+	}
+	return len(data), nil
+}
+
+// tail keeps the end of what is written.
+type tail struct{ bytes []byte }
+
+func (t *tail) Write(data []byte) (int, error) {
+	t.bytes = append(t.bytes, data...)
+	t.bytes = t.bytes[max(0, len(t.bytes)-outputSizeBytesMax):]
+	return len(data), nil
+}

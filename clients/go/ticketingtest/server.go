@@ -1,0 +1,122 @@
+// Package ticketingtest runs a real Ticketing server for tests. It needs the program ticketing-server,
+// by default on the PATH.
+//
+//	server := ticketingtest.Start(t)
+//	broker := server.Broker(t)
+package ticketingtest
+
+import (
+	"fmt"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"ticketing.example/ticketing-client"
+)
+
+// Option is a setting of a Server.
+type Option func(*settings)
+
+type settings struct {
+	program        string
+	nodes          int
+	tls, longHolds bool
+	// Tests have shorter ones.
+	startMax, stopMax time.Duration
+}
+
+// WithNodes starts a cluster of 3 or 5 nodes. The default, 1, is a single server.
+func WithNodes(count int) Option { return func(s *settings) { s.nodes = count } }
+
+// WithTLS turns on TLS, with an authority of the server's own.
+func WithTLS() Option { return func(s *settings) { s.tls = true } }
+
+// WithLongHolds allows long holds.
+func WithLongHolds() Option { return func(s *settings) { s.longHolds = true } }
+
+// WithProgram gives the path of ticketing-server.
+func WithProgram(path string) Option { return func(s *settings) { s.program = path } }
+
+// Server is a running server or cluster on free loopback ports. It is safe for concurrent use.
+type Server struct {
+	url  func() string // Package fmt shows no function's value, and the URL may have a token.
+	stop func()
+
+	mu       sync.Mutex
+	isClosed bool
+	brokers  []*ticketing.Broker
+}
+
+// Start starts a server that ends with the test. The test fails if the server does not start.
+func Start(t testing.TB, options ...Option) *Server {
+	t.Helper()
+	s, err := New(options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return s
+}
+
+// New starts a server that many tests can share, for example in TestMain. It returns when the server
+// grants locks. If the server ends first or takes 30 s, the error has its standard error. The server ends
+// with Close, and with this process at the latest.
+func New(options ...Option) (*Server, error) {
+	s := settings{program: "ticketing-server", nodes: 1, startMax: startMax, stopMax: stopMax}
+	for _, option := range options {
+		option(&s)
+	}
+	arguments := []string{"dev", "--stop-with-input"}
+	switch s.nodes {
+	case 1:
+	case 3, 5:
+		arguments = append(arguments, "--nodes", strconv.Itoa(s.nodes))
+	default:
+		return nil, fmt.Errorf("%w: %d nodes: give 1 for a single server, or 3 or 5 for a cluster",
+			ticketing.ErrInvalidInput, s.nodes)
+	}
+	if s.tls {
+		arguments = append(arguments, "--tls")
+	}
+	if s.longHolds {
+		arguments = append(arguments, "--long-holds")
+	}
+	url, stop, err := run(s, arguments)
+	if err != nil {
+		return nil, fmt.Errorf("ticketingtest: %w", err)
+	}
+	return &Server{url: func() string { return url }, stop: stop}, nil
+}
+
+// URL returns the value for TICKETING_URL or ticketing.FromURL. It may have a token.
+func (s *Server) URL() string { return s.url() }
+
+// Broker returns a new broker, which is closed with the test, or with the server if that is earlier.
+func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Broker {
+	t.Helper()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosed {
+		t.Fatal("ticketingtest: the server is closed; start a new one")
+	}
+	broker, err := ticketing.FromURL(s.URL(), options...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.brokers = append(s.brokers, broker)
+	t.Cleanup(func() { broker.Close() })
+	return broker
+}
+
+// Close closes the brokers that Broker has returned, and waits until the server has ended. It can be
+// called more than once.
+func (s *Server) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, broker := range s.brokers {
+		broker.Close()
+	}
+	s.isClosed, s.brokers = true, nil
+	s.stop()
+}

@@ -1,0 +1,169 @@
+package ticketing
+
+import (
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// No message in this file quotes the URL, because a token may stand in the wrong place.
+
+var (
+	urlParameters = []string{"fingerprint", "token_file", "ca", "server_name"}
+	urlScheme     = regexp.MustCompile(`^(?i)ticketing(s?)://`)
+	urlName       = regexp.MustCompile(`^[\w.-]+$`)
+	urlBrackets   = regexp.MustCompile(`^\[([[:xdigit:]:.]+)\](:.*)?$`)
+)
+
+// source names a URL or a variable in errors.
+type source string
+
+func (s source) fault(format string, args ...any) error {
+	return invalidf(string(s)+": "+format, args...)
+}
+
+// parseURL parses a URL that variables and options may still complete.
+func (s source) parseURL(text string) (target, error) {
+	text = cleaned(text)
+	scheme := urlScheme.FindStringSubmatch(text)
+	switch {
+	case scheme == nil:
+		return target{}, s.fault("it must begin with ticketing://, or with ticketings:// for TLS")
+	case strings.Contains(text, "#"):
+		return target{}, s.fault("it has a #; write it as %%23")
+	case strings.Contains(text, " ") || strings.ContainsFunc(text, unicode.IsControl):
+		return target{}, s.fault("it has a space or a control character; remove it, or write it as %%20 and so on")
+	}
+	location, query, _ := strings.Cut(text[len(scheme[0]):], "?")
+	authority, path, _ := strings.Cut(location, "/")
+	if path != "" {
+		return target{}, s.fault("it has a path; remove it, or write a / in the token as %%2F")
+	}
+	t := target{source: s, tls: tlsOff}
+	if scheme[1] != "" {
+		t.tls = tlsVerified
+	}
+	var err error
+	at := strings.LastIndex(authority, "@")
+	if at >= 0 {
+		if t.token, err = s.decode("the token", authority[:at]); err != nil {
+			return target{}, err
+		}
+	}
+	if t.addresses, err = s.parseHosts(strings.Split(authority[at+1:], ",")); err != nil {
+		return target{}, err
+	}
+	values, err := s.parseQuery(query)
+	if err != nil {
+		return target{}, err
+	}
+	t.tokenFile, t.ca, t.serverName = values["token_file"], values["ca"], values["server_name"]
+	switch {
+	case t.tls == tlsOff && (t.ca != "" || t.serverName != ""):
+		return target{}, s.fault("ca and server_name need TLS; begin the URL with ticketings://")
+	case t.token != "" && t.tokenFile != "":
+		return target{}, s.fault("it has a token and token_file; give only one")
+	}
+	t.domain, err = s.parseDomain(values["fingerprint"])
+	return t, err
+}
+
+// parseHosts returns the addresses, each with its port.
+func (s source) parseHosts(hosts []string) (addresses []string, err error) {
+	addresses = make([]string, len(hosts))
+	for i, host := range hosts {
+		if addresses[i], err = s.parseHost(strings.Trim(host, " \t\r\n")); err != nil {
+			return nil, err
+		}
+	}
+	if count := len(hosts); count != 1 && count != 3 && count != 5 {
+		return nil, s.fault("it has %d hosts; give 1 for a single server, or all 3 or 5 of a cluster", count)
+	}
+	return addresses, nil
+}
+
+func (s source) parseHost(text string) (string, error) {
+	host, port, hasPort := strings.Cut(text, ":")
+	isValid := !strings.ContainsAny(text, "[]") && !strings.Contains(port, ":")
+	if parts := urlBrackets.FindStringSubmatch(text); parts != nil {
+		ip, err := netip.ParseAddr(parts[1])
+		host, isValid = "["+parts[1]+"]", err == nil && ip.Is6()
+		port, hasPort = strings.CutPrefix(parts[2], ":")
+	} else if isValid && !urlName.MatchString(host) {
+		return "", s.fault("a host is missing or invalid; write it with letters, digits, '.', '-' and '_'")
+	}
+	if !isValid {
+		return "", s.fault("a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:%s", portDefault)
+	}
+	if !hasPort {
+		port = portDefault
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || number == 0 {
+		return "", s.fault("a port is invalid; give a number from 1 to 65535")
+	}
+	return host + ":" + strconv.FormatUint(number, 10), nil
+}
+
+func (s source) parseQuery(query string) (values map[string]string, err error) {
+	if query == "" {
+		return nil, nil
+	}
+	values = map[string]string{}
+	for _, pair := range strings.Split(query, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		switch {
+		case !slices.Contains(urlParameters, name):
+			return nil, s.fault("a parameter is unknown; use %s, and write a ? in the token as %%3F",
+				strings.Join(urlParameters, ", "))
+		case values[name] != "":
+			return nil, s.fault("%s stands twice; give it once", name)
+		}
+		if values[name], err = s.decode(name, value); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+func (s source) decode(part, text string) (string, error) {
+	value, err := url.PathUnescape(text) // Its error quotes the text.
+	switch {
+	case text == "":
+		return "", s.fault("%s is empty; give its value, or remove it", part)
+	case err != nil:
+		return "", s.fault("%s has a %% without two hexadecimal digits; write a %% as %%25", part)
+	case !utf8.ValidString(value) || strings.Contains(value, "\x00"):
+		return "", s.fault("%s is not UTF-8 without a zero; correct its escapes", part)
+	}
+	return value, nil
+}
+
+// parseDomain returns that of a single server if there are no digits.
+func (s source) parseDomain(digits string) (Domain, error) {
+	if digits == "" {
+		return Domain{}, nil
+	}
+	fingerprint, err := ParseFingerprint(digits) // Its error quotes the digits.
+	if err != nil || len(digits) != 2*len(fingerprint) {
+		return Domain{}, s.fault("the fingerprint must be %d hexadecimal digits, as the server prints it", 2*len(fingerprint))
+	}
+	return Domain{true, fingerprint}, nil
+}
+
+// cleaned removes what env files leave around a value.
+func cleaned(text string) string {
+	return unquoted(strings.TrimFunc(text, func(r rune) bool { return r == byteOrderMark || unicode.IsSpace(r) }))
+}
+
+func unquoted(text string) string {
+	if last := len(text) - 1; last > 0 && (text[0] == '"' || text[0] == '\'') && text[last] == text[0] {
+		return text[1:last]
+	}
+	return text
+}
