@@ -21,6 +21,10 @@ namespace Ticketing
         private SemaphoreSlim? permits;
         private bool keepsPermit;
         private volatile bool wasUsable;
+        private Pauses retryPauses = new Pauses(Limits.RetryPauseMin, Limits.RetryPauseMax);
+
+        /// <summary>When the next attempt is due; <c>null</c> for the first.</summary>
+        private TimeSpan? dueAt;
 
         /// <summary>The last answer, if it was <c>M</c>, <c>NoLeader</c> or <c>NotActive</c>.</summary>
         private Reply? leaderless;
@@ -64,78 +68,59 @@ namespace Ticketing
 
         private bool IsInterrupted => closing.IsCancellationRequested || caller.IsCancellationRequested;
 
+        /// <summary>One method waits for everything, because each that waits is an allocation of every call.</summary>
         internal async Task<Grant> Run()
         {
-            using (bell)
-            using (closing.Register(bell.Ring))
-            using (caller.Register(bell.Ring))
+            using CancellationTokenRegistration whenClosing = bell.RingOn(closing);
+            using CancellationTokenRegistration whenCancelled = bell.RingOn(caller);
+            try
             {
-                try
+                for (;;)
                 {
-                    return await UntilGranted().ConfigureAwait(false);
-                }
-                finally
-                {
-                    // A request that an older server may keep in its queue keeps the permit.
-                    if (!keepsPermit)
+                    ThrowIfOver();
+                    var attempt = new Attempt(this);
+                    attempt.Begin(dueAt);
+                    while (TimeToWait(attempt) is { } left)
                     {
-                        ReturnPermit();
+                        // The attempt may be sent in the meantime, which changes its end.
+                        await bell.Wait(left).ConfigureAwait(false);
+                    }
+
+                    if (Conclude(attempt) is { } grant)
+                    {
+                        return options.HoldMax == TimeSpan.Zero
+                            ? CheckGrant(grant, grant.ValidBefore() - Clock.Now)
+                            : await BeginHold(grant).ConfigureAwait(false);
                     }
                 }
             }
-        }
-
-        private async Task<Grant> UntilGranted()
-        {
-            var retryPauses = new Pauses(Limits.RetryPauseMin, Limits.RetryPauseMax);
-            TimeSpan? dueAt = null;
-            for (;;)
+            finally
             {
-                ThrowIfOver();
-                var attempt = new Attempt(this);
-                attempt.Begin(dueAt);
-                (End end, Reply reply) = await UntilEnd(attempt).ConfigureAwait(false);
-                if (end == End.Unsent)
+                bell.Dispose();
+                // A request that an older server may keep in its queue keeps the permit.
+                if (!keepsPermit)
                 {
-                    silence = attempt.IsLost ? attempt.Session.Silence : silence;
-                    dueAt = Clock.Now;
-                    continue;
+                    ReturnPermit();
                 }
-
-                if (end == End.Lost)
-                {
-                    throw Unanswered();
-                }
-
-                if (reply.IsGrant)
-                {
-                    Grant grant = attempt.GrantOf(reply);
-                    return options.HoldMax == TimeSpan.Zero
-                        ? CheckGrant(grant, grant.ValidBefore() - Clock.Now)
-                        : await BeginHold(grant).ConfigureAwait(false);
-                }
-
-                HandleRefusal(reply);
-                dueAt = attempt.AnsweredAt + retryPauses.Next();
             }
         }
 
-        /// <summary>Waits until the attempt ends. Gives it up if the call ends first.</summary>
-        private async Task<(End End, Reply Reply)> UntilEnd(Attempt attempt)
+        /// <summary>Returns <c>null</c> if the attempt has ended. Gives it up if the call ends first.</summary>
+        private TimeSpan? TimeToWait(Attempt attempt)
         {
-            while (!attempt.Result.IsCompleted)
+            while (attempt.Result is null)
             {
                 TimeSpan left = (attempt.IsQueued ? deadline : attempt.GraceEnd) - Clock.Now;
                 if (left > TimeSpan.Zero && !IsInterrupted)
                 {
-                    // The attempt may be sent in the meantime, which changes its end.
-                    await bell.Wait(left).ConfigureAwait(false);
+                    return left;
                 }
-                else if (attempt.Cancel())
+
+                if (attempt.Cancel())
                 {
                     attempt.LeaveLine();
                     // ThrowIfOver() finds the reason.
-                    return (End.Unsent, default);
+                    attempt.EndWait(End.Unsent);
                 }
                 else if (IsInterrupted || Clock.Now >= attempt.GraceEnd)
                 {
@@ -143,7 +128,32 @@ namespace Ticketing
                 }
             }
 
-            return await attempt.Result.ConfigureAwait(false);
+            return null;
+        }
+
+        /// <summary>Returns the grant of an attempt that has ended, or <c>null</c> if another is to follow.</summary>
+        private Grant? Conclude(Attempt attempt)
+        {
+            if (attempt.Result == End.Unsent)
+            {
+                silence = attempt.IsLost ? attempt.Session.Silence : silence;
+                dueAt = Clock.Now;
+                return null;
+            }
+
+            if (attempt.Result == End.Lost)
+            {
+                throw Unanswered();
+            }
+
+            if (attempt.Answer.IsGrant)
+            {
+                return attempt.GrantOf(attempt.Answer);
+            }
+
+            HandleRefusal(attempt.Answer);
+            dueAt = attempt.AnsweredAt + retryPauses.Next();
+            return null;
         }
 
         /// <summary>Ends the wait for the answer and withdraws the request. A late grant is released.</summary>
@@ -167,7 +177,7 @@ namespace Ticketing
         /// <summary>Withdraws the request after its session has ended. If a caller waits, its answer grace remains.</summary>
         private async Task WithdrawLost(Attempt attempt)
         {
-            bool isAwaited = !attempt.Result.IsCompleted;
+            bool isAwaited = attempt.Result is null;
             if (!isAwaited)
             {
                 ReturnPermit();
@@ -296,8 +306,10 @@ namespace Ticketing
         /// <summary>One request of the call. If the call has given it up, a late grant is released.</summary>
         private sealed class Attempt : Request
         {
+            private const int Pending = -1;
+
             private readonly Acquire acquire;
-            private readonly TaskCompletionSource<(End, Reply)> result = new TaskCompletionSource<(End, Reply)>();
+            private int result = Pending;
             private volatile byte waitSent;
             private volatile Session? session;
             private volatile Line.Place? place;
@@ -313,7 +325,11 @@ namespace Ticketing
 
             internal TimeSpan AnsweredAt { get; private set; }
 
-            internal Task<(End End, Reply Reply)> Result => result.Task;
+            /// <summary>How the call's wait for it has ended; <c>null</c> until then.</summary>
+            internal End? Result => Volatile.Read(ref result) is var end && end != Pending ? (End)end : (End?)null;
+
+            /// <summary>Set before the result is <see cref="End.Answered"/>.</summary>
+            internal Reply Answer { get; private set; }
 
             internal TimeSpan GraceEnd => SentAt + TimeSpan.FromSeconds(waitSent) + Limits.AnswerGrace;
 
@@ -354,7 +370,7 @@ namespace Ticketing
             internal override Request? MakeNote() => acquire.first == 0 ? null : acquire.router.Notes.Make(acquire.first);
 
             /// <summary>The remaining wait is rounded up: a wait of 0 would be one immediate try.</summary>
-            internal override byte[] Frame(TimeSpan now)
+            internal override int Frame(Span<byte> room, TimeSpan now)
             {
                 if (acquire.options.WaitSeconds != 0)
                 {
@@ -362,7 +378,7 @@ namespace Ticketing
                     acquire.first = acquire.first == 0 ? acquire.router.Notes.First(now) : acquire.first;
                 }
 
-                return Protocol.Acquire(Id, waitSent, acquire.options.LeaseSeconds, Keys);
+                return Protocol.Acquire(room, Id, waitSent, acquire.options.LeaseSeconds, Keys);
             }
 
             internal Grant GrantOf(Reply reply)
@@ -372,9 +388,9 @@ namespace Ticketing
             }
 
             /// <summary>Ends the call's wait for this attempt. Returns false if it had ended before.</summary>
-            internal bool EndWait(End end, Reply reply = default)
+            internal bool EndWait(End end)
             {
-                bool isFirst = result.TrySetResult((end, reply));
+                bool isFirst = Interlocked.CompareExchange(ref result, (int)end, Pending) == Pending;
                 acquire.bell.Ring();
                 return isFirst;
             }
@@ -382,11 +398,12 @@ namespace Ticketing
             protected override void Ended(End end, Reply reply)
             {
                 AnsweredAt = Session.ReceivedAt;
+                Answer = reply;
                 if (end == End.Lost)
                 {
                     _ = acquire.WithdrawLost(this);
                 }
-                else if (!EndWait(end, reply))
+                else if (!EndWait(end))
                 {
                     acquire.ReturnPermit();
                     if (reply.IsGrant)

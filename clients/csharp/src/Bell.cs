@@ -1,55 +1,91 @@
 using System;
 using System.Threading;
 using System.Threading.Tasks;
+using System.Threading.Tasks.Sources;
 
 namespace Ticketing
 {
     /// <summary>
-    /// Wakes one task that waits for several events. Each event rings, and the task then looks at what has happened. A
-    /// ring between two waits ends the next one at once. Ringing never runs the task's code on the caller's thread.
+    /// Wakes one task that waits for several events. Each event rings, and the task then looks at what has happened, which
+    /// may be nothing. A ring between two waits ends the next one at once. Ringing never runs the task's code on the
+    /// caller's thread.
     /// </summary>
-    internal sealed class Bell : IDisposable
+    internal sealed class Bell : IDisposable, IValueTaskSource
     {
-        private readonly object gate = new object();
-        private TaskCompletionSource<bool>? waiter;
+        private ManualResetValueTaskSourceCore<bool> waiter;
         private Timer? timer;
+        private bool isAwaited;
         private bool hasRung;
+        private bool hasHadRound;
+        private volatile bool isDisposed;
 
-        public void Dispose() => timer?.Dispose();
+        internal Bell()
+        {
+            waiter.RunContinuationsAsynchronously = true;
+        }
+
+        internal bool IsDisposed => isDisposed;
+
+        public void Dispose()
+        {
+            isDisposed = true;
+            timer?.Dispose();
+        }
+
+        void IValueTaskSource.GetResult(short token) => waiter.GetResult(token);
+
+        ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => waiter.GetStatus(token);
+
+        void IValueTaskSource.OnCompleted(
+            Action<object> continuation, object state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+            waiter.OnCompleted(continuation, state, token, flags);
 
         internal void Ring()
         {
-            TaskCompletionSource<bool>? woken;
-            lock (gate)
+            lock (this)
             {
-                woken = waiter;
-                waiter = null;
-                hasRung = woken is null;
+                hasRung = !isAwaited;
+                if (isAwaited)
+                {
+                    isAwaited = false;
+                    waiter.SetResult(true);
+                }
             }
-
-            woken?.SetResult(true);
         }
 
-        internal Task Wait()
+        internal CancellationTokenRegistration RingOn(CancellationToken token) =>
+            token.Register(bell => ((Bell)bell).Ring(), this);
+
+        internal ValueTask Wait()
         {
-            lock (gate)
+            lock (this)
             {
                 if (hasRung)
                 {
                     hasRung = false;
-                    return Task.CompletedTask;
+                    return default;
                 }
 
-                waiter = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-                return waiter.Task;
+                isAwaited = true;
+                waiter.Reset();
+                return new ValueTask(this, waiter.Version);
             }
         }
 
-        /// <summary>Waits until the bell rings or the time has passed.</summary>
-        internal Task Wait(TimeSpan time)
+        /// <summary>Waits until the bell rings, for this time at most.</summary>
+        internal ValueTask Wait(TimeSpan time)
         {
-            timer ??= new Timer(bell => ((Bell)bell).Ring(), this, Timeout.Infinite, Timeout.Infinite);
-            timer.Change(Clock.ForTimer(time), Timeout.InfiniteTimeSpan);
+            if (!hasHadRound && time > Limits.BellRound)
+            {
+                hasHadRound = true;
+                BellRound.Join(this);
+            }
+            else
+            {
+                timer ??= new Timer(bell => ((Bell)bell).Ring(), this, Timeout.Infinite, Timeout.Infinite);
+                timer.Change(Clock.ForTimer(time), Timeout.InfiniteTimeSpan);
+            }
+
             return Wait();
         }
     }

@@ -28,7 +28,7 @@ namespace Ticketing
                 throw new InvalidInputException("a key is valid Unicode; this one has a lone surrogate", cause);
             }
 
-            if (bytes.Length < 1 || bytes.Length > Limits.KeySizeBytesMax || key.IndexOfAny(new[] { ' ', '\n', '\r' }) >= 0)
+            if (bytes.Length < 1 || bytes.Length > Limits.KeySizeBytesMax || key.AsSpan().IndexOfAny(' ', '\n', '\r') >= 0)
             {
                 string start = key.Substring(0, Math.Min(key.Length, Limits.KeySizeBytesMax));
                 throw new InvalidInputException(

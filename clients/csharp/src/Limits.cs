@@ -64,6 +64,9 @@ namespace Ticketing
 
         internal const int CaFileSizeBytesMax = 4 << 20;
 
+        /// <summary>How long a call waits before it gets a timer of its own.</summary>
+        internal static readonly TimeSpan BellRound = TimeSpan.FromMilliseconds(20);
+
         /// <summary>How long the lookup of a name may take. A resolver asks its next name server only after 5 s.</summary>
         internal static readonly TimeSpan Lookup = TimeSpan.FromSeconds(30);
 

@@ -45,8 +45,8 @@ namespace Ticketing
 
             internal override bool IsNote => true;
 
-            internal override byte[] Frame(TimeSpan now) =>
-                Protocol.Note(Id, first, Math.Max(now.Ticks / TicksPerMicrosecond, Volatile.Read(ref notes.lastFirst)));
+            internal override int Frame(Span<byte> room, TimeSpan now) =>
+                Protocol.Note(room, Id, first, Math.Max(now.Ticks / TicksPerMicrosecond, Volatile.Read(ref notes.lastFirst)));
 
             protected override void Ended(End end, Reply reply)
             {

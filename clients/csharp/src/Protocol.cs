@@ -82,6 +82,7 @@ namespace Ticketing
     }
 
     /// <summary>The client protocol, version 3: encodes requests and decodes replies. No I/O.</summary>
+    /// <remarks>An encoder writes its frame to the start of <c>room</c>, and returns its size.</remarks>
     internal static class Protocol
     {
         internal const int HeadSize = 3;
@@ -92,6 +93,9 @@ namespace Ticketing
         private const int AcquireFixedSize = 10;
         private const int ReleaseFixedSize = 16;
 
+        /// <summary>A space, and room for a time.</summary>
+        private static readonly byte[][] NoteKeys = { new byte[] { (byte)' ', 0, 0, 0, 0, 0, 0, 0, 0 } };
+
         internal static char AcquireKind(byte[][] keys) => keys.Length == 1 ? 'A' : 'S';
 
         internal static char ReleaseKind(byte[][] keys) => keys.Length == 1 ? 'R' : 'G';
@@ -99,31 +103,30 @@ namespace Ticketing
         /// <summary>
         /// Encodes an <c>A</c> for one key or an <c>S</c> for a set. The keys are valid and ascending.
         /// </summary>
-        internal static byte[] Acquire(ulong requestId, byte waitSeconds, byte leaseSeconds, byte[][] keys)
+        internal static int Acquire(Span<byte> room, ulong requestId, byte waitSeconds, byte leaseSeconds, byte[][] keys)
         {
-            byte[] frame = NewFrame(AcquireKind(keys), AcquireFixedSize, requestId, keys);
-            frame[HeadSize + 8] = waitSeconds;
-            frame[HeadSize + 9] = leaseSeconds;
-            return frame;
+            int size = WriteFrame(room, AcquireKind(keys), AcquireFixedSize, requestId, keys);
+            room[HeadSize + 8] = waitSeconds;
+            room[HeadSize + 9] = leaseSeconds;
+            return size;
         }
 
         /// <summary>
         /// Encodes an <c>R</c> for one key or a <c>G</c> for a set. The keys are valid and ascending.
         /// </summary>
-        internal static byte[] Release(ulong requestId, ulong token, byte[][] keys)
+        internal static int Release(Span<byte> room, ulong requestId, ulong token, byte[][] keys)
         {
-            byte[] frame = NewFrame(ReleaseKind(keys), ReleaseFixedSize, requestId, keys);
-            BinaryPrimitives.WriteUInt64BigEndian(frame.AsSpan(HeadSize + 8), token);
-            return frame;
+            int size = WriteFrame(room, ReleaseKind(keys), ReleaseFixedSize, requestId, keys);
+            BinaryPrimitives.WriteUInt64BigEndian(room.Slice(HeadSize + 8), token);
+            return size;
         }
 
         /// <summary>Encodes a note: an <c>R</c> whose key begins with a space. Both times are in microseconds.</summary>
-        internal static byte[] Note(ulong requestId, long first, long now)
+        internal static int Note(Span<byte> room, ulong requestId, long first, long now)
         {
-            var key = new byte[1 + sizeof(long)];
-            key[0] = (byte)' ';
-            BinaryPrimitives.WriteInt64BigEndian(key.AsSpan(1), now);
-            return Release(requestId, (ulong)first, new[] { key });
+            int size = Release(room, requestId, (ulong)first, NoteKeys);
+            BinaryPrimitives.WriteInt64BigEndian(room.Slice(size - sizeof(long)), now);
+            return size;
         }
 
         /// <summary>
@@ -184,7 +187,7 @@ namespace Ticketing
             return HeadSize + bodySize;
         }
 
-        private static byte[] NewFrame(char kind, int fixedSize, ulong requestId, byte[][] keys)
+        private static int WriteFrame(Span<byte> frame, char kind, int fixedSize, ulong requestId, byte[][] keys)
         {
             bool single = keys.Length == 1;
             int bodySize = fixedSize + (single ? 0 : 1);
@@ -193,10 +196,9 @@ namespace Ticketing
                 bodySize += key.Length + (single ? 0 : 1);
             }
 
-            var frame = new byte[HeadSize + bodySize];
             frame[0] = (byte)kind;
-            BinaryPrimitives.WriteUInt16BigEndian(frame.AsSpan(1), (ushort)bodySize);
-            BinaryPrimitives.WriteUInt64BigEndian(frame.AsSpan(HeadSize), requestId);
+            BinaryPrimitives.WriteUInt16BigEndian(frame.Slice(1), (ushort)bodySize);
+            BinaryPrimitives.WriteUInt64BigEndian(frame.Slice(HeadSize), requestId);
             int offset = HeadSize + fixedSize;
             if (!single)
             {
@@ -210,11 +212,11 @@ namespace Ticketing
                     frame[offset++] = (byte)key.Length;
                 }
 
-                key.CopyTo(frame, offset);
+                key.AsSpan().CopyTo(frame.Slice(offset));
                 offset += key.Length;
             }
 
-            return frame;
+            return offset;
         }
 
         private static int BodySize(char op)

@@ -84,7 +84,17 @@ namespace Ticketing
                     var attempt = new Attempt(this, session);
                     latest = attempt;
                     session.Submit(attempt);
-                    await Wait(Limits.ReleaseAttempt, attempt).ConfigureAwait(false);
+                    // Not in Wait(), which would be another allocation of every release.
+                    for (TimeSpan end = Clock.Now + Limits.ReleaseAttempt; TimeToWait(end, attempt) is { } left;)
+                    {
+                        await bell.Wait(left).ConfigureAwait(false);
+                    }
+
+                    if (IsOver)
+                    {
+                        return;
+                    }
+
                     if (!attempt.HasEnded)
                     {
                         continue;
@@ -149,12 +159,22 @@ namespace Ticketing
         /// <summary>Waits until the time has passed, the attempt has ended, or the release is over.</summary>
         private async Task Wait(TimeSpan time, Attempt? attempt = null)
         {
-            TimeSpan now = Clock.Now;
-            TimeSpan end = now + time < deadline ? now + time : deadline;
-            for (TimeSpan left = end - now; left > TimeSpan.Zero && !IsOver && attempt?.HasEnded != true; left = end - Clock.Now)
+            for (TimeSpan end = Clock.Now + time; TimeToWait(end, attempt) is { } left;)
             {
                 await bell.Wait(left).ConfigureAwait(false);
             }
+        }
+
+        /// <summary>Returns <c>null</c> if the end has come, the attempt has ended, or the release is over.</summary>
+        private TimeSpan? TimeToWait(TimeSpan end, Attempt? attempt)
+        {
+            if (attempt?.HasEnded == true || IsOver)
+            {
+                return null;
+            }
+
+            TimeSpan left = (end < deadline ? end : deadline) - Clock.Now;
+            return left > TimeSpan.Zero ? left : (TimeSpan?)null;
         }
 
         private void Answered(Reply reply)
@@ -190,7 +210,7 @@ namespace Ticketing
 
             internal bool HasEnded => hasEnded;
 
-            internal override byte[] Frame(TimeSpan now) => Protocol.Release(Id, release.token, Keys);
+            internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, release.token, Keys);
 
             internal override Reply Interpret(Reply reply) => release.Interpret(reply);
 

@@ -67,8 +67,8 @@ namespace Ticketing
 
         internal bool IsLost => Volatile.Read(ref state) == Lost;
 
-        /// <summary>Encodes the request when it is sent.</summary>
-        internal abstract byte[] Frame(TimeSpan now);
+        /// <summary>Encodes the request when it is sent. Returns the size of the frame.</summary>
+        internal abstract int Frame(Span<byte> room, TimeSpan now);
 
         /// <summary>Makes the note that is sent directly before this request, if it needs one.</summary>
         internal virtual Request? MakeNote() => null;

@@ -336,9 +336,7 @@ namespace Ticketing
         private int Append(Request request, Span<byte> room)
         {
             sent.Add(++lastRequestId, request);
-            byte[] frame = request.Frame(request.SentAt);
-            frame.CopyTo(room);
-            return frame.Length;
+            return request.Frame(room, request.SentAt);
         }
 
         /// <summary>

@@ -17,7 +17,7 @@ namespace Ticketing
 
         internal override bool IsWithdrawal => true;
 
-        internal override byte[] Frame(TimeSpan now) => Protocol.Release(Id, acquire.Id, Keys);
+        internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, acquire.Id, Keys);
 
         protected override void Ended(End end, Reply reply) => ended();
     }
@@ -43,7 +43,7 @@ namespace Ticketing
         /// <summary>Whether the server does not know withdrawals.</summary>
         internal bool IsRefused { get; private set; }
 
-        internal override byte[] Frame(TimeSpan now) => Protocol.Release(Id, Id, Keys);
+        internal override int Frame(Span<byte> room, TimeSpan now) => Protocol.Release(room, Id, Id, Keys);
 
         protected override void Ended(End end, Reply reply)
         {

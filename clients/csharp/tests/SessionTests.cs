@@ -24,8 +24,9 @@ namespace Ticketing.Tests
                 session.Submit(new Probe(nonce));
             }
 
+            int frameSize = new Probe(nonce).Frame(new byte[Protocol.FrameSizeMax], TimeSpan.Zero);
             Task serving = session.Serve();
-            Assert.That(await wire.FirstWriteSize.Task, Is.EqualTo(Count * new Probe(nonce).Frame(TimeSpan.Zero).Length));
+            Assert.That(await wire.FirstWriteSize.Task, Is.EqualTo(Count * frameSize));
             wire.End.SetResult(0);
             Assert.ThrowsAsync<EndOfStreamException>(() => serving);
             session.EndRequests();

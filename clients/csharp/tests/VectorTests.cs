@@ -60,9 +60,11 @@ namespace Ticketing.Tests
                 ? new[] { Bytes(fields, "key_hex") }
                 : fields.GetProperty("keys_hex").EnumerateArray().Select(key => Hex(key.GetString())).ToArray();
             ulong requestId = Number(fields, "request_id");
-            return Text(fields, "op") == "A" || Text(fields, "op") == "S"
-                ? Protocol.Acquire(requestId, (byte)Number(fields, "wait"), (byte)Number(fields, "lease"), keys)
-                : Protocol.Release(requestId, Number(fields, "token"), keys);
+            var room = new byte[Protocol.FrameSizeMax];
+            int size = Text(fields, "op") == "A" || Text(fields, "op") == "S"
+                ? Protocol.Acquire(room, requestId, (byte)Number(fields, "wait"), (byte)Number(fields, "lease"), keys)
+                : Protocol.Release(room, requestId, Number(fields, "token"), keys);
+            return room[..size];
         }
 
         private static bool CheckBadKey(JsonElement vector)
