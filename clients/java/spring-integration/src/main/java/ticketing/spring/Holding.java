@@ -14,9 +14,8 @@ final class Holding {
     private final Ticket ticket;
     private final long holdEnd;
 
-    // Only the owner uses these.
+    /** Only the owner uses it. */
     private int entries = 1;
-    private boolean lossTold;
 
     // Guarded by this.
     private boolean over;
@@ -44,13 +43,6 @@ final class Holding {
 
     synchronized boolean isHeld() {
         return !over && !ticket.remaining().isZero();
-    }
-
-    /** Returns true the first time. */
-    boolean tellLoss() {
-        boolean first = !lossTold;
-        lossTold = true;
-        return first;
     }
 
     /** It may lengthen a time to live, but never shortens what the outer work relies on. */

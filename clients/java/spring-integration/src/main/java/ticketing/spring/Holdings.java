@@ -1,6 +1,7 @@
 package ticketing.spring;
 
 import java.time.Duration;
+import java.util.ConcurrentModificationException;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletionException;
@@ -59,7 +60,7 @@ final class Holdings {
         }
     }
 
-    /** Returns false after the wait, or if this thread has lost the lock. The time to live may be {@code null}. */
+    /** Returns false after the wait. Throws if this thread has lost the lock. The time to live may be null. */
     boolean enter(String key, long waitNanos, Duration ttl, boolean interruptible) {
         if (ttl != null && (ttl.isNegative() || ttl.isZero() || ttl.compareTo(holdMax) > 0)) {
             throw new IllegalArgumentException(
@@ -70,9 +71,9 @@ final class Holdings {
             holding.reenter(renewsByItself ? null : ttl);
             return true;
         }
-        // A leader that is told of its loss does not unlock, and stands for election again with its next try.
-        if (holding != null && (waitNanos == FOR_EVER || holding.tellLoss())) {
-            return false;
+        if (holding != null) {
+            // After false, Spring's leader election would never unlock, and so never lead again. Now it unlocks.
+            throw ended(key);
         }
         Ticket ticket = acquire(key, Math.max(0, waitNanos), interruptible);
         if (ticket != null) {
@@ -81,14 +82,16 @@ final class Holdings {
         return ticket != null;
     }
 
-    /** Returns false if the lock had ended before its release. */
-    boolean leave(String key) {
+    /** Throws if the lock had ended before its release. */
+    void leave(String key) {
         Holding holding = own(key);
         if (holding.leave() > 0) {
-            return true;
+            return;
         }
         ofThread.get().remove(key);
-        return holding.release();
+        if (!holding.release()) {
+            throw ended(key);
+        }
     }
 
     void renew(String key, Duration ttl) {
@@ -96,6 +99,11 @@ final class Holdings {
             throw new IllegalStateException("cannot renew the lock " + key + ": it has ended, or the time to live "
                     + "goes beyond the registry's holdMax of " + holdMax);
         }
+    }
+
+    private static ConcurrentModificationException ended(String key) {
+        return new ConcurrentModificationException("the lock " + key + " had ended before it was unlocked, "
+                + "so another client may have held it meanwhile; check the data that it protects");
     }
 
     /** Returns {@code null} after the wait. */

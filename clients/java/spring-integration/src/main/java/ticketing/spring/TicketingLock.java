@@ -9,7 +9,8 @@ import org.springframework.integration.support.locks.DistributedLock;
 
 /**
  * A fair, re-entrant lock that belongs to a thread. Waits are rounded up to whole seconds. Any obstacle but another
- * holder is a {@link org.springframework.dao.CannotAcquireLockException}.
+ * holder is a {@link org.springframework.dao.CannotAcquireLockException}. A thread that has lost the lock gets a
+ * {@link ConcurrentModificationException} from every attempt to enter it again, until it has unlocked.
  */
 public final class TicketingLock implements DistributedLock {
     private final Holdings holdings;
@@ -32,17 +33,17 @@ public final class TicketingLock implements DistributedLock {
 
     @Override
     public void lock() {
-        requireHeld(holdings.enter(key, Holdings.FOR_EVER, null, false));
+        holdings.enter(key, Holdings.FOR_EVER, null, false);
     }
 
     @Override
     public void lock(Duration ttl) {
-        requireHeld(holdings.enter(key, Holdings.FOR_EVER, Objects.requireNonNull(ttl, "ttl"), false));
+        holdings.enter(key, Holdings.FOR_EVER, Objects.requireNonNull(ttl, "ttl"), false);
     }
 
     @Override
     public void lockInterruptibly() throws InterruptedException {
-        requireHeld(holdings.enterInterruptibly(key, Holdings.FOR_EVER, null));
+        holdings.enterInterruptibly(key, Holdings.FOR_EVER, null);
     }
 
     @Override
@@ -69,18 +70,11 @@ public final class TicketingLock implements DistributedLock {
      */
     @Override
     public void unlock() {
-        requireHeld(holdings.leave(key));
+        holdings.leave(key);
     }
 
     @Override
     public Condition newCondition() {
         throw new UnsupportedOperationException("a distributed lock has no conditions");
-    }
-
-    private void requireHeld(boolean held) {
-        if (!held) {
-            throw new ConcurrentModificationException("the lock " + key + " had ended before it was unlocked, "
-                    + "so another client may have held it meanwhile; check the data that it protects");
-        }
     }
 }

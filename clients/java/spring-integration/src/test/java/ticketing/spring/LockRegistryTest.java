@@ -77,7 +77,9 @@ class LockRegistryTest {
         TimeUnit.SECONDS.sleep(LEASE.toSeconds());
         assertThrows(IllegalStateException.class, () -> locks.renewLock("lost lock"));
         assertThrows(ConcurrentModificationException.class, lock::lock);
-        assertFalse(lock.tryLock());
+        assertThrows(ConcurrentModificationException.class, lock::tryLock);
+        assertThrows(ConcurrentModificationException.class, () -> lock.tryLock(1, TimeUnit.SECONDS));
+        assertThrows(ConcurrentModificationException.class, () -> lock.tryLock(Duration.ZERO, LEASE));
         assertThrows(ConcurrentModificationException.class, lock::unlock);
         assertTrue(lock.tryLock());
     }
