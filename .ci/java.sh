@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 .ci/install/java.sh
+. .ci/lib/programs.sh
 clients/java/scripts/lint.sh
 
 # The judge of the clients may be building in clients/java.
@@ -14,7 +15,7 @@ client="$copy/clients/java"
 
 # Maven, the compilers and the tests end before the JVM's optimising compiler has paid for itself.
 export JAVA_TOOL_OPTIONS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${JAVA_TOOL_OPTIONS:-}"
-export CONFORMANCE_SERVER="${CONFORMANCE_SERVER:-$PWD/target/debug/ticketing-server}"
+export CONFORMANCE_SERVER="${CONFORMANCE_SERVER:-$PROGRAMS/ticketing-server}" PATH="$PROGRAMS:$PATH"
 mvn --batch-mode --no-transfer-progress --file "$client" -DfailIfNoTests=true verify
 export IS_BUILT=1
 "$client/scripts/public-api.sh"

@@ -21,6 +21,7 @@
   </scm>
   <modules>
     <module>client</module>
+    <module>junit</module>
     <module>kotlin</module>
     <module>shedlock</module>
     <module>spring-integration</module>

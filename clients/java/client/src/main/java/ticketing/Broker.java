@@ -16,7 +16,7 @@ import java.util.concurrent.locks.ReentrantLock;
  * A client of one lock server or one cluster. It connects in the background and reconnects until it is closed, so it
  * survives a restart of the server. Thread-safe.
  */
-public final class Broker implements AutoCloseable {
+public final class Broker implements LockBroker, AutoCloseable {
     private final Timers timers = new Timers();
     private final Callbacks callbacks;
     private final Events events;
@@ -48,6 +48,27 @@ public final class Broker implements AutoCloseable {
      */
     public static Broker connect(BrokerOptions options) {
         return new Broker(Objects.requireNonNull(options, "options").checked(), WallClock.SYSTEM);
+    }
+
+    /**
+     * Creates a broker for a URL. {@link BrokerOptions#fromUrl} gives options that can be changed.
+     *
+     * @param url {@code ticketing://[TOKEN@]HOST[:PORT]}, and so on
+     * @return the broker, which connects in the background
+     * @throws TicketingException.InvalidInput if the URL, or a file that it names, is invalid
+     */
+    public static Broker fromUrl(String url) {
+        return connect(BrokerOptions.fromUrl(url));
+    }
+
+    /**
+     * Creates a broker for {@code TICKETING_URL}. {@link BrokerOptions#fromEnv()} gives options that can be changed.
+     *
+     * @return the broker, which connects in the background
+     * @throws TicketingException.InvalidInput if a variable, or a file that it names, is invalid
+     */
+    public static Broker fromEnv() {
+        return connect(BrokerOptions.fromEnv());
     }
 
     /**

@@ -1,14 +1,17 @@
 package ticketing;
 
 import java.nio.charset.StandardCharsets;
-import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Executor;
 
 /** The settings of a broker. Immutable: each {@code with} method returns a changed copy. */
 public final class BrokerOptions {
+    /** What a URL or the environment has said; {@code null} for other options. */
+    private final Target origin;
+
     private final List<Endpoint> endpoints;
     private final byte[] fingerprint;
     private final byte[] token;
@@ -18,6 +21,7 @@ public final class BrokerOptions {
     private final BrokerListener listener;
 
     private BrokerOptions(
+            Target origin,
             List<Endpoint> endpoints,
             byte[] fingerprint,
             byte[] token,
@@ -25,6 +29,7 @@ public final class BrokerOptions {
             int pendingCountMax,
             Executor callbackExecutor,
             BrokerListener listener) {
+        this.origin = origin;
         this.endpoints = endpoints;
         this.fingerprint = fingerprint;
         this.token = token;
@@ -70,9 +75,59 @@ public final class BrokerOptions {
         return of(endpoints, HexFormat.of().parseHex(digits));
     }
 
+    /**
+     * Settings from a URL: {@code ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]}. With {@code
+     * ticketings://}, connections use TLS, and it also takes {@code ca} and {@code server_name}. Files are read now.
+     * {@link #withToken} and {@link #withTls} may complete the URL, but not contradict it.
+     *
+     * @param url the URL
+     * @return the options
+     * @throws TicketingException.InvalidInput if the URL, or a file that it names, is invalid
+     */
+    public static BrokerOptions fromUrl(String url) {
+        return of(new Url("the URL").parse(Objects.requireNonNull(url, "url")).checked());
+    }
+
+    /**
+     * Settings from {@code TICKETING_URL}, as with {@link #fromUrl}, and from the other variables of the command line.
+     * Without any, the address is {@code 127.0.0.1:5225}.
+     *
+     * @return the options
+     * @throws TicketingException.InvalidInput if a variable or a file is invalid, or two variables contradict
+     */
+    public static BrokerOptions fromEnv() {
+        return fromEnv(System.getenv());
+    }
+
+    /**
+     * Like {@link #fromEnv()}, with other variables than those of the process.
+     *
+     * @param variables the values by name
+     * @return the options
+     * @throws TicketingException.InvalidInput if a variable or a file is invalid, or two variables contradict
+     */
+    public static BrokerOptions fromEnv(Map<String, String> variables) {
+        return of(Environment.read(Objects.requireNonNull(variables, "variables")));
+    }
+
+    private static BrokerOptions of(Target origin) {
+        byte[] token = origin.tokenFile != null
+                ? Tokens.read(origin.tokenFile)
+                : origin.token != null ? Tokens.checked(origin.token) : new byte[0];
+        return new BrokerOptions(
+                origin,
+                origin.endpointsOrDefault(),
+                origin.fingerprint == null ? null : HexFormat.of().parseHex(origin.fingerprint),
+                token,
+                TlsOptions.of(origin),
+                Limits.PENDING_COUNT_DEFAULT,
+                null,
+                null);
+    }
+
     private static BrokerOptions of(List<Endpoint> endpoints, byte[] fingerprint) {
         return new BrokerOptions(
-                endpoints, fingerprint, new byte[0], null, Limits.PENDING_COUNT_DEFAULT, null, null);
+                null, endpoints, fingerprint, new byte[0], null, Limits.PENDING_COUNT_DEFAULT, null, null);
     }
 
     /**
@@ -94,20 +149,12 @@ public final class BrokerOptions {
      * @throws TicketingException.InvalidInput if the size is wrong
      */
     public BrokerOptions withToken(byte[] token) {
-        int size = Objects.requireNonNull(token, "token").length;
-        if (size > 0 && token[size - 1] == '\n') {
-            size--;
-        }
-        if (size > 0 && token[size - 1] == '\r') {
-            size--;
-        }
-        if (size < Limits.TOKEN_SIZE_BYTES_MIN || size > Limits.TOKEN_SIZE_BYTES_MAX) {
-            throw new TicketingException.InvalidInput("token: the token has " + size
-                    + " bytes; give the server's client token, " + Limits.TOKEN_SIZE_BYTES_MIN + " to "
-                    + Limits.TOKEN_SIZE_BYTES_MAX + " bytes");
-        }
+        byte[] checked = Tokens.checked(Objects.requireNonNull(token, "token"));
+        Target given = new Target();
+        given.token = token;
+        agreeWithOrigin(given, "withToken");
         return new BrokerOptions(
-                endpoints, fingerprint, Arrays.copyOf(token, size), tls, pendingCountMax, callbackExecutor, listener);
+                origin, endpoints, fingerprint, checked, tls, pendingCountMax, callbackExecutor, listener);
     }
 
     /**
@@ -118,7 +165,10 @@ public final class BrokerOptions {
      */
     public BrokerOptions withTls(TlsOptions options) {
         Objects.requireNonNull(options, "options");
-        return new BrokerOptions(endpoints, fingerprint, token, options, pendingCountMax, callbackExecutor, listener);
+        String name = origin == null ? null : agreeWithOrigin(options.beside(origin), "withTls").serverName;
+        TlsOptions named = name == null ? options : options.serverName(name);
+        return new BrokerOptions(
+                origin, endpoints, fingerprint, token, named, pendingCountMax, callbackExecutor, listener);
     }
 
     /**
@@ -134,7 +184,7 @@ public final class BrokerOptions {
             throw new TicketingException.InvalidInput(
                     "pending limit " + countMax + ": it must be 1 to " + Limits.PENDING_COUNT_MAX);
         }
-        return new BrokerOptions(endpoints, fingerprint, token, tls, countMax, callbackExecutor, listener);
+        return new BrokerOptions(origin, endpoints, fingerprint, token, tls, countMax, callbackExecutor, listener);
     }
 
     /**
@@ -152,7 +202,7 @@ public final class BrokerOptions {
      */
     public BrokerOptions withCallbackExecutor(Executor executor) {
         Objects.requireNonNull(executor, "executor");
-        return new BrokerOptions(endpoints, fingerprint, token, tls, pendingCountMax, executor, listener);
+        return new BrokerOptions(origin, endpoints, fingerprint, token, tls, pendingCountMax, executor, listener);
     }
 
     /**
@@ -163,14 +213,24 @@ public final class BrokerOptions {
      */
     public BrokerOptions withListener(BrokerListener listener) {
         Objects.requireNonNull(listener, "listener");
-        return new BrokerOptions(endpoints, fingerprint, token, tls, pendingCountMax, callbackExecutor, listener);
+        return new BrokerOptions(
+                origin, endpoints, fingerprint, token, tls, pendingCountMax, callbackExecutor, listener);
+    }
+
+    private Target agreeWithOrigin(Target given, String method) {
+        return origin == null
+                ? given
+                : origin.and(given, part -> new TicketingException.InvalidInput(
+                        method + " contradicts the URL or the environment; give this setting in one place"));
     }
 
     /** Checks options that depend on each other. */
     BrokerOptions checked() {
         if (token.length == 0) {
             endpoints.stream().filter(endpoint -> !endpoint.isLoopback()).findFirst().ifPresent(remote -> {
-                throw new TicketingException.InvalidInput("address " + remote.host() + " without a token: give the "
+                // In a URL that lacks its host, the token stands in that place.
+                String address = origin == null ? "address " + remote.host() : "a remote host";
+                throw new TicketingException.InvalidInput(address + " without a token: give the "
                         + "server's client token; only loopback addresses work without one");
             });
         }

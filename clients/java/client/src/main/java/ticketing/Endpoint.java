@@ -14,6 +14,11 @@ record Endpoint(String host, int port) {
             Pattern.compile("(?:\\[([0-9a-fA-F:.%]+)\\]|([^:\\s\\[\\]]+))(?::(\\d{1,5}))?");
 
     static Endpoint parse(String address) {
+        if (address.contains("://") || address.contains("@")) {
+            // It is not quoted, because it may have a token.
+            throw new TicketingException.InvalidInput(
+                    "an address is a URL, or a part of one; give the URL to Broker.fromUrl or BrokerOptions.fromUrl");
+        }
         Matcher match = FORM.matcher(address.strip());
         if (match.matches()) {
             int port = match.group(3) == null ? Limits.PORT_DEFAULT : Integer.parseInt(match.group(3));

@@ -15,7 +15,7 @@ import java.util.function.Supplier;
  * in the same transaction. Stop working when the lease ends: {@link #leaseEnd()} tells when. A ticket that becomes
  * unreachable is released by the garbage collector, with a warning to the {@link System.Logger} {@code ticketing}.
  */
-public final class Ticket implements AutoCloseable {
+public final class Ticket implements LockTicket, AutoCloseable {
     private static final Cleaner CLEANER = Cleaner.create();
 
     private final Grant grant;

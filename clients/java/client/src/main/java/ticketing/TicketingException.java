@@ -28,7 +28,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Busy extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Busy() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public Busy() {
             super(ErrorCode.BUSY, "the server is at capacity; try again later or raise its limits", null);
         }
     }
@@ -37,7 +38,12 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Cancelled extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Cancelled(String message) {
+        /**
+         * Creates the exception, for a fake broker or ticket.
+         *
+         * @param message what has happened
+         */
+        public Cancelled(String message) {
             super(ErrorCode.CANCELLED, message, null);
         }
 
@@ -50,7 +56,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class ClientCapacity extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        ClientCapacity() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public ClientCapacity() {
             super(
                     ErrorCode.CLIENT_CAPACITY,
                     "too many calls are pending on this broker; wait for some to end or raise its limit",
@@ -62,7 +69,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Closed extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Closed() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public Closed() {
             super(ErrorCode.CLOSED, "the broker is closed; create a new one", null);
         }
     }
@@ -71,7 +79,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class HoldRefused extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        HoldRefused() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public HoldRefused() {
             super(
                     ErrorCode.HOLD_REFUSED,
                     "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS",
@@ -86,7 +95,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Indeterminate extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Indeterminate() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public Indeterminate() {
             super(
                     ErrorCode.INDETERMINATE,
                     "the acquire got no definite answer; do not enter the critical section: "
@@ -99,7 +109,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class InsufficientLease extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        InsufficientLease() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public InsufficientLease() {
             super(
                     ErrorCode.INSUFFICIENT_LEASE,
                     "the lock was granted with too little lease left and is being released; ask for a longer lease",
@@ -111,7 +122,12 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class InvalidInput extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        InvalidInput(String message) {
+        /**
+         * Creates the exception, for a fake broker or ticket.
+         *
+         * @param message what has happened
+         */
+        public InvalidInput(String message) {
             super(ErrorCode.INVALID_INPUT, message, null);
         }
 
@@ -144,7 +160,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class NoLeader extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        NoLeader() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public NoLeader() {
             super(
                     ErrorCode.NO_LEADER,
                     "no server grants locks now: after a crash the service waits for old leases to end, "
@@ -157,7 +174,12 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class NotConnected extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        NotConnected(String message) {
+        /**
+         * Creates the exception, for a fake broker or ticket.
+         *
+         * @param message what has happened
+         */
+        public NotConnected(String message) {
             super(ErrorCode.NOT_CONNECTED, message, null);
         }
     }
@@ -166,7 +188,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class ReleaseUnconfirmed extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        ReleaseUnconfirmed() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public ReleaseUnconfirmed() {
             super(
                     ErrorCode.RELEASE_UNCONFIRMED,
                     "no answer to the release within 5 s; the lock ends with its lease at the latest",
@@ -178,7 +201,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Timeout extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Timeout() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public Timeout() {
             super(ErrorCode.TIMEOUT, "the lock was not granted within the wait; wait longer or try again", null);
         }
     }
@@ -187,7 +211,8 @@ public abstract sealed class TicketingException extends RuntimeException {
     public static final class Unauthorized extends TicketingException {
         private static final long serialVersionUID = 1L;
 
-        Unauthorized() {
+        /** Creates the exception, for a fake broker or ticket. */
+        public Unauthorized() {
             super(
                     ErrorCode.UNAUTHORIZED,
                     "the server refused the token, or its cluster has another fingerprint; "
@@ -203,7 +228,12 @@ public abstract sealed class TicketingException extends RuntimeException {
         /** The protocol's error code. */
         private final int rejectionCode;
 
-        Rejected(int rejectionCode) {
+        /**
+         * Creates the exception, for a fake broker or ticket.
+         *
+         * @param rejectionCode the protocol's error code
+         */
+        public Rejected(int rejectionCode) {
             super(
                     ErrorCode.REJECTED,
                     "the server rejected the request's values: " + reason(rejectionCode)

@@ -1,6 +1,7 @@
 package ticketing;
 
 import java.io.IOException;
+import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
@@ -19,12 +20,14 @@ import javax.net.ssl.X509ExtendedTrustManager;
 public final class TlsOptions {
     private final SSLContext context;
     private final String serverName;
-    private final boolean verifyName;
+    private final Target.Tls mode;
+    private final Path ca;
 
-    private TlsOptions(SSLContext context, String serverName, boolean verifyName) {
+    private TlsOptions(SSLContext context, String serverName, Target.Tls mode, Path ca) {
         this.context = context;
         this.serverName = serverName;
-        this.verifyName = verifyName;
+        this.mode = mode;
+        this.ca = ca;
     }
 
     /**
@@ -33,7 +36,7 @@ public final class TlsOptions {
      * @return the options
      */
     public static TlsOptions systemRoots() {
-        return new TlsOptions(context(null), null, true);
+        return new TlsOptions(context(null), null, Target.Tls.SYSTEM, null);
     }
 
     /**
@@ -55,7 +58,7 @@ public final class TlsOptions {
             }
             TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
             factory.init(store);
-            return new TlsOptions(context(factory.getTrustManagers()), null, true);
+            return new TlsOptions(context(factory.getTrustManagers()), null, Target.Tls.CA, pem);
         } catch (IOException | GeneralSecurityException cause) {
             throw Authorities.invalid(pem, cause.toString(), cause);
         }
@@ -67,7 +70,7 @@ public final class TlsOptions {
      * @return the options
      */
     public static TlsOptions insecure() {
-        return new TlsOptions(context(new TrustManager[] {new AcceptAnyCertificate()}), null, false);
+        return new TlsOptions(context(new TrustManager[] {new AcceptAnyCertificate()}), null, Target.Tls.INSECURE, null);
     }
 
     /**
@@ -77,7 +80,29 @@ public final class TlsOptions {
      * @return the changed options
      */
     public TlsOptions serverName(String name) {
-        return new TlsOptions(context, Objects.requireNonNull(name, "name"), verifyName);
+        return new TlsOptions(context, Objects.requireNonNull(name, "name"), mode, ca);
+    }
+
+    /** The options that a target asks for; {@code null} without TLS. */
+    static TlsOptions of(Target target) {
+        TlsOptions options = switch (Objects.requireNonNullElse(target.tls, Target.Tls.OFF)) {
+            case OFF -> null;
+            case SYSTEM, VERIFIED -> systemRoots();
+            case CA -> caFile(path(target.ca));
+            case INSECURE -> insecure();
+        };
+        return options == null || target.serverName == null ? options : options.serverName(target.serverName);
+    }
+
+    /** What these options say, with their CA file spelled as in the other target if it is the same path. */
+    Target beside(Target other) {
+        Target target = new Target();
+        target.tls = mode;
+        target.serverName = serverName;
+        if (ca != null) {
+            target.ca = other.ca != null && path(other.ca).equals(ca) ? other.ca : ca.toString();
+        }
+        return target;
     }
 
     SSLContext context() {
@@ -89,7 +114,16 @@ public final class TlsOptions {
     }
 
     boolean verifiesName() {
-        return verifyName;
+        return mode != Target.Tls.INSECURE;
+    }
+
+    private static Path path(String ca) {
+        try {
+            return Path.of(ca);
+        } catch (InvalidPathException invalid) {
+            throw new TicketingException.InvalidInput("TLS CA file " + Keys.escaped(ca) + ": " + invalid.getReason()
+                    + "; name a PEM file with CA certificates");
+        }
     }
 
     private static SSLContext context(TrustManager[] trust) {

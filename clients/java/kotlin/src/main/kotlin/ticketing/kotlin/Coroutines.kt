@@ -2,6 +2,7 @@
 package ticketing.kotlin
 
 import java.util.concurrent.CompletableFuture
+import java.util.concurrent.CompletionException
 import kotlin.coroutines.resumeWithException
 import kotlin.time.Duration
 import kotlin.time.toJavaDuration
@@ -14,6 +15,8 @@ import kotlinx.coroutines.isActive
 import kotlinx.coroutines.suspendCancellableCoroutine
 import ticketing.AcquireOptions
 import ticketing.Broker
+import ticketing.LockBroker
+import ticketing.LockTicket
 import ticketing.ReleaseOutcome
 import ticketing.Ticket
 import ticketing.TicketingException
@@ -89,27 +92,54 @@ public suspend fun <T> Broker.withLock(
 ): T = held(acquireSetSuspending(keys, options), work)
 
 /**
+ * The work under a lock of a [LockBroker]. With a function type in its place, `withLock` would be ambiguous for a [Broker].
+ */
+public fun interface LockedWork<T> {
+    /** Does the work while [ticket] is held. */
+    public suspend fun run(ticket: LockTicket): T
+}
+
+/** Like [Broker.acquireSuspending], for a broker that may be a fake. */
+public suspend fun LockBroker.acquireSuspending(key: String, options: AcquireOptions): LockTicket =
+    acquireAsync(key, options).awaitTicket()
+
+/** Like [Broker.acquireSetSuspending], for a broker that may be a fake. */
+public suspend fun LockBroker.acquireSetSuspending(keys: Collection<String>, options: AcquireOptions): LockTicket =
+    acquireSetAsync(keys, options).awaitTicket()
+
+/** Like [Ticket.releaseSuspending], for a ticket that may be a fake. */
+public suspend fun LockTicket.releaseSuspending(): ReleaseOutcome = releaseAsync().await()
+
+/** Like [Broker.withLock], for a broker that may be a fake. */
+public suspend fun <T> LockBroker.withLock(key: String, options: AcquireOptions, work: LockedWork<T>): T =
+    held(acquireSuspending(key, options)) { work.run(it) }
+
+/** Like [Broker.withLock] with several keys, for a broker that may be a fake. */
+public suspend fun <T> LockBroker.withLock(keys: Collection<String>, options: AcquireOptions, work: LockedWork<T>): T =
+    held(acquireSetSuspending(keys, options)) { work.run(it) }
+
+/**
  * Like `await`, but releases the ticket if the coroutine is cancelled after the grant and before it resumes.
  */
-private suspend fun CompletableFuture<Ticket>.awaitTicket(): Ticket = suspendCancellableCoroutine { continuation ->
+private suspend fun <K : LockTicket> CompletableFuture<K>.awaitTicket(): K = suspendCancellableCoroutine { continuation ->
     whenComplete { ticket, failure ->
         if (failure == null) {
             continuation.resume(ticket) { _, unwanted, _ -> unwanted.abandon() }
         } else {
-            continuation.resumeWithException(failure)
+            continuation.resumeWithException((failure as? CompletionException)?.cause ?: failure)
         }
     }
     continuation.invokeOnCancellation { cancel(false) }
 }
 
-private suspend fun <T> held(ticket: Ticket, work: suspend (Ticket) -> T): T =
+private suspend fun <K : LockTicket, T> held(ticket: K, work: suspend (K) -> T): T =
     try {
         withinLease(ticket, work)
     } finally {
         releaseQuietly(ticket)
     }
 
-private suspend fun <T> withinLease(ticket: Ticket, work: suspend (Ticket) -> T): T {
+private suspend fun <K : LockTicket, T> withinLease(ticket: K, work: suspend (K) -> T): T {
     val leaseEnd = ticket.leaseEnd()
     // A release in time cancels the future.
     fun tooLate() = ticket.remaining().isZero && !leaseEnd.isCancelled
@@ -126,7 +156,7 @@ private suspend fun <T> withinLease(ticket: Ticket, work: suspend (Ticket) -> T)
     throw TicketingException.LeaseEnded()
 }
 
-private suspend fun releaseQuietly(ticket: Ticket) {
+private suspend fun releaseQuietly(ticket: LockTicket) {
     try {
         ticket.releaseSuspending()
     } catch (_: CancellationException) {

@@ -1,0 +1,112 @@
+package ticketing;
+
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.BiPredicate;
+
+/**
+ * What one source, such as a URL, says about the servers and the way to them. What it leaves open is {@code null}.
+ * It is not changed after its source has filled it. It is no record, because the text of a record shows all fields.
+ */
+final class Target {
+    /** How connections use TLS. */
+    enum Tls {
+        OFF,
+        SYSTEM,
+        CA,
+        INSECURE,
+        /** {@code SYSTEM}, unless another source names a CA file. */
+        VERIFIED
+    }
+
+    /** The settings, with the variables that give them. */
+    enum Part {
+        ADDRESSES,
+        FINGERPRINT,
+        TOKEN,
+        TOKEN_FILE,
+        TLS,
+        TLS_CA,
+        TLS_SERVER_NAME;
+
+        String variable() {
+            return "TICKETING_" + name();
+        }
+    }
+
+    /** Makes the error for a setting that contradicts the target. */
+    interface Conflict {
+        TicketingException of(Part part);
+    }
+
+    List<Endpoint> endpoints;
+    /** In lower case. */
+    String fingerprint;
+    /** As it was given, perhaps with a line end. */
+    byte[] token;
+
+    String tokenFile;
+    Tls tls;
+    String ca;
+    String serverName;
+
+    /** Returns both together. Throws if the other contradicts this one. */
+    Target and(Target other, Conflict conflict) {
+        if (other.token != null && tokenFile != null) {
+            throw conflict.of(Part.TOKEN);
+        }
+        if (other.tokenFile != null && token != null) {
+            throw conflict.of(Part.TOKEN_FILE);
+        }
+        if (other.serverName != null && tls == Tls.OFF) {
+            throw conflict.of(Part.TLS_SERVER_NAME);
+        }
+        Target both = new Target();
+        both.endpoints = agreed(endpoints, other.endpoints, Target::areSame, Part.ADDRESSES, conflict);
+        both.fingerprint = agreed(fingerprint, other.fingerprint, Objects::equals, Part.FINGERPRINT, conflict);
+        both.token = agreed(token, other.token, Target::isSameToken, Part.TOKEN, conflict);
+        both.tokenFile = agreed(tokenFile, other.tokenFile, Objects::equals, Part.TOKEN_FILE, conflict);
+        both.tls = tls == Tls.VERIFIED && (other.tls == Tls.SYSTEM || other.tls == Tls.CA)
+                ? other.tls
+                : agreed(tls, other.tls, Objects::equals, other.tls == Tls.CA ? Part.TLS_CA : Part.TLS, conflict);
+        both.ca = agreed(ca, other.ca, Objects::equals, Part.TLS_CA, conflict);
+        both.serverName = agreed(serverName, other.serverName, Objects::equals, Part.TLS_SERVER_NAME, conflict);
+        return both;
+    }
+
+    /** Checks what only all sources together can tell, and returns this target. */
+    Target checked() {
+        boolean isCluster = endpointsOrDefault().size() > 1;
+        if (isCluster && fingerprint == null) {
+            throw new TicketingException.InvalidInput("a cluster without a fingerprint: add ?fingerprint= to the URL "
+                    + "or set TICKETING_FINGERPRINT, with the 64 digits that the servers print");
+        }
+        if (!isCluster && fingerprint != null) {
+            throw new TicketingException.InvalidInput(
+                    "a single server has no fingerprint: remove it, or give the addresses of all 3 or 5 nodes");
+        }
+        return this;
+    }
+
+    List<Endpoint> endpointsOrDefault() {
+        return endpoints != null ? endpoints : List.of(new Endpoint("127.0.0.1", Limits.PORT_DEFAULT));
+    }
+
+    private static <T> T agreed(T own, T other, BiPredicate<T, T> isSame, Part part, Conflict conflict) {
+        if (own != null && other != null && !isSame.test(own, other)) {
+            throw conflict.of(part);
+        }
+        return own != null ? own : other;
+    }
+
+    private static boolean areSame(List<Endpoint> these, List<Endpoint> those) {
+        Comparator<Endpoint> order = Comparator.comparing(Endpoint::toString);
+        return these.stream().sorted(order).toList().equals(those.stream().sorted(order).toList());
+    }
+
+    private static boolean isSameToken(byte[] one, byte[] other) {
+        return Arrays.equals(Tokens.checked(one), Tokens.checked(other));
+    }
+}

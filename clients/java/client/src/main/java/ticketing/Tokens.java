@@ -1,0 +1,80 @@
+package ticketing;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.ByteBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.Charset;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
+import java.util.Arrays;
+
+/** Client tokens, as values and in files. */
+final class Tokens {
+    private Tokens() {}
+
+    /** Returns a copy without one final line end. */
+    static byte[] checked(byte[] token) {
+        int size = token.length;
+        if (size > 0 && token[size - 1] == '\n') {
+            size--;
+        }
+        if (size > 0 && token[size - 1] == '\r') {
+            size--;
+        }
+        if (!fits(size)) {
+            throw new TicketingException.InvalidInput("token: " + wrongSize(size));
+        }
+        return Arrays.copyOf(token, size);
+    }
+
+    /** Returns the first token of a file, as editors and shells leave it. */
+    static byte[] read(String file) {
+        for (String line : text(file).split("[\r\n]")) {
+            String bare = Texts.trimmed(Texts.withoutMark(line), " \t");
+            if (!bare.isEmpty() && !bare.startsWith("#")) {
+                byte[] token = Texts.unquoted(bare).getBytes(StandardCharsets.UTF_8);
+                if (!fits(token.length)) {
+                    throw invalid(file, wrongSize(token.length));
+                }
+                return token;
+            }
+        }
+        throw invalid(file, "it has no token; write the server's client token on a line of its own");
+    }
+
+    private static String text(String file) {
+        byte[] bytes;
+        try (InputStream in = Files.newInputStream(Path.of(file))) {
+            bytes = in.readNBytes(Limits.TOKEN_FILE_SIZE_BYTES_MAX + 1);
+        } catch (IOException | InvalidPathException cause) {
+            throw invalid(file, Keys.escaped(cause.toString()) + "; name a file that this program can read");
+        }
+        if (bytes.length > Limits.TOKEN_FILE_SIZE_BYTES_MAX) {
+            throw invalid(file, "it is larger than " + (Limits.TOKEN_FILE_SIZE_BYTES_MAX >> 10)
+                    + " KiB; name the file with the client token");
+        }
+        int mark = bytes.length < 2 ? 0 : (bytes[0] & 0xff) << 8 | bytes[1] & 0xff;
+        Charset encoding = mark == 0xFEFF || mark == 0xFFFE ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8;
+        try {
+            return encoding.newDecoder().decode(ByteBuffer.wrap(bytes)).toString();
+        } catch (CharacterCodingException malformed) {
+            throw invalid(file, "it is not text; save it as UTF-8");
+        }
+    }
+
+    private static boolean fits(int size) {
+        return size >= Limits.TOKEN_SIZE_BYTES_MIN && size <= Limits.TOKEN_SIZE_BYTES_MAX;
+    }
+
+    private static String wrongSize(int size) {
+        return "the token has " + size + " bytes; give the server's client token, " + Limits.TOKEN_SIZE_BYTES_MIN
+                + " to " + Limits.TOKEN_SIZE_BYTES_MAX + " bytes";
+    }
+
+    private static TicketingException invalid(String file, String fault) {
+        return new TicketingException.InvalidInput("token file " + Keys.escaped(file) + ": " + fault);
+    }
+}

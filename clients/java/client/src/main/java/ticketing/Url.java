@@ -1,0 +1,183 @@
+package ticketing;
+
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.nio.ByteBuffer;
+import java.nio.CharBuffer;
+import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Parses a URL and its parts. No error quotes them, because a token may stand in the wrong place. */
+final class Url {
+    private static final Pattern FORM =
+            Pattern.compile("(?is)ticketing(?<tls>s?)://(?<authority>[^/?]*)(?<path>[^?]*)\\??(?<query>.*)");
+    private static final Pattern UNESCAPED = Pattern.compile("[# \\p{Cc}]");
+    private static final Pattern BRACKETED = Pattern.compile("\\[([0-9a-fA-F:.]+)\\](?::(.*))?");
+    private static final List<String> PARAMETERS = List.of("fingerprint", "token_file", "ca", "server_name");
+
+    /** How errors name the text. */
+    private final String source;
+
+    Url(String source) {
+        this.source = source;
+    }
+
+    Target parse(String text) {
+        Matcher url = FORM.matcher(Texts.cleaned(text));
+        if (!url.matches()) {
+            throw fault("it must begin with ticketing:// or, for TLS, with ticketings://");
+        }
+        if (UNESCAPED.matcher(url.group()).find()) {
+            throw fault("it has a #, a space or a control character; write # as %23, a space as %20, and so on");
+        }
+        if (url.group("path").length() > 1) {
+            throw fault("it has a path; remove that, and write a / in the token as %2F");
+        }
+        Target target = new Target();
+        String authority = url.group("authority");
+        int at = authority.lastIndexOf('@');
+        if (at == 0) {
+            throw fault("the token before the @ is empty; give the server's client token, or remove the @");
+        }
+        if (at > 0) {
+            target.token = token(decoded(authority.substring(0, at), "the token"));
+        }
+        target.endpoints = endpoints(authority.substring(at + 1));
+        take(parameters(url.group("query")), !url.group("tls").isEmpty(), target);
+        return target;
+    }
+
+    byte[] token(String text) {
+        byte[] token = text.getBytes(StandardCharsets.UTF_8);
+        try {
+            Tokens.checked(token);
+        } catch (TicketingException.InvalidInput wrongSize) {
+            throw fault(wrongSize.getMessage());
+        }
+        return token;
+    }
+
+    List<Endpoint> endpoints(String list) {
+        List<Endpoint> endpoints =
+                Arrays.stream(list.split(",", -1)).map(String::strip).map(this::endpoint).toList();
+        if (!List.of(1, 3, 5).contains(endpoints.size())) {
+            throw fault("it has " + endpoints.size() + " hosts; give 1 for a single server, or 3 or 5 for a cluster");
+        }
+        return endpoints;
+    }
+
+    String fingerprint(String text) {
+        if (!text.matches("[0-9a-fA-F]{64}")) {
+            throw fault("the fingerprint must be 64 hexadecimal digits, as the server prints it");
+        }
+        return text.toLowerCase(Locale.ROOT);
+    }
+
+    TicketingException fault(String fault) {
+        return new TicketingException.InvalidInput(source + ": " + fault);
+    }
+
+    private void take(Map<String, String> parameters, boolean hasTls, Target target) {
+        target.tokenFile = parameters.get("token_file");
+        target.ca = parameters.get("ca");
+        target.serverName = parameters.get("server_name");
+        if (!hasTls && (target.ca != null || target.serverName != null)) {
+            throw fault("ca and server_name need TLS; begin it with ticketings://, or remove them");
+        }
+        if (target.token != null && target.tokenFile != null) {
+            throw fault("it has a token and token_file; remove one");
+        }
+        target.tls = !hasTls ? Target.Tls.OFF : target.ca == null ? Target.Tls.VERIFIED : Target.Tls.CA;
+        if (parameters.containsKey("fingerprint")) {
+            target.fingerprint = fingerprint(parameters.get("fingerprint"));
+        }
+    }
+
+    private Endpoint endpoint(String address) {
+        Matcher bracketed = BRACKETED.matcher(address);
+        if (bracketed.matches() && isIpv6(bracketed.group(1))) {
+            return new Endpoint(bracketed.group(1), port(bracketed.group(2)));
+        }
+        String[] parts = address.split(":", -1);
+        if (parts.length > 2 || address.contains("[") || address.contains("]")) {
+            throw fault("a host is invalid; write an IPv6 address, and nothing else, in brackets, as [::1]:5225");
+        }
+        if (!parts[0].matches("[A-Za-z0-9._-]+")) {
+            throw fault("a host is missing or invalid; write a name of letters, digits, '.', '-' and '_'");
+        }
+        return new Endpoint(parts[0], port(parts.length == 2 ? parts[1] : null));
+    }
+
+    private int port(String digits) {
+        if (digits == null) {
+            return Limits.PORT_DEFAULT;
+        }
+        int port = digits.matches("[0-9]{1,5}") ? Integer.parseInt(digits) : 0;
+        if (port < 1 || port > 65_535) {
+            throw fault("a port is invalid; give 1 to 65535, or none for " + Limits.PORT_DEFAULT);
+        }
+        return port;
+    }
+
+    private Map<String, String> parameters(String query) {
+        Map<String, String> parameters = new HashMap<>();
+        for (String parameter : query.isEmpty() ? new String[0] : query.split("&", -1)) {
+            String[] parts = parameter.split("=", 2);
+            String name = parts[0];
+            if (!PARAMETERS.contains(name)) {
+                throw fault("a parameter is unknown; use only " + String.join(", ", PARAMETERS)
+                        + ", and write a ? in the token as %3F");
+            }
+            if (parameters.containsKey(name)) {
+                throw fault("it has the parameter " + name + " twice; remove one");
+            }
+            if (parts.length == 1 || parts[1].isEmpty()) {
+                throw fault("the parameter " + name + " is empty; give it a value, or remove it");
+            }
+            parameters.put(name, decoded(parts[1], "the parameter " + name));
+        }
+        return parameters;
+    }
+
+    private String decoded(String text, String part) {
+        try {
+            ByteBuffer in = StandardCharsets.UTF_8.newEncoder().encode(CharBuffer.wrap(text));
+            ByteBuffer out = ByteBuffer.allocate(in.remaining());
+            while (in.hasRemaining()) {
+                byte next = in.get();
+                out.put(next == '%' ? (byte) (digit(in, part) << 4 | digit(in, part)) : next);
+            }
+            String result = StandardCharsets.UTF_8.newDecoder().decode(out.flip()).toString();
+            if (result.indexOf(0) < 0) {
+                return result;
+            }
+        } catch (CharacterCodingException malformed) {
+            // It gets the same error as a zero.
+        }
+        throw fault(part + " must be UTF-8 without a zero; check its escapes");
+    }
+
+    private int digit(ByteBuffer in, String part) {
+        int digit = in.hasRemaining() ? in.get() : 0;
+        if (!HexFormat.isHexDigit(digit)) {
+            throw fault(part + " has a % without two hexadecimal digits; write % as %25");
+        }
+        return HexFormat.fromHexDigit(digit);
+    }
+
+    private static boolean isIpv6(String host) {
+        try {
+            return new URI("//[" + host + "]").getHost() != null;
+        } catch (URISyntaxException invalid) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,87 @@
+package ticketing.junit;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+
+/** The settings of a {@link TestServer}. Immutable: each {@code with} method returns a changed copy. */
+public final class ServerOptions {
+    private final String program;
+    private final int nodeCount;
+    private final boolean tls;
+    private final boolean longHolds;
+
+    private ServerOptions(String program, int nodeCount, boolean tls, boolean longHolds) {
+        this.program = program;
+        this.nodeCount = nodeCount;
+        this.tls = tls;
+        this.longHolds = longHolds;
+    }
+
+    /**
+     * A single server without TLS, from the {@code ticketing-server} on the {@code PATH}.
+     *
+     * @return the options
+     */
+    public static ServerOptions defaults() {
+        return new ServerOptions("ticketing-server", 1, false, false);
+    }
+
+    /**
+     * Chooses the program.
+     *
+     * @param path a {@code ticketing-server}
+     * @return the changed options
+     */
+    public ServerOptions withProgram(Path path) {
+        String absolute = Objects.requireNonNull(path, "path").toAbsolutePath().toString();
+        return new ServerOptions(absolute, nodeCount, tls, longHolds);
+    }
+
+    /**
+     * Sets the number of nodes.
+     *
+     * @param count 1 for a single server, 3 or 5 for a cluster
+     * @return the changed options
+     * @throws IllegalArgumentException for any other number
+     */
+    public ServerOptions withNodes(int count) {
+        if (count != 1 && count != 3 && count != 5) {
+            throw new IllegalArgumentException(count + " nodes: give 1 for a single server, or 3 or 5 for a cluster");
+        }
+        return new ServerOptions(program, count, tls, longHolds);
+    }
+
+    /**
+     * Makes the server use TLS, with an authority of its own.
+     *
+     * @return the changed options
+     */
+    public ServerOptions withTls() {
+        return new ServerOptions(program, nodeCount, true, longHolds);
+    }
+
+    /**
+     * Makes the server allow long holds.
+     *
+     * @return the changed options
+     */
+    public ServerOptions withLongHolds() {
+        return new ServerOptions(program, nodeCount, tls, true);
+    }
+
+    List<String> command() {
+        List<String> command = new ArrayList<>(List.of(program, "dev", "--stop-with-input"));
+        if (nodeCount > 1) {
+            command.addAll(List.of("--nodes", Integer.toString(nodeCount)));
+        }
+        if (tls) {
+            command.add("--tls");
+        }
+        if (longHolds) {
+            command.add("--long-holds");
+        }
+        return command;
+    }
+}

@@ -1,0 +1,111 @@
+package ticketing.junit;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.Reader;
+import java.io.Writer;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+
+/** A running {@code ticketing-server dev}. Its output is always read, so that it never blocks. */
+final class ServerProcess {
+    private static final String PREFIX = "TICKETING_URL=";
+    private static final Duration STOP_TIME_MAX = Duration.ofSeconds(5);
+    /** A child of the program may keep its standard error open. */
+    private static final Duration LAST_OUTPUT_TIME_MAX = Duration.ofSeconds(1);
+
+    private static final int LOG_SIZE_CHARS_MAX = 16_384;
+
+    private final String program;
+    private final Process process;
+    /** Empty if the output ends without one. */
+    private final CompletableFuture<String> firstLine = new CompletableFuture<>();
+    /** The end of the standard error. */
+    private final StringBuffer log = new StringBuffer();
+
+    private final CompletableFuture<Void> logEnd = new CompletableFuture<>();
+
+    ServerProcess(List<String> command) {
+        program = command.get(0);
+        try {
+            process = new ProcessBuilder(command).start();
+        } catch (IOException cause) {
+            throw new IllegalStateException(
+                    "cannot run " + program + "; install it on the PATH, such as with `pip install ticketing-server`, "
+                            + "or name it with ServerOptions.withProgram",
+                    cause);
+        }
+        inBackground(this::readOutput);
+        inBackground(this::readLog);
+    }
+
+    /** Returns the URL. If none comes, it stops the program and throws. */
+    String awaitUrl(Duration timeout) {
+        String fault;
+        try {
+            String line = firstLine.completeOnTimeout(null, timeout.toMillis(), TimeUnit.MILLISECONDS).get();
+            if (line != null && line.startsWith(PREFIX)) {
+                return line.substring(PREFIX.length());
+            }
+            fault = line == null ? "was not ready within " + timeout.toSeconds() + " s" : "printed no TICKETING_URL";
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+            fault = "was not ready when the thread was interrupted";
+        } catch (ExecutionException impossible) {
+            throw new AssertionError(impossible);
+        }
+        stop();
+        logEnd.completeOnTimeout(null, LAST_OUTPUT_TIME_MAX.toMillis(), TimeUnit.MILLISECONDS).join();
+        throw new IllegalStateException(
+                "`" + program + " dev` " + fault + "; its standard error:\n" + log.toString().strip());
+    }
+
+    /** Returns when the program has ended, even in an interrupted thread. */
+    void stop() {
+        try {
+            process.getOutputStream().close();
+        } catch (IOException ended) {
+            // The program no longer reads it.
+        }
+        // Unlike the process, its handle leaves the pipes open. On Windows it could only kill.
+        if (process.supportsNormalTermination()) {
+            process.toHandle().destroy();
+        }
+        if (process.onExit().completeOnTimeout(null, STOP_TIME_MAX.toMillis(), TimeUnit.MILLISECONDS).join() == null) {
+            process.toHandle().destroyForcibly();
+            process.onExit().join();
+        }
+    }
+
+    private void readOutput() {
+        try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
+            firstLine.complete(Objects.requireNonNullElse(output.readLine(), ""));
+            output.transferTo(Writer.nullWriter());
+        } catch (IOException ended) {
+            firstLine.complete("");
+        }
+    }
+
+    private void readLog() {
+        char[] chunk = new char[LOG_SIZE_CHARS_MAX];
+        try (Reader errors = process.errorReader(StandardCharsets.UTF_8)) {
+            for (int count = errors.read(chunk); count >= 0; count = errors.read(chunk)) {
+                log.append(chunk, 0, count).delete(0, Math.max(0, log.length() - LOG_SIZE_CHARS_MAX));
+            }
+        } catch (IOException ended) {
+            // The log has what came before.
+        }
+        logEnd.complete(null);
+    }
+
+    private static void inBackground(Runnable work) {
+        Thread thread = new Thread(work, "ticketing-test-server");
+        thread.setDaemon(true);
+        thread.start();
+    }
+}
