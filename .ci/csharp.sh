@@ -6,6 +6,8 @@ cd "$(dirname "$0")/.."
 .ci/install/csharp.sh
 # shellcheck source=/dev/null
 . clients/csharp/scripts/env.sh
+. .ci/lib/programs.sh
+export PATH="$PROGRAMS:$PATH"
 
 # The judge of the clients may be building in clients/csharp.
 copy="$(mktemp --directory)"

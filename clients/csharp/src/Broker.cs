@@ -10,7 +10,7 @@ namespace Ticketing
     /// of callers can share it. Close it with <see cref="CloseAsync"/> before the program ends: otherwise, releases in the
     /// background may be lost, and these locks end with their leases.
     /// </summary>
-    public sealed class Broker : IAsyncDisposable, IDisposable
+    public sealed class Broker : IBroker, IAsyncDisposable, IDisposable
     {
         private readonly Router router;
         private readonly PendingWork work = new PendingWork();
@@ -37,7 +37,22 @@ namespace Ticketing
         /// <returns>The broker.</returns>
         /// <exception cref="InvalidInputException">An option is invalid.</exception>
         public static Broker Connect(BrokerOptions options) =>
-            new Broker(options ?? throw new ArgumentNullException(nameof(options)));
+            new Broker(options?.Completed() ?? throw new ArgumentNullException(nameof(options)));
+
+        /// <summary>Creates a broker for a URL, as <see cref="BrokerOptions.WithUrl"/> describes it.</summary>
+        /// <param name="url">The URL.</param>
+        /// <param name="configure">Sets further options.</param>
+        /// <returns>The broker. It connects in the background.</returns>
+        /// <exception cref="InvalidInputException">The URL, a file that it names or an option is invalid.</exception>
+        public static Broker FromUrl(string url, Action<BrokerOptions>? configure = null) =>
+            Configured(new BrokerOptions().WithUrl(url), configure);
+
+        /// <summary>Creates a broker for <c>TICKETING_URL</c>, as <see cref="BrokerOptions.WithEnvironment"/> describes it.</summary>
+        /// <param name="configure">Sets further options.</param>
+        /// <returns>The broker. It connects in the background.</returns>
+        /// <exception cref="InvalidInputException">A variable, a file that it names or an option is invalid.</exception>
+        public static Broker FromEnvironment(Action<BrokerOptions>? configure = null) =>
+            Configured(new BrokerOptions().WithEnvironment(), configure);
 
         /// <summary>
         /// Waits until a connection is usable. Acquires do not need this call: they wait for a connection themselves.
@@ -154,6 +169,27 @@ namespace Ticketing
             {
                 close.GetAwaiter().GetResult();
             }
+        }
+
+        Task<ITicket> IBroker.AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken) =>
+            Widened(AcquireAsync(key, options, cancellationToken));
+
+        Task<ITicket> IBroker.AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
+            Widened(AcquireSetAsync(keys, options, cancellationToken));
+
+        Task IBroker.WithLockAsync(string key, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken) =>
+            WithLockAsync(key, options, work, cancellationToken);
+
+        Task IBroker.WithLockSetAsync(
+            IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken) =>
+            WithLockSetAsync(keys, options, work, cancellationToken);
+
+        private static async Task<ITicket> Widened(Task<Ticket> acquire) => await acquire.ConfigureAwait(false);
+
+        private static Broker Configured(BrokerOptions options, Action<BrokerOptions>? configure)
+        {
+            configure?.Invoke(options);
+            return Connect(options);
         }
 
         private Task<Ticket> Start(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)

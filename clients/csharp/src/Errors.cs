@@ -70,7 +70,8 @@ namespace Ticketing
     /// <summary>The server is at capacity: too many keys, waiters or requests. The lock is not held.</summary>
     public sealed class BusyException : TicketingException
     {
-        internal BusyException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public BusyException()
             : base(ErrorCode.Busy, "the server is at capacity; try again later or raise its limits")
         {
         }
@@ -79,7 +80,8 @@ namespace Ticketing
     /// <summary>Too many calls are pending on this broker. Nothing was sent.</summary>
     public sealed class ClientCapacityException : TicketingException
     {
-        internal ClientCapacityException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public ClientCapacityException()
             : base(
                 ErrorCode.ClientCapacity,
                 "too many calls are pending on this broker; wait for some to end or raise its limit")
@@ -90,7 +92,8 @@ namespace Ticketing
     /// <summary>The broker is closed. Nothing was sent.</summary>
     public sealed class ClosedException : TicketingException
     {
-        internal ClosedException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public ClosedException()
             : base(ErrorCode.Closed, "the broker is closed; create a new one")
         {
         }
@@ -99,7 +102,8 @@ namespace Ticketing
     /// <summary>The server does not allow long holds. The lock is being released.</summary>
     public sealed class HoldRefusedException : TicketingException
     {
-        internal HoldRefusedException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public HoldRefusedException()
             : base(
                 ErrorCode.HoldRefused,
                 "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS")
@@ -110,7 +114,8 @@ namespace Ticketing
     /// <summary>Unknown: the lock may be held until its lease ends. Do not enter the critical section.</summary>
     public sealed class IndeterminateException : TicketingException
     {
-        internal IndeterminateException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public IndeterminateException()
             : base(
                 ErrorCode.Indeterminate,
                 "the acquire got no definite answer; do not enter the critical section: "
@@ -122,7 +127,8 @@ namespace Ticketing
     /// <summary>The lock was granted with less time left than the work budget. It is being released.</summary>
     public sealed class InsufficientLeaseException : TicketingException
     {
-        internal InsufficientLeaseException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public InsufficientLeaseException()
             : base(
                 ErrorCode.InsufficientLease,
                 "the lock was granted with too little lease left and is being released; ask for a longer lease")
@@ -133,7 +139,10 @@ namespace Ticketing
     /// <summary>An argument is invalid. Nothing was sent.</summary>
     public sealed class InvalidInputException : TicketingException
     {
-        internal InvalidInputException(string message, Exception? cause = null)
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        /// <param name="message">What has happened.</param>
+        /// <param name="cause">The error behind it.</param>
+        public InvalidInputException(string message, Exception? cause = null)
             : base(ErrorCode.InvalidInput, message, cause)
         {
         }
@@ -142,7 +151,8 @@ namespace Ticketing
     /// <summary>The work took longer than the lease, so another client may have held the lock meanwhile.</summary>
     public sealed class LeaseEndedException : TicketingException
     {
-        internal LeaseEndedException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public LeaseEndedException()
             : base(
                 ErrorCode.LeaseEnded,
                 "the work took longer than the lease, so another client may have held the lock meanwhile; "
@@ -157,7 +167,8 @@ namespace Ticketing
     /// </summary>
     public sealed class NoLeaderException : TicketingException
     {
-        internal NoLeaderException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public NoLeaderException()
             : base(
                 ErrorCode.NoLeader,
                 "no server grants locks now: after a crash the service waits for old leases to end, "
@@ -169,7 +180,9 @@ namespace Ticketing
     /// <summary>No server, or not the leader, could be reached when the wait ended. The lock is not held.</summary>
     public sealed class NotConnectedException : TicketingException
     {
-        internal NotConnectedException(string message)
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        /// <param name="message">What has happened.</param>
+        public NotConnectedException(string message)
             : base(ErrorCode.NotConnected, message)
         {
         }
@@ -178,7 +191,8 @@ namespace Ticketing
     /// <summary>Release only: no definite answer within 5 s. The lock ends with its lease at the latest.</summary>
     public sealed class ReleaseUnconfirmedException : TicketingException
     {
-        internal ReleaseUnconfirmedException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public ReleaseUnconfirmedException()
             : base(
                 ErrorCode.ReleaseUnconfirmed,
                 "no answer to the release within 5 s; the lock ends with its lease at the latest")
@@ -189,7 +203,8 @@ namespace Ticketing
     /// <summary>The lock was not granted within the wait. This request will not be granted later.</summary>
     public sealed class LockTimeoutException : TicketingException
     {
-        internal LockTimeoutException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public LockTimeoutException()
             : base(ErrorCode.Timeout, "the lock was not granted within the wait; wait longer or try again")
         {
         }
@@ -198,7 +213,8 @@ namespace Ticketing
     /// <summary>The server refused the token or the cluster's fingerprint. The lock is not held.</summary>
     public sealed class UnauthorizedException : TicketingException
     {
-        internal UnauthorizedException()
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        public UnauthorizedException()
             : base(
                 ErrorCode.Unauthorized,
                 "the server refused the token, or its cluster has another fingerprint; "
@@ -222,7 +238,9 @@ namespace Ticketing
             "BadToken (token 0)",
         };
 
-        internal RejectedException(byte rejectionCode)
+        /// <summary>Creates the exception, for a fake broker or ticket.</summary>
+        /// <param name="rejectionCode">The protocol's error code, 1 to 7.</param>
+        public RejectedException(byte rejectionCode)
             : base(
                 ErrorCode.Rejected,
                 $"the server rejected the request's values: {Reasons[rejectionCode]}; "

@@ -64,6 +64,8 @@ namespace Ticketing
 
         internal const int CaFileSizeBytesMax = 4 << 20;
 
+        internal const int TokenFileSizeBytesMax = 256 << 10;
+
         /// <summary>How long a call waits before it gets a timer of its own.</summary>
         internal static readonly TimeSpan BellRound = TimeSpan.FromMilliseconds(20);
 

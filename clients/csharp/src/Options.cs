@@ -48,6 +48,36 @@ namespace Ticketing
 
         internal WallClock WallClock { get; set; } = WallClock.System;
 
+        /// <summary>What a URL or the environment has said.</summary>
+        internal Target? Origin { get; private set; }
+
+        /// <summary>
+        /// Takes settings from a URL: <c>ticketing://[TOKEN@]HOST[:PORT][,…][?fingerprint=HEX&amp;token_file=PATH]</c>. With
+        /// <c>ticketings://</c>, connections use TLS, and it also takes <c>ca</c> and <c>server_name</c>. The properties
+        /// stay as they are. They may complete the URL, but not contradict it. The broker reads the files when it is created.
+        /// </summary>
+        /// <param name="url">The URL. It replaces an earlier one, and the environment.</param>
+        /// <returns>The same options.</returns>
+        /// <exception cref="InvalidInputException">The URL is invalid.</exception>
+        public BrokerOptions WithUrl(string url)
+        {
+            Origin = new Url("the URL").Parse(url ?? throw new ArgumentNullException(nameof(url)));
+            return this;
+        }
+
+        /// <summary>
+        /// Takes settings from <c>TICKETING_URL</c>, as <see cref="WithUrl"/> does, and from the other variables of the command
+        /// line. If nothing gives an address, it is <c>127.0.0.1:5225</c>.
+        /// </summary>
+        /// <param name="variables">Returns the value of a variable, or <c>null</c>. By default, those of the process.</param>
+        /// <returns>The same options.</returns>
+        /// <exception cref="InvalidInputException">A variable is invalid, or contradicts another.</exception>
+        public BrokerOptions WithEnvironment(Func<string, string?>? variables = null)
+        {
+            Origin = new Variables(variables ?? Environment.GetEnvironmentVariable).Read();
+            return this;
+        }
+
         /// <summary>Sets the token from a string.</summary>
         /// <param name="token">16–4096 bytes of UTF-8.</param>
         /// <returns>The same options.</returns>
@@ -55,6 +85,30 @@ namespace Ticketing
         {
             Token = Encoding.UTF8.GetBytes(token);
             return this;
+        }
+
+        /// <summary>Options whose properties have all that the URL or the environment says.</summary>
+        internal BrokerOptions Completed()
+        {
+            if (Origin is null)
+            {
+                return this;
+            }
+
+            Target given = Tls?.AsTarget() ?? new Target();
+            given.Addresses = Addresses.Count == 0 ? null : Addresses.Select(text => Endpoint.Parse(text).Address).ToArray();
+            given.Fingerprint = Fingerprint?.Trim().ToLowerInvariant();
+            given.Token = Token?.Length > 0 ? Token : null;
+            Target target = Origin
+                .And(given, part => new InvalidInputException(
+                    $"the option {part} contradicts the URL or the environment; give this setting in one place"))
+                .Checked();
+            var completed = (BrokerOptions)MemberwiseClone();
+            completed.Addresses = target.AddressesOrDefault;
+            completed.Fingerprint = target.Fingerprint;
+            completed.Token = target.TokenFile is null ? target.Token : Tokens.Read(target.TokenFile);
+            completed.Tls = TlsOptions.Of(target, Tls);
+            return completed;
         }
     }
 
@@ -146,6 +200,13 @@ namespace Ticketing
 
         internal static Endpoint Parse(string address)
         {
+            if (address.Contains("://") || address.Contains('@'))
+            {
+                // It is not quoted, because it may have a token.
+                throw new InvalidInputException(
+                    "an address is a URL, or a part of one; give the URL to Broker.FromUrl or BrokerOptions.WithUrl");
+            }
+
             address = address.Trim();
             Match match = Form.Match(address);
             bool hasPort = match.Groups["port"].Success;
@@ -183,7 +244,7 @@ namespace Ticketing
 
             Identity = fingerprint is null ? Identity.Single() : Identity.Member(count, fingerprint);
             WallClock = options.WallClock;
-            Token = CheckedToken(options.Token, Endpoints);
+            Token = CheckedToken(options, Endpoints);
             PendingCountMax = options.PendingCountMax >= 1 && options.PendingCountMax <= Limits.PendingCountMax
                 ? options.PendingCountMax
                 : throw new InvalidInputException(
@@ -220,25 +281,22 @@ namespace Ticketing
             return bytes;
         }
 
-        private static byte[] CheckedToken(byte[]? token, Endpoint[] endpoints)
+        private static byte[] CheckedToken(BrokerOptions options, Endpoint[] endpoints)
         {
+            byte[]? token = options.Token;
             if (token is null || token.Length == 0)
             {
                 Endpoint? remote = endpoints.FirstOrDefault(endpoint => !endpoint.IsLoopback);
+                // In a URL that lacks its host, the token stands in that place.
+                string address = options.Origin is null ? $"address {remote?.Address}" : "a remote host";
                 return remote is null
                     ? Array.Empty<byte>()
                     : throw new InvalidInputException(
-                        $"address {remote.Address} without a token: give the server's client token; "
+                        $"{address} without a token: give the server's client token; "
                         + "only loopback addresses work without one");
             }
 
-            int size = token.Length - (token[^1] == '\n' ? 1 : 0);
-            size -= size > 0 && token[size - 1] == '\r' ? 1 : 0;
-            return size >= Limits.TokenSizeBytesMin && size <= Limits.TokenSizeBytesMax
-                ? token.AsSpan(0, size).ToArray()
-                : throw new InvalidInputException(
-                    $"token: the token has {size} bytes; give the server's client token, "
-                    + $"{Limits.TokenSizeBytesMin} to {Limits.TokenSizeBytesMax} bytes");
+            return Tokens.Checked(token);
         }
     }
 }

@@ -11,7 +11,7 @@ namespace Ticketing
     /// must refuse any token below the highest it has seen. Stop working when <see cref="LeaseEnd"/> is cancelled. If the
     /// garbage collector finds a ticket that was not released, it releases the lock and warns on standard error.
     /// </summary>
-    public sealed class Ticket : IAsyncDisposable
+    public sealed class Ticket : ITicket, IAsyncDisposable
     {
         private readonly Releaser releaser;
         private readonly byte[][] keys;

@@ -23,11 +23,13 @@ namespace Ticketing
         private readonly IReadOnlyList<X509Certificate2>? authorities;
 
         private readonly bool verifies;
+        private readonly string? caPath;
 
-        private TlsOptions(IReadOnlyList<X509Certificate2>? authorities, bool verifies, string? serverName)
+        private TlsOptions(IReadOnlyList<X509Certificate2>? authorities, bool verifies, string? serverName, string? caPath = null)
         {
             this.authorities = authorities;
             this.verifies = verifies;
+            this.caPath = caPath;
             ServerName = serverName;
         }
 
@@ -42,7 +44,7 @@ namespace Ticketing
         /// <param name="path">The PEM file.</param>
         /// <returns>The options.</returns>
         /// <exception cref="InvalidInputException">The file is unreadable, above 4 MiB or has no certificate.</exception>
-        public static TlsOptions CaFile(string path) => new TlsOptions(Authorities.Read(path), true, null);
+        public static TlsOptions CaFile(string path) => new TlsOptions(Authorities.Read(path), true, null, path);
 
         /// <summary>Accepts any certificate. Attackers can read and change everything. For tests only.</summary>
         /// <returns>The options.</returns>
@@ -51,7 +53,28 @@ namespace Ticketing
         /// <summary>Sets the name that the certificate must contain.</summary>
         /// <param name="name">A host name or IP address.</param>
         /// <returns>Options with that name.</returns>
-        public TlsOptions WithServerName(string name) => new TlsOptions(authorities, verifies, name);
+        public TlsOptions WithServerName(string name) => new TlsOptions(authorities, verifies, name, caPath);
+
+        /// <summary>The options that a target asks for, <c>null</c> without TLS. Given ones agree with it.</summary>
+        internal static TlsOptions? Of(Target target, TlsOptions? given)
+        {
+            TlsOptions? options = given ?? (target.Tls ?? TlsMode.Off) switch
+            {
+                TlsMode.Off => null,
+                TlsMode.Ca => CaFile(target.Ca!),
+                TlsMode.Insecure => Insecure(),
+                _ => SystemRoots(),
+            };
+            return target.ServerName is null ? options : options?.WithServerName(target.ServerName);
+        }
+
+        /// <summary>What these options say.</summary>
+        internal Target AsTarget() => new Target
+        {
+            Tls = !verifies ? TlsMode.Insecure : caPath is null ? TlsMode.System : TlsMode.Ca,
+            Ca = caPath,
+            ServerName = ServerName,
+        };
 
         /// <summary>Performs the TLS handshake. Throws if the server's certificate is refused.</summary>
         internal async Task<Stream> Secure(Stream plain, string host)

@@ -58,8 +58,8 @@ namespace Ticketing.Tests
 
         private static async Task Answer(HttpContext context)
         {
-            Broker broker = context.RequestServices.GetRequiredService<Broker>();
-            await using Ticket ticket = await broker.AcquireAsync("order-1234", Times, context.RequestAborted);
+            IBroker broker = context.RequestServices.GetRequiredService<IBroker>();
+            await using ITicket ticket = await broker.AcquireAsync("order-1234", Times, context.RequestAborted);
             await context.Response.WriteAsync("token " + ticket.Token);
         }
     }

@@ -177,7 +177,7 @@ namespace Ticketing.Tests
         }
 
         /// <summary>Returns the repository's folder of vectors.</summary>
-        private static string Folder()
+        internal static string Folder()
         {
             string? folder = AppContext.BaseDirectory;
             while (folder != null && !Directory.Exists(Path.Combine(folder, "vectors")))

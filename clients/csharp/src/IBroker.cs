@@ -1,0 +1,51 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace Ticketing
+{
+    /// <summary>
+    /// What code needs of a <see cref="Broker"/>, so that its tests can pass a fake instead. A fake needs only
+    /// <see cref="AcquireSetAsync"/>, on which the other calls build.
+    /// </summary>
+    public interface IBroker : IAsyncDisposable
+    {
+        /// <inheritdoc cref="Broker.AcquireSetAsync"/>
+        Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken = default);
+
+        /// <inheritdoc cref="Broker.AcquireAsync"/>
+        Task<ITicket> AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken = default) =>
+            AcquireSetAsync(new[] { key }, options, cancellationToken);
+
+        /// <inheritdoc cref="Broker.WithLockAsync"/>
+        Task WithLockAsync(
+            string key, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default) =>
+            WithLockSetAsync(new[] { key }, options, work, cancellationToken);
+
+        /// <inheritdoc cref="Broker.WithLockSetAsync"/>
+        async Task WithLockSetAsync(
+            IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
+        {
+            ITicket ticket = await AcquireSetAsync(keys, options, cancellationToken).ConfigureAwait(false);
+            await using (ticket.ConfigureAwait(false))
+            {
+                await work(ticket).ConfigureAwait(false);
+                if (ticket.LeaseEnd.IsCancellationRequested)
+                {
+                    throw new LeaseEndedException();
+                }
+            }
+        }
+
+        /// <inheritdoc cref="Broker.ReadyAsync"/>
+        Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default) => Task.CompletedTask;
+
+        /// <inheritdoc cref="Broker.CloseAsync"/>
+        Task CloseAsync() => Task.CompletedTask;
+
+        /// <summary>Calls <see cref="CloseAsync"/>.</summary>
+        /// <returns>A task that completes when the broker has closed.</returns>
+        ValueTask IAsyncDisposable.DisposeAsync() => new ValueTask(CloseAsync());
+    }
+}

@@ -1,0 +1,46 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace Ticketing
+{
+    /// <summary>What code needs of a <see cref="Ticket"/>, so that a fake <see cref="IBroker"/> can return its own.</summary>
+    public interface ITicket : IAsyncDisposable
+    {
+        /// <inheritdoc cref="Ticket.Keys"/>
+        IReadOnlyList<string> Keys { get; }
+
+        /// <inheritdoc cref="Ticket.Token"/>
+        ulong Token { get; }
+
+        /// <inheritdoc cref="Ticket.Domain"/>
+        string Domain => "single";
+
+        /// <inheritdoc cref="Ticket.Remaining"/>
+        TimeSpan Remaining { get; }
+
+        /// <inheritdoc cref="Ticket.LeaseEnd"/>
+        CancellationToken LeaseEnd { get; }
+
+        /// <inheritdoc cref="Ticket.ReleaseAsync"/>
+        Task<ReleaseOutcome> ReleaseAsync();
+
+        /// <inheritdoc cref="Ticket.Abandon"/>
+        void Abandon() => Releaser.IgnoreFailure(DisposeAsync().AsTask());
+
+        /// <summary>Calls <see cref="ReleaseAsync"/>, and does not report its failure.</summary>
+        /// <returns>A task that completes when the release has ended.</returns>
+        async ValueTask IAsyncDisposable.DisposeAsync()
+        {
+            try
+            {
+                await ReleaseAsync().ConfigureAwait(false);
+            }
+            catch (TicketingException)
+            {
+                // The lock ends with its lease.
+            }
+        }
+    }
+}

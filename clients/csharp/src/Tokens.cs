@@ -1,0 +1,65 @@
+using System;
+using System.IO;
+using System.Linq;
+using System.Text;
+
+namespace Ticketing
+{
+    /// <summary>Client tokens, as values and in files.</summary>
+    internal static class Tokens
+    {
+        /// <summary>Returns a copy without one final line end. An error begins with the name.</summary>
+        internal static byte[] Checked(byte[] token, string name = "token")
+        {
+            int size = token.Length;
+            size -= size > 0 && token[size - 1] == '\n' ? 1 : 0;
+            size -= size > 0 && token[size - 1] == '\r' ? 1 : 0;
+            return size >= Limits.TokenSizeBytesMin && size <= Limits.TokenSizeBytesMax
+                ? token.AsSpan(0, size).ToArray()
+                : throw new InvalidInputException(
+                    $"{name}: the token has {size} bytes; give the server's client token, "
+                    + $"{Limits.TokenSizeBytesMin} to {Limits.TokenSizeBytesMax} bytes");
+        }
+
+        /// <summary>Returns the first token of a file, as editors and shells leave it.</summary>
+        internal static byte[] Read(string path)
+        {
+            string name = "token file " + Keys.Escaped(path);
+            string? line = Text(path, name)
+                .Split('\r', '\n')
+                .Select(text => Texts.WithoutMark(text).Trim(' ', '\t'))
+                .FirstOrDefault(text => text.Length > 0 && text[0] != '#');
+            return line is null
+                ? throw new InvalidInputException($"{name}: it has no token; write the server's client token on a line of its own")
+                : Checked(Encoding.UTF8.GetBytes(Texts.Unquoted(line)), name);
+        }
+
+        /// <summary>The size that a device or a pipe reports means nothing.</summary>
+        private static string Text(string path, string name)
+        {
+            try
+            {
+                using var file = new BinaryReader(File.OpenRead(path));
+                byte[] bytes = file.ReadBytes(Limits.TokenFileSizeBytesMax + 1);
+                if (bytes.Length > Limits.TokenFileSizeBytesMax)
+                {
+                    throw new InvalidInputException(
+                        $"{name}: it is larger than {Limits.TokenFileSizeBytesMax >> 10} KiB; name the file with the client token");
+                }
+
+                int mark = bytes.Length < 2 ? 0 : (bytes[0] << 8) | bytes[1];
+                bool isWide = mark == 0xFEFF || mark == 0xFFFE;
+                return (isWide ? new UnicodeEncoding(mark == 0xFEFF, false, true) : Texts.Strict).GetString(bytes);
+            }
+            catch (DecoderFallbackException)
+            {
+                // It is no cause, because it shows bytes of the file.
+                throw new InvalidInputException($"{name}: it is not text; save it as UTF-8");
+            }
+            catch (Exception cause) when (cause is IOException || cause is UnauthorizedAccessException || cause is ArgumentException)
+            {
+                throw new InvalidInputException($"{name}: {Keys.Escaped(cause.Message.TrimEnd('.'))}; name a readable file");
+            }
+        }
+    }
+}

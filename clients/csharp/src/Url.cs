@@ -1,0 +1,153 @@
+using System;
+using System.Collections.Generic;
+using System.Globalization;
+using System.Linq;
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace Ticketing
+{
+    /// <summary>Parses a URL and its parts. No error quotes them, because a token may stand in the wrong place.</summary>
+    internal sealed class Url
+    {
+        private const string Form = @"\A(?is)ticketing(?<tls>s?)://(?<authority>[^/?]*)(?<path>[^?]*)\??(?<query>.*)\z";
+
+        private static readonly string[] Known = { "fingerprint", "token_file", "ca", "server_name" };
+
+        private readonly string source;
+
+        /// <param name="source">How errors name the text.</param>
+        internal Url(string source)
+        {
+            this.source = source;
+        }
+
+        internal Target Parse(string text)
+        {
+            Match url = Regex.Match(Texts.Cleaned(text), Form, RegexOptions.CultureInvariant);
+            Require(url.Success, "it must begin with ticketing:// or, for TLS, with ticketings://");
+            Require(
+                !url.Value.Any(next => next == '#' || next == ' ' || char.IsControl(next)),
+                "it has a #, a space or a control character; write # as %23, a space as %20, and so on");
+            Require(url.Groups["path"].Length <= 1, "it has a path; remove that, and write a / in the token as %2F");
+            string authority = url.Groups["authority"].Value;
+            int at = authority.LastIndexOf('@');
+            Require(at != 0, "the token before the @ is empty; give the server's client token, or remove the @");
+            var target = new Target
+            {
+                Token = at < 0 ? null : Token(Decoded(authority.Substring(0, at), "the token")),
+                Addresses = Addresses(authority.Substring(at + 1)),
+            };
+            Dictionary<string, string> parameters = Parameters(url.Groups["query"].Value);
+            target.TokenFile = parameters.GetValueOrDefault("token_file");
+            target.Ca = parameters.GetValueOrDefault("ca");
+            target.ServerName = parameters.GetValueOrDefault("server_name");
+            target.Tls = url.Groups["tls"].Length == 0 ? TlsMode.Off : target.Ca is null ? TlsMode.Verified : TlsMode.Ca;
+            Require(
+                target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
+                "ca and server_name need TLS; begin it with ticketings://, or remove them");
+            Require(target.Token is null || target.TokenFile is null, "it has a token and token_file; remove one");
+            target.Fingerprint = parameters.TryGetValue("fingerprint", out string digits) ? Fingerprint(digits) : null;
+            return target;
+        }
+
+        internal byte[] Token(string text)
+        {
+            byte[] token = Encoding.UTF8.GetBytes(text);
+            Tokens.Checked(token, source);
+            return token;
+        }
+
+        internal string[] Addresses(string list)
+        {
+            string[] addresses = list.Split(',').Select(address => Address(address.Trim())).ToArray();
+            int count = addresses.Length;
+            Require(
+                count == 1 || count == 3 || count == 5,
+                $"it has {count} hosts; give 1 for a single server, or 3 or 5 for a cluster");
+            return addresses;
+        }
+
+        internal string Fingerprint(string text)
+        {
+            Require(
+                text.Length == 64 && text.All(Uri.IsHexDigit),
+                "the fingerprint must be 64 hexadecimal digits, as the server prints it");
+            return text.ToLowerInvariant();
+        }
+
+        internal InvalidInputException Fault(string fault) => new InvalidInputException($"{source}: {fault}");
+
+        private void Require(bool condition, string fault)
+        {
+            if (!condition)
+            {
+                throw Fault(fault);
+            }
+        }
+
+        private string Address(string address)
+        {
+            Match six = Regex.Match(address, @"\A\[([0-9a-fA-F:.]+)\](?::(.*))?\z");
+            if (IPAddress.TryParse(six.Groups[1].Value, out IPAddress ip) && ip.AddressFamily == AddressFamily.InterNetworkV6)
+            {
+                return $"[{six.Groups[1].Value}]:{Port(six.Groups[2].Success ? six.Groups[2].Value : null)}";
+            }
+
+            string[] parts = address.Split(':');
+            Require(
+                parts.Length <= 2 && !address.Contains('[') && !address.Contains(']'),
+                "a host is invalid; write an IPv6 address, and nothing else, in brackets, as [::1]:5225");
+            Require(
+                Regex.IsMatch(parts[0], @"\A[A-Za-z0-9._-]+\z"),
+                "a host is missing or invalid; write a name of letters, digits, '.', '-' and '_'");
+            return $"{parts[0]}:{Port(parts.ElementAtOrDefault(1))}";
+        }
+
+        private int Port(string? digits) =>
+            digits is null ? Limits.PortDefault
+            : ushort.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out ushort port) && port > 0 ? port
+            : throw Fault($"a port is invalid; give 1 to 65535, or none for {Limits.PortDefault}");
+
+        private Dictionary<string, string> Parameters(string query)
+        {
+            var parameters = new Dictionary<string, string>();
+            foreach (string parameter in query.Length == 0 ? Array.Empty<string>() : query.Split('&'))
+            {
+                string[] parts = parameter.Split('=', 2);
+                string name = parts[0];
+                Require(
+                    Known.Contains(name),
+                    $"a parameter is unknown; use only {string.Join(", ", Known)}, and write a ? in the token as %3F");
+                Require(!parameters.ContainsKey(name), $"it has the parameter {name} twice; remove one");
+                Require(parts.Length == 2 && parts[1].Length > 0, $"the parameter {name} is empty; give it a value, or remove it");
+                parameters[name] = Decoded(parts[1], "the parameter " + name);
+            }
+
+            return parameters;
+        }
+
+        private string Decoded(string text, string part)
+        {
+            Require(!Regex.IsMatch(text, "%(?![0-9a-fA-F]{2})"), $"{part} has a % without two hexadecimal digits; write % as %25");
+            try
+            {
+                // The decoder is that of forms, where a + is a space.
+                byte[] escaped = Texts.Strict.GetBytes(text.Replace("+", "%2B"));
+                string result = Texts.Strict.GetString(WebUtility.UrlDecodeToBytes(escaped, 0, escaped.Length));
+                if (!result.Contains('\0'))
+                {
+                    return result;
+                }
+            }
+            catch (Exception malformed) when (malformed is EncoderFallbackException || malformed is DecoderFallbackException)
+            {
+                // It gets the same error as a zero.
+            }
+
+            throw Fault($"{part} must be UTF-8 without a zero; check its escapes");
+        }
+    }
+}

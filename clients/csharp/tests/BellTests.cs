@@ -1,0 +1,37 @@
+using System;
+using System.Threading.Tasks;
+using NUnit.Framework;
+
+namespace Ticketing.Tests
+{
+    /// <summary>Tests of the bell that every call waits for.</summary>
+    [TestFixture]
+    public sealed class BellTests
+    {
+        private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
+        [Test]
+        public async Task OnlyTheFirstLongWaitEndsWithTheRound()
+        {
+            using var bell = new Bell();
+            await bell.Wait(Hour);
+            Task second = bell.Wait(Hour).AsTask();
+            using var other = new Bell();
+            await other.Wait(Hour);
+            Assert.That(second.IsCompleted, Is.False);
+            bell.Ring();
+            await second;
+            await bell.Wait(TimeSpan.FromMilliseconds(1));
+        }
+
+        [Test]
+        public void ARingBetweenTwoWaitsEndsOnlyTheNext()
+        {
+            using var bell = new Bell();
+            bell.Ring();
+            bell.Ring();
+            Assert.That(bell.Wait().IsCompleted);
+            Assert.That(bell.Wait().IsCompleted, Is.False);
+        }
+    }
+}

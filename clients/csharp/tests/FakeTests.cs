@@ -1,0 +1,70 @@
+using System;
+using System.Collections.Generic;
+using System.Threading;
+using System.Threading.Tasks;
+using NUnit.Framework;
+
+namespace Ticketing.Tests
+{
+    /// <summary>Tests of fakes as a user writes them.</summary>
+    [TestFixture]
+    public sealed class FakeTests : BrokerFixture
+    {
+        [Test]
+        public async Task TheSameCodeTakesARealBrokerAndAFake()
+        {
+            Assert.That(await Ship(Connect(Serve(ScriptedServer.GrantAll()).Address)), Is.EqualTo(1));
+            var ticket = new FakeTicket();
+            Assert.That(await Ship(new FakeBroker(() => ticket)), Is.EqualTo(7));
+            Assert.That(ticket.IsReleased);
+        }
+
+        [Test]
+        public async Task AFakeCanFailAndEndItsLease()
+        {
+            await Fails(ErrorCode.Timeout, () => Ship(new FakeBroker(() => throw new LockTimeoutException())));
+            var late = new FakeTicket { LeaseEnd = new CancellationToken(true) };
+            await Fails(ErrorCode.LeaseEnded, () => Ship(new FakeBroker(() => late)));
+            Assert.That(late.IsReleased);
+        }
+
+        private static async Task<ulong> Ship(IBroker broker)
+        {
+            ulong token = 0;
+            await broker.WithLockAsync("order", Times, ticket => Task.FromResult(token = ticket.Token));
+            return token;
+        }
+
+        private sealed class FakeBroker : IBroker
+        {
+            private readonly Func<ITicket> grant;
+
+            internal FakeBroker(Func<ITicket> grant)
+            {
+                this.grant = grant;
+            }
+
+            public Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken) =>
+                Task.FromResult(grant());
+        }
+
+        private sealed class FakeTicket : ITicket
+        {
+            public IReadOnlyList<string> Keys => new[] { "order" };
+
+            public ulong Token => 7;
+
+            public TimeSpan Remaining => TimeSpan.FromSeconds(LeaseEnd.IsCancellationRequested ? 0 : 30);
+
+            public CancellationToken LeaseEnd { get; set; }
+
+            internal bool IsReleased { get; private set; }
+
+            public Task<ReleaseOutcome> ReleaseAsync()
+            {
+                IsReleased = true;
+                return Task.FromResult(ReleaseOutcome.Released);
+            }
+        }
+    }
+}
