@@ -4,7 +4,10 @@
 # of the releases with the shared library. The judge of the clients builds the driver.
 set -euo pipefail
 "$(dirname "$0")/install/c.sh"
-cd "$(dirname "$0")/../clients/c"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+PATH="$PROGRAMS:$PATH"
+cd clients/c
 
 # build FOLDER SANITIZERS TYPE TARGET...
 build() {
@@ -20,7 +23,7 @@ build build-asan address,undefined Sanitized tests/all
 ../scripts/clang-tidy.sh build-asan
 "${ctest[@]}" --test-dir build-asan
 build build-tsan thread Sanitized tests/all
-"${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|vectors'
+"${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|urls|vectors'
 build build-plain "" Release test-broker bench-callbacks
 # The thread of the test server never ends, so valgrind reports its stack as "possibly lost".
 valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite,indirect --errors-for-leak-kinds=definite,indirect build-plain/tests/test-broker

@@ -3,7 +3,10 @@
 # checks its public API, and runs the examples of the releases. The judge of the clients builds the driver.
 set -euo pipefail
 "$(dirname "$0")/install/cpp.sh"
-cd "$(dirname "$0")/../clients/cpp"
+cd "$(dirname "$0")/.."
+. .ci/lib/programs.sh
+PATH="$PROGRAMS:$PATH"
+cd clients/cpp
 sanitizers=address,undefined
 # Also for the projects that the tests build.
 export CMAKE_GENERATOR=Ninja

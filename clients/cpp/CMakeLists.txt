@@ -34,7 +34,7 @@ target_include_directories(ticketing-cpp INTERFACE
 target_link_libraries(ticketing-cpp INTERFACE ticketing::ticketing)
 
 install(TARGETS ticketing-cpp EXPORT ticketing-cpp)
-install(FILES include/ticketing/ticketing.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/ticketing)
+install(FILES include/ticketing/testing.hpp include/ticketing/ticketing.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/ticketing)
 install(EXPORT ticketing-cpp NAMESPACE ticketing:: DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing-cpp)
 configure_package_config_file(cmake/ticketing-cpp-config.cmake.in ticketing-cpp-config.cmake
   INSTALL_DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing-cpp)
@@ -49,7 +49,7 @@ if(TICKETING_CPP_TESTS)
   target_link_libraries(cpp-driver PRIVATE ticketing-cpp)
   target_compile_options(cpp-driver PRIVATE ${CPP_WARNINGS})
   find_package(GTest REQUIRED)
-  add_executable(cpp-tests tests/broker_test.cpp)
+  add_executable(cpp-tests tests/broker_test.cpp tests/dev_test.cpp)
   target_link_libraries(cpp-tests PRIVATE ticketing-cpp GTest::gtest_main)
   target_compile_options(cpp-tests PRIVATE ${CPP_WARNINGS})
   # The driver uses C++17. The tests use what C++20 adds to the header.

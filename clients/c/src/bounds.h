@@ -27,6 +27,7 @@
 #define SLOT_COUNT_MAX 5
 #define PORT_DEFAULT "5225"
 #define CA_FILE_SIZE_BYTES_MAX ((size_t)4 << 20)
+#define TOKEN_FILE_SIZE_BYTES_MAX ((size_t)256 << 10)
 /* Addresses of a host that are tried. */
 #define ADDRESS_COUNT_MAX 16
 /* A reason that names two addresses. */

@@ -13,7 +13,9 @@
 #include "loop.h"
 #include "release.h"
 #include "silence.h"
+#include "merge.h"
 #include "thread.h"
+#include "token_file.h"
 
 /* ---- References ----------------------------------------------------------------------------------------------- */
 
@@ -156,8 +158,8 @@ static int start_thread(ticketing_broker *broker) {
     return broker->has_thread;
 }
 
-static ticketing_status new_broker(ticketing_options *options, int is_polled, ticketing_broker **result) {
-    ticketing_status status = options_check(options);
+static ticketing_status start_broker(ticketing_options *options, int is_polled, ticketing_broker **result) {
+    ticketing_status status = options->token_file == NULL ? TICKETING_OK : token_file_load(options);
     if (status != TICKETING_OK) {
         return status;
     }
@@ -198,6 +200,17 @@ static ticketing_status new_broker(ticketing_options *options, int is_polled, ti
     }
     *result = broker;
     return TICKETING_OK;
+}
+
+static ticketing_status new_broker(ticketing_options *options, int is_polled, ticketing_broker **result) {
+    ticketing_options *merged = NULL;
+    ticketing_status status = merge_options(options, &merged);
+    if (status == TICKETING_OK) {
+        status = start_broker(merged, is_polled, result);
+        options_fail(options, status, "%s", merged->error);
+        ticketing_options_free(merged);
+    }
+    return status;
 }
 
 ticketing_status ticketing_broker_new(ticketing_options *options, ticketing_broker **broker) {

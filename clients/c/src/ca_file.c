@@ -1,13 +1,11 @@
 #include "ca_file.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <openssl/pem.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "bounds.h"
 #include "buffer.h"
+#include "file.h"
 
 #define BEGIN "-----BEGIN "
 #define END "-----END "
@@ -27,32 +25,6 @@ typedef struct parser {
     buffer block;
     size_t certificate_count;
 } parser;
-
-static const char *unreadable(int error) {
-    return error == ENOENT   ? "it does not exist"
-           : error == EACCES ? "permission is denied"
-           : error == EISDIR ? "it is a directory"
-                             : "it cannot be read";
-}
-
-static const char *read_bounded(int fd, buffer *content) {
-    while (buffer_size(content) <= CA_FILE_SIZE_BYTES_MAX) {
-        uint8_t *room = buffer_room(content, READ_SIZE);
-        if (room == NULL) {
-            return NO_MEMORY;
-        }
-        ssize_t count = read(fd, room, READ_SIZE);
-        if (count == 0) {
-            return NULL;
-        }
-        if (count > 0) {
-            buffer_grown(content, (size_t)count);
-        } else if (errno != EINTR) {
-            return unreadable(errno);
-        }
-    }
-    return "it is larger than 4 MiB";
-}
 
 /* Turns UTF-16 with a byte order mark into ASCII, which is all that PEM needs. Returns the new size. */
 static size_t narrow(uint8_t *bytes, size_t size) {
@@ -138,14 +110,12 @@ static const char *parse(parser *parser, span rest) {
 }
 
 const char *ca_file_load(X509_STORE *store, const char *path) {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return unreadable(errno);
-    }
     buffer content = {0};
     parser parser = {.store = store};
-    const char *problem = read_bounded(fd, &content);
-    close(fd);
+    const char *problem = file_read(path, CA_FILE_SIZE_BYTES_MAX, &content);
+    if (problem == NULL && buffer_size(&content) > CA_FILE_SIZE_BYTES_MAX) {
+        problem = "it is larger than 4 MiB";
+    }
     if (problem == NULL) {
         problem = parse(&parser, (span){(const char *)content.block, narrow(content.block, buffer_size(&content))});
     }

@@ -7,8 +7,7 @@
 
 static int is_continuation(uint8_t byte) { return (byte & 0xc0) == 0x80; }
 
-/* Returns the length of the UTF-8 sequence at `at`, 0 if it is invalid. */
-static size_t utf8_sequence(const uint8_t *at, size_t left) {
+size_t keys_utf8_sequence(const uint8_t *at, size_t left) {
     uint8_t first = at[0];
     if (first < 0x80) {
         return 1;
@@ -48,7 +47,7 @@ int key_is_valid(const void *bytes, size_t size) {
         if (at[index] == ' ' || at[index] == '\n' || at[index] == '\r') {
             return 0;
         }
-        size_t length = utf8_sequence(at + index, size - index);
+        size_t length = keys_utf8_sequence(at + index, size - index);
         if (length == 0) {
             return 0;
         }

@@ -16,6 +16,8 @@ typedef struct keys {
     uint8_t bytes[];
 } keys;
 
+/* Returns the length of the UTF-8 sequence at `at`, 0 if it is invalid. */
+size_t keys_utf8_sequence(const uint8_t *at, size_t left);
 /* Returns 0 if the key is invalid. */
 int key_is_valid(const void *bytes, size_t size);
 /* Returns why a key or set is invalid, NULL if it is valid. The string is static. */

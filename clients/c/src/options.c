@@ -1,11 +1,12 @@
 #include "options.h"
 
 #include <arpa/inet.h>
-#include <openssl/crypto.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "text.h"
 
 #define PORT_DIGIT_COUNT_MAX 5
 #define PORT_MAX 65535
@@ -27,10 +28,9 @@ void ticketing_options_free(ticketing_options *options) {
         free(options->endpoints[index].address);
         free(options->endpoints[index].host);
     }
-    if (options->token != NULL) {
-        OPENSSL_cleanse(options->token, options->token_size);
-        free(options->token);
-    }
+    text_free_secret(options->token, options->token_size);
+    ticketing_options_free(options->url);
+    free(options->token_file);
     free(options->ca_file);
     free(options->server_name);
     free(options);
@@ -46,7 +46,7 @@ ticketing_status options_fail(ticketing_options *options, ticketing_status statu
     return status;
 }
 
-static ticketing_status no_memory(ticketing_options *options) {
+ticketing_status options_no_memory(ticketing_options *options) {
     return options_fail(options, TICKETING_ERROR_RESOURCES, "no memory is available; free some and try again");
 }
 
@@ -143,7 +143,7 @@ static ticketing_status add_endpoint(ticketing_options *options, char *address, 
     endpoint *added = &options->endpoints[options->endpoint_count];
     added->host = copy_text(host, host_size);
     if (added->host == NULL) {
-        return no_memory(options);
+        return options_no_memory(options);
     }
     added->address = address;
     snprintf(added->port, sizeof added->port, "%s", port);
@@ -152,8 +152,14 @@ static ticketing_status add_endpoint(ticketing_options *options, char *address, 
 }
 
 ticketing_status ticketing_options_add_address(ticketing_options *options, const char *address) {
+    if (strstr(address, "://") != NULL || strchr(address, '@') != NULL) {
+        /* The text is not quoted, because it may have a token. */
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                            "an address is a URL, or has an @; write it as host:port, or give the URL to "
+                            "ticketing_options_set_url, in C++ to Options::from_url, or in TICKETING_URL");
+    }
     char *complete = complete_address(address);
-    ticketing_status status = complete == NULL ? no_memory(options) : add_endpoint(options, complete, address);
+    ticketing_status status = complete == NULL ? options_no_memory(options) : add_endpoint(options, complete, address);
     if (status != TICKETING_OK) {
         free(complete);
     }
@@ -184,7 +190,7 @@ ticketing_status ticketing_options_set_fingerprint(ticketing_options *options, c
     if (!is_valid) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
                             "fingerprint \"%s\": it must be 64 hexadecimal digits, as the server prints it",
-                            fingerprint);
+                            strstr(fingerprint, "://") == NULL ? fingerprint : "(a URL)");
     }
     memcpy(options->fingerprint, bytes, sizeof bytes);
     options->is_cluster = 1;
@@ -199,12 +205,24 @@ static ticketing_status set_token(ticketing_options *options, const void *token,
     }
     uint8_t *copy = malloc(size);
     if (copy == NULL) {
-        return no_memory(options);
+        return options_no_memory(options);
     }
     memcpy(copy, token, size);
-    free(options->token);
+    text_free_secret(options->token, options->token_size);
     options->token = copy;
     options->token_size = size;
+    free(options->token_file);
+    options->token_file = NULL;
+    return TICKETING_OK;
+}
+
+ticketing_status options_set_token_file(ticketing_options *options, const char *path) {
+    if (!set_text(&options->token_file, path)) {
+        return options_no_memory(options);
+    }
+    text_free_secret(options->token, options->token_size);
+    options->token = NULL;
+    options->token_size = 0;
     return TICKETING_OK;
 }
 
@@ -227,7 +245,7 @@ ticketing_status ticketing_options_set_tls_system_roots(ticketing_options *optio
 
 ticketing_status ticketing_options_set_tls_ca_file(ticketing_options *options, const char *path) {
     if (!set_text(&options->ca_file, path)) {
-        return no_memory(options);
+        return options_no_memory(options);
     }
     options->tls = TLS_CA_FILE;
     return TICKETING_OK;
@@ -239,7 +257,7 @@ ticketing_status ticketing_options_set_tls_insecure(ticketing_options *options) 
 }
 
 ticketing_status ticketing_options_set_server_name(ticketing_options *options, const char *name) {
-    return set_text(&options->server_name, name) ? TICKETING_OK : no_memory(options);
+    return set_text(&options->server_name, name) ? TICKETING_OK : options_no_memory(options);
 }
 
 ticketing_status ticketing_options_set_pending_max(ticketing_options *options, unsigned count) {
@@ -277,12 +295,13 @@ ticketing_status options_check(ticketing_options *options) {
                             "or 3 or 5 addresses and a fingerprint for a cluster",
                             count, options->is_cluster ? "a" : "no");
     }
-    for (size_t index = 0; options->token == NULL && index < count; index++) {
+    for (size_t index = 0; options->token == NULL && options->token_file == NULL && index < count; index++) {
         if (!is_loopback(options->endpoints[index].host)) {
+            /* The host of a URL may be a token that lacks its @. */
             return options_fail(
                 options, TICKETING_ERROR_INVALID_INPUT,
                 "address %s without a token: give the server's client token; only loopback addresses work without one",
-                options->endpoints[index].host);
+                options->url == NULL ? options->endpoints[index].host : "of the URL");
         }
     }
     if (options->server_name != NULL && options->tls == TLS_OFF) {
@@ -309,6 +328,9 @@ ticketing_options *options_copy(const ticketing_options *options) {
     copy->listener_context = options->listener_context;
     if (options->token != NULL) {
         is_whole &= set_token(copy, options->token, options->token_size) == TICKETING_OK;
+    }
+    if (options->token_file != NULL) {
+        is_whole &= set_text(&copy->token_file, options->token_file);
     }
     if (options->ca_file != NULL) {
         is_whole &= set_text(&copy->ca_file, options->ca_file);

@@ -21,18 +21,26 @@ struct ticketing_options {
     uint8_t fingerprint[FINGERPRINT_SIZE];
     uint8_t *token;
     size_t token_size;
+    /* It is read when a broker is made. */
+    char *token_file;
     tls_mode tls;
+    /* TLS_OFF was asked for, and is not just the default. */
+    int is_tls_declined;
     char *ca_file;
     char *server_name;
     unsigned pending_max;
     ticketing_listener listener;
     void *listener_context;
+    /* The settings of the URL, or NULL. The other fields have what is given beside it. */
+    ticketing_options *url;
     char error[512];
 };
 
 /* Checks rules that involve several options. */
 ticketing_status options_check(ticketing_options *options);
-/* Returns NULL if out of memory. */
+ticketing_status options_set_token_file(ticketing_options *options, const char *path);
+ticketing_status options_no_memory(ticketing_options *options);
+/* Leaves out the URL. Returns NULL if out of memory. */
 ticketing_options *options_copy(const ticketing_options *options);
 ticketing_status options_fail(ticketing_options *options, ticketing_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

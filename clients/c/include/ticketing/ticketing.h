@@ -143,6 +143,18 @@ typedef struct ticketing_options ticketing_options;
 TICKETING_API ticketing_options *ticketing_options_new(void);
 TICKETING_API void ticketing_options_free(ticketing_options *options);
 /*
+ * Sets ticketing://[TOKEN@]HOST[:PORT][,HOST[:PORT]...][?fingerprint=HEX&token_file=PATH], or ticketings://... for TLS,
+ * which also takes ca=PATH and server_name=NAME. Other options may complete it; ticketing_broker_new refuses those that
+ * contradict it, and reads its files. No message quotes the URL.
+ */
+TICKETING_API ticketing_status ticketing_options_set_url(ticketing_options *options, const char *url);
+/*
+ * Reads TICKETING_URL and the other variables of the command line: TICKETING_ADDRESSES, TICKETING_FINGERPRINT,
+ * TICKETING_TOKEN, TICKETING_TOKEN_FILE, TICKETING_TLS, TICKETING_TLS_CA and TICKETING_TLS_SERVER_NAME. Without any,
+ * the address is 127.0.0.1:5225. Call it first, and not while another thread changes the environment.
+ */
+TICKETING_API ticketing_status ticketing_options_read_env(ticketing_options *options);
+/*
  * Adds a server: host:port or [ipv6]:port. The port is 5225 if it is left out. Add one address for a single server, or
  * 3 or 5 in any order for a cluster.
  */
@@ -179,6 +191,14 @@ typedef struct ticketing_broker ticketing_broker;
  * whole process. *broker is set only if the result is TICKETING_OK.
  */
 TICKETING_API ticketing_status ticketing_broker_new(ticketing_options *options, ticketing_broker **broker);
+/*
+ * Creates a broker with ticketing_options_set_url and no other option. Unless `error` is NULL, it writes there why that
+ * failed: at most `size` bytes, including the terminating zero.
+ */
+TICKETING_API ticketing_status ticketing_broker_from_url(const char *url, ticketing_broker **broker, char *error,
+                                                         size_t size);
+/* The same with ticketing_options_read_env. */
+TICKETING_API ticketing_status ticketing_broker_from_env(ticketing_broker **broker, char *error, size_t size);
 /*
  * Creates a broker without a thread. It works, and runs callbacks, only inside ticketing_broker_process, which the
  * caller's event loop calls. It refuses blocking calls. Host names are looked up on short-lived threads.

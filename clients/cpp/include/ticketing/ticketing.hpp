@@ -169,6 +169,25 @@ class Options {
     explicit Options(const std::string &address) : Options(std::vector<std::string>{address}) {}
     explicit Options(const char *address) : Options(std::string(address)) {}
 
+    // Reads ticketing://[TOKEN@]HOST[:PORT][,HOST[:PORT]...][?fingerprint=HEX&token_file=PATH], or ticketings://... for
+    // TLS, which also takes ca=PATH and server_name=NAME. Other options may complete it; the broker refuses those that
+    // contradict it. No message quotes the URL.
+    static Options from_url(const std::string &url) {
+        if (url.find('\0') != std::string::npos) {
+            throw_status(TICKETING_ERROR_INVALID_INPUT,
+                         "the URL: it has a zero, which is a control character; remove it");
+        }
+        Options options(std::vector<std::string>{});
+        options.check(ticketing_options_set_url(options.handle(), url.c_str()));
+        return options;
+    }
+    // Reads TICKETING_URL and the other variables of the command line. Without any, the address is 127.0.0.1:5225.
+    static Options from_env() {
+        Options options(std::vector<std::string>{});
+        options.check(ticketing_options_read_env(options.handle()));
+        return options;
+    }
+
     // Sets the cluster's fingerprint, 64 hexadecimal digits, and selects cluster mode.
     Options &fingerprint(const std::string &hex) {
         return check(ticketing_options_set_fingerprint(handle(), hex.c_str()));
@@ -371,6 +390,10 @@ class Broker {
         handle_ = Handle(broker, Free{options.listener_});
     }
     explicit Broker(Options &&options) : Broker(options) {}
+    // With Options::from_url and no other option.
+    static Broker from_url(const std::string &url) { return Broker(Options::from_url(url)); }
+    // With Options::from_env and no other option.
+    static Broker from_env() { return Broker(Options::from_env()); }
 
     // Waits until a connection is usable. Throws Unauthorized or NotConnected if there is none after the timeout.
     // Acquires do not need this call: they wait for a connection themselves.

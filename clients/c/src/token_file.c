@@ -1,0 +1,96 @@
+#include "token_file.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "file.h"
+#include "text.h"
+
+/* Writes a character as UTF-8, and returns the end. */
+static char *encode(char *at, uint32_t character) {
+    static const uint8_t FIRST_BYTES[] = {0x00, 0xc0, 0xe0, 0xf0};
+    unsigned more = character < 0x80 ? 0 : character < 0x800 ? 1 : character < 0x10000 ? 2 : 3;
+    *at++ = (char)(FIRST_BYTES[more] | character >> 6 * more);
+    while (more-- > 0) {
+        *at++ = (char)(0x80 | (character >> 6 * more & 0x3f));
+    }
+    return at;
+}
+
+static uint32_t unit_at(const uint8_t *bytes, size_t index) {
+    size_t high = bytes[0] == 0xff ? 1 : 0;
+    return (uint32_t)bytes[index + high] << 8 | bytes[index + 1 - high];
+}
+
+/* Writes UTF-16 with a byte order mark as UTF-8. Returns the end, or NULL if it is damaged. */
+static char *from_utf16(const uint8_t *bytes, size_t size, char *at) {
+    for (size_t index = 2; index + 1 < size; index += 2) {
+        uint32_t character = unit_at(bytes, index);
+        if ((character & 0xf800) == 0xd800) {
+            index += 2;
+            if (character >= 0xdc00 || index + 1 >= size || (unit_at(bytes, index) & 0xfc00) != 0xdc00) {
+                return NULL;
+            }
+            character = 0x10000 + ((character & 0x3ff) << 10 | (unit_at(bytes, index) & 0x3ff));
+        }
+        at = encode(at, character);
+    }
+    return size % 2 == 0 ? at : NULL;
+}
+
+/* Writes the content as a string of UTF-8. Returns 0 if it is no text. */
+static int decode(const uint8_t *bytes, size_t size, char *text) {
+    int is_utf16 = size >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0);
+    char *end = is_utf16 ? from_utf16(bytes, size, text) : (char *)memcpy(text, bytes, size) + size;
+    if (end == NULL) {
+        return 0;
+    }
+    *end = 0;
+    return strlen(text) == (size_t)(end - text);
+}
+
+static const char *first_token(char *text) {
+    char *rest = NULL;
+    for (char *line = strtok_r(text, "\r\n", &rest); line != NULL; line = strtok_r(NULL, "\r\n", &rest)) {
+        line = text_trim(line);
+        if (line[0] != 0 && line[0] != '#') {
+            return text_bare(line);
+        }
+    }
+    return NULL;
+}
+
+static ticketing_status fail(ticketing_options *options, const char *problem) {
+    return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                        "token file %s: %s; give a text file with the server's client token", options->token_file,
+                        problem);
+}
+
+static ticketing_status parse(ticketing_options *options, const buffer *content, char *text) {
+    if (!decode(buffer_bytes(content), buffer_size(content), text)) {
+        return fail(options, "it is neither UTF-8, nor UTF-16 with a byte order mark");
+    }
+    const char *token = first_token(text);
+    if (token == NULL) {
+        return fail(options, "it has only blank lines and comments");
+    }
+    ticketing_status status = ticketing_options_set_token(options, token, strlen(token));
+    return status == TICKETING_ERROR_INVALID_INPUT ? fail(options, "its token must have 16 to 4096 bytes") : status;
+}
+
+ticketing_status token_file_load(ticketing_options *options) {
+    buffer content = {0};
+    const char *problem = file_read(options->token_file, TOKEN_FILE_SIZE_BYTES_MAX, &content);
+    if (problem == NULL && buffer_size(&content) > TOKEN_FILE_SIZE_BYTES_MAX) {
+        problem = "it is larger than 256 KiB";
+    }
+    /* Two bytes of UTF-16 become three at most. */
+    size_t room = 2 * buffer_size(&content) + 1;
+    char *text = malloc(room);
+    ticketing_status status = problem != NULL ? fail(options, problem)
+                              : text == NULL  ? options_no_memory(options)
+                                              : parse(options, &content, text);
+    text_free_secret(text, room);
+    text_free_secret(content.block, content.capacity);
+    return status;
+}

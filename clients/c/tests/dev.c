@@ -1,0 +1,139 @@
+/* Tests the helper for users' tests, and the constructors for a URL and the environment. ticketing-server is on the
+ * PATH. */
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+#include <ticketing/testing.h>
+
+#define TOKEN "s3cr3t-0123456789"
+
+static const ticketing_acquire_options TIMES = {.wait_ms = 5000, .lease_seconds = 30};
+
+static void assert_no_child_is_left(void) {
+    assert_int_equal(waitpid(-1, NULL, WNOHANG), -1);
+    assert_int_equal(errno, ECHILD);
+}
+
+static void a_held_order_is_not_granted_again(void **state) {
+    (void)state;
+    char error[1024];
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, 0, error, sizeof error);
+    if (server == NULL) {
+        fail_msg("%s", error);
+    }
+    ticketing_broker *broker = ticketing_test_server_broker(server);
+    const ticketing_acquire_options once = {.lease_seconds = 30};
+    ticketing_ticket *first = NULL, *second = NULL;
+    assert_int_equal(ticketing_acquire(broker, "order-1234", &once, &first), TICKETING_OK);
+    assert_int_equal(ticketing_acquire(broker, "order-1234", &once, &second), TICKETING_ERROR_TIMEOUT);
+    ticketing_ticket_free(first);
+    ticketing_test_server_stop(server);
+    assert_no_child_is_left();
+}
+
+static void three_lines(void) {
+    ticketing_broker *broker = NULL;
+    ticketing_ticket *ticket = NULL;
+    assert_int_equal(ticketing_broker_from_env(&broker, NULL, 0), TICKETING_OK);
+    assert_int_equal(ticketing_acquire(broker, "order-1234", &TIMES, &ticket), TICKETING_OK);
+    assert_true(ticketing_ticket_token(ticket) > 0);
+    ticketing_ticket_free(ticket);
+    ticketing_broker_free(broker);
+}
+
+static void the_same_program_works_with_one_server_and_with_a_tls_cluster(void **state) {
+    (void)state;
+    for (unsigned count = 1; count <= 3; count += 2) {
+        unsigned flags = TICKETING_TEST_LONG_HOLDS | (count == 3 ? TICKETING_TEST_TLS : 0);
+        ticketing_test_server *server = ticketing_test_server_start(NULL, count, flags, NULL, 0);
+        assert_non_null(server);
+        const char *url = ticketing_test_server_url(server);
+        assert_int_equal(strstr(url, "ticketings://") == url && strchr(url, ',') != NULL, count == 3);
+        setenv("TICKETING_URL", url, 1);
+        three_lines();
+        ticketing_ticket *held = NULL;
+        assert_int_equal(ticketing_hold(ticketing_test_server_broker(server), "a", &TIMES, 60, &held), TICKETING_OK);
+        ticketing_ticket_free(held);
+        ticketing_test_server_stop(server);
+        assert_no_child_is_left();
+    }
+    unsetenv("TICKETING_URL");
+}
+
+static void a_token_file_of_a_url_is_read_for_each_broker(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    assert_non_null(server);
+    const char *token = ticketing_test_server_url(server) + strlen("ticketings://");
+    const char *token_end = strchr(token, '@');
+    char path[] = "token-XXXXXX";
+    int fd = mkstemp(path);
+    dprintf(fd, "# for the shop\r\n%.*s\r\n", (int)(token_end - token), token);
+    close(fd);
+    char url[1024];
+    snprintf(url, sizeof url, "ticketings://%s&token_file=%s", token_end + 1, path);
+    ticketing_options *options = ticketing_options_new();
+    ticketing_broker *broker = NULL;
+    assert_int_equal(ticketing_options_set_url(options, url), TICKETING_OK);
+    assert_int_equal(ticketing_broker_new(options, &broker), TICKETING_OK);
+    unlink(path);
+    assert_int_equal(ticketing_broker_wait_ready(broker, 30000), TICKETING_OK);
+    ticketing_broker_free(broker);
+    assert_int_equal(ticketing_broker_new_polled(options, &broker), TICKETING_ERROR_INVALID_INPUT);
+    assert_non_null(strstr(ticketing_options_error(options), path));
+    ticketing_options_free(options);
+    ticketing_test_server_stop(server);
+}
+
+static void a_missing_or_failing_program_is_explained(void **state) {
+    (void)state;
+    char error[1024];
+    assert_null(ticketing_test_server_start("/no/such/server", 1, 0, error, sizeof error));
+    assert_true(strstr(error, "/no/such/server") != NULL && strstr(error, "install") != NULL);
+    assert_null(ticketing_test_server_start(NULL, 2, 0, error, sizeof error));
+    assert_true(strstr(error, "ended before it was ready") != NULL && strstr(error, "--nodes") != NULL);
+    assert_no_child_is_left();
+}
+
+static void assert_refused(ticketing_options *options, ticketing_status status, const char *text) {
+    assert_int_equal(status, TICKETING_ERROR_INVALID_INPUT);
+    assert_non_null(strstr(ticketing_options_error(options), text));
+    assert_null(strstr(ticketing_options_error(options), TOKEN));
+}
+
+static void a_url_in_the_wrong_place_and_a_setting_against_it_are_refused(void **state) {
+    (void)state;
+    const char *url = "ticketing://" TOKEN "@127.0.0.1:1";
+    ticketing_options *options = ticketing_options_new();
+    ticketing_broker *broker = NULL;
+    assert_refused(options, ticketing_options_add_address(options, url), "ticketing_options_set_url");
+    assert_refused(options, ticketing_options_set_fingerprint(options, url), "64 hexadecimal digits");
+    assert_refused(options, ticketing_options_set_url(options, NULL), "NULL");
+    assert_int_equal(ticketing_options_set_url(options, url), TICKETING_OK);
+    assert_int_equal(ticketing_options_set_tls_insecure(options), TICKETING_OK);
+    assert_refused(options, ticketing_broker_new(options, &broker), "the URL and the TLS mode contradict");
+    ticketing_options_free(options);
+    char error[1024];
+    assert_int_equal(
+        ticketing_broker_from_url("ticketings://localhost:1?ca=/no/such/file", &broker, error, sizeof error),
+        TICKETING_ERROR_INVALID_INPUT);
+    assert_non_null(strstr(error, "/no/such/file"));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_held_order_is_not_granted_again),
+        cmocka_unit_test(the_same_program_works_with_one_server_and_with_a_tls_cluster),
+        cmocka_unit_test(a_token_file_of_a_url_is_read_for_each_broker),
+        cmocka_unit_test(a_missing_or_failing_program_is_explained),
+        cmocka_unit_test(a_url_in_the_wrong_place_and_a_setting_against_it_are_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

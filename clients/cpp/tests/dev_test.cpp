@@ -1,0 +1,83 @@
+// Tests the helper for users' tests, and the constructors for a URL and the environment. ticketing-server is on the
+// PATH. The tests of the C library cover the rules for URLs.
+
+#include <sys/wait.h>
+
+#include <atomic>
+#include <cstdlib>
+
+#include <gtest/gtest.h>
+
+#include <ticketing/testing.hpp>
+
+namespace {
+
+using namespace std::chrono_literals;
+
+template <typename Error, typename Call> std::string message_of(Call call) {
+    try {
+        call();
+    } catch (const Error &error) {
+        return error.what();
+    }
+    return "no error";
+}
+
+TEST(Orders, AHeldOrderIsNotGrantedAgain) {
+    ticketing::TestServer server;
+    ticketing::Broker &broker = server.broker();
+    const ticketing::Ticket ticket = broker.acquire("order-1234", {0s, 30s});
+    EXPECT_THROW((void)broker.acquire("order-1234", {0s, 30s}), ticketing::Timeout);
+}
+
+TEST(Dev, TheSameProgramWorksWithOneServerAndWithATlsCluster) {
+    for (const bool is_cluster : {false, true}) {
+        ticketing::TestServerOptions options;
+        ticketing::TestServer server((is_cluster ? options.nodes(3).tls() : options).long_holds());
+        EXPECT_EQ(server.url().starts_with("ticketings://"), is_cluster);
+        setenv("TICKETING_URL", server.url().c_str(), 1);
+
+        ticketing::Broker broker = ticketing::Broker::from_env();
+        const ticketing::Ticket ticket = broker.acquire("order-1234", {5s, 30s});
+        EXPECT_GT(ticket.token(), 0U);
+
+        EXPECT_EQ(server.broker().hold("a", {5s, 30s}, 1h).release(), ticketing::ReleaseOutcome::released);
+    }
+    unsetenv("TICKETING_URL");
+    EXPECT_EQ(waitpid(-1, nullptr, WNOHANG), -1) << "a server is left";
+}
+
+TEST(Dev, OptionsFromAUrlTakeOtherOptions) {
+    const ticketing::TestServer server;
+    std::atomic<int> count{0};
+    ticketing::Broker broker(ticketing::Options::from_url(server.url()).listener([&](const ticketing_event &event) {
+        count += event.kind == TICKETING_EVENT_ACQUIRED;
+    }));
+    EXPECT_EQ(broker.acquire("k", {5s, 30s}).release(), ticketing::ReleaseOutcome::released);
+    broker.close();
+    EXPECT_EQ(count, 1);
+}
+
+TEST(Dev, AMissingOrFailingProgramIsExplained) {
+    const auto start = [](const ticketing::TestServerOptions &options) {
+        return message_of<std::runtime_error>([&] { const ticketing::TestServer server(options); });
+    };
+    EXPECT_NE(start(ticketing::TestServerOptions().program("/no/such/server")).find("install"), std::string::npos);
+    EXPECT_NE(start(ticketing::TestServerOptions().nodes(2)).find("--nodes"), std::string::npos);
+}
+
+TEST(Dev, FaultsOfAUrlDoNotShowItsToken) {
+    using ticketing::InvalidInput;
+    const std::string url = "ticketing://s3cr3t-0123456789@127.0.0.1:1";
+    const std::pair<std::string, const char *> faults[] = {
+        {message_of<InvalidInput>([&] { const ticketing::Options options(url); }), "from_url"},
+        {message_of<InvalidInput>([&] { ticketing::Broker::from_url(url + "/0"); }), "path"},
+        {message_of<InvalidInput>([&] { ticketing::Broker::from_url(url + '\0'); }), "control character"},
+    };
+    for (const auto &[message, remedy] : faults) {
+        EXPECT_NE(message.find(remedy), std::string::npos) << message;
+        EXPECT_EQ(message.find("s3cr3t"), std::string::npos) << message;
+    }
+}
+
+} // namespace
