@@ -10,6 +10,9 @@ use std::ffi::OsString;
 use std::time::Duration;
 use ticketing_auth::visible;
 
+/// Commands of `ticketing-server` that people try with this program.
+const SERVER_COMMANDS: [&str; 6] = ["check", "cluster", "dev", "locks", "release", "status"];
+
 /// Command line of the Ticketing lock server.
 #[derive(Debug, Parser)]
 #[command(name = "ticketing", version, max_term_width = 100, after_help = exit::HELP)]
@@ -85,7 +88,8 @@ pub(crate) struct Lock {
     #[arg(long)]
     pub(crate) wait_all: bool,
 
-    /// Leave TICKETING_TOKEN in the command's environment, so that it can take locks itself.
+    /// Leave the token of TICKETING_TOKEN or of the URL in the command's environment, so that it
+    /// can take locks itself.
     #[arg(long)]
     pub(crate) pass_token: bool,
 
@@ -131,6 +135,14 @@ pub(crate) struct Ping {
 
 /// Returns the message about wrong arguments. Without arguments, it is the help.
 pub(crate) fn explain(mut error: clap::Error) -> String {
+    if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
+        && SERVER_COMMANDS.contains(&&**name)
+    {
+        return format!(
+            "ticketing: `{name}` is a command of the server's program; run `ticketing-server \
+             {name}` on the server's machine\n"
+        );
+    }
     // The parser advises `--` before a value with a hyphen, but here the command follows `--`.
     if error.get(ContextKind::Suggested).is_some_and(|tip| tip.to_string().contains("use '-- ")) {
         let tip = "to give a key that begins with a hyphen, use '--key KEY'";
@@ -140,7 +152,18 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
     for kind in [ContextKind::InvalidArg, ContextKind::InvalidSubcommand, ContextKind::InvalidValue]
     {
         if let Some(ContextValue::String(text)) = error.get(kind) {
-            error.insert(kind, ContextValue::String(visible(text)));
+            let shown = match text.split_once("://") {
+                // What follows may have a token, also in the parser's advice.
+                Some((scheme, _)) => {
+                    let shown = format!("{}://...", visible(scheme));
+                    let tip = "to give the server's URL, use TICKETING_URL or '--url URL'";
+                    let tips = ContextValue::StyledStrs(vec![tip.into()]);
+                    error.insert(ContextKind::Suggested, tips);
+                    shown
+                }
+                None => visible(text),
+            };
+            error.insert(kind, ContextValue::String(shown));
         }
     }
     error.render().to_string().replacen("error: ", "ticketing: ", 1)

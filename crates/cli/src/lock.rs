@@ -6,7 +6,7 @@ use crate::front::Keeper;
 use crate::marker::Marker;
 use crate::messages::Messages;
 use crate::processes::{Processes, Variable};
-use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE};
+use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
@@ -50,7 +50,7 @@ pub(crate) async fn run(
         never = report_wait(&lock, messages) => match never {},
     };
     let started = started.and_then(|ticket| {
-        let variables = variables(ticket, &terms, lock.pass_token);
+        let variables = variables(ticket, &terms, &lock);
         Ok((ticket, Processes::start(&lock.command, &variables, front).map_err(Err)?))
     });
     let (ticket, processes) = match started {
@@ -116,7 +116,7 @@ async fn report_wait(lock: &Lock, messages: &Messages) -> Infallible {
     pending().await
 }
 
-fn variables(ticket: &TicketSet, terms: &Terms, passes_token: bool) -> Vec<Variable> {
+fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
     // The end of a long hold moves, and an inherited time would be taken for it.
     let valid_before = (!terms.is_long_hold()).then(|| unix_end(ticket).as_millis().to_string());
     let mut variables = vec![
@@ -125,8 +125,9 @@ fn variables(ticket: &TicketSet, terms: &Terms, passes_token: bool) -> Vec<Varia
         // The command gets no tokens by default, not even that of a server which shares this
         // environment, because its children and its crash reports would have them too.
         ("TICKETING_PEER_TOKEN", None),
+        (URL_VARIABLE, lock.settings.url_for_command(lock.pass_token)),
     ];
-    if !passes_token {
+    if !lock.pass_token {
         variables.push((TOKEN_VARIABLE, None));
     }
     variables

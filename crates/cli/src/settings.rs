@@ -2,28 +2,38 @@
 
 use crate::exit::{Failure, USAGE};
 use crate::messages::Messages;
+use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 use std::env::{self, VarError};
 use std::path::PathBuf;
 use ticketing_auth::{TokenSet, bare, path_warning, visible_path};
-use ticketing_client::{Broker, BrokerBuilder, Error, Tls};
+use ticketing_client::{Broker, BrokerBuilder, Error, Tls, split_addresses, url_without_token};
 
 /// Holds the token. There is no flag for it, because other users can see command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
+/// May hold the token too.
+pub(crate) const URL_VARIABLE: &str = "TICKETING_URL";
 /// Set for the command of `ticketing lock`.
 pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Settings {
+    /// Server or cluster as one URL, such as ticketing://TOKEN@HOST:PORT, or ticketings:// for TLS.
+    /// Other users can see command lines, so give a URL with a token in the variable.
+    #[arg(long, env = URL_VARIABLE, hide_env_values = true, value_name = "URL")]
+    url: Option<String>,
+
     /// Server as HOST or HOST:PORT, with brackets around an IPv6 address. For a cluster, its 3 or 5
     /// nodes, separated by commas.
     #[arg(
         long,
         alias = "address",
         env = "TICKETING_ADDRESSES",
+        hide_env_values = true,
         value_name = "ADDRESS",
-        default_value = "127.0.0.1:5225"
+        default_value = "127.0.0.1:5225",
+        default_value_if("url", ArgPredicate::IsPresent, None)
     )]
     addresses: Vec<String>,
 
@@ -73,12 +83,13 @@ impl Settings {
             }
         }
         let tls = self.tls()?;
-        let mut builder = Broker::builder().addresses(self.addresses());
+        let addresses = self.addresses.iter().flat_map(|list| split_addresses(list));
+        let mut builder = Broker::builder().addresses(addresses);
         if let Some(text) = &self.fingerprint {
             builder = builder.fingerprint(text.parse()?);
         }
         if let Some(name) = &self.tls_server_name {
-            if tls == Tls::Off {
+            if self.url.is_none() && matches!(tls, None | Some(Tls::Off)) {
                 return Err(usage(
                     "--tls-server-name (TICKETING_TLS_SERVER_NAME) without TLS: add --tls system \
                      or --tls-ca, or remove the name",
@@ -86,20 +97,33 @@ impl Settings {
             }
             builder = builder.tls_server_name(bare(name));
         }
-        if let Some(tokens) = self.tokens()? {
+        if let Some(tls) = tls {
+            builder = builder.tls(tls);
+        }
+        let tokens = self.tokens();
+        if let Some(url) = &self.url {
+            // The URL is compared with the path of a token file, not with its content.
+            builder = match (&self.token_file, &tokens) {
+                (Some(path), _) => builder.token_file(path),
+                (None, Ok(Some(tokens))) => builder.token_set(tokens.clone()),
+                (None, _) => builder,
+            };
+            builder = builder.url_flag(url)?;
+        }
+        if let Some(tokens) = tokens? {
             for warning in tokens.warnings() {
                 messages.say(format_args!("warning: {warning}"));
             }
             builder = builder.token_set(tokens);
         }
-        Ok(builder.tls(tls))
+        Ok(builder)
     }
 
-    /// Splits the lists of addresses. Quotes may be around a list, or around each address.
-    fn addresses(&self) -> impl Iterator<Item = &str> {
-        let lists = self.addresses.iter().map(|list| bare(list));
-        let addresses = lists.flat_map(|list| list.strip_suffix(',').unwrap_or(list).split(','));
-        addresses.map(|address| bare(address).trim_matches(['"', '\'']))
+    /// Returns the URL for a command. Even without its token it is passed on, so that a nested call
+    /// does not take its locks from another server at the default address.
+    pub(crate) fn url_for_command(&self, passes_token: bool) -> Option<String> {
+        let url = self.url.as_ref()?;
+        Some(url_without_token(url).filter(|_| !passes_token).unwrap_or_else(|| url.clone()))
     }
 
     fn tokens(&self) -> Result<Option<TokenSet>, Failure> {
@@ -128,19 +152,23 @@ impl Settings {
             Error::InvalidInput { .. } => error.to_string().contains(" without a token: "),
             error => *error == Error::Unauthorized,
         };
-        let has_token = self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some();
+        let is_in_url = |url: &str| url_without_token(url).is_some() || url.contains("token_file=");
+        let has_token = self.token_file.is_some()
+            || env::var_os(TOKEN_VARIABLE).is_some()
+            || self.url.as_deref().is_some_and(is_in_url);
         let mut failure = Failure::from(error);
         if needs_token && !has_token && env::var_os(FENCING_TOKEN_VARIABLE).is_some() {
+            let name = if self.url.is_some() { "the token" } else { TOKEN_VARIABLE };
             failure.problem +=
-                "; the outer `ticketing lock` passes TICKETING_TOKEN on only with --pass-token";
+                &format!("; the outer `ticketing lock` passes {name} on only with --pass-token");
         }
         failure
     }
 
     /// Refuses contradictory settings, which would give less security than the user expects.
-    fn tls(&self) -> Result<Tls, Failure> {
+    fn tls(&self) -> Result<Option<Tls>, Failure> {
         let mode = match (self.tls, &self.tls_ca) {
-            (None, Some(path)) => return Ok(Tls::CaFile(path.clone())),
+            (None, Some(path)) => return Ok(Some(Tls::CaFile(path.clone()))),
             (Some(mode), Some(path)) => {
                 let value = mode.to_possible_value().expect("no mode is hidden");
                 return Err(usage(format!(
@@ -150,13 +178,13 @@ impl Settings {
                     visible_path(path)
                 )));
             }
-            (mode, None) => mode.unwrap_or(TlsMode::Off),
+            (mode, None) => mode,
         };
-        Ok(match mode {
+        Ok(mode.map(|mode| match mode {
             TlsMode::Insecure => Tls::InsecureAcceptAnyCertificate,
             TlsMode::Off => Tls::Off,
             TlsMode::System => Tls::SystemRoots,
-        })
+        }))
     }
 }
 

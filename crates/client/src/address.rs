@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use ticketing_auth::visible;
 
 /// A parsed address. The host is kept without brackets.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) struct Address {
     pub(crate) host: String,
     pub(crate) port: u16,
@@ -15,6 +15,13 @@ pub(crate) struct Address {
 
 impl Address {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
+        if text.contains("://") || text.contains('@') {
+            // The text is not quoted, because it may have a token.
+            return Err(Error::invalid(
+                "an address is a URL, or has an @; write it as host:port, or give the URL to \
+                 Broker::from_url, --url or TICKETING_URL",
+            ));
+        }
         let invalid = |why: &str| {
             Error::invalid(format!("address {text:?}: {why}; write it as host:port or [ipv6]:port"))
         };
@@ -36,7 +43,7 @@ impl Address {
             }
             // A number alone is meant as a port, but a resolver takes it for an IPv4 address.
             let is_port = port.is_none() && host.bytes().all(|byte| byte.is_ascii_digit());
-            if host.is_empty() || is_port || host.contains(['[', ']', ':', '/', '@', ',']) {
+            if host.is_empty() || is_port || host.contains(['[', ']', ':', '/', ',']) {
                 return Err(invalid("it has no valid host name or IP address"));
             }
             if host.contains(' ') || visible(host) != host {
@@ -71,6 +78,12 @@ impl fmt::Display for Address {
         } else {
             write!(f, "{}:{}", self.host, self.port)
         }
+    }
+}
+
+impl fmt::Debug for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}", self.to_string())
     }
 }
 
@@ -133,8 +146,7 @@ mod tests {
             "[host]:5225",
             "[]:5225",
             "a b:5225",
-            "http://host:5225",
-            "a@b:5225",
+            "host/path:5225",
         ] {
             let error = Address::parse(text).expect_err(text).to_string();
             assert!(error.contains(&format!("{text:?}")) && error.contains("host:port"), "{error}");

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::keys::Keys;
 use crate::options::AcquireOptions;
 use crate::pool::Stage;
-use crate::shared::Anchor;
+use crate::shared::{Anchor, Shared};
 use crate::ticket::{Ticket, TicketSet};
 use std::fmt;
 use std::sync::Arc;
@@ -26,6 +26,10 @@ pub struct Broker {
 impl Broker {
     pub(crate) fn new(anchor: Anchor) -> Self {
         Self { anchor: Arc::new(anchor) }
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.anchor.shared
     }
 
     /// The fencing domain of this broker's tokens.

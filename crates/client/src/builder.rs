@@ -4,18 +4,24 @@ use crate::address::Address;
 use crate::broker::Broker;
 use crate::connect::{Identity, Target};
 use crate::domain::{Domain, Fingerprint};
+use crate::environment::Environment;
 use crate::error::Error;
 use crate::event::{Event, Listener};
 use crate::limits::{PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX, SINGLE_CONNECTION_COUNT};
 use crate::pool::Pool;
+use crate::settings::{FLAGS, METHODS, Names, Settings, TokenSource, VARIABLES};
 use crate::shared::{Anchor, Shared};
 use crate::tls::{self, Tls, TlsTarget};
+use crate::url;
 use crate::worker::Worker;
 use std::path::PathBuf;
 use std::sync::Arc;
-use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT, TokenFault, TokenSet};
+use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT, TokenSet};
 use ticketing_wire_codec::ReplyRules;
 use tokio::runtime::Handle;
+
+/// The server of an environment that names none.
+const ADDRESS_DEFAULT: &str = "127.0.0.1";
 
 /// Settings of a [`Broker`].
 ///
@@ -35,34 +41,38 @@ use tokio::runtime::Handle;
 #[derive(Clone, Debug)]
 #[must_use = "settings do nothing until the broker is built"]
 pub struct BrokerBuilder {
-    addresses: Vec<String>,
-    fingerprint: Option<Fingerprint>,
-    token: Option<TokenSource>,
-    tls: Tls,
-    tls_server_name: Option<String>,
+    url: Option<Settings>,
+    /// What methods and variables give, apart from the URL.
+    given: Settings,
     pending_count: usize,
     listener: Listener,
     #[cfg(test)]
     pub(crate) memory: Option<crate::tests::MemoryDialer>,
 }
 
-/// The source of the token. [`ClientToken`] does not keep the token's bytes.
-#[derive(Clone, Debug)]
-enum TokenSource {
-    File(PathBuf),
-    Read(TokenSet),
-    Value(Result<ClientToken, TokenFault>),
-}
-
 impl Broker {
+    /// Starts a broker for a URL. [`BrokerBuilder::from_url`] has its form, and takes more options.
+    ///
+    /// # Errors
+    /// As [`BrokerBuilder::from_url`] and [`BrokerBuilder::build`].
+    pub fn from_url(url: &str) -> Result<Self, Error> {
+        BrokerBuilder::from_url(url)?.build()
+    }
+
+    /// Starts a broker for `TICKETING_URL`. [`BrokerBuilder::from_env`] has the other variables,
+    /// and takes more options.
+    ///
+    /// # Errors
+    /// As [`BrokerBuilder::from_env`] and [`BrokerBuilder::build`].
+    pub fn from_env() -> Result<Self, Error> {
+        BrokerBuilder::from_env()?.build()
+    }
+
     /// Returns the settings of a new broker.
     pub fn builder() -> BrokerBuilder {
         BrokerBuilder {
-            addresses: Vec::new(),
-            fingerprint: None,
-            token: None,
-            tls: Tls::Off,
-            tls_server_name: None,
+            url: None,
+            given: Settings::default(),
             pending_count: PENDING_COUNT_DEFAULT,
             listener: Listener::default(),
             #[cfg(test)]
@@ -72,39 +82,95 @@ impl Broker {
 }
 
 impl BrokerBuilder {
+    /// Reads `ticketing://[TOKEN@]HOST[:PORT][,HOST[:PORT]…][?fingerprint=HEX&token_file=PATH]`, or
+    /// `ticketings://…` for TLS, which also takes `ca=PATH` and `server_name=NAME`. Other methods
+    /// may complete the URL; [`build`](Self::build) refuses what contradicts it.
+    ///
+    /// ```
+    /// use ticketing_client::BrokerBuilder;
+    ///
+    /// let settings = BrokerBuilder::from_url("ticketings://locks.example?token_file=token")?;
+    /// let settings = settings.pending_limit(100);
+    /// # Ok::<(), ticketing_client::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] if the URL is invalid. The message quotes nothing of it.
+    pub fn from_url(url: &str) -> Result<Self, Error> {
+        Broker::builder().beside_url(url, &METHODS)
+    }
+
+    /// Reads `TICKETING_URL` and the other variables of the command line: `TICKETING_ADDRESSES`,
+    /// `TICKETING_FINGERPRINT`, `TICKETING_TOKEN`, `TICKETING_TOKEN_FILE`, `TICKETING_TLS`,
+    /// `TICKETING_TLS_CA` and `TICKETING_TLS_SERVER_NAME`. Without any, it is `127.0.0.1:5225`.
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] if a variable is empty or invalid, or contradicts another.
+    pub fn from_env() -> Result<Self, Error> {
+        Self::from_variables(&Environment(&|name| std::env::var_os(name)))
+    }
+
+    pub(crate) fn from_variables(environment: &Environment<'_>) -> Result<Self, Error> {
+        let builder = Self { given: environment.settings()?, ..Broker::builder() };
+        if let Some(url) = environment.url()? {
+            return builder.beside_url(&url, &VARIABLES);
+        }
+        let given = &builder.given;
+        if given.tls_server_name.is_some() && matches!(given.tls, None | Some(Tls::Off)) {
+            return Err(Error::invalid(
+                "TICKETING_TLS_SERVER_NAME without TLS: set TICKETING_TLS or TICKETING_TLS_CA, or \
+                 remove the name",
+            ));
+        }
+        Ok(if given.addresses.is_empty() { builder.address(ADDRESS_DEFAULT) } else { builder })
+    }
+
+    /// For the command line: adds its URL to the other flags. Messages name the flags. A token that
+    /// is given later replaces that of the URL, so that its file is not read twice.
+    #[doc(hidden)]
+    pub fn url_flag(self, url: &str) -> Result<Self, Error> {
+        let mut builder = self.beside_url(url, &FLAGS)?;
+        let of_url = builder.url.as_mut().and_then(|url| url.token.take());
+        builder.given.token = of_url.or(builder.given.token);
+        Ok(builder)
+    }
+
+    fn beside_url(mut self, url: &str, names: &Names) -> Result<Self, Error> {
+        let url = url::parse(url).map_err(|why| Error::invalid(format!("{}: {why}", names.url)))?;
+        url.completed_by(&self.given, names)?;
+        self.url = Some(url);
+        Ok(self)
+    }
+
     /// Adds a server address: `host:port`, or `[addr]:port` for IPv6. The port is 5225 if it is
     /// left out. Outer white space is ignored.
     pub fn address(mut self, address: impl Into<String>) -> Self {
-        self.addresses.push(address.into());
+        self.given.addresses.push(Address::parse(&address.into()));
         self
     }
 
     /// Adds server addresses: 1 for a single server; 3 or 5 for a cluster, in any order.
-    pub fn addresses(mut self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
-        self.addresses.extend(addresses.into_iter().map(Into::into));
-        self
+    pub fn addresses(self, addresses: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        addresses.into_iter().fold(self, Self::address)
     }
 
     /// Sets the cluster's identity. Required for a cluster, refused for a single server.
     pub fn fingerprint(mut self, fingerprint: Fingerprint) -> Self {
-        self.fingerprint = Some(fingerprint);
+        self.given.fingerprint = Some(fingerprint);
         self
     }
 
     /// Sets the client token: 16 to 4096 bytes, after one final line end was removed. Without a
     /// token, every address must be a loopback IP address or `localhost`.
     pub fn token(mut self, token: impl AsRef<[u8]>) -> Self {
-        let token = token.as_ref();
-        let token = token.strip_suffix(b"\n").unwrap_or(token);
-        let token = token.strip_suffix(b"\r").unwrap_or(token);
-        self.token = Some(TokenSource::Value(ClientToken::new(token)));
+        self.given.token = Some(TokenSource::value(token.as_ref()));
         self
     }
 
     /// For the command line, which shows the warnings of the file or variable that it has read.
     #[doc(hidden)]
     pub fn token_set(mut self, tokens: TokenSet) -> Self {
-        self.token = Some(TokenSource::Read(tokens));
+        self.given.token = Some(TokenSource::Read(tokens));
         self
     }
 
@@ -112,20 +178,20 @@ impl BrokerBuilder {
     /// it also accepts the tokens on the other lines. Comments and blank lines are skipped. A token
     /// with outer spaces, quotes or a byte order mark is tried as it is written, then without them.
     pub fn token_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.token = Some(TokenSource::File(path.into()));
+        self.given.token = Some(TokenSource::File(path.into()));
         self
     }
 
     /// Sets how connections use TLS. The default is [`Tls::Off`].
     pub fn tls(mut self, tls: Tls) -> Self {
-        self.tls = tls;
+        self.given.tls = Some(tls);
         self
     }
 
     /// Sets the host name or IP address that the server's certificate must be valid for. The
     /// default is the host of the address. Refused without TLS.
     pub fn tls_server_name(mut self, name: impl Into<String>) -> Self {
-        self.tls_server_name = Some(name.into());
+        self.given.tls_server_name = Some(name.into());
         self
     }
 
@@ -193,7 +259,8 @@ impl BrokerBuilder {
     }
 
     fn start(&self, targets: Vec<Target>, rules: ReplyRules, runtime: Handle) -> Broker {
-        let domain = self.fingerprint.map_or(Domain::Single, Domain::Cluster);
+        let of_url = self.url.as_ref().and_then(|url| url.fingerprint);
+        let domain = of_url.or(self.given.fingerprint).map_or(Domain::Single, Domain::Cluster);
         let pool = Pool::new(targets.iter().map(|target| target.address.to_string()).collect());
         let listener = self.listener.clone();
         let shared = Arc::new(Shared::new(domain, pool, self.pending_count, listener, runtime));
@@ -205,19 +272,48 @@ impl BrokerBuilder {
         Broker::new(Anchor { shared })
     }
 
+    /// Returns all settings, after the checks that need no file.
+    pub(crate) fn settings(&self) -> Result<Settings, Error> {
+        let settings = match &self.url {
+            Some(url) => url.completed_by(&self.given, &METHODS)?,
+            None => self.given.clone(),
+        };
+        let addresses = settings.valid_addresses()?;
+        let remote = addresses.iter().find(|address| !address.is_loopback());
+        if let (Some(address), None) = (remote, &settings.token) {
+            // The host of a URL may be a token that lacks its @.
+            let name = match self.url {
+                Some(_) => "a host of the URL".to_owned(),
+                None => format!("address {address}"),
+            };
+            return Err(Error::invalid(format!(
+                "{name} without a token: give the server's client token; only loopback addresses \
+                 work without one"
+            )));
+        }
+        match (addresses.len(), settings.fingerprint) {
+            (1, None) | (3 | 5, Some(_)) => Ok(settings),
+            (count, fingerprint) => Err(Error::invalid(format!(
+                "{count} addresses and {} fingerprint: give 1 address and no fingerprint for a \
+                 single server, or 3 or 5 addresses and a fingerprint for a cluster",
+                if fingerprint.is_some() { "a" } else { "no" }
+            ))),
+        }
+    }
+
     /// Returns the target of each connection.
     fn targets(&self) -> Result<(Vec<Target>, ReplyRules), Error> {
-        let addresses = self.addresses.iter().map(|text| Address::parse(text));
-        let addresses = addresses.collect::<Result<Vec<_>, _>>()?;
-        let tokens = self.token_forms(&addresses)?;
-        let connector = tls::connector(&self.tls)?;
-        if let (Some(name), None) = (&self.tls_server_name, &connector) {
+        let settings = self.settings()?;
+        let addresses = settings.valid_addresses()?;
+        let tokens = token_forms(settings.token.as_ref())?;
+        let connector = tls::connector(&settings.tls.unwrap_or_default())?;
+        if let (Some(name), None) = (&settings.tls_server_name, &connector) {
             return Err(Error::invalid(format!(
                 "TLS server name {name:?} without TLS: enable TLS, or remove the name"
             )));
         }
         let target = |address: &Address, rules, fingerprint| {
-            let name = || tls::server_name(self.tls_server_name.as_deref(), address);
+            let name = || tls::server_name(settings.tls_server_name.as_deref(), address);
             let tls = match &connector {
                 None => None,
                 Some(connector) => {
@@ -233,45 +329,27 @@ impl BrokerBuilder {
                 memory: self.memory.as_ref().map(|dialer| dialer.to(address.port)),
             })
         };
-        match (&*addresses, self.fingerprint) {
-            ([address], None) => {
-                let target = target(address, ReplyRules::Single, SINGLE_FINGERPRINT)?;
-                Ok((vec![target; SINGLE_CONNECTION_COUNT], ReplyRules::Single))
-            }
-            (addresses, Some(fingerprint)) if matches!(addresses.len(), 3 | 5) => {
-                let rules = ReplyRules::Cluster { voter_count: addresses.len() as u8 };
-                let targets =
-                    addresses.iter().map(|address| target(address, rules, *fingerprint.as_bytes()));
-                Ok((targets.collect::<Result<_, _>>()?, rules))
-            }
-            (addresses, fingerprint) => {
-                let found = if fingerprint.is_some() { "a" } else { "no" };
-                Err(Error::invalid(format!(
-                    "{} addresses and {found} fingerprint: give 1 address and no fingerprint for \
-                     a single server, or 3 or 5 addresses and a fingerprint for a cluster",
-                    addresses.len()
-                )))
-            }
-        }
+        let Some(fingerprint) = settings.fingerprint else {
+            let target = target(&addresses[0], ReplyRules::Single, SINGLE_FINGERPRINT)?;
+            return Ok((vec![target; SINGLE_CONNECTION_COUNT], ReplyRules::Single));
+        };
+        let rules = ReplyRules::Cluster { voter_count: addresses.len() as u8 };
+        let targets =
+            addresses.iter().map(|address| target(address, rules, *fingerprint.as_bytes()));
+        Ok((targets.collect::<Result<_, Error>>()?, rules))
     }
+}
 
-    fn token_forms(&self, addresses: &[Address]) -> Result<Vec<ClientToken>, Error> {
-        match &self.token {
-            Some(TokenSource::Value(Ok(token))) => Ok(vec![token.clone()]),
-            Some(TokenSource::Read(tokens)) => Ok(tokens.newest_forms().to_vec()),
-            Some(TokenSource::Value(Err(fault))) => Err(Error::invalid(format!(
-                "token: {fault}; give the server's client token, 16 to 4096 bytes"
-            ))),
-            Some(TokenSource::File(path)) => TokenSet::from_file(path)
-                .map(|tokens| tokens.newest_forms().to_vec())
-                .map_err(|error| Error::invalid(error.to_string())),
-            None => match addresses.iter().find(|address| !address.is_loopback()) {
-                None => Ok(vec![ClientToken::none()]),
-                Some(address) => Err(Error::invalid(format!(
-                    "address {address} without a token: give the server's client token; only \
-                     loopback addresses work without one"
-                ))),
-            },
-        }
+fn token_forms(source: Option<&TokenSource>) -> Result<Vec<ClientToken>, Error> {
+    match source {
+        Some(TokenSource::Value(Ok(token))) => Ok(vec![token.clone()]),
+        Some(TokenSource::Read(tokens)) => Ok(tokens.newest_forms().to_vec()),
+        Some(TokenSource::Value(Err(fault))) => Err(Error::invalid(format!(
+            "token: {fault}; give the server's client token, 16 to 4096 bytes"
+        ))),
+        Some(TokenSource::File(path)) => TokenSet::from_file(path)
+            .map(|tokens| tokens.newest_forms().to_vec())
+            .map_err(|error| Error::invalid(error.to_string())),
+        None => Ok(vec![ClientToken::none()]),
     }
 }

@@ -38,8 +38,10 @@ impl FromStr for Fingerprint {
     /// Reads 64 hexadecimal digits of either case, without the white space or quotes around them.
     fn from_str(text: &str) -> Result<Self, Error> {
         let invalid = || {
+            // A URL in the wrong place may have a token.
+            let shown = if text.contains("://") { "(a URL)".into() } else { format!("{text:?}") };
             Error::invalid(format!(
-                "fingerprint {text:?}: it must be 64 hexadecimal digits, as the server prints it"
+                "fingerprint {shown}: it must be 64 hexadecimal digits, as the server prints it"
             ))
         };
         let text = ticketing_auth::bare(text);

@@ -39,6 +39,7 @@ mod connect;
 mod dial;
 mod directory;
 mod domain;
+mod environment;
 mod error;
 mod event;
 mod evidence;
@@ -55,21 +56,26 @@ mod pool;
 mod release;
 mod restart;
 mod session;
+mod settings;
 mod shared;
 mod silence;
 mod span;
 mod sync;
+pub mod testing;
 #[cfg(test)]
 mod tests;
 mod ticket;
 mod tls;
 mod unwanted;
+mod url;
 mod withdrawal;
 mod worker;
 
 pub use broker::Broker;
 pub use builder::BrokerBuilder;
 pub use domain::{Domain, Fingerprint};
+#[doc(hidden)]
+pub use environment::split_addresses;
 pub use error::Error;
 pub use event::{Event, ReleaseOutcome};
 pub use limits::{HOLD_MAX_LONGEST, PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX};
@@ -77,6 +83,8 @@ pub use options::AcquireOptions;
 pub use ticket::{Ticket, TicketSet};
 pub use ticketing_wire_codec::ErrorCode;
 pub use tls::Tls;
+#[doc(hidden)]
+pub use url::url_without_token;
 
 /// The README's examples compile.
 #[cfg(doctest)]

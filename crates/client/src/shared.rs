@@ -76,6 +76,11 @@ impl Shared {
         self.stage.closed().await;
     }
 
+    /// Closes the connections without waiting for releases.
+    pub(crate) fn close_at_once(&self) {
+        self.advance(Stage::Closed);
+    }
+
     /// Refuses all calls, because the runtime has dropped a task.
     pub(crate) fn runtime_ended(&self) {
         self.pool.advance(Stage::Closed);

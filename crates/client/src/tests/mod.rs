@@ -14,6 +14,7 @@ mod release;
 mod silence;
 mod slots;
 mod unwanted;
+mod urls;
 mod withdrawal;
 mod writes;
 
