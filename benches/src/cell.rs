@@ -1,162 +1,171 @@
-//! The measured workloads, and the goals for each.
+//! The measured workloads.
 
 use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::load::{Keys, Shape};
+use crate::report::text::count;
+use crate::system::System;
 
 /// A workload. The tables have one row for each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Cell {
+    /// 64 workers on 1 key, so that every grant is a hand-off.
+    #[value(name = "64on1")]
+    HandOff,
+    /// 64 workers on 32 keys.
+    #[value(name = "64on32")]
+    Shared,
     /// 1 connection with 1 pending request. Shows the cost of waking the server and the client.
     #[value(name = "1x1")]
-    #[serde(rename = "1x1")]
     Lone,
     /// 64 connections with 1 pending request each.
     #[value(name = "64x1")]
-    #[serde(rename = "64x1")]
     Shallow,
     /// 64 connections with 16 pending requests each: the default workload.
     #[value(name = "64x16")]
-    #[serde(rename = "64x16")]
     Pipelined,
     /// 16 connections with 64 pending requests each.
     #[value(name = "16x64")]
-    #[serde(rename = "16x64")]
     Deep,
-    /// 64 workers on 32 keys.
-    #[value(name = "64on32")]
-    #[serde(rename = "64on32")]
-    Shared,
-    /// 64 workers on 1 key, so that every grant is a hand-off.
-    #[value(name = "64on1")]
-    #[serde(rename = "64on1")]
-    HandOff,
-    /// Like `64x1`, with the leader of a cluster.
+    /// Like `64x1`, with TLS.
+    #[value(name = "tls-64x1")]
+    TlsShallow,
+    /// Like `64x16`, with TLS.
+    #[value(name = "tls-64x16")]
+    TlsPipelined,
+    /// Like `64x16`, with a new key for each acquire, while 1,000 other keys are held.
+    #[value(name = "held-1k")]
+    HeldFew,
+    /// The same with 1,000,000 held keys.
+    #[value(name = "held-1m")]
+    HeldMany,
+    /// The same with 4,000,000 held keys.
+    #[value(name = "held-4m")]
+    HeldMost,
+    /// Like `64x16`, with a server that may use the generator's core too.
+    #[value(name = "2cores")]
+    TwoCores,
+    /// Like `2cores`, with two I/O threads.
+    #[value(name = "2threads")]
+    TwoThreads,
+    /// Like `64x1`, with the leader of a volatile cluster.
     #[value(name = "cluster-64x1")]
-    #[serde(rename = "cluster-64x1")]
     ClusterShallow,
-    /// Like `64x16`, with the leader of a cluster.
+    /// Like `64x16`, with the leader of a volatile cluster.
     #[value(name = "cluster-64x16")]
-    #[serde(rename = "cluster-64x16")]
     ClusterPipelined,
     /// Like `cluster-64x1`, with state directories.
     #[value(name = "durable-64x1")]
-    #[serde(rename = "durable-64x1")]
     DurableShallow,
     /// Like `cluster-64x16`, with state directories.
     #[value(name = "durable-64x16")]
-    #[serde(rename = "durable-64x16")]
     DurablePipelined,
 }
 
-/// The goals for Ticketing in a workload, on two cores of the reference machine. Throughputs are
-/// lower limits, the others are upper limits.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Goal {
-    pub(crate) pairs_per_second: Option<f64>,
-    /// Throughput relative to etcd on the same disk.
-    pub(crate) pairs_per_etcd: Option<f64>,
-    /// Processor time per request relative to the echo server.
-    pub(crate) cpu_per_echo: Option<f64>,
-    /// 99th percentile of the time from a release to the next grant.
-    pub(crate) hand_off_p99_micros: Option<f64>,
-    /// Peak resident memory of a cluster's leader.
-    pub(crate) leader_peak_bytes: Option<u64>,
+/// How the servers of a workload run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Setup {
+    /// A single server on one core, with its default settings.
+    Plain,
+    Tls,
+    /// This many keys are held throughout.
+    Held(usize),
+    /// The server may use both cores, with this many I/O threads or with its default.
+    TwoCores(Option<usize>),
+    Cluster {
+        is_durable: bool,
+    },
 }
 
-const LEADER_PEAK_BYTES: u64 = 30_000_000;
-
-impl Goal {
-    const NONE: Self = Self {
-        pairs_per_second: None,
-        pairs_per_etcd: None,
-        cpu_per_echo: None,
-        hand_off_p99_micros: None,
-        leader_peak_bytes: None,
-    };
-
-    const fn of(pairs_per_second: f64) -> Self {
-        Self { pairs_per_second: Some(pairs_per_second), ..Self::NONE }
+impl Serialize for Cell {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.to_possible_value().expect("none is skipped").get_name())
     }
 }
 
 impl Cell {
-    /// All workloads, in the order of the tables.
-    pub(crate) const ALL: [Self; 10] = [
-        Self::Lone,
-        Self::Shallow,
-        Self::Pipelined,
-        Self::Deep,
-        Self::Shared,
-        Self::HandOff,
-        Self::ClusterShallow,
-        Self::ClusterPipelined,
-        Self::DurableShallow,
-        Self::DurablePipelined,
-    ];
-    /// The workloads for clusters.
-    pub(crate) const CLUSTER: [Self; 4] = [
-        Self::ClusterShallow,
-        Self::ClusterPipelined,
-        Self::DurableShallow,
-        Self::DurablePipelined,
-    ];
-
-    /// Returns the name in the tables.
-    pub(crate) const fn title(self) -> &'static str {
+    /// Returns the setup. No more than `keys_max` keys are held.
+    pub(crate) fn setup(self, keys_max: usize) -> Setup {
         match self {
-            Self::Lone => "1 connection × depth 1",
-            Self::Shallow => "64 connections × depth 1",
-            Self::Pipelined => "64 connections × depth 16",
-            Self::Deep => "16 connections × depth 64",
-            Self::Shared => "64 workers on 32 shared keys",
-            Self::HandOff => "64 workers on 1 key",
-            Self::ClusterShallow => "3 nodes: 64 connections × depth 1",
-            Self::ClusterPipelined => "3 nodes: 64 connections × depth 16",
-            Self::DurableShallow => "3 durable nodes: 64 connections × depth 1",
-            Self::DurablePipelined => "3 durable nodes: 64 connections × depth 16",
+            Self::TlsShallow | Self::TlsPipelined => Setup::Tls,
+            Self::HeldFew => Setup::Held(keys_max.min(1_000)),
+            Self::HeldMany => Setup::Held(keys_max.min(1_000_000)),
+            Self::HeldMost => Setup::Held(keys_max.min(4_000_000)),
+            Self::TwoCores => Setup::TwoCores(None),
+            Self::TwoThreads => Setup::TwoCores(Some(2)),
+            _ if self.is_clustered() => Setup::Cluster { is_durable: self.is_durable() },
+            _ => Setup::Plain,
         }
     }
 
     pub(crate) const fn shape(self) -> Shape {
         let (connections, depth, keys) = match self {
+            Self::HandOff => (64, 1, Keys::Shared(1)),
+            Self::Shared => (64, 1, Keys::Shared(32)),
             Self::Lone => (1, 1, Keys::Private),
-            Self::Shallow | Self::ClusterShallow | Self::DurableShallow => (64, 1, Keys::Private),
-            Self::Pipelined | Self::ClusterPipelined | Self::DurablePipelined => {
-                (64, 16, Keys::Private)
+            Self::Shallow | Self::TlsShallow | Self::ClusterShallow | Self::DurableShallow => {
+                (64, 1, Keys::Private)
             }
             Self::Deep => (16, 64, Keys::Private),
-            Self::Shared => (64, 1, Keys::Shared(32)),
-            Self::HandOff => (64, 1, Keys::Shared(1)),
+            Self::HeldFew | Self::HeldMany | Self::HeldMost => (64, 16, Keys::Fresh),
+            _ => (64, 16, Keys::Private),
         };
         Shape { connections, depth, keys }
     }
 
-    pub(crate) const fn goal(self) -> Goal {
-        let leader_peak_bytes = Some(LEADER_PEAK_BYTES);
-        match self {
-            Self::Lone => Goal::NONE,
-            Self::Shallow => Goal { cpu_per_echo: Some(1.15), ..Goal::of(65_000.0) },
-            Self::Pipelined => Goal { cpu_per_echo: Some(1.5), ..Goal::of(900_000.0) },
-            Self::Deep => Goal { cpu_per_echo: Some(2.5), ..Goal::of(1_500_000.0) },
-            Self::Shared => Goal::of(60_000.0),
-            Self::HandOff => Goal { hand_off_p99_micros: Some(1_000.0), ..Goal::of(12_000.0) },
-            Self::ClusterShallow => Goal { leader_peak_bytes, ..Goal::of(15_000.0) },
-            Self::ClusterPipelined => Goal { leader_peak_bytes, ..Goal::of(100_000.0) },
-            Self::DurableShallow => {
-                Goal { leader_peak_bytes, pairs_per_etcd: Some(4.0), ..Goal::NONE }
+    /// Returns the name in the tables.
+    pub(crate) fn title(self, keys_max: usize) -> String {
+        let Shape { connections, depth, keys } = self.shape();
+        let setup = match (self.setup(keys_max), keys) {
+            (_, Keys::Shared(1)) => return format!("{connections} workers on 1 key"),
+            (_, Keys::Shared(keys)) => return format!("{connections} workers on {keys} keys"),
+            (Setup::Plain, _) => {
+                let plural = if connections == 1 { "" } else { "s" };
+                return format!("{connections} connection{plural} × depth {depth}");
             }
-            Self::DurablePipelined => {
-                Goal { leader_peak_bytes, pairs_per_etcd: Some(25.0), ..Goal::NONE }
+            (Setup::Tls, _) => "TLS".into(),
+            (Setup::Held(keys), _) => format!("{} held keys", count(keys)),
+            (Setup::TwoCores(None), _) => "2 cores".into(),
+            (Setup::TwoCores(Some(threads)), _) => format!("2 cores and {threads} threads"),
+            (Setup::Cluster { is_durable: false }, _) => "3 volatile nodes".into(),
+            (Setup::Cluster { is_durable: true }, _) => "3 durable nodes".into(),
+        };
+        format!("{setup}, {connections} × {depth}")
+    }
+
+    /// Whether the system takes part.
+    pub(crate) fn is_for(self, system: System) -> bool {
+        let setup = self.setup(usize::MAX);
+        match system {
+            System::Ticketing | System::Baseline => true,
+            // It grants every request, so no worker would wait.
+            System::Echo => setup == Setup::Plain && !self.is_contended(),
+            System::Redis | System::Valkey => {
+                matches!(setup, Setup::Plain | Setup::Tls | Setup::Held(_))
             }
+            System::Etcd => setup == Setup::Plain || self.is_durable(),
+            System::Plain => setup != Setup::Plain,
+            System::Glibc => self.has_close_goals() && !self.is_clustered(),
+            System::Released => self.has_close_goals() || self == Self::HandOff,
         }
     }
 
-    /// Whether workers wait for each other's keys. The echo server is not measured then, because it
-    /// grants every request.
+    /// Whether a few percent decide its goals, so that it needs more runs.
+    pub(crate) const fn has_close_goals(self) -> bool {
+        matches!(self, Self::Shallow | Self::Pipelined | Self::Deep)
+            || (self.is_clustered() && !self.is_durable())
+    }
+
+    /// Whether the README and the plots show it.
+    pub(crate) const fn is_headline(self) -> bool {
+        matches!(self, Self::HandOff | Self::Shallow | Self::Pipelined | Self::Deep)
+            || self.is_durable()
+    }
+
+    /// Whether workers wait for each other's keys.
     pub(crate) const fn is_contended(self) -> bool {
-        matches!(self, Self::Shared | Self::HandOff)
+        matches!(self.shape().keys, Keys::Shared(_))
     }
 
     /// Whether the workload is for clusters.

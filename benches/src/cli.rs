@@ -6,71 +6,96 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
 use crate::cell::Cell;
-use crate::clock::NANOS_PER_SECOND;
-use crate::comparison::Comparison;
+use crate::clock::{NANOS_PER_SECOND, unix_seconds};
 use crate::echo::Echo;
 use crate::measure::meter::Cores;
-use crate::plan::Plan;
+use crate::plan::{Part, Plan};
+use crate::proc::processor_name;
 use crate::process::run_on;
+use crate::program;
 use crate::ratio::RATIO_COUNT_MIN;
-use crate::report::{Report, document, markdown, plot};
+use crate::report::{Measured, Report, document, markdown, plot, readme};
+use crate::scheduling::Scheduling;
 use crate::system::{ECHO_ARGUMENT, System};
 
-/// Keys that are held to measure memory, and while a node of a cluster is replaced.
-const HELD_KEYS: usize = 1_000_000;
-const HELD_KEYS_QUICK: usize = 50_000;
-const IDLE_CONNECTIONS: usize = 10_000;
-const IDLE_CONNECTIONS_QUICK: usize = 500;
-const SECONDS: f64 = 2.0;
-const SECONDS_QUICK: f64 = 0.5;
-const RUNS: usize = 3;
-const RUNS_AGAINST: usize = 10;
+/// The sizes of a measurement.
+#[derive(Clone, Copy)]
+struct Sizes {
+    runs: usize,
+    seconds: f64,
+    keys: usize,
+    idle_connections: usize,
+    settle_seconds: u64,
+}
 
-/// The Cargo profile of the measured server: the one of published programs.
-const PROFILE: &str = "dist";
+const FULL: Sizes = Sizes {
+    runs: RATIO_COUNT_MIN,
+    seconds: 0.5,
+    keys: 4_000_000,
+    idle_connections: 10_000,
+    settle_seconds: 10,
+};
+const QUICK: Sizes =
+    Sizes { runs: 1, seconds: 0.2, keys: 100_000, idle_connections: 500, settle_seconds: 1 };
 
 /// Measures the server on this machine, and compares it with an echo server and the other lock
-/// servers installed here.
+/// servers installed here. `benches/install.sh` installs them.
 ///
 /// Without options, it measures only the server, with 64 connections × depth 16, and prints two
 /// numbers.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench")]
 struct Arguments {
-    /// Measure everything: all workloads, all installed systems, memory and deadlines.
-    #[arg(long)]
+    /// Measure everything, with the published server, and judge every goal.
+    #[arg(long, conflicts_with_all = ["cells", "only", "cluster"])]
     all: bool,
-    /// Measure everything, but with one short run and fewer keys and connections. The results are
-    /// rough.
+    /// Make one short run, with fewer keys and connections. Measures everything, unless other
+    /// options choose. The results are rough.
     #[arg(long)]
     quick: bool,
     /// Measure only clusters: their throughput without and with state directories, and how a
     /// replacement node joins. TMPDIR chooses the disk.
-    #[arg(long, conflicts_with_all = ["all", "cells"])]
+    #[arg(long, conflicts_with_all = ["cells", "only"])]
     cluster: bool,
     /// Measure only these systems.
     #[arg(long, value_delimiter = ',', value_name = "SYSTEMS")]
     systems: Vec<System>,
-    /// Measure only these workloads, and memory and deadlines only with --all.
+    /// Measure only these workloads.
     #[arg(long, value_delimiter = ',', value_name = "CELLS")]
     cells: Vec<Cell>,
-    /// Runs per workload and system; results are medians [default: 3, with --quick 1].
+    /// Make only these other measurements.
+    #[arg(long, value_delimiter = ',', value_name = "PARTS")]
+    only: Vec<Part>,
+    /// Runs per workload and system; twice as many where a few percent matter. Intervals need 5
+    /// [default: 5, with --quick 1].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     runs: Option<u16>,
-    /// Length of a run in seconds [default: 2, with --quick 0.5].
+    /// Each system's time in a run, in seconds [default: 0.5, with --quick 0.2].
     #[arg(long, value_parser = seconds)]
     seconds: Option<f64>,
-    /// Path of the server's executable. Without it, the server is built.
-    #[arg(long)]
-    server: Option<PathBuf>,
-    /// Compare the server with this other build of it, and print ratios [default: all workloads, 10
-    /// runs].
+    /// Keys in the largest table [default: 4000000, with --quick 100000].
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1_000..=20_000_000))]
+    keys: Option<u32>,
+    /// The server's executable. Without it, the server is built: with --all for musl, as it is
+    /// published, and otherwise for this machine's C library.
     #[arg(long, value_name = "PATH")]
-    #[arg(conflicts_with_all = ["all", "quick", "systems", "json"])]
+    server: Option<PathBuf>,
+    /// The same commit, linked with glibc. With --all and without --server, it is built.
+    #[arg(long, value_name = "PATH")]
+    glibc: Option<PathBuf>,
+    /// The server of the release 672a9c0. Without it, the goals that name it are not measured.
+    #[arg(long, value_name = "PATH")]
+    released: Option<PathBuf>,
+    /// Cargo profile of those given programs that are not in Cargo's folder for their profile.
+    #[arg(long, value_name = "NAME")]
+    profile: Option<String>,
+    /// Compare the server with this other build of it, and print ratios [default: all workloads].
+    #[arg(long, value_name = "PATH")]
+    #[arg(conflicts_with_all = ["all", "quick", "systems", "only"])]
     against: Option<PathBuf>,
     /// Core for the servers [default: the first available].
     #[arg(long)]
@@ -82,8 +107,51 @@ struct Arguments {
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
     /// Update the tables in the README and in the handbook, and the handbook's plots.
-    #[arg(long, requires = "all", conflicts_with_all = ["quick", "cells", "systems"])]
+    #[arg(long, requires = "all", conflicts_with_all = ["quick", "systems", "keys"])]
     update_docs: bool,
+}
+
+impl Arguments {
+    /// Whether the options choose workloads or other measurements.
+    fn chooses(&self) -> bool {
+        self.cluster || !self.cells.is_empty() || !self.only.is_empty()
+    }
+
+    /// Whether everything is measured.
+    fn is_complete(&self) -> bool {
+        self.all || (self.quick && !self.chooses())
+    }
+
+    /// Whether only the default workload is measured.
+    fn is_summary(&self) -> bool {
+        !self.is_complete() && !self.chooses() && self.against.is_none()
+    }
+
+    fn measurements(&self) -> (Vec<Cell>, Vec<Part>) {
+        let cells = Cell::value_variants().iter().copied();
+        if self.is_summary() {
+            (vec![Cell::Pipelined], Vec::new())
+        } else if self.is_complete() {
+            (cells.collect(), Part::value_variants().to_vec())
+        } else if self.cluster {
+            let join = self.against.is_none().then_some(Part::Join);
+            (cells.filter(|cell| cell.is_clustered()).collect(), join.into_iter().collect())
+        } else if self.chooses() {
+            (self.cells.clone(), self.only.clone())
+        } else {
+            (cells.collect(), Vec::new())
+        }
+    }
+
+    /// Returns the systems that are to have a column.
+    fn wanted(&self) -> Vec<System> {
+        match self.systems.as_slice() {
+            [] if self.is_summary() || self.against.is_some() => vec![System::Ticketing],
+            [] if self.cluster => vec![System::Ticketing, System::Etcd],
+            [] => System::ALL.to_vec(),
+            systems => System::ALL.into_iter().filter(|system| systems.contains(system)).collect(),
+        }
+    }
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
@@ -117,34 +185,53 @@ fn echo(address: &str) -> io::Result<()> {
 }
 
 fn bench(arguments: &Arguments) -> io::Result<()> {
-    let root = repository()?;
-    if let Some(baseline) = &arguments.against {
-        let comparison = comparison(arguments, baseline, &root)?;
-        run_on(&[comparison.cores.generator])?;
-        print!("{}", comparison.run()?);
-        return Ok(());
+    if arguments.against.is_some()
+        && arguments.runs.is_some_and(|runs| usize::from(runs) < RATIO_COUNT_MIN)
+    {
+        return Err(Error::other(format!("--against needs at least --runs {RATIO_COUNT_MIN}")));
     }
+    let root = repository()?;
     let plan = plan(arguments, &root)?;
+    let measured = |(system, program): &(System, PathBuf)| {
+        let build = || program::describe(program, arguments.profile.as_deref());
+        let build = system.is_ticketing().then(build).transpose()?;
+        Ok(Measured { system: *system, version: system.version(program), build })
+    };
+    let systems = plan.systems.iter().map(measured).collect::<io::Result<Vec<_>>>()?;
+    let mut missing = arguments.wanted();
+    missing.retain(|system| systems.iter().all(|measured| measured.system != *system));
     run_on(&[plan.cores.generator])?;
-    let report = plan.run()?;
+    let report = Report {
+        unix_seconds: unix_seconds(),
+        commit: commit(&root),
+        processor: processor_name(),
+        scheduling: Scheduling::current()?,
+        runs: plan.runs,
+        seconds: plan.nanos as f64 / NANOS_PER_SECOND as f64,
+        is_complete: arguments.is_complete(),
+        systems,
+        missing,
+        results: plan.run()?,
+    };
+    if arguments.is_summary() {
+        print_summary(&report)?;
+    } else if arguments.against.is_some() {
+        print!("{}", markdown::comparison(&report));
+    } else {
+        print!("{}", markdown::full(&report));
+    }
     if let Some(path) = &arguments.json {
         fs::write(path, serde_json::to_string_pretty(&report)? + "\n")?;
     }
     if arguments.update_docs {
         write_documents(&report, &root)?;
     }
-    let table = arguments.all || arguments.quick || arguments.cluster;
-    if table || !arguments.cells.is_empty() {
-        print!("{}", markdown::full(&report));
-        return Ok(());
-    }
-    print_summary(&report)
+    Ok(())
 }
 
 /// Prints the result of a run without options.
 fn print_summary(report: &Report) -> io::Result<()> {
-    let result = &report.cells[0];
-    let Some(sample) = result.sample(System::Ticketing) else {
+    let Some(sample) = report.results.cells[0].sample(System::Ticketing) else {
         return Err(Error::other(markdown::full(report)));
     };
     println!("{:.0} pairs/s", sample.pairs_per_second);
@@ -152,86 +239,57 @@ fn print_summary(report: &Report) -> io::Result<()> {
         "{:.2} server CPU-seconds per million requests",
         sample.server_cpu_seconds_per_million_ops
     );
-    eprintln!("measured: {}", report.build);
-    eprint!("{}", markdown::remarks(report));
+    eprint!("{}{}", markdown::head(report), markdown::remarks(report));
     Ok(())
 }
 
 fn plan(arguments: &Arguments, root: &Path) -> io::Result<Plan> {
-    let cluster = arguments.cluster;
-    let table = (arguments.all || arguments.quick) && !cluster;
-    let canonical = !table && !cluster && arguments.cells.is_empty();
-    let cells = match arguments.cells.as_slice() {
-        [] if canonical => vec![Cell::Pipelined],
-        [] if cluster => Cell::CLUSTER.to_vec(),
-        [] => Cell::ALL.to_vec(),
-        cells => cells.to_vec(),
-    };
-    let wanted = match arguments.systems.as_slice() {
-        [] if canonical => vec![System::Ticketing],
-        [] if cluster => System::ALL.into_iter().filter(|system| system.has_clusters()).collect(),
-        [] => System::ALL.to_vec(),
-        systems => systems.to_vec(),
-    };
-    let server = match &arguments.server {
-        Some(path) => program("--server", path)?,
-        None if wanted.contains(&System::Ticketing) => build_server(root)?,
-        None => PathBuf::new(),
-    };
-    let (mut systems, mut missing) = (Vec::new(), Vec::new());
-    for system in wanted {
-        match system.find(&server) {
-            Some(program) => systems.push((system, program)),
-            None => missing.push(system),
-        }
-    }
-    let quick = arguments.quick;
-    let runs = arguments.runs.map_or(if quick { 1 } else { RUNS }, usize::from);
-    let seconds = arguments.seconds.unwrap_or(if quick { SECONDS_QUICK } else { SECONDS });
-    let size = |is_wanted, full, short| match (is_wanted, quick) {
-        (false, _) => 0,
-        (true, false) => full,
-        (true, true) => short,
-    };
+    let sizes = if arguments.quick { QUICK } else { FULL };
+    let (cells, parts) = arguments.measurements();
     Ok(Plan {
-        systems,
-        missing,
-        cells,
-        runs,
-        nanos: (seconds * NANOS_PER_SECOND as f64) as u64,
-        held_keys: size(table, HELD_KEYS, HELD_KEYS_QUICK),
-        idle_connections: size(table, IDLE_CONNECTIONS, IDLE_CONNECTIONS_QUICK),
-        join_keys: size(table || cluster, HELD_KEYS, HELD_KEYS_QUICK),
-        own_checks: table,
         cores: cores(arguments)?,
-        commit: commit(root),
-        build: match arguments.server {
-            Some(_) => "a given program".to_owned(),
-            None => format!("profile {PROFILE}"),
-        },
+        systems: systems(arguments, root)?,
+        cells,
+        parts,
+        runs: arguments.runs.map_or(sizes.runs, usize::from),
+        nanos: (arguments.seconds.unwrap_or(sizes.seconds) * NANOS_PER_SECOND as f64) as u64,
+        keys: arguments.keys.map_or(sizes.keys, |keys| keys as usize),
+        idle_connections: sizes.idle_connections,
+        settle_nanos: sizes.settle_seconds * NANOS_PER_SECOND,
     })
 }
 
-fn comparison(arguments: &Arguments, baseline: &Path, root: &Path) -> io::Result<Comparison> {
-    let runs = arguments.runs.map_or(RUNS_AGAINST, usize::from);
-    if runs < RATIO_COUNT_MIN {
-        return Err(Error::other(format!("--against needs at least --runs {RATIO_COUNT_MIN}")));
+/// Finds or builds the programs.
+fn systems(arguments: &Arguments, root: &Path) -> io::Result<Vec<(System, PathBuf)>> {
+    let mut systems = Vec::new();
+    for (system, option, path) in [
+        (System::Ticketing, "--server", &arguments.server),
+        (System::Glibc, "--glibc", &arguments.glibc),
+        (System::Released, "--released", &arguments.released),
+        (System::Baseline, "--against", &arguments.against),
+    ] {
+        if let Some(path) = path {
+            systems.push((system, program(option, path)?));
+        }
     }
-    Ok(Comparison {
-        baseline: program("--against", baseline)?,
-        server: match &arguments.server {
-            Some(path) => program("--server", path)?,
-            None => build_server(root)?,
-        },
-        cells: match arguments.cells.as_slice() {
-            [] if arguments.cluster => Cell::CLUSTER.to_vec(),
-            [] => Cell::ALL.to_vec(),
-            cells => cells.to_vec(),
-        },
-        runs,
-        nanos: (arguments.seconds.unwrap_or(SECONDS) * NANOS_PER_SECOND as f64) as u64,
-        cores: cores(arguments)?,
-    })
+    let wanted = arguments.wanted();
+    if !wanted.contains(&System::Ticketing) {
+        systems.clear();
+    } else if arguments.server.is_none() && arguments.all {
+        systems.push((System::Ticketing, program::build_published(root)?));
+        if arguments.glibc.is_none() {
+            systems.push((System::Glibc, program::build_native(root)?));
+        }
+    } else if arguments.server.is_none() {
+        systems.push((System::Ticketing, program::build_native(root)?));
+    }
+    let ours = systems.iter().find(|(system, _)| *system == System::Ticketing);
+    let plain = ours.map(|(_, program)| (System::Plain, program.clone()));
+    systems.extend(plain.filter(|_| arguments.against.is_none()));
+    let tools = std::env::var_os("CI_TOOLS").map_or(root.join("target/ci-tools"), PathBuf::from);
+    systems.extend(wanted.into_iter().filter_map(|system| Some((system, system.find(&tools)?))));
+    systems.sort();
+    Ok(systems)
 }
 
 /// Returns the absolute path of the program that an option names.
@@ -260,29 +318,6 @@ fn repository() -> io::Result<PathBuf> {
     Ok(root.to_owned())
 }
 
-/// Builds the server and returns its path.
-fn build_server(root: &Path) -> io::Result<PathBuf> {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(cargo);
-    command.current_dir(root).args([
-        "build",
-        "--profile",
-        PROFILE,
-        "--package",
-        "ticketing-server",
-    ]);
-    if !command.status()?.success() {
-        return Err(Error::other(
-            "the server cannot be built; see the errors above, or use --server PATH",
-        ));
-    }
-    // The server is in the same target directory as this program.
-    let own = std::env::current_exe()?;
-    let target = own.parent().and_then(Path::parent);
-    let target = target.ok_or_else(|| Error::other("this program is not in a target directory"))?;
-    Ok(target.join(PROFILE).join("ticketing-server"))
-}
-
 fn commit(root: &Path) -> String {
     let git = |arguments: &[&str]| {
         let output = Command::new("git").current_dir(root).args(arguments).output().ok()?;
@@ -297,7 +332,7 @@ fn commit(root: &Path) -> String {
 
 fn write_documents(report: &Report, root: &Path) -> io::Result<()> {
     let handbook = root.join("docs/src");
-    document::update(&root.join("README.md"), &markdown::short(report))?;
+    document::update(&root.join("README.md"), &readme::table(report))?;
     document::update(&handbook.join("performance.md"), &markdown::full(report))?;
     let images = handbook.join("images");
     fs::create_dir_all(&images)?;
@@ -321,8 +356,19 @@ mod tests {
         assert_eq!(arguments.cells, [Cell::Shallow, Cell::ClusterPipelined]);
         let arguments = parse("bench --cluster --quick --systems ticketing").expect("valid");
         assert!(arguments.cluster && arguments.quick);
-        for wrong in ["--runs 0", "--seconds 0", "--update-docs", "--cluster --all", "x"] {
+        for wrong in ["--runs 0", "--seconds 0", "--update-docs", "--cluster --all", "--keys 9"] {
             assert!(parse(&format!("bench {wrong}")).is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn options_choose_what_is_measured() {
+        let chosen = |line: &str| Arguments::parse_from(line.split(' ')).measurements();
+        assert_eq!(chosen("bench"), (vec![Cell::Pipelined], vec![]));
+        assert_eq!(chosen("bench --quick --only start"), (vec![], vec![Part::Start]));
+        assert_eq!(chosen("bench --cells 1x1 --only idle"), (vec![Cell::Lone], vec![Part::Idle]));
+        let (cells, parts) = chosen("bench --all");
+        assert_eq!((&*cells, &*parts), (Cell::value_variants(), Part::value_variants()));
+        assert_eq!(chosen("bench --against other"), (cells, vec![]));
     }
 }

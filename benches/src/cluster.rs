@@ -50,7 +50,7 @@ impl Cluster {
     ) -> io::Result<Self> {
         let slots = free_slots(NODE_COUNT)?;
         let identity = match system {
-            System::Ticketing => {
+            _ if system.is_ticketing() => {
                 Some(Identity::new(program, slots.clone(), &[]).map_err(Error::other)?)
             }
             System::Etcd => None,
@@ -63,10 +63,6 @@ impl Cluster {
             (0..NODE_COUNT).map(|slot| plan.spawn(slot)).collect::<io::Result<Vec<_>>>()?;
         nodes.iter_mut().try_for_each(Process::wait_until_it_listens)?;
         Ok(Self { plan, nodes })
-    }
-
-    pub(crate) fn system(&self) -> System {
-        self.plan.system
     }
 
     /// Waits for a leader and returns its slot.

@@ -2,14 +2,12 @@
 //!
 //! `cargo xtask bench` runs it. [`plan`] decides what is measured, [`load`] generates the requests,
 //! [`driver`] has the protocol of each system, and [`report`] prints the results.
-//! [`comparison`] compares two builds of the server.
 
 mod buffer;
 mod cell;
 mod cli;
 mod clock;
 mod cluster;
-mod comparison;
 mod driver;
 mod echo;
 mod histogram;
@@ -18,9 +16,12 @@ mod measure;
 mod plan;
 mod proc;
 mod process;
+mod program;
 mod ratio;
 mod report;
 mod scheduling;
+mod stream;
+mod subject;
 mod system;
 
 fn main() -> std::process::ExitCode {

@@ -10,17 +10,19 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Signal, set_parent_process_death_signal};
+use rustix::process::{Pid, Signal, kill_process, set_parent_process_death_signal};
 use rustix::thread::{CpuSet, sched_setaffinity};
 use tempfile::TempDir;
 use ticketing_test_servers::Process as Server;
 
-use crate::clock::{NANOS_PER_SECOND, now_nanos};
+use crate::clock::{NANOS_PER_SECOND, ProcessClock, now_nanos};
 use crate::proc::{self, Memory, Usage};
 
 /// A server that does not listen within this time has failed to start.
-const START_NANOS_MAX: u64 = 20 * NANOS_PER_SECOND;
-const START_POLL: Duration = Duration::from_millis(10);
+const START_NANOS_MAX: u64 = 60 * NANOS_PER_SECOND;
+const START_POLL: Duration = Duration::from_millis(2);
+/// A server that does not exit within this time after SIGTERM has failed to stop.
+const STOP_TIME_MAX: Duration = Duration::from_secs(60);
 /// Size of the log excerpt in error messages.
 const LOG_SHOWN_BYTES: usize = 2_000;
 
@@ -123,13 +125,23 @@ impl Process {
         proc::memory(self.server.id())
     }
 
-    /// Stops the server until [`Process::resume`], so that it takes no time from other systems.
-    pub(crate) fn pause(&self) -> io::Result<()> {
-        self.server.signal("STOP").map_err(Error::other)
+    pub(crate) fn clock(&self) -> io::Result<ProcessClock> {
+        ProcessClock::of(self.server.id())
     }
 
-    pub(crate) fn resume(&self) -> io::Result<()> {
-        self.server.signal("CONT").map_err(Error::other)
+    pub(crate) fn signal(&self, signal: Signal) -> io::Result<()> {
+        let pid = Pid::from_raw(self.server.id() as i32).expect("a child has a process id");
+        Ok(kill_process(pid, signal)?)
+    }
+
+    /// Stops the server gracefully, and waits until it has exited.
+    pub(crate) fn stop(&mut self) -> io::Result<()> {
+        self.signal(Signal::TERM)?;
+        let status = self.server.wait(STOP_TIME_MAX).map_err(Error::other)?;
+        if status.success() {
+            return Ok(());
+        }
+        Err(Error::other(format!("the server's stop failed, {status}: {}", self.log_tail())))
     }
 
     /// Kills the server, which has no data worth saving.

@@ -12,7 +12,9 @@ use serde::Serialize;
 use tempfile::TempDir;
 use ticketing_test_servers::{Slot, free_address};
 
+use crate::driver::{AnyDriver, Dialect, EtcdDriver, RedisDriver, TicketingDriver};
 use crate::process::{Process, Spec};
+use crate::stream::Certificate;
 
 /// Argument that makes this program the echo server.
 pub(crate) const ECHO_ARGUMENT: &str = "__echo";
@@ -23,16 +25,30 @@ pub(crate) enum System {
     /// A server that answers requests without handling them: the lower bound of all costs.
     Echo,
     Ticketing,
-    /// Redis, locked with `SET NX PX` and released by a script that compares the value.
+    /// Redis, locked with `SET NX PX` and released with `DELEX`.
     Redis,
-    Dflockd,
+    /// Valkey, locked with `SET NX PX` and released with `DELIFEQ`.
+    Valkey,
     /// etcd and its lock service.
     Etcd,
+    /// The same program as Ticketing, always as a single server on one core, without TLS and
+    /// without held keys. It shows what each of them costs.
+    #[value(skip)]
+    Plain,
+    /// The same commit as Ticketing, linked with glibc.
+    #[value(skip)]
+    Glibc,
+    /// The last release.
+    #[value(skip)]
+    Released,
+    /// Any other build of Ticketing.
+    #[value(skip)]
+    Baseline,
 }
 
 /// Settings of a server that differ from its defaults.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tuning {
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Tuning<'a> {
     /// Most keys.
     pub(crate) keys: Option<usize>,
     /// Most connections.
@@ -40,32 +56,57 @@ pub(crate) struct Tuning {
     /// I/O threads. Only for Ticketing.
     pub(crate) io_threads: Option<usize>,
     /// Client token. Only for Ticketing.
-    pub(crate) token: Option<&'static str>,
+    pub(crate) token: Option<&'a str>,
+    /// State directory. Only for Ticketing.
+    pub(crate) state: Option<&'a Path>,
+    /// The certificate for TLS. Not for the echo server and etcd.
+    pub(crate) certificate: Option<&'a Certificate>,
 }
 
 impl System {
-    /// All systems, in the order of the tables.
+    /// The systems that have a column in the tables, in their order.
     pub(crate) const ALL: [Self; 5] =
-        [Self::Echo, Self::Ticketing, Self::Redis, Self::Dflockd, Self::Etcd];
+        [Self::Echo, Self::Ticketing, Self::Redis, Self::Valkey, Self::Etcd];
 
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Echo => "bare echo",
             Self::Ticketing => "Ticketing",
             Self::Redis => "Redis",
-            Self::Dflockd => "dflockd",
+            Self::Valkey => "Valkey",
             Self::Etcd => "etcd",
+            Self::Plain => "a plain server",
+            Self::Glibc => "the glibc build",
+            Self::Released => "672a9c0",
+            Self::Baseline => "the baseline",
         }
     }
 
-    /// Returns the path of the program, if it exists. `server` is that of Ticketing.
-    pub(crate) fn find(self, server: &Path) -> Option<PathBuf> {
+    /// Whether the program is a build of Ticketing's server.
+    pub(crate) const fn is_ticketing(self) -> bool {
+        !matches!(self, Self::Echo | Self::Redis | Self::Valkey | Self::Etcd)
+    }
+
+    /// Returns the program of another system than Ticketing, if it is installed. What
+    /// `benches/install.sh` has put into `tools` comes before `PATH`.
+    pub(crate) fn find(self, tools: &Path) -> Option<PathBuf> {
+        let (folder, name) = match self {
+            Self::Echo => return env::current_exe().ok(),
+            Self::Redis => ("redis/bin", "redis-server"),
+            Self::Valkey => ("valkey/bin", "valkey-server"),
+            Self::Etcd => ("bin", "etcd"),
+            _ => return None,
+        };
+        tools.join(folder).join(name).canonicalize().ok().or_else(|| on_path(name))
+    }
+
+    /// Returns the driver for a single server.
+    pub(crate) fn driver(self, lease_seconds: u8) -> AnyDriver {
         match self {
-            Self::Echo => env::current_exe().ok(),
-            Self::Ticketing => server.is_file().then(|| server.to_owned()),
-            Self::Redis => on_path("redis-server"),
-            Self::Dflockd => on_path("dflockd"),
-            Self::Etcd => on_path("etcd"),
+            Self::Redis => AnyDriver::Redis(RedisDriver::new(Dialect::Redis, lease_seconds)),
+            Self::Valkey => AnyDriver::Redis(RedisDriver::new(Dialect::Valkey, lease_seconds)),
+            Self::Etcd => AnyDriver::Etcd(EtcdDriver::new().with_lease(lease_seconds)),
+            _ => AnyDriver::Ticketing(TicketingDriver::new().with_lease(lease_seconds)),
         }
     }
 
@@ -78,22 +119,12 @@ impl System {
         version_in(&String::from_utf8_lossy(&output.stdout))
     }
 
-    /// Whether the system has locks. The echo server grants every request.
-    pub(crate) const fn has_locks(self) -> bool {
-        !matches!(self, Self::Echo)
-    }
-
-    /// Whether clusters of the system are measured.
-    pub(crate) const fn has_clusters(self) -> bool {
-        matches!(self, Self::Ticketing | Self::Etcd)
-    }
-
     /// Starts a single server on a free loopback port, in a temporary directory.
     pub(crate) fn start(
         self,
         program: &Path,
         cores: &[usize],
-        tuning: Tuning,
+        tuning: Tuning<'_>,
     ) -> io::Result<Process> {
         let address = free_address(Ipv4Addr::LOCALHOST)?;
         let mut spec = Spec {
@@ -106,20 +137,19 @@ impl System {
         };
         match self {
             Self::Echo => spec.arguments = words(&[ECHO_ARGUMENT, &address.to_string()]),
-            Self::Ticketing => spec.variables = ticketing_variables(address, tuning),
-            Self::Redis => spec.arguments = redis_arguments(address, tuning),
-            Self::Dflockd => spec.arguments = dflockd_arguments(address, tuning),
+            Self::Redis | Self::Valkey => spec.arguments = redis_arguments(address, tuning),
             Self::Etcd => {
                 let peers = free_address(Ipv4Addr::LOCALHOST)?;
                 let member = Slot { clients: address, peers };
                 spec.arguments = etcd_arguments(0, &[member]);
             }
+            _ => spec.variables = ticketing_variables(address, tuning),
         }
         Process::start(spec)
     }
 }
 
-fn ticketing_variables(address: SocketAddr, tuning: Tuning) -> Vec<(&'static str, String)> {
+fn ticketing_variables(address: SocketAddr, tuning: Tuning<'_>) -> Vec<(&'static str, String)> {
     let mut variables = vec![("TICKETING_LISTEN", address.to_string())];
     let limits = [
         ("TICKETING_MAX_KEYS", tuning.keys),
@@ -129,24 +159,33 @@ fn ticketing_variables(address: SocketAddr, tuning: Tuning) -> Vec<(&'static str
     let set = limits.into_iter().filter_map(|(name, limit)| Some((name, limit?.to_string())));
     variables.extend(set);
     variables.extend(tuning.token.map(|token| ("TICKETING_TOKEN", token.to_owned())));
+    let paths = [
+        ("TICKETING_STATE_DIR", tuning.state.map(Path::to_owned)),
+        ("TICKETING_TLS_CERT", tuning.certificate.map(Certificate::chain)),
+        ("TICKETING_TLS_KEY", tuning.certificate.map(Certificate::key)),
+    ];
+    let set =
+        paths.into_iter().filter_map(|(name, path)| Some((name, path?.display().to_string())));
+    variables.extend(set);
     variables
 }
 
 /// Without persistence, because the other servers keep locks in memory too.
-fn redis_arguments(address: SocketAddr, tuning: Tuning) -> Vec<OsString> {
+fn redis_arguments(address: SocketAddr, tuning: Tuning<'_>) -> Vec<OsString> {
     let port = address.port().to_string();
-    let mut arguments = words(&["--bind", "127.0.0.1", "--port", &port]);
+    let mut arguments = words(&["--bind", "127.0.0.1"]);
+    if let Some(certificate) = tuning.certificate {
+        arguments.extend(words(&["--port", "0", "--tls-port", &port, "--tls-auth-clients", "no"]));
+        arguments.extend(["--tls-cert-file".into(), certificate.chain().into()]);
+        arguments.extend(["--tls-key-file".into(), certificate.key().into()]);
+    } else {
+        arguments.extend(words(&["--port", &port]));
+    }
     arguments.extend(words(&["--save", "", "--appendonly", "no"]));
     if let Some(connections) = tuning.connections {
         arguments.extend(words(&["--maxclients", &connections.to_string()]));
     }
     arguments
-}
-
-fn dflockd_arguments(address: SocketAddr, tuning: Tuning) -> Vec<OsString> {
-    let keys = tuning.keys.unwrap_or(DFLOCKD_KEYS).to_string();
-    let port = address.port().to_string();
-    words(&["--host", "127.0.0.1", "--port", &port, "--max-locks", &keys])
 }
 
 /// Returns the arguments of one node. Persistence cannot be turned off.
@@ -169,10 +208,6 @@ pub(crate) fn etcd_arguments(slot: usize, members: &[Slot]) -> Vec<OsString> {
     ];
     words(arguments.as_flattened())
 }
-
-/// The default limit of 1,024 locks is too low: dflockd removes the locks of one measurement only
-/// some time after the next one has started.
-const DFLOCKD_KEYS: usize = 100_000;
 
 fn words(texts: &[&str]) -> Vec<OsString> {
     texts.iter().map(OsString::from).collect()

@@ -32,7 +32,7 @@ fn the_echo_server_is_measured() {
     assert!(text.contains("| 64 workers on 1 key | – |"), "{text}");
     let report = std::fs::read_to_string(json).expect("the report");
     let report: serde_json::Value = serde_json::from_str(&report).expect("JSON");
-    let pairs = &report["cells"][0]["figures"][0][1]["measured"]["pairs_per_second"];
+    let pairs = &report["results"]["cells"][0]["runs"]["echo"]["measured"]["0"]["pairs_per_second"];
     assert!(pairs.as_f64().is_some_and(|pairs| pairs > 0.0), "{report:#}");
 }
 

@@ -123,14 +123,12 @@ impl Driver for EtcdDriver {
     type Session = Session;
     type Lane = Lane;
 
-    fn open(&self, address: SocketAddr, depth: usize) -> io::Result<(TcpStream, Session)> {
-        let mut stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
+    fn greet(&self, stream: &mut (impl Read + Write), depth: usize) -> io::Result<Session> {
         let request = LeaseGrantRequest { seconds: self.lease_seconds.into() }.encode_to_vec();
-        let granted = first_answer(&mut stream, LEASE_GRANT, &request)?;
+        let granted = first_answer(stream, LEASE_GRANT, &request)?;
         let LeaseGrantResponse { lease } = LeaseGrantResponse::decode(&*granted)?;
         let calls = HashMap::with_capacity(depth);
-        Ok((stream, Session { lease, next_stream: 1 + STREAM_STEP, calls }))
+        Ok(Session { lease, next_stream: 1 + STREAM_STEP, calls })
     }
 
     fn lane(&self, session: &Session, key: &[u8]) -> Lane {
@@ -215,7 +213,11 @@ impl Session {
 
 /// Makes the first call on a connection. Reads one frame at a time, so that it does not read beyond
 /// the reply.
-fn first_answer(stream: &mut TcpStream, path: &str, request: &[u8]) -> io::Result<Vec<u8>> {
+fn first_answer(
+    stream: &mut (impl Read + Write),
+    path: &str,
+    request: &[u8],
+) -> io::Result<Vec<u8>> {
     let mut output = PREFACE.to_vec();
     call(Headers::First, 1, path, request, &mut output);
     stream.write_all(&output)?;

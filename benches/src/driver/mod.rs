@@ -1,6 +1,5 @@
 //! Drivers for the protocols of all systems.
 
-mod dflockd;
 mod etcd;
 mod grpc;
 mod redis;
@@ -8,13 +7,12 @@ mod ticketing;
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::io;
+use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-pub(crate) use dflockd::DflockdDriver;
 pub(crate) use etcd::EtcdDriver;
-pub(crate) use redis::RedisDriver;
+pub(crate) use redis::{Dialect, RedisDriver};
 pub(crate) use ticketing::TicketingDriver;
 
 /// Lease in throughput measurements, much longer than a run.
@@ -25,6 +23,27 @@ pub(crate) const WAIT_SECONDS: u8 = 60;
 
 /// Timeout when a node is pending whether it is the leader.
 const LEADS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The driver of any system. [`with_driver`] calls generic code with it.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "there is one for each running server")]
+pub(crate) enum AnyDriver {
+    Ticketing(TicketingDriver),
+    Redis(RedisDriver),
+    Etcd(EtcdDriver),
+}
+
+/// Evaluates an expression with the driver inside an [`AnyDriver`].
+macro_rules! with_driver {
+    ($any:expr, |$driver:ident| $body:expr) => {
+        match $any {
+            $crate::driver::AnyDriver::Ticketing($driver) => $body,
+            $crate::driver::AnyDriver::Redis($driver) => $body,
+            $crate::driver::AnyDriver::Etcd($driver) => $body,
+        }
+    };
+}
+pub(crate) use with_driver;
 
 /// The result of a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +93,16 @@ pub(crate) trait Driver {
     /// Delay before a denied request is repeated. 0 for systems with a queue.
     const RETRY_DELAY_NANOS: u64 = 0;
 
-    /// Connects and completes the handshake. Blocks.
-    fn open(&self, address: SocketAddr, depth: usize) -> io::Result<(TcpStream, Self::Session)>;
+    /// Completes the handshake on a new connection. Blocks.
+    fn greet(&self, stream: &mut (impl Read + Write), depth: usize) -> io::Result<Self::Session>;
+
+    /// Connects without TLS and completes the handshake. Blocks.
+    fn open(&self, address: SocketAddr, depth: usize) -> io::Result<(TcpStream, Self::Session)> {
+        let mut stream = TcpStream::connect(address)?;
+        stream.set_nodelay(true)?;
+        let session = self.greet(&mut stream, depth)?;
+        Ok((stream, session))
+    }
 
     fn lane(&self, session: &Self::Session, key: &[u8]) -> Self::Lane;
 
@@ -115,6 +142,16 @@ pub(crate) trait Driver {
         bytes: &[u8],
         output: &mut Vec<u8>,
     ) -> Result<Option<(Event, usize)>, Fault>;
+}
+
+/// A protocol in which a release needs only the key and one number. So a few lanes can hold
+/// millions of keys.
+pub(crate) trait Receipts: Driver {
+    /// Returns the number that releases the lane's last grant.
+    fn receipt(lane: &Self::Lane) -> u64;
+
+    /// Makes the lane's next release use this number.
+    fn set_receipt(lane: &mut Self::Lane, receipt: u64);
 }
 
 /// The pending requests, for protocols that answer in order.

@@ -1,48 +1,47 @@
-//! Driver for Redis: `SET key value NX PX lease`, and a script that deletes the key if the value
-//! matches.
+//! Driver for Redis and Valkey: `SET key value NX PX lease`, and their command that deletes a key
+//! if its value matches.
 //!
 //! Redis has no queue, so a worker has to retry while its key is taken. Of all delays from 0 to 3
 //! ms, this one gave Redis the highest throughput under contention. Without a delay, retries keep
 //! the release waiting. With a long one, the same worker tends to get the key again.
 
-use std::io::{self, Error, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::io::{self, Read, Write};
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use super::{Driver, Event, Fault, InOrder, LEASE_SECONDS, Pending, line};
+use super::{Driver, Event, Fault, InOrder, Pending, Receipts, line};
 
-const SCRIPT: &str = "if redis.call('get', KEYS[1]) == ARGV[1] then \
-                      return redis.call('del', KEYS[1]) else return 0 end";
 /// Size of the value that identifies the holder: a counter in hex.
 const VALUE_SIZE_BYTES: usize = 16;
-const SHA_SIZE_BYTES: usize = 40;
+
+/// Number of sessions so far.
+static SESSION_COUNT: AtomicU64 = AtomicU64::new(0);
+
+/// The command that releases a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Dialect {
+    /// `DELEX key IFEQ value`, since Redis 8.4.
+    Redis,
+    /// `DELIFEQ key value`, since Valkey 9.
+    Valkey,
+}
 
 #[derive(Debug)]
 pub(crate) struct RedisDriver {
+    dialect: Dialect,
     lease_seconds: u8,
 }
 
 impl RedisDriver {
-    pub(crate) fn new() -> Self {
-        Self { lease_seconds: LEASE_SECONDS }
-    }
-
-    pub(crate) fn with_lease(self, lease_seconds: u8) -> Self {
-        Self { lease_seconds }
+    pub(crate) fn new(dialect: Dialect, lease_seconds: u8) -> Self {
+        Self { dialect, lease_seconds }
     }
 }
 
-impl Default for RedisDriver {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-/// The pending requests, the hash of the script, and the last value.
+/// The pending requests, and the last value.
 #[derive(Debug)]
 pub(crate) struct Session {
     in_order: InOrder,
-    script_sha: [u8; SHA_SIZE_BYTES],
-    /// The high half is the local port, so that each connection has its own values.
+    /// The high half is the number of the session, so that each has its own values.
     next_value: u64,
 }
 
@@ -54,6 +53,7 @@ pub(crate) struct Lane {
     release: Vec<u8>,
     release_value_at: usize,
     key_at: [usize; 2],
+    value: u64,
 }
 
 impl Driver for RedisDriver {
@@ -62,27 +62,23 @@ impl Driver for RedisDriver {
 
     const RETRY_DELAY_NANOS: u64 = 3_000_000;
 
-    fn open(&self, address: SocketAddr, depth: usize) -> io::Result<(TcpStream, Session)> {
-        let mut stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        stream.write_all(&command(&[b"SCRIPT", b"LOAD", SCRIPT.as_bytes()]).0)?;
-        let mut reply = [0; "$40\r\n".len() + SHA_SIZE_BYTES + "\r\n".len()];
-        stream.read_exact(&mut reply)?;
-        let sha = reply.strip_prefix(b"$40\r\n").and_then(|rest| rest.first_chunk());
-        let script_sha = *sha.ok_or_else(|| Error::other("SCRIPT LOAD gave no SHA-1"))?;
-        let next_value = u64::from(stream.local_addr()?.port()) << 32;
-        Ok((stream, Session { in_order: InOrder::new(depth), script_sha, next_value }))
+    fn greet(&self, _: &mut (impl Read + Write), depth: usize) -> io::Result<Session> {
+        let next_value = SESSION_COUNT.fetch_add(1, Ordering::Relaxed) << 32;
+        Ok(Session { in_order: InOrder::new(depth), next_value })
     }
 
-    fn lane(&self, session: &Session, key: &[u8]) -> Lane {
+    fn lane(&self, _: &Session, key: &[u8]) -> Lane {
         let value = [b'0'; VALUE_SIZE_BYTES];
         let lease = (u32::from(self.lease_seconds) * 1_000).to_string();
         let (acquire, at) = command(&[b"SET", key, &value, b"NX", b"PX", lease.as_bytes()]);
         let (key_in_acquire, acquire_value_at) = (at[1], at[2]);
-        let (release, at) = command(&[b"EVALSHA", &session.script_sha, b"1", key, &value]);
-        let (key_in_release, release_value_at) = (at[3], at[4]);
+        let (release, at) = match self.dialect {
+            Dialect::Redis => command(&[b"DELEX", key, b"IFEQ", &value]),
+            Dialect::Valkey => command(&[b"DELIFEQ", key, &value]),
+        };
+        let (key_in_release, release_value_at) = (at[1], at[at.len() - 1]);
         let key_at = [key_in_acquire, key_in_release];
-        Lane { acquire, acquire_value_at, release, release_value_at, key_at }
+        Lane { acquire, acquire_value_at, release, release_value_at, key_at, value: 0 }
     }
 
     fn rekey(&self, lane: &mut Lane, key: &[u8]) {
@@ -93,15 +89,14 @@ impl Driver for RedisDriver {
 
     fn acquire(&self, session: &mut Session, index: usize, lane: &mut Lane, output: &mut Vec<u8>) {
         session.next_value += 1;
-        let value = hex(session.next_value);
-        let (in_acquire, in_release) = (lane.acquire_value_at, lane.release_value_at);
-        lane.acquire[in_acquire..in_acquire + VALUE_SIZE_BYTES].copy_from_slice(&value);
-        lane.release[in_release..in_release + VALUE_SIZE_BYTES].copy_from_slice(&value);
+        lane.value = session.next_value;
+        lane.acquire[lane.acquire_value_at..][..VALUE_SIZE_BYTES].copy_from_slice(&hex(lane.value));
         output.extend_from_slice(&lane.acquire);
         session.in_order.sent(index, Pending::Acquire);
     }
 
     fn release(&self, session: &mut Session, index: usize, lane: &mut Lane, output: &mut Vec<u8>) {
+        lane.release[lane.release_value_at..][..VALUE_SIZE_BYTES].copy_from_slice(&hex(lane.value));
         output.extend_from_slice(&lane.release);
         session.in_order.sent(index, Pending::Release);
     }
@@ -118,9 +113,23 @@ impl Driver for RedisDriver {
             ((lane, Pending::Acquire), b"+OK\r") => Event::Granted { lane },
             ((lane, Pending::Acquire), b"$-1\r") => Event::Denied { lane },
             ((lane, Pending::Release), b":1\r") => Event::Released { lane },
+            _ if reply.starts_with(b"-ERR unknown command") => {
+                let text = "Redis 8.4 or Valkey 9 is needed; benches/install.sh installs them";
+                return Err(Fault(text.into()));
+            }
             ((_, pending), _) => return Err(Fault::unexpected(&format!("{pending:?}"), reply)),
         };
         Ok(Some((event, reply.len() + 1)))
+    }
+}
+
+impl Receipts for RedisDriver {
+    fn receipt(lane: &Lane) -> u64 {
+        lane.value
+    }
+
+    fn set_receipt(lane: &mut Lane, receipt: u64) {
+        lane.value = receipt;
     }
 }
 
@@ -150,12 +159,12 @@ mod tests {
     use super::*;
 
     fn session() -> Session {
-        Session { in_order: InOrder::new(2), script_sha: [b's'; SHA_SIZE_BYTES], next_value: 0x1e }
+        Session { in_order: InOrder::new(2), next_value: 0x1e }
     }
 
     #[test]
     fn commands_contain_the_key_and_the_value() {
-        let (driver, mut session) = (RedisDriver::new(), session());
+        let (driver, mut session) = (RedisDriver::new(Dialect::Redis, 60), session());
         let mut lane = driver.lane(&session, b"abc");
         driver.rekey(&mut lane, b"xyz");
         let mut output = Vec::new();
@@ -165,12 +174,21 @@ mod tests {
         assert_eq!(output.escape_ascii().to_string(), set.escape_ascii().to_string());
         output.clear();
         driver.release(&mut session, 0, &mut lane, &mut output);
-        assert!(output.ends_with(b"$1\r\n1\r\n$3\r\nxyz\r\n$16\r\n000000000000001f\r\n"));
+        let value = "$16\r\n000000000000001f\r\n";
+        let delex = format!("*4\r\n$5\r\nDELEX\r\n$3\r\nxyz\r\n$4\r\nIFEQ\r\n{value}");
+        assert_eq!(output, delex.as_bytes());
+
+        let valkey = RedisDriver::new(Dialect::Valkey, 60);
+        let mut other = valkey.lane(&session, b"xyz");
+        RedisDriver::set_receipt(&mut other, RedisDriver::receipt(&lane));
+        output.clear();
+        valkey.release(&mut session, 0, &mut other, &mut output);
+        assert_eq!(output, format!("*3\r\n$7\r\nDELIFEQ\r\n$3\r\nxyz\r\n{value}").as_bytes());
     }
 
     #[test]
     fn replies_are_matched_in_order() {
-        let (driver, mut session) = (RedisDriver::new(), session());
+        let (driver, mut session) = (RedisDriver::new(Dialect::Redis, 60), session());
         session.in_order.sent(1, Pending::Acquire);
         session.in_order.sent(0, Pending::Acquire);
         session.in_order.sent(1, Pending::Release);

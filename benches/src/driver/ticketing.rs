@@ -1,7 +1,7 @@
 //! Driver for Ticketing and the echo server.
 
 use std::io::{self, Error, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
 use ticketing_wire_codec::limits::{
@@ -13,7 +13,7 @@ use ticketing_wire_codec::{
     encode_acquire, encode_release, proof_message,
 };
 
-use super::{Driver, Event, Fault, LEASE_SECONDS, WAIT_SECONDS};
+use super::{Driver, Event, Fault, LEASE_SECONDS, Receipts, WAIT_SECONDS};
 
 const ID_AT: usize = HEAD_SIZE_BYTES;
 const TOKEN_AT: usize = HEAD_SIZE_BYTES + 8;
@@ -65,7 +65,7 @@ impl TicketingDriver {
     }
 
     /// Returns the nonce of the connection.
-    fn handshake(&self, stream: &mut TcpStream) -> io::Result<[u8; NONCE_SIZE_BYTES]> {
+    fn handshake(&self, stream: &mut (impl Read + Write)) -> io::Result<[u8; NONCE_SIZE_BYTES]> {
         let mut hello = [0; HELLO_SIZE_BYTES];
         stream.read_exact(&mut hello)?;
         let hello = Hello::decode(&hello);
@@ -114,12 +114,10 @@ impl Driver for TicketingDriver {
     type Session = Session;
     type Lane = Lane;
 
-    fn open(&self, address: SocketAddr, depth: usize) -> io::Result<(TcpStream, Session)> {
-        let mut stream = TcpStream::connect(address)?;
-        stream.set_nodelay(true)?;
-        let nonce = self.handshake(&mut stream)?;
+    fn greet(&self, stream: &mut (impl Read + Write), depth: usize) -> io::Result<Session> {
+        let nonce = self.handshake(stream)?;
         let lane_bits = depth.next_power_of_two().trailing_zeros();
-        Ok((stream, Session { nonce, lane_bits, next: 0 }))
+        Ok(Session { nonce, lane_bits, next: 0 })
     }
 
     fn lane(&self, _: &Session, key: &[u8]) -> Lane {
@@ -179,7 +177,7 @@ impl Driver for TicketingDriver {
                 let lane = lane_of(request_id);
                 let frame = lanes.get_mut(lane);
                 let frame = frame.ok_or_else(|| Fault("reply with an unknown id".into()))?;
-                frame.release[TOKEN_AT..TOKEN_AT + 8].copy_from_slice(&token.get().to_be_bytes());
+                Self::set_receipt(frame, token.get());
                 Event::Granted { lane }
             }
             Reply::Released { request_id } => Event::Released { lane: lane_of(request_id) },
@@ -188,6 +186,16 @@ impl Driver for TicketingDriver {
             other => return Err(Fault(format!("unexpected reply: {other:?}"))),
         };
         Ok(Some((event, size)))
+    }
+}
+
+impl Receipts for TicketingDriver {
+    fn receipt(lane: &Lane) -> u64 {
+        u64::from_be_bytes(*lane.release[TOKEN_AT..].first_chunk().expect("a release has a token"))
+    }
+
+    fn set_receipt(lane: &mut Lane, receipt: u64) {
+        lane.release[TOKEN_AT..TOKEN_AT + 8].copy_from_slice(&receipt.to_be_bytes());
     }
 }
 

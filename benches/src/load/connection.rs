@@ -1,19 +1,22 @@
 //! A connection of the load generator, with its workers.
 
 use std::io::{self, Error, ErrorKind, Write};
-use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
 
 use rustix::event::epoll;
 use rustix::fd::OwnedFd;
 
-use super::{Keys, Shared, key};
+use super::{KEY_SIZE_BYTES, Keys, Shared, key};
 use crate::buffer::PartialFrame;
 use crate::clock::now_nanos;
 use crate::driver::{Driver, Event};
+use crate::stream::{Endpoint, Stream};
+
+/// Number of bytes at the start of a fresh key that count the acquires.
+const COUNTER_SIZE_BYTES: usize = 8;
 
 pub(super) struct Connection<D: Driver> {
-    stream: TcpStream,
+    stream: Stream,
     session: D::Session,
     lanes: Vec<D::Lane>,
     workers: Vec<Worker>,
@@ -21,6 +24,8 @@ pub(super) struct Connection<D: Driver> {
     /// Data that the socket did not accept. Empty unless the server stops reading.
     unsent: Vec<u8>,
     number: u64,
+    /// The last key and its number, if each acquire has a new one.
+    fresh: Option<([u8; KEY_SIZE_BYTES], u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,30 +39,32 @@ struct Worker {
 impl<D: Driver> Connection<D> {
     pub(super) fn open(
         driver: &D,
-        address: SocketAddr,
+        endpoint: &Endpoint,
         numbers: Range<usize>,
         keys: Keys,
         salt: u64,
     ) -> io::Result<Self> {
-        let (stream, session) = driver.open(address, numbers.len())?;
-        stream.set_nonblocking(true)?;
+        let mut stream = endpoint.connect()?;
+        let session = driver.greet(&mut stream, numbers.len())?;
+        stream.socket().set_nonblocking(true)?;
+        let fresh = (keys == Keys::Fresh).then(|| (key(salt, numbers.start), 0));
         let (mut lanes, mut workers) = (Vec::new(), Vec::new());
         for number in numbers {
             let (key_number, contended) = match keys {
-                Keys::Private => (number, None),
+                Keys::Private | Keys::Fresh => (number, None),
                 Keys::Shared(count) => (number % count, Some(number % count)),
             };
             lanes.push(driver.lane(&session, &key(salt, key_number)));
             workers.push(Worker { sent_at: 0, contended });
         }
         let (input, unsent) = (PartialFrame::default(), Vec::new());
-        Ok(Self { stream, session, lanes, workers, input, unsent, number: 0 })
+        Ok(Self { stream, session, lanes, workers, input, unsent, number: 0, fresh })
     }
 
     pub(super) fn register(&mut self, epoll: &OwnedFd, number: u64) -> io::Result<()> {
         self.number = number;
         let data = epoll::EventData::new_u64(number);
-        Ok(epoll::add(epoll, &self.stream, data, epoll::EventFlags::IN)?)
+        Ok(epoll::add(epoll, self.stream.socket(), data, epoll::EventFlags::IN)?)
     }
 
     pub(super) fn start(
@@ -124,9 +131,11 @@ impl<D: Driver> Connection<D> {
             Event::Housekeeping => {}
             Event::Granted { lane } => {
                 let worker = &mut self.workers[lane];
-                shared.tally.latency.record(now - worker.sent_at);
+                let waited = now - worker.sent_at;
+                shared.tally.latency.record(waited);
                 worker.sent_at = now;
                 if let Some(index) = worker.contended {
+                    shared.tally.wait.record(waited);
                     let key = &mut shared.contended[index];
                     if let Some(released_at) = key.released_at.take() {
                         shared.tally.hand_off.record(now - released_at);
@@ -177,6 +186,13 @@ impl<D: Driver> Connection<D> {
         if let Some(index) = worker.contended {
             shared.contended[index].waiting += 1;
         }
+        if let Some((key, count)) = &mut self.fresh {
+            *count += 1;
+            for (at, letter) in key[..COUNTER_SIZE_BYTES].iter_mut().enumerate() {
+                *letter = b'a' + (*count >> (4 * at) & 15) as u8;
+            }
+            driver.rekey(&mut self.lanes[lane], key);
+        }
         driver.acquire(&mut self.session, lane, &mut self.lanes[lane], &mut shared.output);
     }
 
@@ -196,13 +212,13 @@ impl<D: Driver> Connection<D> {
             let mut interest = epoll::EventFlags::IN;
             interest.set(epoll::EventFlags::OUT, !self.unsent.is_empty());
             let data = epoll::EventData::new_u64(self.number);
-            epoll::modify(epoll, &self.stream, data, interest)?;
+            epoll::modify(epoll, self.stream.socket(), data, interest)?;
         }
         Ok(())
     }
 }
 
-fn write_some(stream: &mut TcpStream, bytes: &[u8]) -> io::Result<usize> {
+fn write_some(stream: &mut Stream, bytes: &[u8]) -> io::Result<usize> {
     match stream.write(bytes) {
         Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(0),
         other => other,

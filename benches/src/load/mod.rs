@@ -8,7 +8,6 @@ mod tally;
 
 use std::collections::VecDeque;
 use std::io::{self, Error, ErrorKind};
-use std::net::SocketAddr;
 
 use rustix::buffer::spare_capacity;
 use rustix::event::epoll;
@@ -18,6 +17,7 @@ use rustix::time::Timespec;
 use crate::buffer::{BUFFER_SIZE_BYTES, EVENT_COUNT_MAX};
 use crate::clock::{NANOS_PER_SECOND, now_nanos};
 use crate::driver::Driver;
+use crate::stream::Endpoint;
 use connection::Connection;
 pub(crate) use tally::Tally;
 
@@ -42,6 +42,8 @@ pub(crate) struct Shape {
 pub(crate) enum Keys {
     /// Each worker has its own key.
     Private,
+    /// Each acquire has a new key, so that the requests spread over the whole table.
+    Fresh,
     /// This many keys, assigned to the workers in turn.
     Shared(usize),
 }
@@ -93,20 +95,21 @@ impl<'a, D: Driver> Load<'a, D> {
     /// Opens all connections. `salt` becomes part of the keys.
     pub(crate) fn open(
         driver: &'a D,
-        address: SocketAddr,
+        endpoint: impl Into<Endpoint>,
         shape: Shape,
         salt: u64,
     ) -> io::Result<Self> {
+        let endpoint = endpoint.into();
         let epoll = epoll::create(epoll::CreateFlags::CLOEXEC)?;
         let mut connections = Vec::with_capacity(shape.connections);
         for number in 0..shape.connections {
             let workers = number * shape.depth..(number + 1) * shape.depth;
-            let mut connection = Connection::open(driver, address, workers, shape.keys, salt)?;
+            let mut connection = Connection::open(driver, &endpoint, workers, shape.keys, salt)?;
             connection.register(&epoll, number as u64)?;
             connections.push(connection);
         }
         let contended = match shape.keys {
-            Keys::Private => 0,
+            Keys::Private | Keys::Fresh => 0,
             Keys::Shared(count) => count,
         };
         let shared = Shared {
@@ -125,6 +128,7 @@ impl<'a, D: Driver> Load<'a, D> {
     /// Sends the first request of every worker.
     pub(crate) fn start(&mut self) -> io::Result<()> {
         self.shared.looping = true;
+        self.shared.contended.fill(Contended::default());
         self.last_reply_at = now_nanos();
         for connection in &mut self.connections {
             connection.start(self.driver, &mut self.shared, &self.epoll)?;

@@ -12,6 +12,8 @@ pub(crate) struct Tally {
     pub(crate) denied: u64,
     /// Time from request to reply. For a retried acquire, from the first attempt.
     pub(crate) latency: Histogram,
+    /// Time from an acquire of a shared key to its grant, with all retries.
+    pub(crate) wait: Histogram,
     /// Time from a release to the next grant, if a worker was waiting.
     pub(crate) hand_off: Histogram,
 }
@@ -22,6 +24,7 @@ impl Tally {
         self.requests = 0;
         self.denied = 0;
         self.latency.clear();
+        self.wait.clear();
         self.hand_off.clear();
     }
 }

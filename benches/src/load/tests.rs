@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use super::*;
-use crate::driver::{RedisDriver, TicketingDriver};
+use crate::driver::{Dialect, RedisDriver, TicketingDriver};
 use crate::echo::Echo;
 
 /// An echo server in a thread. Dropping it stops the thread.
@@ -100,9 +100,8 @@ fn keys_are_distinct_and_have_the_same_size() {
 /// Denies the first acquire, grants the second one, and accepts the release.
 fn denying_redis(listener: TcpListener) -> io::Result<()> {
     let (mut stream, _) = listener.accept()?;
-    let sha = format!("$40\r\n{}\r\n", "a".repeat(40));
     let mut input = [0; 1_024];
-    for answer in [sha.as_str(), "$-1\r\n", "+OK\r\n", ":1\r\n"] {
+    for answer in ["$-1\r\n", "+OK\r\n", ":1\r\n"] {
         // There is only one worker, so each read returns one command.
         if stream.read(&mut input)? == 0 {
             break;
@@ -117,7 +116,7 @@ fn a_denied_request_is_retried_after_a_delay() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let address = listener.local_addr().expect("an address");
     let server = thread::spawn(move || denying_redis(listener));
-    let driver = RedisDriver::new();
+    let driver = RedisDriver::new(Dialect::Redis, 60);
     let shape = Shape { connections: 1, depth: 1, keys: Keys::Shared(1) };
     let mut load = Load::open(&driver, address, shape, 1).expect("open");
     let began_at = now_nanos();
@@ -126,5 +125,29 @@ fn a_denied_request_is_retried_after_a_delay() {
     let tally = load.tally();
     assert_eq!((tally.pairs, tally.requests, tally.denied), (1, 3, 1));
     assert!(now_nanos() - began_at >= RedisDriver::RETRY_DELAY_NANOS);
+    assert_eq!(tally.wait.count(), 1, "only the acquire waits");
+    assert!(tally.wait.quantile(1.0) >= Some(RedisDriver::RETRY_DELAY_NANOS));
     server.join().expect("server").expect("answers");
+}
+
+#[test]
+fn fresh_keys_change_with_each_acquire() {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+    let (driver, address) = (RedisDriver::new(Dialect::Redis, 60), listener.local_addr());
+    let shape = Shape { connections: 1, depth: 1, keys: Keys::Fresh };
+    let mut load = Load::open(&driver, address.expect("an address"), shape, 1).expect("open");
+    let (mut server, _) = listener.accept().expect("pending");
+    load.start().expect("start");
+    let keys = ["+OK\r\n", ":1\r\n", "+OK\r\n"].map(|answer| {
+        let mut input = [0; 1_024];
+        let size = server.read(&mut input).expect("a command");
+        server.write_all(answer.as_bytes()).expect("written");
+        let answered = load.tally().requests;
+        while load.tally().requests == answered {
+            load.turn(&mut None).expect("a reply");
+        }
+        String::from_utf8_lossy(&input[..size]).lines().nth(4).expect("a key").to_owned()
+    });
+    assert_eq!(keys[0], keys[1], "the release has the key of the acquire");
+    assert_ne!(keys[0], keys[2]);
 }

@@ -1,99 +1,64 @@
-//! Memory per held key, and whether the memory is reused after a release.
+//! Holding many keys, and the memory for each.
 
 use std::io::{self, Error, Write};
 use std::net::{SocketAddr, TcpStream};
+use std::ops::Range;
+use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::buffer::{BUFFER_SIZE_BYTES, PartialFrame};
-use crate::clock::now_nanos;
-use crate::driver::{
-    DflockdDriver, Driver, EtcdDriver, Event, LEASE_SECONDS_MAX, RedisDriver, TicketingDriver,
-};
+use crate::driver::{Driver, Event, LEASE_SECONDS_MAX, Receipts, with_driver};
 use crate::load::key;
 use crate::process::Process;
 use crate::system::System;
 
-/// Most pending requests.
-const WINDOW: usize = 256;
-/// These systems hold fewer keys, because a million would take them minutes.
-const DFLOCKD_KEYS: usize = 200_000;
-const ETCD_KEYS: usize = 20_000;
+/// Most pending requests while a table is filled.
+pub(super) const FILL_BATCH_KEYS: usize = 512;
+/// etcd holds fewer keys, because a million would take it minutes.
+const ETCD_KEYS: usize = 10_000;
+/// The salt of held keys. Workloads take theirs from the clock.
+const SALT: u64 = 0;
+/// A server that does not answer for this long has failed.
+const STALL_TIME_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Held {
     pub(crate) keys: usize,
     /// Growth of resident memory per key.
     pub(crate) bytes_per_key: f64,
-    /// Resident memory with all keys held.
-    pub(crate) full_bytes: u64,
-    /// Resident memory after their release.
-    pub(crate) released_bytes: u64,
-    /// Resident memory with as many other keys held.
-    pub(crate) refilled_bytes: u64,
-    pub(crate) peak_bytes: u64,
 }
 
-impl Held {
-    /// Whether holding other keys took at most 1 % more memory.
-    pub(crate) fn is_reused(&self) -> bool {
-        self.refilled_bytes as f64 <= self.full_bytes as f64 * 1.01
-    }
-}
-
-/// Holds keys, releases them, and holds the same number of other keys.
+/// Holds keys in a new server.
 pub(crate) fn run(system: System, server: &Process, keys: usize) -> io::Result<Held> {
-    let lease = LEASE_SECONDS_MAX;
-    match system {
-        System::Echo => Err(Error::other("an echo holds no keys")),
-        System::Ticketing => run_with(&TicketingDriver::new().with_lease(lease), server, keys),
-        System::Redis => run_with(&RedisDriver::new().with_lease(lease), server, keys),
-        System::Dflockd => {
-            let keys = keys.min(DFLOCKD_KEYS);
-            run_with(&DflockdDriver::new().with_lease(lease), server, keys)
-        }
-        System::Etcd => {
-            let keys = keys.min(ETCD_KEYS);
-            run_with(&EtcdDriver::new().with_lease(lease), server, keys)
-        }
-    }
-}
-
-fn run_with<D: Driver>(driver: &D, server: &Process, count: usize) -> io::Result<Held> {
-    let mut holder = Holder::open(driver, server.address(), count)?;
-    let before = server.memory()?;
-    holder.ask(driver, Ask::Acquire)?;
-    let full = server.memory()?;
-    holder.ask(driver, Ask::Release)?;
-    let released = server.memory()?;
-    holder.rekey(driver);
-    holder.ask(driver, Ask::Acquire)?;
-    let refilled = server.memory()?;
-    holder.ask(driver, Ask::Release)?;
-    let growth = full.resident_bytes.saturating_sub(before.resident_bytes);
-    Ok(Held {
-        keys: count,
-        bytes_per_key: growth as f64 / count as f64,
-        full_bytes: full.resident_bytes,
-        released_bytes: released.resident_bytes,
-        refilled_bytes: refilled.resident_bytes,
-        peak_bytes: server.memory()?.peak_bytes,
-    })
+    let keys = if system == System::Etcd { keys.min(ETCD_KEYS) } else { keys };
+    let before = server.memory()?.resident_bytes;
+    with_driver!(&system.driver(LEASE_SECONDS_MAX), |driver| fill(driver, server.address(), keys))?;
+    let growth = server.memory()?.resident_bytes.saturating_sub(before);
+    Ok(Held { keys, bytes_per_key: growth as f64 / keys as f64 })
 }
 
 /// Acquires keys and leaves them held. Locks stay held when the connection closes.
-pub(super) fn fill<D: Driver>(driver: &D, address: SocketAddr, count: usize) -> io::Result<()> {
-    Holder::open(driver, address, count)?.ask(driver, Ask::Acquire)
+pub(crate) fn fill<D: Driver>(driver: &D, address: SocketAddr, count: usize) -> io::Result<()> {
+    let mut holder = Holder::open(driver, address, FILL_BATCH_KEYS)?;
+    batches(count, FILL_BATCH_KEYS).try_for_each(|numbers| holder.acquire(numbers))
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Ask {
-    Acquire,
-    Release,
+/// Divides the numbers below `count` into ranges of at most `size`.
+pub(super) fn batches(count: usize, size: usize) -> impl Iterator<Item = Range<usize>> {
+    (0..count).step_by(size).map(move |start| start..count.min(start + size))
 }
 
-/// A connection that holds all keys.
-struct Holder<D: Driver> {
+/// What releases a held key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Grant {
+    pub(super) number: usize,
+    receipt: u64,
+}
+
+/// A connection that acquires and releases numbered keys, one batch per round trip.
+pub(super) struct Holder<'a, D: Driver> {
+    driver: &'a D,
     stream: TcpStream,
     session: D::Session,
     lanes: Vec<D::Lane>,
@@ -102,65 +67,83 @@ struct Holder<D: Driver> {
     partial: PartialFrame,
 }
 
-impl<D: Driver> Holder<D> {
-    fn open(driver: &D, address: SocketAddr, count: usize) -> io::Result<Self> {
-        let (stream, session) = driver.open(address, count)?;
-        let salt = now_nanos();
-        let lanes = (0..count).map(|number| driver.lane(&session, &key(salt, number))).collect();
+impl<'a, D: Driver> Holder<'a, D> {
+    /// `batch_keys` is the size of the largest batch.
+    pub(super) fn open(driver: &'a D, address: SocketAddr, batch_keys: usize) -> io::Result<Self> {
+        let (stream, session) = driver.open(address, batch_keys)?;
+        stream.set_read_timeout(Some(STALL_TIME_MAX))?;
+        let lanes = (0..batch_keys).map(|_| driver.lane(&session, &key(SALT, 0))).collect();
         let input = vec![0; BUFFER_SIZE_BYTES].into_boxed_slice();
         let (output, partial) = (Vec::new(), PartialFrame::default());
-        Ok(Self { stream, session, lanes, input, output, partial })
+        Ok(Self { driver, stream, session, lanes, input, output, partial })
     }
 
-    fn rekey(&mut self, driver: &D) {
-        let salt = now_nanos();
-        for (number, lane) in self.lanes.iter_mut().enumerate() {
-            driver.rekey(lane, &key(salt, number));
+    fn acquire(&mut self, numbers: Range<usize>) -> io::Result<()> {
+        for (index, number) in numbers.clone().enumerate() {
+            let lane = &mut self.lanes[index];
+            self.driver.rekey(lane, &key(SALT, number));
+            self.driver.acquire(&mut self.session, index, lane, &mut self.output);
         }
+        self.exchange(numbers.len())
     }
 
-    /// Acquires or releases all keys.
-    fn ask(&mut self, driver: &D, ask: Ask) -> io::Result<()> {
-        let count = self.lanes.len();
-        for start in (0..count).step_by(WINDOW) {
-            self.output.clear();
-            let window = start..count.min(start + WINDOW);
-            for index in window.clone() {
-                let (session, lane) = (&mut self.session, &mut self.lanes[index]);
-                match ask {
-                    Ask::Acquire => driver.acquire(session, index, lane, &mut self.output),
-                    Ask::Release => driver.release(session, index, lane, &mut self.output),
-                }
-            }
-            self.stream.write_all(&self.output)?;
-            self.answers(driver, ask, window.len())?;
-        }
-        Ok(())
-    }
-
-    fn answers(&mut self, driver: &D, ask: Ask, mut left: usize) -> io::Result<()> {
+    /// Sends the output, and waits until `left` requests have succeeded.
+    fn exchange(&mut self, mut left: usize) -> io::Result<()> {
         while left > 0 {
+            self.stream.write_all(&self.output)?;
+            self.output.clear();
             let size = self.partial.read(&mut self.stream, &mut self.input)?;
             let mut rest = &self.input[..size];
-            self.output.clear();
             loop {
                 let (session, lanes) = (&mut self.session, &mut self.lanes);
-                let event = driver.event(session, lanes, rest, &mut self.output);
+                let event = self.driver.event(session, lanes, rest, &mut self.output);
                 let Some((event, used)) = event.map_err(|fault| Error::other(fault.to_string()))?
                 else {
                     break;
                 };
                 rest = &rest[used..];
-                match (ask, event) {
-                    (_, Event::Housekeeping) => {}
-                    (Ask::Acquire, Event::Granted { .. }) => left -= 1,
-                    (Ask::Release, Event::Released { .. }) => left -= 1,
-                    (_, event) => return Err(Error::other(format!("unexpected {event:?}"))),
+                match event {
+                    Event::Housekeeping => {}
+                    Event::Granted { .. } | Event::Released { .. } => left -= 1,
+                    Event::Denied { .. } => return Err(Error::other("a free key was denied")),
                 }
             }
             self.partial.keep(rest);
-            self.stream.write_all(&self.output)?;
         }
         Ok(())
+    }
+}
+
+impl<D: Receipts> Holder<'_, D> {
+    /// Acquires the keys, and returns their grants.
+    pub(super) fn take(
+        &mut self,
+        numbers: Range<usize>,
+    ) -> io::Result<impl Iterator<Item = Grant>> {
+        self.acquire(numbers.clone())?;
+        let grant = |(number, lane)| Grant { number, receipt: D::receipt(lane) };
+        Ok(numbers.zip(&self.lanes).map(grant))
+    }
+
+    /// Fails if one of the keys is not held.
+    pub(super) fn release(&mut self, grants: &[Grant]) -> io::Result<()> {
+        for (index, grant) in grants.iter().enumerate() {
+            let lane = &mut self.lanes[index];
+            self.driver.rekey(lane, &key(SALT, grant.number));
+            D::set_receipt(lane, grant.receipt);
+            self.driver.release(&mut self.session, index, lane, &mut self.output);
+        }
+        self.exchange(grants.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_cover_every_number_once() {
+        assert_eq!(batches(5, 2).collect::<Vec<_>>(), [0..2, 2..4, 4..5]);
+        assert_eq!(batches(0, 2).count(), 0);
     }
 }

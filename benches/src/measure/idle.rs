@@ -6,7 +6,7 @@ use std::net::TcpStream;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 
-use crate::driver::{DflockdDriver, Driver, EtcdDriver, RedisDriver, TicketingDriver};
+use crate::driver::{AnyDriver, Driver, LEASE_SECONDS, with_driver};
 use crate::process::Process;
 use crate::system::System;
 
@@ -31,14 +31,11 @@ pub(crate) fn run(
     count: usize,
 ) -> io::Result<Idle> {
     raise_open_files(count + OTHER_DESCRIPTORS)?;
-    match system {
-        System::Echo | System::Ticketing => {
-            run_with(&TicketingDriver::new().with_token(token)?, server, count)
-        }
-        System::Redis => run_with(&RedisDriver::new(), server, count),
-        System::Dflockd => run_with(&DflockdDriver::new(), server, count),
-        System::Etcd => run_with(&EtcdDriver::new(), server, count),
-    }
+    let driver = match system.driver(LEASE_SECONDS) {
+        AnyDriver::Ticketing(driver) => AnyDriver::Ticketing(driver.with_token(token)?),
+        other => other,
+    };
+    with_driver!(&driver, |driver| run_with(driver, server, count))
 }
 
 fn run_with<D: Driver>(driver: &D, server: &Process, count: usize) -> io::Result<Idle> {

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::buffer::{BUFFER_SIZE_BYTES, PartialFrame};
 use crate::clock::now_nanos;
-use crate::driver::{DflockdDriver, Driver, EtcdDriver, Event, RedisDriver, TicketingDriver};
+use crate::driver::{Driver, Event, with_driver};
 use crate::load::key;
 use crate::process::Process;
 use crate::system::System;
@@ -29,14 +29,7 @@ pub(crate) struct Lost {
 }
 
 pub(crate) fn run(system: System, server: &Process) -> io::Result<Lost> {
-    let address = server.address();
-    match system {
-        System::Echo => Err(Error::other("an echo has no locks")),
-        System::Ticketing => run_with(&TicketingDriver::new().with_lease(LEASE_SECONDS), address),
-        System::Redis => run_with(&RedisDriver::new().with_lease(LEASE_SECONDS), address),
-        System::Dflockd => run_with(&DflockdDriver::new().with_lease(LEASE_SECONDS), address),
-        System::Etcd => run_with(&EtcdDriver::new().with_lease(LEASE_SECONDS), address),
-    }
+    with_driver!(&system.driver(LEASE_SECONDS), |driver| run_with(driver, server.address()))
 }
 
 fn run_with<D: Driver>(driver: &D, address: SocketAddr) -> io::Result<Lost> {

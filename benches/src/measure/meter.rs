@@ -58,6 +58,14 @@ impl Party {
         }
     }
 
+    fn plus(self, other: Self) -> Self {
+        Self {
+            cpu_nanos: self.cpu_nanos + other.cpu_nanos,
+            queued_nanos: self.queued_nanos + other.queued_nanos,
+            core_nanos: self.core_nanos + other.core_nanos,
+        }
+    }
+
     /// Time that other programs took from the process: they used its core while it was ready.
     /// Excludes the time in which the process slept or its threads waited for each other.
     fn lost_nanos(self) -> u64 {
@@ -92,7 +100,19 @@ impl Reading {
             nanos: self.nanos - earlier.nanos,
             server: self.server.since(earlier.server),
             generator: self.generator.since(earlier.generator),
-            followers_cpu_nanos: self.followers_cpu_nanos - earlier.followers_cpu_nanos,
+            followers_cpu_nanos: self
+                .followers_cpu_nanos
+                .saturating_sub(earlier.followers_cpu_nanos),
+        }
+    }
+
+    /// Returns the sum of two differences.
+    pub(crate) fn plus(self, other: Self) -> Self {
+        Self {
+            nanos: self.nanos + other.nanos,
+            server: self.server.plus(other.server),
+            generator: self.generator.plus(other.generator),
+            followers_cpu_nanos: self.followers_cpu_nanos + other.followers_cpu_nanos,
         }
     }
 

@@ -6,5 +6,8 @@ pub(crate) mod join;
 pub(crate) mod lateness;
 pub(crate) mod lost;
 pub(crate) mod meter;
+pub(crate) mod pauses;
+pub(crate) mod start;
 pub(crate) mod sync;
 pub(crate) mod throughput;
+pub(crate) mod turns;

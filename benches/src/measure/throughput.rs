@@ -1,20 +1,12 @@
 //! Throughput, latency and processor time per request.
 
-use std::io;
-
 use serde::Serialize;
 
-use crate::clock::{NANOS_PER_SECOND, now_nanos};
-use crate::cluster::Cluster;
-use crate::driver::{DflockdDriver, Driver, EtcdDriver, RedisDriver, TicketingDriver};
+use crate::clock::NANOS_PER_SECOND;
 use crate::histogram::Histogram;
-use crate::load::{Load, Shape, Tally};
-use crate::measure::meter::{Cores, Parties, Reading};
-use crate::process::Process;
-use crate::system::System;
+use crate::load::Tally;
+use crate::measure::meter::Reading;
 
-/// Time before the measurement, to fill caches.
-pub(crate) const WARM_UP_NANOS: u64 = 300_000_000;
 /// From this share on, a core is saturated.
 const SATURATED: f64 = 0.95;
 /// A server below this share of its core has capacity left.
@@ -50,6 +42,10 @@ pub(crate) struct Sample {
     pub(crate) denied_per_second: f64,
     /// Time from request to reply.
     pub(crate) latency_micros: Percentiles,
+    /// Time from an acquire to its grant. 0 without contention.
+    pub(crate) wait_micros: Percentiles,
+    /// The longest of these times.
+    pub(crate) longest_wait_micros: f64,
     /// Time from a release to the next grant. 0 without contention.
     pub(crate) hand_off_micros: Percentiles,
     /// Processor time of the server, or of a cluster's leader.
@@ -69,7 +65,7 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    fn of(tally: &Tally, spent: Reading, server_peak_bytes: u64) -> Self {
+    pub(super) fn of(tally: &Tally, spent: Reading, server_peak_bytes: u64) -> Self {
         let seconds = spent.nanos as f64 / NANOS_PER_SECOND as f64;
         let server_seconds = spent.server.cpu_nanos as f64 / NANOS_PER_SECOND as f64;
         let millions = tally.requests as f64 / 1e6;
@@ -78,6 +74,8 @@ impl Sample {
             ops_per_second: tally.requests as f64 / seconds,
             denied_per_second: tally.denied as f64 / seconds,
             latency_micros: Percentiles::of(&tally.latency).unwrap_or_default(),
+            wait_micros: Percentiles::of(&tally.wait).unwrap_or_default(),
+            longest_wait_micros: tally.wait.quantile(1.0).unwrap_or_default() as f64 / 1e3,
             hand_off_micros: Percentiles::of(&tally.hand_off).unwrap_or_default(),
             server_cpu_seconds_per_million_ops: server_seconds / millions,
             server_core_share: spent.used(spent.server),
@@ -107,23 +105,24 @@ impl Sample {
         self.server_lost_share.max(self.generator_lost_share)
     }
 
-    /// Returns the median of each value, and the highest peak. Panics if there are no samples.
+    /// Returns the median of each value, but the highest peak and the longest wait.
+    /// Panics if there are no samples.
     pub(crate) fn median(samples: &[Self]) -> Self {
         let of = |figure: fn(&Self) -> f64| median(samples.iter().map(figure).collect());
+        let percentiles = |figure: fn(&Self) -> Percentiles| {
+            let of = |part: fn(Percentiles) -> f64| {
+                median(samples.iter().map(figure).map(part).collect())
+            };
+            Percentiles { p50: of(|p| p.p50), p99: of(|p| p.p99), p999: of(|p| p.p999) }
+        };
         Self {
             pairs_per_second: of(|s| s.pairs_per_second),
             ops_per_second: of(|s| s.ops_per_second),
             denied_per_second: of(|s| s.denied_per_second),
-            latency_micros: Percentiles {
-                p50: of(|s| s.latency_micros.p50),
-                p99: of(|s| s.latency_micros.p99),
-                p999: of(|s| s.latency_micros.p999),
-            },
-            hand_off_micros: Percentiles {
-                p50: of(|s| s.hand_off_micros.p50),
-                p99: of(|s| s.hand_off_micros.p99),
-                p999: of(|s| s.hand_off_micros.p999),
-            },
+            latency_micros: percentiles(|s| s.latency_micros),
+            wait_micros: percentiles(|s| s.wait_micros),
+            longest_wait_micros: samples.iter().map(|s| s.longest_wait_micros).fold(0.0, f64::max),
+            hand_off_micros: percentiles(|s| s.hand_off_micros),
             server_cpu_seconds_per_million_ops: of(|s| s.server_cpu_seconds_per_million_ops),
             server_core_share: of(|s| s.server_core_share),
             followers_core_share: of(|s| s.followers_core_share),
@@ -135,61 +134,8 @@ impl Sample {
     }
 }
 
-/// Runs a workload on a single server for `nanos`, after a warm-up.
-pub(crate) fn run(
-    system: System,
-    server: &Process,
-    cores: Cores,
-    shape: Shape,
-    nanos: u64,
-) -> io::Result<Sample> {
-    let parties = Parties { server, followers: Vec::new(), cores };
-    match system {
-        System::Echo | System::Ticketing => {
-            run_with(&TicketingDriver::new(), &parties, shape, nanos)
-        }
-        System::Redis => run_with(&RedisDriver::new(), &parties, shape, nanos),
-        System::Dflockd => run_with(&DflockdDriver::new(), &parties, shape, nanos),
-        System::Etcd => run_with(&EtcdDriver::new(), &parties, shape, nanos),
-    }
-}
-
-/// Runs a workload on the leader of a cluster for `nanos`, after a warm-up.
-pub(crate) fn run_cluster(
-    cluster: &Cluster,
-    cores: Cores,
-    shape: Shape,
-    nanos: u64,
-) -> io::Result<Sample> {
-    let (server, followers) = cluster.split(cluster.leader()?);
-    let parties = Parties { server, followers, cores };
-    match cluster.system() {
-        System::Etcd => run_with(&EtcdDriver::new(), &parties, shape, nanos),
-        _ => run_with(&cluster.ticketing_driver()?, &parties, shape, nanos),
-    }
-}
-
-fn run_with<D: Driver>(
-    driver: &D,
-    parties: &Parties<'_>,
-    shape: Shape,
-    nanos: u64,
-) -> io::Result<Sample> {
-    // A new salt, so that earlier runs cannot have left these keys locked.
-    let mut load = Load::open(driver, parties.server.address(), shape, now_nanos())?;
-    load.start()?;
-    load.run(WARM_UP_NANOS, &mut None)?;
-    load.reset();
-    let before = Reading::take(parties)?;
-    load.run(nanos, &mut None)?;
-    let spent = Reading::take(parties)?.since(before);
-    let sample = Sample::of(load.tally(), spent, parties.server.memory()?.peak_bytes);
-    load.drain()?;
-    Ok(sample)
-}
-
 /// Panics if there are no values.
-fn median(mut values: Vec<f64>) -> f64 {
+pub(super) fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     let middle = values.len() / 2;
     if values.len() % 2 == 1 {

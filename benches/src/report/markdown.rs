@@ -1,58 +1,40 @@
 //! The report as Markdown.
 
-use std::fmt::Write;
-
+use super::goals::verdicts;
+use super::table::{Table, markdown};
 use super::text::{count, megabytes, micros, significant};
-use super::{CellResult, Outcome, Report, Verdict};
-use crate::cell::Cell;
-use crate::measure::lost::{LEASE_SECONDS, Lost};
+use super::{BySystem, Figure, Outcome, Report, Results};
+use crate::measure::lost::LEASE_SECONDS;
 use crate::measure::throughput::{Percentiles, Sample};
+use crate::measure::turns::{CONTENDED_TURN_NANOS, TURN_NANOS};
+use crate::plan::Part;
 use crate::system::System;
 
 /// Marks results that other programs affected.
 const DISTURBED: &str = "†";
+/// Marks results that the load generator limited.
+const GENERATOR_BOUND: &str = "‡";
 
 /// Returns all tables and remarks.
 pub(crate) fn full(report: &Report) -> String {
-    let parts = [
+    joined(&[
         head(report),
         throughput(report),
-        disk(report),
-        goals(&report.verdicts()),
+        disk(&report.results),
+        busy_keys(report),
         latency(report),
+        ratios(report, System::Plain),
         memory(report),
         lost(report),
-        join(report),
-        effort(report),
+        others(&report.results),
+        goals(report),
         remarks(report),
-    ];
-    joined(&parts)
+    ])
 }
 
-/// Returns the text for the README: the throughput of the lock servers, and the disk's sync time.
-pub(crate) fn short(report: &Report) -> String {
-    joined(&[pairs(report), disk(report)])
-}
-
-/// Returns a table with nothing but pairs per second.
-fn pairs(report: &Report) -> String {
-    let mut text = format!(
-        "Pairs of acquire and release per second, one core for each server ({}, commit {}):\n\n",
-        report.processor, report.commit
-    );
-    let systems = || report.systems.iter().map(|measured| measured.system);
-    let servers: Vec<System> = systems().filter(|system| *system != System::Echo).collect();
-    let names: Vec<&str> = servers.iter().map(|system| system.name()).collect();
-    let _ = writeln!(text, "| | {} |\n|---|{}", names.join(" | "), "---|".repeat(names.len()));
-    for result in &report.cells {
-        let figures = servers.iter().map(|system| match result.sample(*system) {
-            Some(sample) => count(sample.pairs_per_second as usize),
-            None => "–".into(),
-        });
-        let figures: Vec<String> = figures.collect();
-        let _ = writeln!(text, "| {} | {} |", result.cell.title(), figures.join(" | "));
-    }
-    text
+/// Returns the ratios of two builds.
+pub(crate) fn comparison(report: &Report) -> String {
+    joined(&[head(report), ratios(report, System::Baseline), remarks(report)])
 }
 
 fn joined(parts: &[String]) -> String {
@@ -60,289 +42,235 @@ fn joined(parts: &[String]) -> String {
     parts.collect::<Vec<_>>().join("\n")
 }
 
-/// Returns a sentence about the conditions of the measurement.
-fn head(report: &Report) -> String {
-    let versions: Vec<String> = report
-        .systems
-        .iter()
-        .filter(|measured| measured.system != System::Echo)
-        .map(|measured| match &measured.version {
-            Some(version) => format!("{} {version}", measured.system.name()),
-            None => measured.system.name().to_owned(),
+/// Returns a paragraph about the conditions of the measurement.
+pub(crate) fn head(report: &Report) -> String {
+    let is_named = |system| !matches!(system, System::Echo | System::Plain);
+    let programs = report.systems.iter().filter(|measured| is_named(measured.system));
+    let programs: String = programs
+        .map(|measured| match measured.build.as_ref().or(measured.version.as_ref()) {
+            Some(detail) => format!("- {}: {detail}\n", measured.system.name()),
+            None => format!("- {}\n", measured.system.name()),
         })
         .collect();
-    let runs = match report.runs {
-        1 => "a single run".to_owned(),
-        runs => format!("medians of {runs} runs, systems taking turns"),
-    };
+    let runs = if report.runs == 1 { "run" } else { "runs" };
+    let turn = |nanos: u64| micros((nanos as f64 / 1e3).min(report.seconds * 1e6));
     format!(
-        "Commit {} ({}), {}, one core for the server and one for the generator{}, {runs} of {} s, \
-         {}. {}.\n",
+        "Commit {}, {}, {}. Medians of at least {} {runs} of {} s for each system, in turns of {} \
+         ({} on shared keys).\n\n{programs}",
         report.commit,
-        report.build,
         report.processor,
-        if has_clusters(report) {
-            " (3 nodes share both with it in class SCHED_OTHER)"
-        } else {
-            ""
-        },
-        report.seconds,
         report.scheduling,
-        versions.join(", ")
+        report.runs,
+        report.seconds,
+        turn(TURN_NANOS),
+        turn(CONTENDED_TURN_NANOS),
     )
 }
 
 fn throughput(report: &Report) -> String {
-    if report.cells.is_empty() {
-        return String::new();
+    let mut table = Table::new(report, &System::ALL);
+    for result in &report.results.cells {
+        table.cell(&result.title, result, |sample| {
+            format!(
+                "{} · {}{}{}",
+                count(sample.pairs_per_second as usize),
+                significant(sample.server_cpu_seconds_per_million_ops),
+                if sample.is_disturbed() { DISTURBED } else { "" },
+                if sample.generator_is_bottleneck() { GENERATOR_BOUND } else { "" }
+            )
+        });
     }
-    let has_etcd = report.systems.iter().any(|measured| measured.system == System::Etcd);
-    let clusters = match (has_clusters(report), has_etcd) {
-        (false, _) => "",
-        (true, false) => " (in a cluster: of the leader)",
-        (true, true) => " (in a cluster: of the leader; etcd writes every change to disk)",
-    };
-    let mut text = format!(
-        "Pairs of acquire and release per second · server processor seconds per million \
-         requests{clusters}:\n\n",
-    );
-    header(&mut text, "", report);
-    for result in &report.cells {
-        row(&mut text, result.cell.title(), report, |system| figure(result, system));
-    }
-    let bytes = |system| {
-        let (_, held) = report.held.iter().find(|(of, _)| *of == system)?;
-        Some(match held {
-            Outcome::Measured(held) => {
-                format!(
-                    "{} ({} keys)",
-                    count(held.bytes_per_key.round() as usize),
-                    count(held.keys)
-                )
-            }
-            Outcome::Failed(_) => "failed".into(),
-        })
-    };
-    if !report.held.is_empty() {
-        row(&mut text, "bytes per held 32-byte key", report, bytes);
-    }
-    text
+    table.text(
+        "**Throughput.** Pairs per second · microseconds of processor time per request (in a \
+         cluster: of the leader):",
+    )
 }
 
-fn disk(report: &Report) -> String {
-    let Some(sync) = report.sync_micros else { return String::new() };
+pub(super) fn disk(results: &Results) -> String {
+    let Some(sync) = results.sync_micros else { return String::new() };
     format!(
-        "Durable nodes have state directories. All nodes share one disk, on which writing and \
-         syncing 4 KiB takes {} in the median and {} in the 99th percentile.\n",
+        "Durable nodes share one disk, on which writing and syncing 4 KiB takes {} in the median \
+         and {} in the 99th percentile.\n",
         micros(sync.p50),
         micros(sync.p99)
     )
 }
 
-fn has_clusters(report: &Report) -> bool {
-    report.cells.iter().any(|result| result.cell.is_clustered())
-}
-
-fn figure(result: &CellResult, system: System) -> Option<String> {
-    let (_, outcome) = result.figures.iter().find(|(of, _)| *of == system)?;
-    let Outcome::Measured(sample) = outcome else { return Some("failed".into()) };
-    let mut text = format!(
-        "{} · {}",
-        count(sample.pairs_per_second as usize),
-        significant(sample.server_cpu_seconds_per_million_ops)
-    );
-    if sample.is_disturbed() {
-        text.push_str(DISTURBED);
+fn busy_keys(report: &Report) -> String {
+    let mut table = Table::new(report, &System::ALL[1..]);
+    for result in report.results.cells.iter().filter(|result| result.cell.is_contended()) {
+        let title = |what| format!("{}: {what}", result.title);
+        table.cell(&title("wait"), result, |sample| percentiles(sample.wait_micros));
+        table.cell(&title("longest wait"), result, |sample| micros(sample.longest_wait_micros));
+        table.cell(&title("hand-off"), result, |sample| percentiles(sample.hand_off_micros));
     }
-    if sample.denied_per_second > 0.0 {
-        text.push_str(" (polling)");
-    }
-    if system == System::Ticketing
-        && let Some(ratio) = result.cpu_per_echo()
-    {
-        let _ = write!(text, " ({ratio:.2} × echo)");
-    }
-    Some(text)
-}
-
-fn goals(verdicts: &[Verdict]) -> String {
-    if verdicts.is_empty() {
-        return String::new();
-    }
-    let mut text = String::from("| what must hold | goal | measured | |\n|---|---|---|---|\n");
-    for verdict in verdicts {
-        let met = if verdict.met { "holds" } else { "**missed**" };
-        let _ =
-            writeln!(text, "| {} | {} | {} | {met} |", verdict.what, verdict.goal, verdict.figure);
-    }
-    text
+    table.text("**Busy keys.** 50th / 99th / 99.9th percentile:")
 }
 
 fn latency(report: &Report) -> String {
-    if report.cells.is_empty() {
-        return String::new();
+    let mut table = Table::new(report, &System::ALL);
+    for result in report.results.cells.iter().filter(|result| !result.cell.is_contended()) {
+        table.cell(&result.title, result, |sample| percentiles(sample.latency_micros));
     }
-    let mut text = String::from(
-        "Time from request to reply, 50th / 99th / 99.9th percentile (for a contended acquire, \
-         including the wait and all retries):\n\n",
-    );
-    header(&mut text, "", report);
-    for result in &report.cells {
-        row(&mut text, result.cell.title(), report, |system| {
-            Some(percentiles(result.sample(system)?.latency_micros))
-        });
-    }
-    for result in report.cells.iter().filter(|result| result.cell.is_contended()) {
-        let name = format!("{}: release sent to next grant", result.cell.title());
-        row(&mut text, &name, report, |system| {
-            Some(percentiles(result.sample(system)?.hand_off_micros))
-        });
-    }
-    text
+    table.text("**Latency.** Time from request to reply, 50th / 99th / 99.9th percentile:")
 }
 
 fn percentiles(value: Percentiles) -> String {
-    format!("{} / {} / {}", micros(value.p50), micros(value.p99), micros(value.p999))
+    [value.p50, value.p99, value.p999].map(micros).join(" / ")
+}
+
+fn ratios(report: &Report, other: System) -> String {
+    let rows = report.results.cells.iter().filter_map(|result| {
+        let speed = result.ratio(other, Figure::PairsPerSecond)?;
+        let cost = result.ratio(other, Figure::ProcessorTime)?;
+        Some(format!("{} | {speed} | {cost}", result.title))
+    });
+    let caption = format!(
+        "**Against {}.** Ticketing's figures divided by its figures in the same runs:",
+        other.name()
+    );
+    markdown(&caption, &["", "pairs/s", "processor time per request"], rows)
+}
+
+pub(super) fn bytes_per_key(table: &mut Table, results: &Results) {
+    let most = results.held.iter().filter_map(|(_, held)| Some(held.measured()?.keys)).max();
+    table.part(
+        &results.held,
+        |held| format!("bytes per key, {} held", count(held.keys)),
+        |held| {
+            let bytes = count(held.bytes_per_key.round() as usize);
+            let has_fewer = Some(held.keys) < most;
+            if has_fewer { format!("{bytes} ({} held)", count(held.keys)) } else { bytes }
+        },
+    );
 }
 
 fn memory(report: &Report) -> String {
-    let is_empty = report.held.is_empty() && report.idle.is_empty() && report.peaks.is_empty();
-    if is_empty && !has_clusters(report) {
-        return String::new();
+    let (results, mut table) = (&report.results, Table::new(report, &System::ALL[1..]));
+    if results.peak_bytes(System::Ticketing).is_some() {
+        table.row("a single server's peak under load", |of| results.peak_bytes(of).map(megabytes));
     }
-    let mut text = String::from("Resident memory:\n\n");
-    header(&mut text, "", report);
-    let peak = |system| {
-        let (_, peak) = report.peaks.iter().find(|(of, _)| *of == system)?;
-        Some(megabytes(*peak))
-    };
-    if !report.peaks.is_empty() {
-        row(&mut text, "peak through all cells of one server", report, peak);
+    for result in results.cells.iter().filter(|result| result.cell.is_clustered()) {
+        let title = format!("the leader's peak: {}", result.title);
+        table.cell(&title, result, |sample| megabytes(sample.server_peak_bytes));
     }
-    for result in report.cells.iter().filter(|result| result.cell.is_clustered()) {
-        let title = format!("{}: leader's peak", result.cell.title());
-        row(&mut text, &title, report, |system| {
-            Some(megabytes(result.sample(system)?.server_peak_bytes))
-        });
-    }
-    if !report.held.is_empty() {
-        let held = |system| {
-            let (_, outcome) = report.held.iter().find(|(of, _)| *of == system)?;
-            let Outcome::Measured(held) = outcome else { return Some("failed".into()) };
-            Some(format!(
-                "{} keys: {} → released {} → other keys {}",
-                count(held.keys),
-                megabytes(held.full_bytes),
-                megabytes(held.released_bytes),
-                megabytes(held.refilled_bytes)
-            ))
-        };
-        row(&mut text, "held keys", report, held);
-    }
-    if !report.idle.is_empty() {
-        let idle = |system| {
-            let (_, outcome) = report.idle.iter().find(|(of, _)| *of == system)?;
-            let Outcome::Measured(idle) = outcome else { return Some("failed".into()) };
-            Some(format!("{}: {}", count(idle.connections), megabytes(idle.resident_bytes)))
-        };
-        row(&mut text, "idle connections", report, idle);
-    }
-    text
+    table.part(
+        &results.idle,
+        |idle| format!("{} idle connections", count(idle.connections)),
+        |idle| megabytes(idle.resident_bytes),
+    );
+    bytes_per_key(&mut table, results);
+    table.part(
+        &results.pauses,
+        |pauses| {
+            let (keys, seconds) = (count(pauses.keys), pauses.settle_seconds);
+            format!("{keys} keys → {seconds} s after 99 % are released")
+        },
+        |pauses| format!("{} → {}", megabytes(pauses.peak_bytes), megabytes(pauses.settled_bytes)),
+    );
+    table.part(
+        &results.pauses,
+        |_| "longest pause while that table grows / shrinks".into(),
+        |pauses| format!("{} / {}", micros(pauses.growing.micros), micros(pauses.shrinking.micros)),
+    );
+    table.text("**Resident memory and pauses:**")
 }
 
 fn lost(report: &Report) -> String {
-    if report.lost.is_empty() {
-        return String::new();
-    }
-    let mut text = format!(
-        "Time until the next client has the key, after the connection of another one was lost \
-         (lease {LEASE_SECONDS} s):\n\n"
-    );
-    header(&mut text, "", report);
-    let mut figures = |title, figure: fn(&Lost) -> f64| {
-        row(&mut text, title, report, |system| {
-            let (_, outcome) = report.lost.iter().find(|(of, _)| *of == system)?;
-            let Outcome::Measured(lost) = outcome else { return Some("failed".into()) };
-            Some(micros(figure(lost) * 1_000.0))
-        });
-    };
-    figures("a waiter's, after the release", |lost| lost.waiter_millis);
-    figures("with an unread grant, after the loss", |lost| lost.grant_millis);
-    text
+    let (lost, mut table) = (&report.results.lost, Table::new(report, &System::ALL[1..]));
+    let time = |millis: f64| micros(millis * 1_000.0);
+    table.part(lost, |_| "a waiter's, after the release".into(), |lost| time(lost.waiter_millis));
+    table.part(lost, |_| "with an unread grant, after the loss".into(), |l| time(l.grant_millis));
+    table.text(&format!(
+        "**Lost connections.** Time until the next client has the key (lease {LEASE_SECONDS} s):"
+    ))
 }
 
-fn join(report: &Report) -> String {
-    let Some(Outcome::Measured(join)) = &report.join else { return String::new() };
-    format!(
-        "One of three nodes was replaced while {} keys were held. The new process became a voter \
-         after {:.1} s. Meanwhile, 64 connections × depth 1 completed {} pairs/s with a latency of \
-         {} (50 / 99 / 99.9 %), and the leader used at most {} of memory.\n",
-        count(join.keys),
-        join.seconds,
-        count(join.pairs_per_second as usize),
-        percentiles(join.latency_micros),
-        megabytes(join.leader_peak_bytes)
-    )
+/// Returns the measurements that only Ticketing has.
+fn others(results: &Results) -> String {
+    let mut rows = Vec::new();
+    if let Some(Outcome::Measured(starts)) = &results.starts {
+        rows.extend(starts.map(|start| {
+            let [stop, begin] = [start.stop_seconds, start.seconds].map(|time| micros(time * 1e6));
+            format!("a restart with {} keys | stop {stop}, start {begin}", count(start.keys))
+        }));
+    }
+    if let Some(Outcome::Measured(deadlines)) = &results.deadlines {
+        rows.extend([("leases", deadlines.expiry), ("waits", deadlines.timeout)].map(
+            |(name, of)| {
+                format!(
+                    "{} {name} end under full load | at most {:.1} ms late, {} early",
+                    of.count, of.max_millis, of.early
+                )
+            },
+        ));
+    }
+    if let Some(Outcome::Measured(join)) = &results.join {
+        let keys = count(join.keys);
+        rows.push(format!("a replacement joins 3 nodes with {keys} keys | {:.1} s", join.seconds));
+        rows.push(format!(
+            "meanwhile, 64 × 1 | {} pairs/s, latency {}, the leader's peak {}",
+            count(join.pairs_per_second as usize),
+            percentiles(join.latency_micros),
+            megabytes(join.leader_peak_bytes)
+        ));
+    }
+    markdown("**Restarts, deadlines and replacements:**", &["", "Ticketing"], rows.into_iter())
 }
 
-fn effort(report: &Report) -> String {
-    if report.cells.is_empty() {
-        return String::new();
-    }
-    let mut text = String::from(
-        "Share of a core that the server used (in a cluster: leader + followers) · that the \
-         generator used:\n\n",
-    );
-    header(&mut text, "", report);
-    for result in &report.cells {
-        row(&mut text, result.cell.title(), report, |system| {
-            let sample = result.sample(system)?;
-            let mark = if sample.generator_is_bottleneck() { " (generator-bound)" } else { "" };
-            let percent = |share: f64| format!("{:.0} %", share * 100.0);
-            let mut server = percent(sample.server_core_share);
-            if result.cell.is_clustered() {
-                let _ = write!(server, " + {}", percent(sample.followers_core_share));
-            }
-            Some(format!("{server} · {}{mark}", percent(sample.generator_core_share)))
-        });
-    }
-    text
+fn goals(report: &Report) -> String {
+    let rows = verdicts(&report.results).into_iter().filter_map(|verdict| {
+        let (figure, status) = match verdict.result {
+            Some((figure, status)) => (figure, status.text()),
+            None if report.is_complete => ("–".into(), "**not measured**"),
+            None => return None,
+        };
+        Some(format!("{} | {} | {figure} | {status}", verdict.what, verdict.goal))
+    });
+    let caption = "**Goals.** Confidence intervals of 95 % are in brackets:";
+    markdown(caption, &["", "goal", "measured", ""], rows)
 }
 
 /// Returns the remarks that qualify the results.
 pub(crate) fn remarks(report: &Report) -> String {
-    let mut remarks = Vec::new();
-    for result in &report.cells {
-        for (system, outcome) in &result.figures {
-            let place = format!("{}, {}", result.cell.title(), system.name());
-            match outcome {
-                Outcome::Failed(why) => remarks.push(format!("{place}: failed: {why}")),
-                Outcome::Measured(sample) if sample.generator_is_bottleneck() => {
-                    remarks.push(generator_bound(sample, &place));
-                }
-                Outcome::Measured(_) => {}
-            }
-        }
-    }
-    remarks.extend(report.hand_offs_per_round_trip().map(|ratio| {
+    let (results, mut remarks) = (&report.results, Vec::new());
+    let cells = results.cells.iter();
+    let samples = cells.flat_map(|result| System::ALL.map(|system| result.sample(system)));
+    let samples: Vec<Sample> = samples.flatten().collect();
+    let disturbed = samples.iter().filter(|sample| sample.is_disturbed());
+    remarks.extend(disturbed.map(Sample::lost_share).reduce(f64::max).map(|most| {
         format!(
-            "{}: each hand-off takes one round trip, from the grant to the release and back. \
-             Ticketing made {ratio:.2} × as many hand-offs as the bare echo made round trips on 1 \
-             connection",
-            Cell::HandOff.title()
+            "{DISTURBED} Other programs used the same cores, for up to {:.0} % of the time. This \
+             lowers the throughput and raises the latency, but hardly affects processor time",
+            most * 100.0
         )
     }));
-    remarks.extend(disturbed(report));
-    remarks.extend(report.held.iter().filter_map(|(s, held)| failed("held keys", *s, held)));
-    remarks.extend(report.lost.iter().filter_map(|(s, lost)| failed("lost connections", *s, lost)));
-    remarks.extend(report.idle.iter().filter_map(|(s, idle)| failed("idle connections", *s, idle)));
+    if samples.iter().any(Sample::generator_is_bottleneck) {
+        let text = "The generator was the bottleneck, so the server can do more";
+        remarks.push(format!("{GENERATOR_BOUND} {text}"));
+    }
+    for result in &results.cells {
+        let runs = result.runs.iter();
+        remarks.extend(runs.filter_map(|(system, runs)| failed(&result.title, *system, runs)));
+    }
+    remarks.extend(failures(Part::Memory, &results.held));
+    remarks.extend(failures(Part::Pauses, &results.pauses));
+    remarks.extend(failures(Part::Idle, &results.idle));
+    remarks.extend(failures(Part::Lost, &results.lost));
     let ours = System::Ticketing;
-    remarks.extend(report.deadlines.iter().filter_map(|d| failed("deadlines", ours, d)));
-    remarks.extend(report.processors.iter().filter_map(|p| failed("two processors", ours, p)));
-    remarks.extend(report.join.iter().filter_map(|j| failed("a replacement node", ours, j)));
-    let missing = |system: &System| format!("{}: not found on this machine", system.name());
+    remarks.extend(results.starts.iter().filter_map(|s| failed(Part::Start.title(), ours, s)));
+    remarks
+        .extend(results.deadlines.iter().filter_map(|d| failed(Part::Deadlines.title(), ours, d)));
+    remarks.extend(results.join.iter().filter_map(|j| failed(Part::Join.title(), ours, j)));
+    let missing = |system: &System| {
+        format!("{}: not found on this machine; `benches/install.sh` installs it", system.name())
+    };
     remarks.extend(report.missing.iter().map(missing));
     remarks.iter().map(|remark| format!("- {remark}\n")).collect()
+}
+
+fn failures<T>(part: Part, outcomes: &BySystem<T>) -> impl Iterator<Item = String> {
+    outcomes.iter().filter_map(move |(system, outcome)| failed(part.title(), *system, outcome))
 }
 
 fn failed<T>(what: &str, system: System, outcome: &Outcome<T>) -> Option<String> {
@@ -350,47 +278,4 @@ fn failed<T>(what: &str, system: System, outcome: &Outcome<T>) -> Option<String>
         Outcome::Failed(why) => Some(format!("{what}, {}: failed: {why}", system.name())),
         Outcome::Measured(_) => None,
     }
-}
-
-fn generator_bound(sample: &Sample, place: &str) -> String {
-    format!(
-        "{place}: the generator was the bottleneck ({:.0} % of its core, the server {:.0} %), so \
-         the server can do more",
-        sample.generator_core_share * 100.0,
-        sample.server_core_share * 100.0
-    )
-}
-
-/// Returns one remark for all affected measurements, because on a busy machine there are many.
-fn disturbed(report: &Report) -> Option<String> {
-    let figures = report.cells.iter().flat_map(|result| &result.figures);
-    let samples: Vec<&Sample> = figures.filter_map(|(_, outcome)| outcome.measured()).collect();
-    let disturbed = samples.iter().filter(|sample| sample.is_disturbed());
-    let most = disturbed.clone().map(|sample| sample.lost_share()).reduce(f64::max)?;
-    Some(format!(
-        "{DISTURBED} Other programs used the same cores in {} of {} measurements, for up to \
-         {:.0} % of the time. This lowers the throughput and raises the latency, but hardly \
-         affects processor seconds",
-        disturbed.count(),
-        samples.len(),
-        most * 100.0
-    ))
-}
-
-fn header(text: &mut String, first: &str, report: &Report) {
-    let _ = write!(text, "| {first} |");
-    for measured in &report.systems {
-        let _ = write!(text, " {} |", measured.system.name());
-    }
-    text.push_str("\n|---|");
-    text.push_str(&"---|".repeat(report.systems.len()));
-    text.push('\n');
-}
-
-fn row(text: &mut String, title: &str, report: &Report, figure: impl Fn(System) -> Option<String>) {
-    let _ = write!(text, "| {title} |");
-    for measured in &report.systems {
-        let _ = write!(text, " {} |", figure(measured.system).unwrap_or_else(|| "–".into()));
-    }
-    text.push('\n');
 }

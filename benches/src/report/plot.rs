@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use super::text::{count, micros};
 use super::{CellResult, Report};
+use crate::measure::throughput::Sample;
 use crate::system::System;
 
 const WIDTH: f64 = 760.0;
@@ -18,16 +19,14 @@ const LATENCY_DECADES: f64 = 7.0;
 /// Grid lines of the latency axis, in microseconds.
 const LATENCY_MARKS: [f64; 6] = [1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
 
-/// Plots the throughput as bars, and the goal as a line. Each panel has its own scale.
+/// Plots the throughput as bars. Each panel has its own scale.
 pub(crate) fn throughput(report: &Report) -> String {
     let mut svg = Svg::new();
-    for result in &report.cells {
+    for result in report.results.cells.iter().filter(|result| result.cell.is_headline()) {
         let rows = rows(result);
-        let goal = result.goal.pairs_per_second;
         let figures = rows.iter().map(|(_, sample)| sample.pairs_per_second);
-        let most = figures.fold(goal.unwrap_or(0.0), f64::max);
-        svg.title(&format!("{}: pairs per second", result.cell.title()));
-        let top = svg.y;
+        let most = figures.fold(0.0, f64::max);
+        svg.title(&format!("{}: pairs per second", result.title));
         for (system, sample) in &rows {
             let width = BAR_WIDTH * sample.pairs_per_second / most;
             let value = format!(
@@ -39,19 +38,16 @@ pub(crate) fn throughput(report: &Report) -> String {
             svg.bar(*system, 0.0, width, 14.0);
             svg.next_row();
         }
-        if let Some(goal) = goal {
-            svg.mark(BAR_WIDTH * goal / most, top);
-        }
         svg.next_panel();
     }
-    svg.finish("dashed: our goal")
+    svg.finish("each panel has its own scale")
 }
 
 /// Plots the latency on a logarithmic axis: a bar from the median to 99.9 %, and a mark at 99 %.
 pub(crate) fn latency(report: &Report) -> String {
     let mut svg = Svg::new();
-    for result in &report.cells {
-        svg.title(&format!("{}: request to answer", result.cell.title()));
+    for result in report.results.cells.iter().filter(|result| result.cell.is_headline()) {
+        svg.title(&format!("{}: request to answer", result.title));
         let top = svg.y;
         for (system, sample) in rows(result) {
             let latency = sample.latency_micros;
@@ -79,9 +75,8 @@ fn on_latency_axis(micros: f64) -> f64 {
     BAR_WIDTH * (micros.max(1.0).log10() / LATENCY_DECADES).min(1.0)
 }
 
-fn rows(result: &CellResult) -> Vec<(System, &crate::measure::throughput::Sample)> {
-    let rows = result.figures.iter();
-    rows.filter_map(|(system, outcome)| Some((*system, outcome.measured()?))).collect()
+fn rows(result: &CellResult) -> Vec<(System, Sample)> {
+    System::ALL.into_iter().filter_map(|system| Some((system, result.sample(system)?))).collect()
 }
 
 /// A picture that grows downwards. `y` is its current height.
@@ -152,9 +147,9 @@ impl Svg {
 const fn colour(system: System) -> &'static str {
     match system {
         System::Echo => "#b0b0b0",
-        System::Ticketing => "#1f6feb",
         System::Redis => "#d1495b",
-        System::Dflockd => "#66a182",
+        System::Valkey => "#66a182",
         System::Etcd => "#edae49",
+        _ => "#1f6feb",
     }
 }

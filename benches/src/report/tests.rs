@@ -1,8 +1,8 @@
 //! Tests of the report, with made-up results.
 
+use super::goals::{Status, verdicts};
 use super::*;
-use crate::measure::lateness::Lateness;
-use crate::measure::throughput::Percentiles;
+use crate::measure::pauses::Pause;
 
 fn sample(pairs_per_second: f64, cost: f64) -> Sample {
     Sample {
@@ -10,187 +10,177 @@ fn sample(pairs_per_second: f64, cost: f64) -> Sample {
         ops_per_second: 2.0 * pairs_per_second,
         server_cpu_seconds_per_million_ops: cost,
         latency_micros: Percentiles { p50: 300.0, p99: 600.0, p999: 2_000.0 },
+        wait_micros: Percentiles { p50: 1_000.0, p99: 4_000.0, p999: 5_000.0 },
+        longest_wait_micros: 6_000.0,
         server_core_share: 1.0,
         generator_core_share: 0.5,
+        server_peak_bytes: 9_000_000,
         ..Sample::default()
     }
 }
 
-fn report() -> Report {
-    let figures = vec![
-        (System::Echo, Outcome::Measured(sample(1_200_000.0, 0.4))),
-        (System::Ticketing, Outcome::Measured(sample(899_999.0, 0.5))),
-        (System::Redis, Outcome::Failed("it ended".into())),
-    ];
-    let late = Lateness { count: 300, early: 0, p50_millis: 1.0, max_millis: 20.0 };
-    let early = Lateness { early: 1, ..late };
-    let held = Held {
-        keys: 1_000_000,
-        bytes_per_key: 120.4,
-        full_bytes: 130_000_000,
-        released_bytes: 130_000_000,
-        refilled_bytes: 131_000_000,
-        peak_bytes: 132_000_000,
+/// Returns five equal runs.
+fn cell(cell: Cell, samples: &[(System, Sample)]) -> CellResult {
+    let mut result = CellResult::new(cell, usize::MAX);
+    for (system, sample) in samples {
+        (0..5).for_each(|run| result.record(run, *system, Ok(*sample)));
+    }
+    result
+}
+
+fn report(results: Results) -> Report {
+    let measured = |system: System| Measured {
+        system,
+        version: Some("1.2".into()),
+        build: system.is_ticketing().then(|| "profile dist, a target".into()),
     };
+    let systems = [System::Ticketing, System::Redis, System::Valkey, System::Released];
     Report {
         unix_seconds: 0,
         commit: "abc1234".into(),
-        build: "profile dist".into(),
         processor: "a processor".into(),
         scheduling: Scheduling::DEFAULT,
-        runs: 3,
-        seconds: 2.0,
-        systems: [System::Echo, System::Ticketing, System::Redis]
-            .map(|system| Measured { system, version: Some("1.2".into()) })
-            .into(),
-        missing: vec![System::Dflockd],
-        cells: vec![CellResult { cell: Cell::Pipelined, goal: Cell::Pipelined.goal(), figures }],
-        peaks: vec![(System::Ticketing, 9_999_999)],
-        held: vec![(System::Ticketing, Outcome::Measured(held))],
-        idle: Vec::new(),
-        lost: vec![(
-            System::Redis,
-            Outcome::Measured(Lost { waiter_millis: 2.5, grant_millis: 5_000.0 }),
-        )],
-        deadlines: Some(Outcome::Measured(Deadlines {
-            expiry: late,
-            timeout: early,
-            pairs_per_second: 1.0,
-        })),
-        processors: Some(Outcome::Measured(Processors {
-            one: 100.0,
-            two: 96.0,
-            two_threads: 90.0,
-        })),
-        join: Some(Outcome::Measured(Join {
-            keys: 1_000_000,
-            seconds: 4.3,
-            pairs_per_second: 12_345.0,
-            latency_micros: Percentiles { p50: 2_000.0, p99: 20_000.0, p999: 30_000.0 },
-            leader_peak_bytes: 300_000_000,
-        })),
-        sync_micros: None,
+        runs: 5,
+        seconds: 0.5,
+        is_complete: true,
+        systems: systems.map(measured).into(),
+        missing: vec![System::Etcd],
+        results,
+    }
+}
+
+fn busy_key() -> Report {
+    let mut result = cell(
+        Cell::HandOff,
+        &[
+            (System::Ticketing, sample(26_000.0, 9.0)),
+            (System::Redis, sample(20_000.0, 19.0)),
+            (System::Released, sample(13_000.0, 18.0)),
+        ],
+    );
+    result.record(0, System::Valkey, Ok(sample(1.0, 1.0)));
+    result.record(1, System::Valkey, Err(io::Error::other("it ended")));
+    result.record(2, System::Valkey, Ok(sample(1.0, 1.0)));
+    report(Results { cells: vec![result], ..Results::default() })
+}
+
+fn statuses(results: &Results) -> Vec<Status> {
+    verdicts(results).into_iter().filter_map(|verdict| Some(verdict.result?.1)).collect()
+}
+
+fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part}\nis not in\n{text}");
     }
 }
 
 #[test]
-fn goals_are_compared_exactly() {
-    let verdicts = report().verdicts();
-    let met: Vec<bool> = verdicts.iter().map(|verdict| verdict.met).collect();
-    // Pairs, cost, peak, bytes per key, reuse, expiry, early timeout, processors, join, its
-    // latency.
-    let goals = [false, true, true, true, true, true, false, false, true, false];
-    assert_eq!(met, goals, "{verdicts:#?}");
-    assert_eq!(verdicts[1].figure, "1.25 × echo");
+fn tables_show_goals_failures_and_what_was_not_measured() {
+    let mut report = busy_key();
+    assert_contains(
+        &markdown::full(&report),
+        &[
+            "- Ticketing: profile dist, a target\n- Redis: 1.2\n",
+            "| 64 workers on 1 key | 26,000 · 9.0 | 20,000 · 19 | failed |",
+            "| at least 1.3 × 672a9c0 | 2.00 (2.00 to 2.00) | holds |",
+            "| at least 1.6 × Redis | 1.300 (1.300 to 1.300) | **missed** |",
+            "| at least 25 × etcd | – | **not measured** |",
+            "- 64 workers on 1 key, Valkey: failed: it ended",
+            "- etcd: not found on this machine",
+        ],
+    );
+    report.is_complete = false;
+    assert!(!markdown::full(&report).contains("not measured"));
 }
 
 #[test]
-fn tables_show_missed_goals_failures_and_missing_systems() {
-    let text = markdown::full(&report());
-    for expected in [
-        "| 64 connections × depth 16 | 1,200,000 · 0.40 | 899,999 · 0.50 (1.25 × echo) | failed |",
-        "at least 900,000 pairs/s | 899,999 pairs/s (1,799,998 requests/s) | **missed** |",
-        "| bytes per held 32-byte key | – | 120 (1,000,000 keys) | – |",
-        "| a waiter's, after the release | – | – | 2.5 ms |",
-        "| with an unread grant, after the loss | – | – | 5.0 s |",
-        "- 64 connections × depth 16, Redis: failed: it ended",
-        "- dflockd: not found on this machine",
-        "of 2 s, scheduling class SCHED_OTHER. Ticketing 1.2, Redis 1.2.",
+fn the_readme_begins_with_the_busy_key_and_has_no_goals() {
+    let text = readme::table(&busy_key());
+    assert!(!text.contains("goal") && !text.contains("missed"), "{text}");
+    let table = "| Ticketing | Redis | Valkey |\n|---|---|---|---|\n\
+                 | 64 workers on 1 key: hand-offs/s | 26,000 | 20,000 | failed |\n\
+                 | their wait: 99th / 99.9th percentile / longest | 4.0 ms / 5.0 ms / 6.0 ms |";
+    assert_contains(&text, &[table, "commit abc1234, Redis 1.2, Valkey 1.2"]);
+}
+
+#[test]
+fn ratios_are_taken_within_runs_so_that_a_drift_cancels_out() {
+    let mut result = CellResult::new(Cell::Pipelined, 0);
+    for run in 0..10 {
+        let drift = 1.0 + run as f64;
+        result.record(run, System::Ticketing, Ok(sample(1.0, drift * 0.8)));
+        if run % 2 == 0 {
+            result.record(run, System::Baseline, Ok(sample(2.0, drift)));
+        }
+    }
+    let report = report(Results { cells: vec![result], ..Results::default() });
+    let row = "| 64 connections × depth 16 | 0.500 (0.500 to 0.500) | 0.800 (0.800 to 0.800) |";
+    assert_contains(&markdown::comparison(&report), &[row]);
+}
+
+#[test]
+fn a_limit_inside_the_interval_is_within_the_noise() {
+    for (costs, expected) in [
+        ([0.90, 0.91, 0.90, 0.91, 0.90], Status::Holds),
+        ([0.90, 1.05, 0.90, 1.05, 0.95], Status::ProbablyHolds),
+        ([1.10, 0.95, 1.10, 0.95, 1.05], Status::ProbablyMissed),
+        ([1.10, 1.11, 1.10, 1.11, 1.10], Status::Missed),
     ] {
-        assert!(text.contains(expected), "{expected}\nis not in\n{text}");
+        let mut result = cell(Cell::Shallow, &[(System::Released, sample(1.0, 1.0))]);
+        for (run, cost) in costs.into_iter().enumerate() {
+            result.record(run, System::Ticketing, Ok(sample(1.0, cost)));
+        }
+        assert_eq!(statuses(&Results { cells: vec![result], ..Results::default() }), [expected]);
     }
 }
 
 #[test]
-fn durable_nodes_are_compared_with_etcd_and_the_disk_is_named() {
-    let result = |cell: Cell| {
-        let figures = [(System::Ticketing, 24_000.0), (System::Etcd, 1_000.0)];
-        let figures =
-            figures.map(|(system, pairs)| (system, Outcome::Measured(sample(pairs, 1.0))));
-        CellResult { cell, goal: cell.goal(), figures: figures.into() }
-    };
-    let text = markdown::full(&Report {
-        cells: vec![result(Cell::DurableShallow), result(Cell::DurablePipelined)],
-        sync_micros: Some(Percentiles { p50: 1_500.0, p99: 4_000.0, p999: 9_000.0 }),
-        ..report()
-    });
-    for expected in [
-        "depth 1 | at least 4 × etcd | 24.0 × etcd | holds |",
-        "depth 16 | at least 25 × etcd | 24.0 × etcd | **missed** |",
-        "takes 1.5 ms in the median and 4.0 ms in the 99th percentile",
-    ] {
-        assert!(text.contains(expected), "{expected}\nis not in\n{text}");
+fn limits_of_memory_pauses_and_the_start_are_exact() {
+    for (excess, expected) in [(0_u8, Status::Holds), (1, Status::Missed)] {
+        let (more, bytes) = (f64::from(excess), u64::from(excess));
+        let held = |bytes_per_key| Outcome::Measured(Held { keys: 1_000, bytes_per_key });
+        let pause = Pause { micros: 3_000.0 + more, keys: 7 };
+        let pauses = Pauses {
+            keys: 1_000,
+            growing: pause,
+            shrinking: pause,
+            peak_bytes: 1_000,
+            settled_bytes: 100 + bytes,
+            settle_seconds: 10.0,
+        };
+        let start = |keys, seconds| Start { keys, seconds, stop_seconds: 1.0 };
+        let ours = |peak: u64| {
+            let sample = Sample { server_peak_bytes: peak + bytes, ..sample(500_001.0, 1.0) };
+            [(System::Ticketing, sample)]
+        };
+        let results = Results {
+            cells: vec![
+                cell(Cell::Deep, &ours(9_999_999)),
+                cell(Cell::DurableShallow, &ours(29_999_999)),
+            ],
+            held: vec![(System::Ticketing, held(123.0 + more)), (System::Valkey, held(124.0))],
+            pauses: vec![(System::Ticketing, Outcome::Measured(pauses))],
+            starts: Some(Outcome::Measured([start(1, 1.0), start(10, 12.0 + more)])),
+            ..Results::default()
+        };
+        assert_eq!(statuses(&results), [expected; 7]);
     }
 }
 
 #[test]
-fn hand_offs_are_compared_with_round_trips_of_the_echo_server() {
-    let result = |cell: Cell, system, pairs| CellResult {
-        cell,
-        goal: cell.goal(),
-        figures: vec![(system, Outcome::Measured(sample(pairs, 1.0)))],
-    };
-    let mut report = report();
-    report.cells = vec![result(Cell::HandOff, System::Ticketing, 9_000.0)];
-    assert!(!markdown::full(&report).contains("round trip"));
-    report.cells.push(result(Cell::Lone, System::Echo, 5_000.0));
-    let text = markdown::full(&report);
-    assert!(text.contains("Ticketing made 0.90 × as many hand-offs as the bare echo"), "{text}");
-}
-
-#[test]
-fn the_text_for_the_readme_has_throughput_and_no_goals() {
-    let text = markdown::short(&report());
-    assert!(!text.contains("goal") && !text.to_lowercase().contains("missed"), "{text}");
-    assert!(text.contains("| | Ticketing | Redis |\n|---|---|---|\n"), "{text}");
-    assert!(text.contains("| 64 connections × depth 16 | 899,999 | – |"), "{text}");
-}
-
-#[test]
-fn remarks_mention_a_saturated_generator_and_other_programs() {
-    let mut report = report();
+fn a_saturated_generator_and_other_programs_are_marked() {
     let slow = Sample { server_core_share: 0.6, generator_core_share: 0.99, ..sample(1.0, 0.1) };
     let busy = Sample { server_lost_share: 0.3, ..sample(1.0, 0.1) };
-    report.cells[0].figures =
-        vec![(System::Echo, Outcome::Measured(slow)), (System::Ticketing, Outcome::Measured(busy))];
-    let text = markdown::full(&report);
-    assert!(text.contains("bare echo: the generator was the bottleneck (99 %"), "{text}");
-    assert!(text.contains("- † Other programs used the same cores in 1 of 2"));
-    assert!(text.contains("| 1 · 0.10 | 1 · 0.10† (1.00 × echo) |"), "{text}");
-}
-
-#[test]
-fn the_goals_of_a_cluster_apply_to_its_leader() {
-    let mut report = report();
-    let ours = Sample {
-        server_peak_bytes: 30_000_000,
-        followers_core_share: 0.7,
-        ..sample(100_000.0, 2.0)
-    };
-    let (cell, etcd) = (Cell::ClusterPipelined, Outcome::Failed("no leader".into()));
-    let figures = vec![(System::Ticketing, Outcome::Measured(ours)), (System::Etcd, etcd)];
-    report.cells = vec![CellResult { cell, goal: cell.goal(), figures }];
-    report.systems.retain(|measured| measured.system == System::Ticketing);
-    report.systems.push(Measured { system: System::Etcd, version: None });
-    let text = markdown::full(&report);
-    for expected in [
-        "for the generator (3 nodes share both with it in class SCHED_OTHER), medians",
-        "| 3 nodes: 64 connections × depth 16 | 100,000 · 2.0 | failed |",
-        "at least 100,000 pairs/s | 100,000 pairs/s (200,000 requests/s) | holds |",
-        "leader's peak resident memory | under 30.0 MB | 30.0 MB | **missed** |",
-        "| 3 nodes: 64 connections × depth 16: leader's peak | 30.0 MB | – |",
-        "1,000,000 keys held: a replacement joins | under 10 s | 4.3 s | holds |",
-        "completed 12,345 pairs/s with a latency of 2.0 ms / 20 ms / 30 ms",
-        "| 3 nodes: 64 connections × depth 16 | 100 % + 70 % · 50 % | – |",
-        "- 3 nodes: 64 connections × depth 16, etcd: failed: no leader",
-    ] {
-        assert!(text.contains(expected), "{expected}\nis not in\n{text}");
-    }
+    let cells = vec![cell(Cell::Deep, &[(System::Ticketing, slow), (System::Redis, busy)])];
+    assert_contains(
+        &markdown::full(&report(Results { cells, ..Results::default() })),
+        &["| 1 · 0.10‡ | 1 · 0.10† | – |", "- ‡ The generator was", "for up to 30 % of the time"],
+    );
 }
 
 #[test]
 fn plots_are_complete_and_within_their_width() {
-    for svg in [plot::throughput(&report()), plot::latency(&report())] {
+    for svg in [plot::throughput(&busy_key()), plot::latency(&busy_key())] {
         assert!(svg.starts_with("<svg") && svg.ends_with("</svg>\n"));
         assert!(svg.contains("Ticketing") && !svg.contains("NaN"));
         for width in svg.split("width=\"").skip(1).filter_map(|rest| rest.split('"').next()) {
@@ -202,9 +192,10 @@ fn plots_are_complete_and_within_their_width() {
 
 #[test]
 fn the_report_is_serialised_as_json() {
-    let json = serde_json::to_value(report()).expect("json");
-    assert_eq!(json["cells"][0]["cell"], "64x16");
+    let json = serde_json::to_value(busy_key()).expect("json");
     assert_eq!(json["scheduling"], "scheduling class SCHED_OTHER");
-    assert_eq!(json["cells"][0]["figures"][2][0], "redis");
-    assert_eq!(json["cells"][0]["figures"][2][1]["failed"], "it ended");
+    let cell = &json["results"]["cells"][0];
+    assert_eq!(cell["cell"], "64on1");
+    assert_eq!(cell["runs"]["redis"]["measured"]["4"]["pairs_per_second"], 20_000.0);
+    assert_eq!(cell["runs"]["valkey"]["failed"], "it ended");
 }

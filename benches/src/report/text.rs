@@ -1,7 +1,7 @@
 //! Formatting of numbers.
 
 /// Separates thousands: `1,234,567`.
-pub(super) fn count(value: usize) -> String {
+pub(crate) fn count(value: usize) -> String {
     let digits = value.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
     for (at, digit) in digits.chars().enumerate() {

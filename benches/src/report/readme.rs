@@ -1,0 +1,41 @@
+//! The short table of the README.
+
+use super::Report;
+use super::markdown::{bytes_per_key, disk};
+use super::table::Table;
+use super::text::{count, micros};
+use crate::cell::Cell;
+use crate::system::System;
+
+/// Returns the headline figures. The busy key comes first.
+pub(crate) fn table(report: &Report) -> String {
+    let results = &report.results;
+    let mut table = Table::new(report, &System::ALL[1..]);
+    for result in results.cells.iter().filter(|result| result.cell.is_headline()) {
+        let unit = if result.cell == Cell::HandOff { "hand-offs/s" } else { "pairs/s" };
+        let title = format!("{}: {unit}", result.title);
+        table.cell(&title, result, |sample| count(sample.pairs_per_second as usize));
+        if result.cell == Cell::HandOff {
+            table.cell("their wait: 99th / 99.9th percentile / longest", result, |sample| {
+                let wait = sample.wait_micros;
+                [wait.p99, wait.p999, sample.longest_wait_micros].map(micros).join(" / ")
+            });
+        }
+    }
+    bytes_per_key(&mut table, results);
+    table.part(
+        &results.pauses,
+        |pauses| format!("longest pause, to {} keys and back", count(pauses.keys)),
+        |pauses| micros(pauses.growing.micros.max(pauses.shrinking.micros)),
+    );
+    let peers = report.systems.iter().filter(|measured| !measured.system.is_ticketing());
+    let versions: String = peers
+        .filter_map(|peer| Some(format!(", {} {}", peer.system.name(), peer.version.as_ref()?)))
+        .collect();
+    let caption = format!(
+        "One core for each single server ({}, commit {}{versions}). A pair is an acquire and a \
+         release.",
+        report.processor, report.commit
+    );
+    format!("{}\n{}", table.text(&caption), disk(results))
+}
