@@ -108,12 +108,13 @@ def flags(programs: Programs, command: str) -> Iterator[str]:
         if short:
             yield f"{command} {name}: short {short}"
         about = text[option.end() : end]
-        for variable in re.findall(r"\[env: (\w+)", about):
+        unwrapped = " ".join(about.split())
+        for variable in re.findall(r"\[env: (\w+)", unwrapped):
             yield f"{command} {name}: variable {variable}"
         # A default in words is part of the description.
-        for default in re.findall(r"\[default: (\S+)\]", about):
+        for default in re.findall(r"\[default: (\S+)\]", unwrapped):
             yield f"{command} {name}: default {default}"
-        listed = ", ".join(re.findall(r"\[possible values: ([^]]+)\]", about)).split(", ")
+        listed = ", ".join(re.findall(r"\[possible values: ([^]]+)\]", unwrapped)).split(", ")
         for choice in filter(None, listed + re.findall(r"^ +- ([\w-]+)(?::|$)", about, re.M)):
             yield f"{command} {name}: value {choice}"
     section = re.search(r"^Commands:\n((?:.+\n)+)", text, re.M)
@@ -253,6 +254,9 @@ def single(programs: Programs) -> Iterator[str]:
         # These count what the clients above have done, also by chance. The metrics name them all.
         lines = programs.run(status, server).stdout
         yield from status_lines("single", re.sub(r"(?m)^(handshake|ended)_.*\n", "", lines))
+        fields = json.loads(programs.run(f"{status} --json", server).stdout)
+        steady = {name: fields[name] for name in fields if not re.match("handshake|ended", name)}
+        yield from json_fields(f"{status} --json, single", steady)
         yield from routes("ready", http)
         yield from metrics("single", http)
     with programs.start(SERVER, server) as process:
@@ -261,6 +265,22 @@ def single(programs: Programs) -> Iterator[str]:
         yield from routes("not ready", http)
         process.terminate()
         yield f"{SERVER}: exits with {process.wait(PATIENCE_SECONDS)} after SIGTERM"
+
+
+def dev(programs: Programs) -> Iterator[str]:
+    with programs.start(f"{SERVER} dev --nodes 3 --tls", {}) as process:
+        yield from named_values(f"{SERVER} dev", process.stdout.readline() if process.stdout else "")
+        process.terminate()
+        yield f"{SERVER} dev: exits with {process.wait(PATIENCE_SECONDS)} after SIGTERM"
+
+
+def written_files(programs: Programs) -> Iterator[str]:
+    commands = {"certificates": "--hosts a", "cluster new --tls": "--slots a,b,c"}
+    for number, (command, hosts) in enumerate(commands.items()):
+        out = programs.home / f"out-{number}"
+        programs.run(f"{SERVER} {command} {hosts} --out {out}", {})
+        for path in [*out.iterdir(), *out.glob("slot-0/*")]:
+            yield f"{SERVER} {command}: writes {path.relative_to(out)}"
 
 
 def cluster(programs: Programs) -> Iterator[str]:
@@ -313,6 +333,7 @@ def main() -> None:
         programs = Programs(Path(sys.argv[1]).resolve(), Path(home))
         entries = {*flags(programs, SERVER), *flags(programs, CLIENT), *hidden_flags(programs)}
         entries |= {*defined_exit_codes(), *single(programs), *cluster(programs)}
+        entries |= {*dev(programs), *written_files(programs)}
     print(*sorted(entries), sep="\n")
 
 

@@ -1,7 +1,7 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
 use crate::commands::output::print_in_background;
-use crate::commands::{check, cluster, dev, locks, release, status};
+use crate::commands::{certificates, check, cluster, dev, locks, release, status};
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
@@ -43,6 +43,11 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
+    /// Make or renew the TLS certificates of a server or of the nodes of a cluster.
+    ///
+    /// Each server gets a directory with cert.pem, key.pem and its authority's ca.pem. The
+    /// certificate serves for clients and between nodes.
+    Certificates(certificates::Arguments),
     /// Check whether a server would start with these settings, and print all faults. It changes
     /// nothing, and a running server may go on.
     Check,
@@ -76,6 +81,7 @@ pub fn main() -> ExitCode {
             check::run(&settings, &faults)
         }
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
+            Some(Command::Certificates(command)) => certificates::run(&command),
             Some(Command::Cluster(command)) => cluster::run(&command, &settings),
             Some(Command::Dev(command)) => run(&settings, dev::serve(&command, &settings, parent)),
             Some(Command::Locks(command)) => locks::run(&command, &settings),

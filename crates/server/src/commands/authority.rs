@@ -1,12 +1,19 @@
 //! A certificate authority for the nodes of one cluster.
 
-use crate::os::calendar::DAY_SECONDS;
+use crate::net::Certificate;
+use crate::os::calendar::{DAY_SECONDS, date};
 use base16ct::lower::encode_string as hex;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, ServerName};
+use std::fmt::Display;
+use std::net::Ipv6Addr;
+use std::path::Path;
 use std::time::Duration;
+use ticketing_auth::{Pem, visible, visible_path};
 
 /// How long the certificate of an authority is valid.
 const AUTHORITY_DAYS: u64 = 3_650;
@@ -23,49 +30,139 @@ pub(crate) struct Certified {
     pub(crate) key: String,
 }
 
-/// Signs the certificates of nodes.
-pub(crate) struct Authority(Issuer<'static, KeyPair>);
+/// A name or an IP address, in the form in which a certificate has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Host(String);
+
+impl Host {
+    /// Reads `HOST` or `HOST:PORT`.
+    ///
+    /// # Errors
+    /// If no client would find the host in a certificate.
+    pub(crate) fn of_address(address: &str) -> Result<Self, String> {
+        let address = address.trim();
+        let host = match address.rsplit_once(':') {
+            Some((host, port)) if address.parse::<Ipv6Addr>().is_err() => {
+                port.parse::<u16>().map_or(address, |_| host)
+            }
+            _ => address,
+        };
+        let inner = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let host = inner.or(host.strip_suffix('.')).unwrap_or(host).to_ascii_lowercase();
+        if ServerName::try_from(host.as_str()).is_err() {
+            return Err(format!(
+                "a certificate cannot name \"{}\"; write a host name in ASCII, or an IP address",
+                visible(address)
+            ));
+        }
+        Ok(Self(host))
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// Signs the certificates of nodes, at one moment.
+pub(crate) struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    certificate: String,
+    now_unix_seconds: u64,
+    end_unix_seconds: u64,
+}
 
 impl Authority {
     /// Makes an authority with a new key.
-    pub(crate) fn new(now_unix_seconds: u64) -> Result<(Self, Certified), String> {
+    pub(crate) fn new(now_unix_seconds: u64) -> Result<Self, String> {
         let key = KeyPair::generate().map_err(explain)?;
+        let end_unix_seconds = now_unix_seconds + AUTHORITY_DAYS * DAY_SECONDS;
         let mut fields = authority_fields(&key);
-        set_validity(&mut fields, now_unix_seconds, AUTHORITY_DAYS);
+        set_validity(&mut fields, now_unix_seconds, end_unix_seconds);
         let certificate = fields.self_signed(&key).map_err(explain)?.pem();
-        let own = Certified { certificate, key: key.serialize_pem() };
-        Ok((Self(Issuer::new(fields, key)), own))
+        let issuer = Issuer::new(fields, key);
+        Ok(Self { issuer, certificate, now_unix_seconds, end_unix_seconds })
     }
 
-    /// Makes a key and a certificate for these names and IP addresses. A node can present it to
-    /// clients, and to other nodes on both ends of a link.
-    pub(crate) fn certify(
-        &self,
-        slot: usize,
-        hosts: &[&str],
-        now_unix_seconds: u64,
-    ) -> Result<Certified, String> {
-        let hosts: Vec<_> = hosts.iter().map(|host| (*host).to_owned()).collect();
+    /// Reads the files of an authority that [`Self::new`] has made.
+    ///
+    /// # Errors
+    /// If they are of another kind, do not belong together, or if the authority has expired.
+    pub(crate) fn open(path: &Path, key: &Path, now_unix_seconds: u64) -> Result<Self, String> {
+        let fault = |path: &Path, reason: &dyn Display| {
+            format!(
+                "{}: {reason}; name the directory in which ticketing-server has made the \
+                 authority, or leave the flag out to make a new one",
+                visible_path(path)
+            )
+        };
+        let pem = Pem::from_file(key).map_err(|reason| fault(key, &reason))?;
+        let key = pem
+            .blocks()
+            .find_map(|(_, block)| KeyPair::from_pem(block).ok())
+            .ok_or_else(|| fault(key, &"no private key that ticketing-server has made"))?;
+        let certificate = Pem::from_file(path).and_then(|pem| pem.certificates());
+        let certificate = certificate.map_err(|reason| fault(path, &reason))?;
+        let has = |der: &[u8], part: &[u8]| der.windows(part.len()).any(|bytes| bytes == part);
+        // During a change of the authority, the file has two.
+        let own = CertificateDer::pem_slice_iter(certificate.as_bytes())
+            .flatten()
+            .find(|der| has(der, key.public_key_raw()) && has(der, authority_name(&key).as_bytes()))
+            .and_then(|der| Certificate::read(&[der]).ok())
+            .ok_or_else(|| {
+                fault(path, &"ticketing-server has not made it for the key beside it")
+            })?;
+        let end_unix_seconds = own.end_unix_seconds;
+        if end_unix_seconds <= now_unix_seconds {
+            return Err(fault(path, &format_args!("it has expired on {}", date(end_unix_seconds))));
+        }
+        let issuer = Issuer::new(authority_fields(&key), key);
+        Ok(Self { issuer, certificate, now_unix_seconds, end_unix_seconds })
+    }
+
+    /// As PEM.
+    pub(crate) fn certificate(&self) -> &str {
+        &self.certificate
+    }
+
+    /// The private key, as PEM.
+    pub(crate) fn key(&self) -> String {
+        self.issuer.key().serialize_pem()
+    }
+
+    /// When the certificates of nodes end. None outlasts the authority, because a server warns only
+    /// of the end of its own.
+    pub(crate) fn node_end_unix_seconds(&self) -> u64 {
+        self.end_unix_seconds.min(self.now_unix_seconds + NODE_DAYS * DAY_SECONDS)
+    }
+
+    /// Makes a key and a certificate. A node can present it to clients, and to other nodes on both
+    /// ends of a link.
+    pub(crate) fn certify(&self, slot: usize, hosts: &[Host]) -> Result<Certified, String> {
+        let hosts: Vec<_> = hosts.iter().map(|host| host.0.clone()).collect();
         let mut fields = CertificateParams::new(hosts).map_err(explain)?;
-        fields.distinguished_name = name(format!("Ticketing node {slot}"));
+        fields.distinguished_name = name(format!("Ticketing slot {slot}"));
         fields.is_ca = IsCa::ExplicitNoCa;
         fields.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         fields.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         fields.use_authority_key_identifier_extension = true;
-        set_validity(&mut fields, now_unix_seconds, NODE_DAYS);
+        set_validity(&mut fields, self.now_unix_seconds, self.node_end_unix_seconds());
         let key = KeyPair::generate().map_err(explain)?;
-        let certificate = fields.signed_by(&key, &self.0).map_err(explain)?.pem();
+        let certificate = fields.signed_by(&key, &self.issuer).map_err(explain)?.pem();
         Ok(Certified { certificate, key: key.serialize_pem() })
     }
 }
 
-/// All that a node's certificate says about its issuer follows from the issuer's key.
-fn authority_fields(key: &KeyPair) -> CertificateParams {
+fn authority_name(key: &KeyPair) -> String {
     let hash = blake3::hash(key.public_key_raw());
+    format!("Ticketing authority {}", hex(&hash.as_bytes()[..NAME_HASH_SIZE_BYTES]))
+}
+
+/// All that a node's certificate says about its issuer follows from the issuer's key. So an
+/// authority is opened without parsing its certificate, and these fields must never change.
+fn authority_fields(key: &KeyPair) -> CertificateParams {
     let mut fields = CertificateParams::default();
-    fields.distinguished_name =
-        name(format!("Ticketing authority {}", hex(&hash.as_bytes()[..NAME_HASH_SIZE_BYTES])));
+    fields.distinguished_name = name(authority_name(key));
     fields.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     fields.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     fields
@@ -77,12 +174,55 @@ fn name(common_name: String) -> DistinguishedName {
     name
 }
 
-fn set_validity(fields: &mut CertificateParams, now_unix_seconds: u64, days: u64) {
+fn set_validity(fields: &mut CertificateParams, now_unix_seconds: u64, end_unix_seconds: u64) {
     let time = |unix_seconds| date_time_ymd(1970, 1, 1) + Duration::from_secs(unix_seconds);
     fields.not_before = time(now_unix_seconds.saturating_sub(HEAD_START_SECONDS));
-    fields.not_after = time(now_unix_seconds + days * DAY_SECONDS);
+    fields.not_after = time(end_unix_seconds);
 }
 
 fn explain(error: rcgen::Error) -> String {
     format!("cannot make a certificate: {error}; check that the system provides random bytes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    const NOW: u64 = 1_800_000_000;
+
+    #[test]
+    fn a_host_is_read_from_any_form_of_an_address() {
+        for (address, host) in [
+            (" A.Example.:5225", "a.example"),
+            ("node_1", "node_1"),
+            ("10.0.0.1:1", "10.0.0.1"),
+            ("[2001:db8::1]:5225", "2001:db8::1"),
+            ("[::1]", "::1"),
+            ("2001:db8::1", "2001:db8::1"),
+        ] {
+            assert_eq!(Host::of_address(address), Ok(Host(host.into())));
+        }
+        for address in ["", "5225", "a b:1", "a:", "a:65536", "*.example", "é.example", "a..b"] {
+            let error = Host::of_address(address).expect_err(address);
+            assert!(error.contains("write a host name"), "{error}");
+        }
+    }
+
+    #[test]
+    fn no_certificate_outlasts_its_authority() {
+        let home = tempfile::tempdir().expect("a directory");
+        let (file, new) = (home.path().join("both.pem"), Authority::new(NOW).expect("made"));
+        fs::write(&file, new.key() + new.certificate()).expect("written");
+        let end_if_renewed = |day| {
+            let authority = Authority::open(&file, &file, NOW + day * DAY_SECONDS)?;
+            let pem = authority.certify(0, &[Host("a".into())])?.certificate;
+            let der = CertificateDer::from_pem_slice(pem.as_bytes()).expect("PEM");
+            let end = Certificate::read(&[der]).expect("usable").end_unix_seconds;
+            Ok::<_, String>((end - NOW) / DAY_SECONDS)
+        };
+        assert_eq!(end_if_renewed(800), Ok(1_620));
+        assert_eq!(end_if_renewed(3_600), Ok(3_650));
+        assert!(end_if_renewed(3_650).expect_err("over").contains("has expired on 2037-01-12"));
+    }
 }

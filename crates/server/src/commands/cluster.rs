@@ -1,22 +1,18 @@
 //! `ticketing-server cluster`: creates and shows cluster identities, and lets one begin again.
 
 use crate::clock::unix_milliseconds;
+use crate::commands::new_cluster;
 use crate::commands::output::{print, print_warnings};
-use crate::commands::random::{random, token};
-use crate::config::{ClusterConfig, Settings, parse_slots, seconds};
+use crate::config::{ClusterConfig, Settings};
 use crate::limits::PERMIT_TIME;
 use crate::os::calendar::date_and_time;
 use crate::storage::node_files::{Names, NodeFiles};
 use base16ct::lower::encode_string as hex;
 use clap::Subcommand;
 use std::process::ExitCode;
-use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId};
 use ticketing_engine::cluster::disk::permit;
 use ticketing_lock_core::lease_time;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
-
-/// Longest window for the first start.
-const WINDOW_SECONDS_MAX: u32 = 7 * 24 * 60 * 60;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -39,16 +35,9 @@ enum Action {
     /// certainly gone or all given up, create a new identity instead.
     BeginAgain,
     /// Print the settings of a new cluster. They are the same for all nodes, except TICKETING_SLOT.
-    New {
-        /// Addresses of the 3 or 5 nodes, as in TICKETING_CLUSTER_SLOTS.
-        #[arg(long, value_name = "ADDRESSES", value_delimiter = ',', required = true)]
-        slots: Vec<String>,
-        /// Time within which all nodes have to be started for the first time, in seconds or as in
-        /// 15m or 1h.
-        #[arg(long, value_name = "SECONDS", default_value_t = BOOTSTRAP_WINDOW_SECONDS,
-            value_parser = seconds(1, WINDOW_SECONDS_MAX))]
-        window: u32,
-    },
+    ///
+    /// A comment in the output has the URL for clients.
+    New(new_cluster::Arguments),
     /// Print the cluster identity that the current settings configure.
     Show,
 }
@@ -59,34 +48,11 @@ pub(crate) fn run(
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let text = match &arguments.action {
         Action::BeginAgain => begin_again(settings)?,
-        Action::New { slots, window } => new(slots, *window)?,
+        Action::New(arguments) => new_cluster::create(arguments)?,
         Action::Show => show(settings)?,
     };
     print(&text)?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn new(slots: &[String], window: u32) -> Result<String, Box<dyn std::error::Error>> {
-    let parsed = parse_slots(slots)?;
-    let id = ClusterId::new(random()?, unix_milliseconds() / 1_000, window);
-    let fingerprint = hex(&id.fingerprint(parsed.len() as u8));
-    let (client_token, peer_token) = (token()?, token()?);
-    // Without spaces and with all ports, so that a shell and nodes of any version read it.
-    let clean = parsed.iter().zip(slots).map(|(slot, typed)| match typed.contains('/') {
-        true => format!("{}/{}", slot.client, slot.peer),
-        false => slot.client.clone(),
-    });
-    Ok(format!(
-        "# Start all {} nodes within {window} seconds, each with its own TICKETING_SLOT from 0.\n\
-         # Clients need the addresses, TICKETING_TOKEN and the fingerprint.\n\
-         # fingerprint={fingerprint}\n\
-         TICKETING_CLUSTER_ID={id}\n\
-         TICKETING_CLUSTER_SLOTS={}\n\
-         TICKETING_TOKEN={client_token}\n\
-         TICKETING_PEER_TOKEN={peer_token}\n",
-        parsed.len(),
-        clean.collect::<Vec<_>>().join(","),
-    ))
 }
 
 fn config(settings: &Settings) -> Result<ClusterConfig, Box<dyn std::error::Error>> {

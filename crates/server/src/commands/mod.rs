@@ -2,12 +2,16 @@
 
 pub(crate) mod admin_client;
 mod authority;
+pub(crate) mod certificates;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod dev;
 pub(crate) mod locks;
+mod new_cluster;
+mod new_directory;
 pub(crate) mod output;
 mod random;
 pub(crate) mod release;
 pub(crate) mod status;
+mod status_json;
 mod url;

@@ -3,6 +3,7 @@
 use crate::clock::Clock;
 use crate::commands::admin_client::AdminSocket;
 use crate::commands::output::print;
+use crate::commands::status_json::status_json;
 use crate::config::{Settings, seconds};
 use std::process::ExitCode;
 use std::thread::sleep;
@@ -27,6 +28,9 @@ pub(crate) struct Arguments {
         value_parser = seconds(0, u32::MAX), conflicts_with = "wait_ready"
     )]
     wait_healthy: Option<u32>,
+    /// Print one JSON object instead of lines.
+    #[arg(long)]
+    json: bool,
 }
 
 /// Prints the status. The exit code is 0 if the server is ready for clients, or healthy if that
@@ -50,7 +54,7 @@ pub(crate) fn run(
             continue;
         }
         let text = status.map_err(|error| socket.explain(&error))?;
-        print(&text)?;
+        print(&if arguments.json { format!("{}\n", status_json(&text)) } else { text })?;
         return Ok(if is_reached { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
 }

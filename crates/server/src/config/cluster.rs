@@ -215,10 +215,10 @@ fn split(address: &str) -> Option<(&str, u16)> {
     is_host.then_some((host, port))
 }
 
-/// The default address to listen on for peers. It is a loopback address if the peer address is one,
-/// and otherwise all interfaces of the same IP version.
-fn listen_address(peer: &str) -> Result<SocketAddr, ClusterError> {
-    let (host, port) = split(peer).ok_or(ClusterError::PeerListen)?;
+/// The address to listen on for a slot's client or peer address. It is a loopback address if that
+/// is one, and otherwise all interfaces of the same IP version.
+pub(crate) fn listen_address(address: &str) -> Result<SocketAddr, ClusterError> {
+    let (host, port) = split(address).ok_or(ClusterError::PeerListen)?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
     let address = match host.parse::<IpAddr>() {
         Ok(address) if address.is_loopback() => address,

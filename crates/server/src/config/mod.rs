@@ -22,6 +22,7 @@ use std::time::Duration;
 use tracing_subscriber::filter::Targets;
 
 pub use check::ConfigError;
+pub(crate) use cluster::listen_address;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
 #[expect(deprecated, reason = "it stays for programs of the first release")]
 pub use former::hex;
@@ -30,6 +31,12 @@ pub use secret::Secret;
 use ticketing_auth::ClusterId;
 use values::count;
 pub(crate) use values::seconds;
+
+// The groups of flags in the help.
+const CLIENTS: &str = "Clients";
+const CLUSTER: &str = "Cluster";
+const LIMITS: &str = "Limits";
+const OPERATION: &str = "Operation";
 
 /// A lock server: clients acquire and release keys, and waiters are served in order.
 ///
@@ -45,6 +52,7 @@ pub struct Settings {
         long, env = "TICKETING_LISTEN", value_name = "ADDRESS", value_delimiter = ',',
         default_value = "127.0.0.1:5225", value_parser = values::parse_client_address, global = true
     )]
+    #[arg(help_heading = CLIENTS)]
     pub listen: Vec<SocketAddr>,
 
     /// Token that clients have to prove, 16 to 4096 bytes. Required unless all addresses are
@@ -56,15 +64,18 @@ pub struct Settings {
         hide_env_values = true,
         conflicts_with = "token_file"
     )]
+    #[arg(help_heading = CLIENTS)]
     pub token: Option<Secret>,
 
     /// File with the accepted tokens, one per line, newest first. Several allow rotation.
     #[arg(long, env = "TICKETING_TOKEN_FILE", value_name = "PATH")]
+    #[arg(help_heading = CLIENTS)]
     pub token_file: Option<PathBuf>,
 
     /// File with applications: each has a name, its own tokens, the prefixes of the keys that it
     /// may use, and a limit of connections. The tokens of the other two settings may do everything.
     #[arg(long, env = "TICKETING_RIGHTS_FILE", value_name = "PATH")]
+    #[arg(help_heading = CLIENTS)]
     pub rights_file: Option<PathBuf>,
 
     /// Time after which the connections of a token end that was removed from its file, such as 5m.
@@ -73,31 +84,37 @@ pub struct Settings {
         long, env = "TICKETING_REMOVED_TOKEN_GRACE", value_name = "TIME",
         value_parser = values::parse_time
     )]
+    #[arg(help_heading = CLIENTS)]
     pub removed_token_grace: Option<Duration>,
 
     /// Certificate chain (PEM) for TLS 1.2 and 1.3. Requires the key.
     #[arg(long, env = "TICKETING_TLS_CERT", value_name = "PATH", requires = "tls_key")]
+    #[arg(help_heading = CLIENTS)]
     pub tls_cert: Option<PathBuf>,
 
     /// Private key (PEM) of the certificate.
     #[arg(long, env = "TICKETING_TLS_KEY", value_name = "PATH", requires = "tls_cert")]
+    #[arg(help_heading = CLIENTS)]
     pub tls_key: Option<PathBuf>,
 
     /// Identity of the cluster, as printed by `ticketing-server cluster new`. Makes this server a
     /// cluster node.
     #[arg(long, env = "TICKETING_CLUSTER_ID", value_name = "ID")]
+    #[arg(help_heading = CLUSTER)]
     pub cluster_id: Option<ClusterId>,
 
     /// Addresses of the 3 or 5 nodes in slot order, separated by commas and the same on every node.
     /// Each is HOST:PORT for clients, or HOST:PORT/HOST:PORT with the peer address second. The
     /// default client port is 5225, and the default peer port is the client port + 1000.
     #[arg(long, env = "TICKETING_CLUSTER_SLOTS", value_name = "ADDRESSES", value_delimiter = ',')]
+    #[arg(help_heading = CLUSTER)]
     pub cluster_slots: Vec<String>,
 
     /// Position of this node in the list of slots, counted from 0.
     #[arg(
         long, env = "TICKETING_SLOT", value_name = "SLOT", value_parser = values::parse_slot_number
     )]
+    #[arg(help_heading = CLUSTER)]
     pub slot: Option<u8>,
 
     /// Address to listen on for other nodes, as IP:PORT. The default follows from this node's peer
@@ -106,6 +123,7 @@ pub struct Settings {
         long, env = "TICKETING_PEER_LISTEN", value_name = "ADDRESS",
         value_parser = values::parse_address
     )]
+    #[arg(help_heading = CLUSTER)]
     pub peer_listen: Option<SocketAddr>,
 
     /// Token that nodes prove to each other, 16 to 4096 bytes. Prefer the file.
@@ -116,10 +134,12 @@ pub struct Settings {
         hide_env_values = true,
         conflicts_with = "peer_token_file"
     )]
+    #[arg(help_heading = CLUSTER)]
     pub peer_token: Option<Secret>,
 
     /// File with the accepted peer tokens, one per line, newest first. Several allow rotation.
     #[arg(long, env = "TICKETING_PEER_TOKEN_FILE", value_name = "PATH")]
+    #[arg(help_heading = CLUSTER)]
     pub peer_token_file: Option<PathBuf>,
 
     /// Certificate chain (PEM) of this node for TLS between nodes. Requires key and authority.
@@ -127,25 +147,30 @@ pub struct Settings {
         long, env = "TICKETING_PEER_TLS_CERT", value_name = "PATH",
         requires_all = ["peer_tls_key", "peer_tls_ca"]
     )]
+    #[arg(help_heading = CLUSTER)]
     pub peer_tls_cert: Option<PathBuf>,
 
     /// Private key (PEM) of the peer certificate.
     #[arg(long, env = "TICKETING_PEER_TLS_KEY", value_name = "PATH", requires = "peer_tls_cert")]
+    #[arg(help_heading = CLUSTER)]
     pub peer_tls_key: Option<PathBuf>,
 
     /// Certificate (PEM) of the authority that signed the certificates of all nodes.
     #[arg(long, env = "TICKETING_PEER_TLS_CA", value_name = "PATH", requires = "peer_tls_cert")]
+    #[arg(help_heading = CLUSTER)]
     pub peer_tls_ca: Option<PathBuf>,
 
     /// Directory for state that survives the process. A cluster node keeps its log there, so no
     /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
     /// a crash waits for old leases to end.
     #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH")]
+    #[arg(help_heading = OPERATION)]
     pub state_dir: Option<PathBuf>,
 
     /// Unix socket for the commands `status`, `locks` and `release`. Without this setting, it is in
     /// a directory that only the server's user can open, and the commands find it by the address.
     #[arg(long, env = "TICKETING_ADMIN_SOCKET", value_name = "PATH", global = true)]
+    #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,
 
     /// Address for metrics, probes and the live page over HTTP, as IP:PORT. They need no token and
@@ -154,6 +179,7 @@ pub struct Settings {
         long, env = "TICKETING_HTTP_LISTEN", value_name = "ADDRESS",
         value_parser = values::parse_address
     )]
+    #[arg(help_heading = OPERATION)]
     pub http_listen: Option<SocketAddr>,
 
     /// Whether holders may restart their leases, for jobs of any length: true or false. It decides
@@ -162,6 +188,7 @@ pub struct Settings {
         long, env = "TICKETING_LONG_HOLDS", value_name = "BOOLEAN", action = ArgAction::Set,
         default_value_t = false, value_parser = values::parse_switch
     )]
+    #[arg(help_heading = CLIENTS)]
     pub long_holds: bool,
 
     /// Maximum number of authenticated connections.
@@ -169,6 +196,7 @@ pub struct Settings {
         long, env = "TICKETING_MAX_CONNECTIONS", value_name = "COUNT",
         default_value_t = CONNECTION_COUNT_DEFAULT, value_parser = count(CONNECTION_COUNT_MAX)
     )]
+    #[arg(help_heading = LIMITS)]
     pub max_connections: u32,
 
     /// Maximum number of keys held or waited for. Further keys are refused as busy.
@@ -176,6 +204,7 @@ pub struct Settings {
         long, env = "TICKETING_MAX_KEYS", value_name = "COUNT",
         default_value_t = KEY_COUNT_DEFAULT, value_parser = count(u32::MAX)
     )]
+    #[arg(help_heading = LIMITS)]
     pub max_keys: u32,
 
     /// Maximum number of requests waiting for one key. Further ones are refused as busy.
@@ -183,6 +212,7 @@ pub struct Settings {
         long, env = "TICKETING_MAX_WAITERS_PER_KEY", value_name = "COUNT",
         default_value_t = WAITERS_PER_KEY_DEFAULT, value_parser = count(u32::MAX)
     )]
+    #[arg(help_heading = LIMITS)]
     pub max_waiters_per_key: u32,
 
     /// Maximum number of unanswered requests per connection. Further acquires are refused as busy.
@@ -190,12 +220,14 @@ pub struct Settings {
         long, env = "TICKETING_MAX_IN_FLIGHT", value_name = "COUNT",
         default_value_t = IN_FLIGHT_COUNT_DEFAULT, value_parser = count(u32::MAX)
     )]
+    #[arg(help_heading = LIMITS)]
     pub max_in_flight: u32,
 
     /// Memory that the server may use, as a number of bytes or with a unit (400M, 1.5Gi). The
     /// default follows from the limits of control groups, from `ulimit` and from the machine's
     /// memory. Requests that need more are refused as busy.
     #[arg(long, env = "TICKETING_MEMORY_LIMIT", value_name = "SIZE")]
+    #[arg(help_heading = LIMITS)]
     pub memory_limit: Option<MemorySize>,
 
     /// Number of I/O threads. The default is one less than the available processors (at least one).
@@ -203,6 +235,7 @@ pub struct Settings {
         long, env = "TICKETING_THREADS", value_name = "COUNT",
         value_parser = count(THREAD_COUNT_MAX)
     )]
+    #[arg(help_heading = LIMITS)]
     pub threads: Option<u32>,
 
     /// Log level for standard error: error, warn, info, debug or trace. Filters such as
@@ -211,6 +244,7 @@ pub struct Settings {
         long, env = "TICKETING_LOG", value_name = "FILTER", default_value = "info",
         value_parser = check::parse_log_filter
     )]
+    #[arg(help_heading = OPERATION)]
     pub log: LogFilter,
 }
 

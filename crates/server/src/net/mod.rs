@@ -16,6 +16,7 @@ pub(crate) use check::{Findings, check, check_admin_socket};
 pub use observe::admin::AdminError;
 pub use server::{End, Server};
 pub use start_error::StartError;
+pub(crate) use transport::credentials::Certificate;
 pub use transport::credentials::{CredentialError, RightsError, TlsError};
 pub use transport::listener::ListenError;
 pub(crate) use transport::reserved::ReservedPorts;

@@ -176,10 +176,14 @@ impl Server {
         self.http.as_ref().map(|http| http.address)
     }
 
-    /// Returns a function that tells whether the server is ready for clients.
+    /// Returns a function that tells whether a new server is ready for clients. A node also waits
+    /// for its cluster to agree on the version, without which there are no long holds.
     pub(crate) fn readiness(&self) -> impl Fn() -> bool + use<> {
         let (shared, credentials) = (Arc::clone(&self.acceptor.shared), self.reload.status());
-        move || Status::read(&shared, &credentials).waiting_for().is_none()
+        move || {
+            let status = Status::read(&shared, &credentials);
+            status.waiting_for().is_none() && status.node.is_none_or(|node| node.is_version_agreed)
+        }
     }
 
     /// Returns a function that reads the engine's counters.

@@ -38,6 +38,8 @@ pub struct NodeStatus {
     pub failing_disks: Vec<u8>,
     /// The slots whose process is not admitted, because the cluster uses a newer protocol version.
     pub outdated: Vec<u8>,
+    /// Whether the cluster has agreed on the newest protocol version that this node knows.
+    pub is_version_agreed: bool,
     /// Keys held or waited for.
     pub key_count: usize,
     /// Locks held. A key set counts as one.

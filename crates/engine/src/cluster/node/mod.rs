@@ -326,6 +326,7 @@ impl Node {
             waiter_count: table.waiter_count(),
             checksum: table.history(),
             differing: log.iter().flat_map(|log| self.checksums.differing(log.id())).collect(),
+            is_version_agreed: self.replica.version() >= self.versions.own(),
             followed: self.replica.followed(),
             commits: self.commits,
             pending_count: self.leadership.as_ref().map_or(0, |own| own.proposals().count()),

@@ -3,6 +3,7 @@
 use super::directory::Directory;
 use crate::clock::unix_milliseconds;
 use crate::commands::authority::Authority;
+use crate::commands::certificates::hosts_of_server;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
 use crate::config::Settings;
@@ -14,7 +15,7 @@ use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
 use tracing::info;
 
 /// What the certificates are valid for.
-const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
+const HOSTS: &str = "127.0.0.1/localhost";
 
 pub(super) struct Plan {
     /// By slot.
@@ -68,11 +69,11 @@ impl Plan {
 
     /// Adds TLS on all connections, and a token for clients.
     pub(super) fn secure(&mut self, directory: &Directory) -> Result<(), Box<dyn Error>> {
-        let (now, token) = (unix_milliseconds() / 1_000, token()?);
-        let (authority, own) = Authority::new(now)?;
-        self.authority = Some(directory.write("ca.pem", &own.certificate)?);
+        let (hosts, token) = (hosts_of_server(HOSTS)?, token()?);
+        let authority = Authority::new(unix_milliseconds() / 1_000)?;
+        self.authority = Some(directory.write("ca.pem", authority.certificate())?);
         for (slot, server) in self.servers.iter_mut().enumerate() {
-            let node = authority.certify(slot, &HOSTS, now)?;
+            let node = authority.certify(slot, &hosts)?;
             let file =
                 directory.write(&format!("node-{slot}.pem"), &(node.certificate + &node.key));
             server.token = Some(token.parse()?);

@@ -1,10 +1,13 @@
 //! Tests of the binary: settings, start line, signals, crashes and memory.
 
 mod admin_socket;
+mod certificates;
 mod check;
 mod cluster;
 mod crash;
+mod dev;
 mod disk;
+mod help;
 mod holds;
 mod http;
 mod inputs;
@@ -22,4 +25,5 @@ mod service_manager;
 mod settings;
 mod stall;
 mod stop;
+mod url;
 mod versions;

@@ -12,7 +12,7 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::LazyLock;
 use ticketing_test_servers::{Process, free_address};
 
-const NOTHING: &[(&str, &str)] = &[];
+pub(crate) const NOTHING: &[(&str, &str)] = &[];
 pub(crate) const PROGRAM: &Program = &Program;
 
 /// The path of the server under test: the one that cargo has built, unless the variable names
@@ -39,7 +39,7 @@ pub(crate) struct Ended {
     pub(crate) errors: String,
 }
 
-fn command(arguments: &[&str], environment: &[(&str, impl AsRef<OsStr>)]) -> Command {
+pub(crate) fn command(arguments: &[&str], environment: &[(&str, impl AsRef<OsStr>)]) -> Command {
     let mut command = Command::new(PROGRAM);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("TICKETING_")) {
@@ -106,7 +106,7 @@ pub(crate) fn run_into(arguments: &[&str], stdout: Stdio, stderr: Stdio) -> Ende
     end(command)
 }
 
-fn end(mut command: Command) -> Ended {
+pub(crate) fn end(mut command: Command) -> Ended {
     let ended = command.output().expect("the binary starts");
     let text = |bytes| String::from_utf8(bytes).expect("text");
     Ended { status: ended.status, output: text(ended.stdout), errors: text(ended.stderr) }

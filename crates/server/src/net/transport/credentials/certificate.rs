@@ -15,7 +15,7 @@ pub(crate) struct Certificate {
     /// When it is valid itself. A client may not need the others of its chain.
     own_unix_seconds: Range<u64>,
     /// When the first certificate of its chain ends. From then on, others may refuse it.
-    pub(super) end_unix_seconds: u64,
+    pub(crate) end_unix_seconds: u64,
     /// Why other nodes refuse it at any time, and the remedy.
     pub(crate) flaw: Option<String>,
 }

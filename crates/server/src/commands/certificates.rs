@@ -1,0 +1,113 @@
+//! `ticketing-server certificates`: makes the certificates of servers, and their authority.
+
+use crate::clock::unix_milliseconds;
+use crate::commands::authority::{Authority, Host};
+use crate::commands::new_directory::NewDirectory;
+use crate::commands::output::print;
+use crate::os::calendar::date;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use ticketing_auth::visible_path;
+
+/// The authority's certificate, beside the directories of the servers and in each of them.
+pub(crate) const AUTHORITY_FILE: &str = "ca.pem";
+const AUTHORITY_KEY_FILE: &str = "ca-key.pem";
+pub(crate) const CERTIFICATE_FILE: &str = "cert.pem";
+pub(crate) const KEY_FILE: &str = "key.pem";
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// The name or IP address of each server, in slot order and separated by commas. Separate
+    /// several of one server by /. Ports are ignored, so TICKETING_CLUSTER_SLOTS fits.
+    #[arg(
+        long, value_name = "HOSTS", value_delimiter = ',', required = true,
+        value_parser = hosts_of_server
+    )]
+    hosts: Vec<Hosts>,
+    /// Directory for the files. It must not exist.
+    #[arg(long, value_name = "PATH", default_value = "ticketing-certificates")]
+    out: PathBuf,
+    /// To renew certificates: the directory in which this command or `cluster new --tls` has made
+    /// an authority. Without it, a new authority is made.
+    #[arg(long, value_name = "PATH")]
+    authority: Option<PathBuf>,
+}
+
+/// The hosts of one server.
+pub(crate) type Hosts = Vec<Host>;
+
+/// Reads addresses with `/` between them.
+///
+/// # Errors
+/// If a certificate cannot name one of them.
+pub(crate) fn hosts_of_server(text: &str) -> Result<Hosts, String> {
+    let mut hosts = Hosts::new();
+    for host in text.split('/').map(Host::of_address) {
+        let host = host?;
+        if !hosts.contains(&host) {
+            hosts.push(host);
+        }
+    }
+    Ok(hosts)
+}
+
+pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let Arguments { hosts, out, authority } = arguments;
+    let directory = NewDirectory::create(out)?;
+    let end_unix_seconds = issue(&directory, hosts, authority.as_deref())?;
+    directory.keep();
+    let mut text = String::new();
+    for (slot, hosts) in hosts.iter().enumerate() {
+        let names: Vec<_> = hosts.iter().map(Host::as_str).collect();
+        let (path, end) = (visible_path(&out.join(slot_directory(slot))), date(end_unix_seconds));
+        text += &format!("{path} ends={end} names={}\n", names.join(","));
+    }
+    if authority.is_none() {
+        let path = |name| visible_path(&out.join(name));
+        text += &format!(
+            "Give clients {}. Keep {} to yourself: it renews the certificates.\n",
+            path(AUTHORITY_FILE),
+            path(AUTHORITY_KEY_FILE)
+        );
+    }
+    print(&text)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Has all files of the server in this slot.
+pub(crate) fn slot_directory(slot: usize) -> PathBuf {
+    format!("slot-{slot}").into()
+}
+
+/// Writes a directory for each server, and a new authority unless one is given. Returns when the
+/// servers' certificates end, in seconds since the Unix epoch.
+///
+/// # Errors
+/// If the authority cannot be used, or a file cannot be written.
+pub(crate) fn issue(
+    directory: &NewDirectory,
+    servers: &[Hosts],
+    authority: Option<&Path>,
+) -> Result<u64, String> {
+    let now = unix_milliseconds() / 1_000;
+    let authority = match authority {
+        Some(path) => {
+            Authority::open(&path.join(AUTHORITY_FILE), &path.join(AUTHORITY_KEY_FILE), now)
+                .map_err(|reason| format!("--authority: {reason}"))?
+        }
+        None => {
+            let authority = Authority::new(now)?;
+            directory.write(AUTHORITY_FILE, authority.certificate())?;
+            directory.write_secret(AUTHORITY_KEY_FILE, &authority.key())?;
+            authority
+        }
+    };
+    for (slot, hosts) in servers.iter().enumerate() {
+        let (own, certified) = (slot_directory(slot), authority.certify(slot, hosts)?);
+        directory.add_directory(&own)?;
+        directory.write(own.join(AUTHORITY_FILE), authority.certificate())?;
+        directory.write(own.join(CERTIFICATE_FILE), &certified.certificate)?;
+        directory.write_secret(own.join(KEY_FILE), &certified.key)?;
+    }
+    Ok(authority.node_end_unix_seconds())
+}

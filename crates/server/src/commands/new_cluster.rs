@@ -1,0 +1,159 @@
+//! `ticketing-server cluster new`: the identity, tokens and certificates of a new cluster.
+
+use crate::clock::unix_milliseconds;
+use crate::commands::certificates::{
+    self, AUTHORITY_FILE, CERTIFICATE_FILE, KEY_FILE, hosts_of_server, slot_directory,
+};
+use crate::commands::new_directory::NewDirectory;
+use crate::commands::random::{random, token};
+use crate::commands::url::Url;
+use crate::config::{SlotAddress, listen_address, parse_slots, seconds};
+use base16ct::lower::encode_string as hex;
+use std::error::Error;
+use std::path::{self, Path, PathBuf};
+use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
+
+/// Longest window for the first start.
+const WINDOW_SECONDS_MAX: u32 = 7 * 24 * 60 * 60;
+const URL_FILE: &str = "url";
+// In the directory of each node, beside its certificates.
+const SETTINGS_FILE: &str = "node.env";
+const TOKEN_FILE: &str = "token";
+const PEER_TOKEN_FILE: &str = "peer-token";
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// Addresses of the 3 or 5 nodes, as in TICKETING_CLUSTER_SLOTS.
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',', required = true)]
+    slots: Vec<String>,
+    /// Time within which all nodes have to be started for the first time, in seconds or as in
+    /// 15m or 1h.
+    #[arg(long, value_name = "SECONDS", default_value_t = BOOTSTRAP_WINDOW_SECONDS,
+        value_parser = seconds(1, WINDOW_SECONDS_MAX))]
+    window: u32,
+    /// Use TLS for clients and between the nodes. Makes an authority, and for each node a directory
+    /// with its certificate, tokens and settings.
+    #[arg(long)]
+    tls: bool,
+    /// Directory for the files of --tls. It must not exist.
+    #[arg(long, value_name = "PATH", default_value = "ticketing-cluster", requires = "tls")]
+    out: PathBuf,
+}
+
+/// Returns the settings that all nodes share, as an environment file.
+pub(crate) fn create(arguments: &Arguments) -> Result<String, Box<dyn Error>> {
+    let cluster = NewCluster::new(arguments)?;
+    let (count, window) = (cluster.slots.len(), arguments.window);
+    let start = format!("# Start all {count} nodes within {window} seconds");
+    if !arguments.tls {
+        return Ok(format!(
+            "{start}, each with its own TICKETING_SLOT from 0.\n\
+             # Clients need the URL, or the addresses, TICKETING_TOKEN and the fingerprint.\n\
+             {}{}TICKETING_TOKEN={}\nTICKETING_PEER_TOKEN={}\n",
+            cluster.for_clients(None),
+            cluster.identity(),
+            cluster.token,
+            cluster.peer_token,
+        ));
+    }
+    let authority = path::absolute(arguments.out.join(AUTHORITY_FILE))?;
+    let authority = authority.to_str().ok_or_else(|| {
+        let path = visible_path(&authority);
+        format!("--out: {path}: a URL needs a path in UTF-8; name another directory")
+    })?;
+    cluster.write_files(&arguments.out, authority)?;
+    Ok(format!(
+        "{start}. Copy {} to node N, and run in it:\n\
+         #   env $(cat {SETTINGS_FILE}) ticketing-server --state-dir state\n\
+         # Clients need the URL, and a copy of {AUTHORITY_FILE} at the path that it names.\n\
+         {}{}",
+        visible_path(&arguments.out.join("slot-N")),
+        cluster.for_clients(Some(authority)),
+        cluster.settings_with_files(),
+    ))
+}
+
+struct NewCluster {
+    id: ClusterId,
+    slots: Vec<SlotAddress>,
+    /// The value of `TICKETING_CLUSTER_SLOTS`, by slot.
+    slot_texts: Vec<String>,
+    token: String,
+    peer_token: String,
+}
+
+impl NewCluster {
+    fn new(arguments: &Arguments) -> Result<Self, Box<dyn Error>> {
+        let slots = parse_slots(&arguments.slots)?;
+        // Without spaces and with all ports, so that a shell and nodes of any version read it.
+        let clean = |(slot, typed): (&SlotAddress, &String)| match typed.contains('/') {
+            true => format!("{}/{}", slot.client, slot.peer),
+            false => slot.client.clone(),
+        };
+        Ok(Self {
+            id: ClusterId::new(random()?, unix_milliseconds() / 1_000, arguments.window),
+            slot_texts: slots.iter().zip(&arguments.slots).map(clean).collect(),
+            slots,
+            token: token()?,
+            peer_token: token()?,
+        })
+    }
+
+    fn fingerprint(&self) -> [u8; 32] {
+        self.id.fingerprint(self.slots.len() as u8)
+    }
+
+    fn url<'a>(&'a self, authority: Option<&'a str>) -> Url<'a> {
+        Url {
+            token: Some(&self.token),
+            addresses: self.slots.iter().map(|slot| slot.client.clone()).collect(),
+            fingerprint: Some(self.fingerprint()),
+            authority,
+        }
+    }
+
+    /// Scripts take the first fingerprint that they find, so its own line comes before the URL.
+    fn for_clients(&self, authority: Option<&str>) -> String {
+        let (fingerprint, url) = (hex(&self.fingerprint()), self.url(authority));
+        format!("# fingerprint={fingerprint}\n# TICKETING_URL={url}\n")
+    }
+
+    fn identity(&self) -> String {
+        let (id, slots) = (self.id, self.slot_texts.join(","));
+        format!("TICKETING_CLUSTER_ID={id}\nTICKETING_CLUSTER_SLOTS={slots}\n")
+    }
+
+    /// The paths are relative to a node's directory.
+    fn settings_with_files(&self) -> String {
+        format!(
+            "{}\
+             TICKETING_TOKEN_FILE={TOKEN_FILE}\n\
+             TICKETING_TLS_CERT={CERTIFICATE_FILE}\n\
+             TICKETING_TLS_KEY={KEY_FILE}\n\
+             TICKETING_PEER_TOKEN_FILE={PEER_TOKEN_FILE}\n\
+             TICKETING_PEER_TLS_CERT={CERTIFICATE_FILE}\n\
+             TICKETING_PEER_TLS_KEY={KEY_FILE}\n\
+             TICKETING_PEER_TLS_CA={AUTHORITY_FILE}\n",
+            self.identity()
+        )
+    }
+
+    fn write_files(&self, out: &Path, authority: &str) -> Result<(), Box<dyn Error>> {
+        let hosts = self.slot_texts.iter().map(|text| hosts_of_server(text));
+        let hosts: Vec<_> =
+            hosts.collect::<Result<_, _>>().map_err(|reason| format!("--slots: {reason}"))?;
+        let directory = NewDirectory::create(out)?;
+        certificates::issue(&directory, &hosts, None)?;
+        directory.write_secret(URL_FILE, &format!("{}\n", self.url(Some(authority))))?;
+        for (slot, address) in self.slots.iter().enumerate() {
+            let (own, listen) = (slot_directory(slot), listen_address(&address.client)?);
+            let settings = self.settings_with_files()
+                + &format!("TICKETING_SLOT={slot}\nTICKETING_LISTEN={listen}\n");
+            directory.write(own.join(SETTINGS_FILE), &settings)?;
+            directory.write_secret(own.join(TOKEN_FILE), &format!("{}\n", self.token))?;
+            directory.write_secret(own.join(PEER_TOKEN_FILE), &format!("{}\n", self.peer_token))?;
+        }
+        directory.keep();
+        Ok(())
+    }
+}

@@ -1,0 +1,73 @@
+//! The status as JSON. It is made of the lines that a server sends, so it works with any version.
+
+use serde_json::{Map, Value, json};
+
+/// Their values may look like numbers.
+const TEXTS: [&str; 2] = ["checksum", "version"];
+
+/// One object with a field for each line. Lines that may be repeated are gathered.
+pub(crate) fn status_json(text: &str) -> Value {
+    let (mut fields, mut files) = (Map::new(), Map::new());
+    let (mut faults, mut members) = (Vec::new(), Vec::new());
+    for (name, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
+        match name {
+            "fault" => faults.push(rest),
+            "member" => members.push(pairs(rest)),
+            "leader_slot" if rest == "none" => drop(fields.insert(name.into(), Value::Null)),
+            _ if name.starts_with("TICKETING_") => drop(files.insert(name.into(), pairs(rest))),
+            _ if TEXTS.contains(&name) => drop(fields.insert(name.into(), rest.into())),
+            _ => drop(fields.insert(name.into(), typed(rest))),
+        }
+    }
+    fields.insert("faults".into(), faults.into());
+    fields.insert("files".into(), files.into());
+    fields.insert("members".into(), members.into());
+    fields.into()
+}
+
+/// Words of the form `name=value`.
+fn pairs(text: &str) -> Value {
+    let pairs = text.split(' ').filter_map(|word| word.split_once('='));
+    let field = |(name, value): (&str, &str)| match name {
+        "names" => (name.to_owned(), value.split_terminator(',').collect()),
+        _ => (name.to_owned(), typed(value)),
+    };
+    Value::Object(pairs.map(field).collect())
+}
+
+fn typed(text: &str) -> Value {
+    match serde_json::from_str(text) {
+        Ok(value @ (Value::Bool(_) | Value::Number(_))) => value,
+        _ => json!(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_have_types_and_repeated_lines_are_lists() {
+        let text = "mode cluster\nready false\nterm 7\nleader_slot none\n\
+            checksum 1234567890123e45\nwaiting_for the election of a leader\n\
+            member slot=0 voter=true\nmember slot=1 voter=false lag=3\n\
+            memory_left_for_locks_megabytes 18446744073709551615\nversion 1.0\n\
+            fault one \"thing\"\nfault 2\nTICKETING_TOKEN_FILE tokens=2\n\
+            TICKETING_TLS_CERT ended=2020-01-01 days_left=-3 names=a.example,::1\n";
+        let expected = json!({
+            "mode": "cluster", "ready": false, "term": 7, "leader_slot": null,
+            "checksum": "1234567890123e45", "waiting_for": "the election of a leader",
+            "members": [{"slot": 0, "voter": true}, {"slot": 1, "voter": false, "lag": 3}],
+            "memory_left_for_locks_megabytes": u64::MAX, "version": "1.0",
+            "faults": ["one \"thing\"", "2"],
+            "files": {
+                "TICKETING_TOKEN_FILE": {"tokens": 2},
+                "TICKETING_TLS_CERT":
+                    {"ended": "2020-01-01", "days_left": -3, "names": ["a.example", "::1"]},
+            },
+        });
+        assert_eq!(status_json(text), expected);
+        let bare = json!({"mode": "single", "faults": [], "files": {}, "members": []});
+        assert_eq!(status_json("mode single\n"), bare);
+    }
+}

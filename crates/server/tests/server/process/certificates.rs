@@ -1,0 +1,125 @@
+//! `ticketing-server certificates` and `cluster new --tls`.
+
+use super::rig::{Ended, NOTHING, command, end, run};
+use super::url::Url;
+use crate::support::PATIENCE;
+use std::fs;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use ticketing_test_servers::{Process, free_address};
+
+const NEW: [&str; 4] = ["cluster", "new", "--tls", "--slots"];
+
+fn run_in(directory: &Path, arguments: &[&str]) -> Ended {
+    let mut command = command(arguments, NOTHING);
+    command.current_dir(directory);
+    end(command)
+}
+
+fn succeed(directory: &Path, arguments: &[&str]) -> String {
+    let ended = run_in(directory, arguments);
+    assert!(ended.status.success(), "{}", ended.errors);
+    ended.output
+}
+
+/// A command in a node's directory, with the settings that are there.
+fn node(directory: &Path, arguments: &[&str]) -> Command {
+    let text = fs::read_to_string(directory.join("node.env")).expect("settings");
+    let settings = text.lines().map(|line| line.split_once('=').expect("a setting"));
+    let settings: Vec<_> = settings.chain([("TICKETING_ADMIN_SOCKET", "admin")]).collect();
+    let mut command = command(arguments, &settings);
+    command.current_dir(directory);
+    command
+}
+
+#[test]
+fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
+    let home = tempfile::tempdir().expect("a directory");
+    let port = || free_address(Ipv4Addr::LOCALHOST).expect("a free port").port();
+    let slots = [(); 3].map(|()| format!("localhost:{}/127.0.0.1:{}", port(), port())).join(",");
+    let printed = succeed(home.path(), &[&NEW[..], &[&slots]].concat());
+    let url = printed.lines().find_map(|line| line.strip_prefix("# TICKETING_URL=")).expect("one");
+    let cluster = home.path().join("ticketing-cluster");
+    assert_eq!(fs::read_to_string(cluster.join("url")).expect("a file"), format!("{url}\n"));
+
+    let renew = ["certificates", "--hosts", &slots, "--authority", "ticketing-cluster"];
+    succeed(home.path(), &renew);
+    for name in ["slot-0/cert.pem", "slot-0/key.pem"] {
+        let (old, new) =
+            (cluster.join(name), home.path().join("ticketing-certificates").join(name));
+        assert_ne!(fs::read(&old).expect("a file"), fs::read(&new).expect("a file"));
+        fs::copy(new, old).expect("copied");
+    }
+
+    let directories = [0, 1, 2].map(|slot| cluster.join(format!("slot-{slot}")));
+    let nodes = directories.each_ref().map(|directory| {
+        let mut node = node(directory, &["--state-dir", "state"]);
+        Process::start(node.stderr(Stdio::null())).expect("it starts")
+    });
+    assert!(nodes[0].line.contains("auth=on tls=on"), "{}", nodes[0].line);
+    for directory in &directories {
+        let status =
+            end(node(directory, &["status", "--wait-healthy", &PATIENCE.as_secs().to_string()]));
+        assert!(status.status.success(), "{}{}", status.output, status.errors);
+        for setting in ["TICKETING_TLS_CERT", "TICKETING_PEER_TLS_CERT"] {
+            let line = status.output.lines().find(|line| line.starts_with(setting));
+            assert!(line.is_some_and(|line| line.ends_with(" names=localhost,127.0.0.1")));
+        }
+    }
+    Url::parse(url).take("k");
+}
+
+#[test]
+fn without_tls_the_url_is_a_comment_after_the_fingerprint() {
+    let printed = run(&["cluster", "new", "--slots", "a,b:7000/c,[::1]"], &[]).output;
+    let value = |name| printed.lines().find_map(|line: &str| line.strip_prefix(name)).expect(name);
+    let (token, fingerprint) = (value("TICKETING_TOKEN="), value("# fingerprint="));
+    let url = format!("ticketing://{token}@a:5225,b:7000,[::1]:5225?fingerprint={fingerprint}");
+    assert!(printed.contains(&format!("{fingerprint}\n# TICKETING_URL={url}\n")), "{printed}");
+    assert_eq!(printed.lines().filter(|line| !line.starts_with('#')).count(), 4, "{printed}");
+}
+
+#[test]
+fn secrets_are_private_and_nothing_is_overwritten() {
+    let home = tempfile::tempdir().expect("a directory");
+    let new = [&NEW[..], &["a,b,c", "--out", "made"]].concat();
+    succeed(home.path(), &new);
+    let path = |name| home.path().join("made").join(name);
+    let secrets = ["ca-key.pem", "url", "slot-2/key.pem", "slot-2/token", "slot-2/peer-token"];
+    for name in secrets.into_iter().chain(["", "slot-2"]) {
+        assert_eq!(path(name).metadata().expect(name).permissions().mode() & 0o077, 0, "{name}");
+    }
+    assert!(!path("slot-2/ca-key.pem").exists());
+    let contents = || secrets.map(|name| fs::read(path(name)).expect(name));
+    let before = contents();
+    for again in [&new[..], &["certificates", "--hosts", "a", "--out", "made"]] {
+        let ended = run_in(home.path(), again);
+        assert!(!ended.status.success() && ended.output.is_empty());
+        assert!(ended.errors.contains("--out: made exists"), "{}", ended.errors);
+    }
+    assert_eq!(contents(), before);
+}
+
+#[test]
+fn a_refused_command_leaves_no_files() {
+    let home = tempfile::tempdir().expect("a directory");
+    for name in ["one", "mixed"] {
+        succeed(home.path(), &["certificates", "--hosts", "a", "--out", name]);
+    }
+    fs::copy(home.path().join("one/ca.pem"), home.path().join("mixed/ca.pem")).expect("copied");
+    let renew = |authority| vec!["certificates", "--hosts", "a", "--authority", authority];
+    for (arguments, words) in [
+        ([&NEW[..], &["a,b,*.example:1"]].concat(), "--slots: a certificate cannot name"),
+        (vec!["cluster", "new", "--slots", "a,b,c", "--out", "x"], "--tls"),
+        (vec!["certificates", "--hosts", "a,,b"], "a certificate cannot name \"\""),
+        (vec!["certificates", "--hosts", "a", "--out", "no/parent"], "--out: no/parent: "),
+        (renew("one/slot-0"), "--authority: one/slot-0/ca-key.pem: "),
+        (renew("mixed"), "has not made it for the key beside it"),
+    ] {
+        let ended = run_in(home.path(), &arguments);
+        assert!(!ended.status.success() && ended.errors.contains(words), "{}", ended.errors);
+        assert_eq!(fs::read_dir(&home).expect("a directory").count(), 2);
+    }
+}

@@ -1,0 +1,234 @@
+//! `ticketing-server dev`.
+
+use super::rig::{NOTHING, PROGRAM, Server, command, end, run};
+use super::url::Url;
+use crate::support::{Client, PATIENCE, acquire, eventually, id, restart};
+use serde_json::Value;
+use std::ffi::OsStr;
+use std::fs;
+use std::io::{self, BufRead, BufReader, PipeReader, Write};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use tempfile::TempDir;
+use ticketing_test_servers::{Http, Process};
+use ticketing_wire_codec::Reply;
+
+/// A run that has printed its URL.
+struct Dev {
+    process: Process,
+    url: Url,
+    output: BufReader<PipeReader>,
+}
+
+impl Dev {
+    fn start(home: &Path, flags: &[&str]) -> Self {
+        Self::spawn(dev(home, flags))
+    }
+
+    fn spawn(mut command: Command) -> Self {
+        let (output, input) = io::pipe().expect("a pipe");
+        let process = Process::spawn(command.stdout(input).stderr(Stdio::inherit()));
+        drop(command);
+        let (mut output, mut line) = (BufReader::new(output), String::new());
+        output.read_line(&mut line).expect("text");
+        let url = Url::parse(line.strip_prefix("TICKETING_URL=").expect("the first line"));
+        Self { process: process.expect("it starts"), url, output }
+    }
+
+    /// The rest of the next line, which must begin so.
+    fn line(&mut self, start: &str) -> String {
+        let mut line = String::new();
+        self.output.read_line(&mut line).expect("text");
+        line.trim_end().strip_prefix(start).unwrap_or_else(|| panic!("{line}")).to_owned()
+    }
+
+    fn stop(self) {
+        assert_eq!(self.process.stop(PATIENCE).expect("it exits").code(), Some(0));
+    }
+}
+
+fn dev(home: &Path, flags: &[&str]) -> Command {
+    command(&[&["dev"], flags].concat(), &[("TMPDIR", home)])
+}
+
+/// The space has to be escaped in the URL, and quoted in commands.
+fn home() -> TempDir {
+    tempfile::Builder::new().prefix("a b").tempdir().expect("a directory")
+}
+
+fn file_count(home: &TempDir) -> usize {
+    fs::read_dir(home).expect("a directory").count()
+}
+
+#[test]
+fn every_kind_grants_a_lock_right_after_its_first_line() {
+    for (nodes, has_tls) in [(1, false), (1, true), (3, false), (3, true), (5, true)] {
+        let (home, count) = (home(), nodes.to_string());
+        let flags = ["--nodes", &count, "--tls"];
+        let dev = Dev::start(home.path(), &flags[..2 + usize::from(has_tls)]);
+        dev.url.take("k");
+        assert_eq!((dev.url.addresses.len(), dev.url.token.is_some()), (nodes, has_tls));
+        dev.stop();
+        assert_eq!(file_count(&home), 0);
+    }
+}
+
+#[test]
+fn the_printed_page_and_commands_show_a_lock() {
+    let home = home();
+    let mut dev = Dev::start(home.path(), &[]);
+    dev.url.take("seat-1");
+    let page = dev.line("# Live page: http://").trim_end_matches('/').parse().expect("an address");
+    assert_eq!(Http(page).get("/metrics").expect("it answers").metric("held_keys"), Some(1.0));
+    let typed = |line: String| {
+        let mut shell = Command::new("sh");
+        shell.arg("-c").arg(format!("\"$0\" {line}")).arg(PROGRAM).env_clear();
+        end(shell).output
+    };
+    assert!(typed(dev.line("# Locks: ticketing-server ")).contains("seat-1"));
+    let status = typed(dev.line("# Status: ticketing-server ") + " --json");
+    let status: Value = serde_json::from_str(&status).expect("JSON");
+    assert!(status["ready"] == true && status["locks"] == 1, "{status}");
+}
+
+#[test]
+fn it_stops_on_signals_and_leaves_nothing() {
+    for signal in ["TERM", "INT"] {
+        let home = home();
+        let mut dev = Dev::start(home.path(), &["--tls"]);
+        assert_eq!(file_count(&home), 1);
+        dev.process.signal(signal).expect("it runs");
+        assert_eq!(dev.process.wait(PATIENCE).expect("it exits").code(), Some(0));
+        assert_eq!(file_count(&home), 0);
+    }
+}
+
+#[test]
+fn it_stops_at_the_end_of_its_input_and_not_before() {
+    let (home, (input, mut pipe)) = (home(), io::pipe().expect("a pipe"));
+    rustix::io::ioctl_fionbio(&input, true).expect("as some callers make their pipes");
+    let mut command = dev(home.path(), &["--stop-with-input"]);
+    command.stdin(input);
+    let mut dev = Dev::spawn(command);
+    pipe.write_all(b"anything\n").expect("it is open");
+    dev.url.take("k").0.expect_silence();
+    drop(pipe);
+    assert_eq!(dev.process.wait(PATIENCE).expect("it exits").code(), Some(0));
+    assert_eq!(file_count(&home), 0);
+}
+
+#[test]
+fn it_stops_when_its_parent_is_killed() {
+    let home = home();
+    let mut parent = Command::new("sh");
+    parent
+        .args(["-c", "\"$0\" dev --nodes 3 --tls & wait"])
+        .arg(PROGRAM)
+        .env("TMPDIR", home.path());
+    let mut dev = Dev::spawn(parent);
+    dev.process.kill();
+    eventually("its files are gone", || file_count(&home) == 0);
+    io::copy(&mut dev.output, &mut io::sink()).expect("its output ends with it");
+}
+
+#[test]
+fn it_outlives_the_thread_that_has_started_it() {
+    let home = home();
+    let start = || Dev::start(home.path(), &[]);
+    let dev = std::thread::scope(|scope| scope.spawn(start).join()).expect("it starts");
+    dev.url.take("k").0.expect_silence();
+    dev.stop();
+}
+
+#[test]
+fn closed_outputs_do_not_end_it() {
+    let home = home();
+    let closed = || io::pipe().expect("a pipe").1;
+    let mut command = dev(home.path(), &["--log", "info"]);
+    let process = Process::spawn(command.stdout(closed()).stderr(closed())).expect("it starts");
+    eventually("it has a directory", || file_count(&home) == 1);
+    let directory = fs::read_dir(&home).expect("a directory").flatten().next().expect("one");
+    let socket = ("TICKETING_ADMIN_SOCKET", directory.path().join("admin-0").display().to_string());
+    assert!(run(&["status", "--wait-ready"], &[socket]).status.success());
+    assert_eq!(process.stop(PATIENCE).expect("it exits").code(), Some(0));
+    assert_eq!(file_count(&home), 0);
+}
+
+#[test]
+fn the_next_run_removes_only_the_files_of_one_that_was_killed() {
+    let home = home();
+    fs::create_dir(home.path().join("ticketing-dev-notes")).expect("someone's own directory");
+    let running = Dev::start(home.path(), &["--tls"]);
+    let mut killed = Dev::start(home.path(), &["--tls"]);
+    killed.process.kill();
+    assert_eq!(file_count(&home), 3);
+    let next = Dev::start(home.path(), &[]);
+    eventually("one directory is removed", || file_count(&home) == 3);
+    running.stop();
+    next.stop();
+    assert_eq!(file_count(&home), 1);
+    assert!(home.path().join("ticketing-dev-notes").exists());
+}
+
+#[test]
+fn it_takes_flags_of_limits_and_ignores_all_variables() {
+    let home = home();
+    let mut command = dev(home.path(), &["--max-keys", "1", "--long-holds"]);
+    for name in ["LISTEN", "LOG", "MAX_KEYS", "NO_SETTING", "SLOT", "STATE_DIR", "TLS", "TOKEN"] {
+        command.env(format!("TICKETING_{name}"), "/dev/null/x");
+    }
+    let dev = Dev::spawn(command);
+    let (mut client, token) = dev.url.take("k");
+    client.send(&[restart(2, token, "k"), acquire(3, 0, 1, "other")].concat());
+    assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
+    let reply = client.receive();
+    assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
+}
+
+#[test]
+fn a_new_cluster_restarts_leases_at_once_and_only_with_the_flag() {
+    for flags in [&["--nodes", "3", "--long-holds"][..], &["--nodes", "3"]] {
+        let home = home();
+        let dev = Dev::start(home.path(), flags);
+        let (mut client, token) = dev.url.take("k");
+        client.send(&restart(2, token, "k"));
+        let reply = client.receive();
+        let is_restarted = reply == Reply::ReleasedSet { request_id: id(2) };
+        assert_eq!(is_restarted, flags.contains(&"--long-holds"), "{reply:?}");
+    }
+}
+
+#[test]
+fn what_it_cannot_do_is_refused_with_a_remedy() {
+    let home = home();
+    for (flags, words) in [
+        (&["--nodes", "2"][..], "possible values: 1, 3, 5"),
+        (&["--listen", "127.0.0.1:0"], "--listen: `dev` chooses this setting itself"),
+        (&["--state-dir", "state"], "--state-dir: `dev` chooses this setting itself"),
+    ] {
+        let ended = end(dev(home.path(), flags));
+        assert_eq!((ended.status.code(), &*ended.output), (Some(78), ""));
+        assert!(ended.errors.contains(words), "{}", ended.errors);
+    }
+    let ended = end(dev(&home.path().join("missing"), &[]));
+    assert!(!ended.status.success() && ended.errors.contains("set TMPDIR"), "{}", ended.errors);
+    assert_eq!(file_count(&home), 0);
+}
+
+#[test]
+fn it_serves_where_the_path_is_too_long_for_a_socket() {
+    let home = home();
+    let deep = home.path().join("d".repeat(120));
+    fs::create_dir(&deep).expect("a directory");
+    Dev::start(&deep, &["--tls"]).url.take("k");
+}
+
+#[test]
+fn another_server_ignores_the_url_whatever_it_is() {
+    let variables = [("TICKETING_LISTEN", "127.0.0.1:0"), ("TICKETING_URL", "ticketings://a?ca=b")];
+    Client::open(Server::start_with(&[], &variables).address()).take(1, "k", 60);
+    let mut check = command(&["check", "--listen", "127.0.0.1:0"], NOTHING);
+    check.env("TICKETING_URL", OsStr::from_bytes(b"\xff"));
+    assert!(end(check).status.success());
+}
