@@ -39,7 +39,7 @@ def prepare_worker():
         return False
     if (HERE / "node_modules").exists():
         return True
-    print("Building the JavaScript client for the worker.", flush=True)
+    print("Building the JavaScript client for the worker: `npm ci` downloads tools.", flush=True)
     client = CLIENTS / "javascript"
     for directory, command in (
         (client, "ci"),
