@@ -1,19 +1,24 @@
-// Writes the settings of clients, for the command line on any machine that reaches the nodes.
+// Writes the URL of clients, and a text for the command line on any machine that reaches the nodes.
 "use strict";
 {
   const deployment = (globalThis.deployment ??= {});
-  const { clientAddresses, isCluster, quoted } = deployment;
+  const { CERTIFICATES, clientAddresses, isCluster } = deployment;
 
-  const fingerprint = ({ secrets, nodes }) => secrets.fingerprints[nodes.length];
+  /** The URL without the token itself. `paths` has those of `ca` and perhaps `token`, at the client. */
+  const clientUrl = (plan, paths) => {
+    const parameters = [
+      isCluster(plan) && `fingerprint=${plan.secrets.fingerprints[plan.nodes.length]}`,
+      paths.token && `token_file=${paths.token}`,
+      plan.hasTls && `ca=${paths.ca}`,
+    ].filter(Boolean);
+    const query = parameters.length > 0 ? `?${parameters.join("&")}` : "";
+    return `${plan.hasTls ? "ticketings" : "ticketing"}://${clientAddresses(plan)}${query}`;
+  };
 
-  const clientText = (plan) =>
-    [
-      `(umask 077 && echo ${plan.secrets.token} > ~/ticketing-token)`,
-      "export TICKETING_TOKEN_FILE=~/ticketing-token",
-      `export TICKETING_ADDRESSES=${quoted(clientAddresses(plan))}`,
-      ...(isCluster(plan) ? [`export TICKETING_FINGERPRINT=${fingerprint(plan)}`] : []),
-      "ticketing ping\n",
-    ].join("\n");
+  const clientText = (plan) => `(umask 077 && echo ${plan.secrets.token} > ~/ticketing-token)
+export TICKETING_URL="${clientUrl(plan, { token: "$HOME/ticketing-token", ca: `$HOME/${CERTIFICATES}/ca.pem` })}"
+ticketing ping
+`;
 
-  Object.assign(deployment, { clientText, fingerprint });
+  Object.assign(deployment, { clientText, clientUrl });
 }

@@ -4,6 +4,7 @@
   const deployment = (globalThis.deployment ??= {});
   const { PEER_PORT_OFFSET, isCluster, isLoopback, machines, nodeSettings, quoted, secretFiles, textOfEach, yamlString } =
     deployment;
+  const { certificateStep, certificatesOf } = deployment;
 
   const OPEN_FILES = 20000;
   /** A server that is killed before its stop is complete has crashed. Docker allows only 10 s by default. */
@@ -13,6 +14,7 @@
     secrets: "/run/secrets",
     token: "/run/secrets/token",
     peerToken: "/run/secrets/peer-token",
+    tls: "/run/secrets",
     state: "/var/lib/ticketing",
     socket: "/run/ticketing/admin",
   };
@@ -30,6 +32,9 @@
       return `${node.host}:${node.port}${peers}`;
     });
 
+  /** The hosts by which clients and other nodes reach a node. */
+  const hostsOf = (plan) => (node) => [node.host, ...(isCluster(plan) && isLoopback(node.host) ? [serviceName(plan, node)] : [])];
+
   const settings = (plan, node) =>
     nodeSettings(plan, node, PATHS, { listen: `0.0.0.0:${node.port}`, slots: slots(plan).join(",") });
 
@@ -40,14 +45,17 @@
     return ports.map((port) => `${port}:${port}`);
   };
 
+  const copyCertificates = (plan, node) =>
+    plan.hasTls ? `  install -m 644 ${certificatesOf(node)}/*.pem secrets || exit\n` : "";
+
   /**
    * The image's user must be able to read the secrets. Other users of the machine cannot enter the directory around them.
    * The containers mount the whole directory: a file mounted alone would stay the old one after it is replaced.
    */
-  const inDirectory = (plan, rest) => `(
+  const inDirectory = (plan, node, rest) => `(
   umask 022
   mkdir -p ~/ticketing-server/secrets && cd ~/ticketing-server && chmod 700 . || exit
-${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${name}\n`)}${rest})
+${copyCertificates(plan, node)}${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${name}\n`)}${rest})
 `;
 
   const dockerText = (plan, node) => {
@@ -60,7 +68,7 @@ ${textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > secrets/${
       `--volume ticketing-${stateName(plan, node)}:${PATHS.state}`,
       ...Object.entries(settings(plan, node)).map(([name, value]) => `--env ${quoted(`${name}=${value}`)}`),
     ];
-    return inDirectory(plan, `  docker run ${[...options, `ticketing-server:${plan.version}`].join(" \\\n    ")}\n`);
+    return inDirectory(plan, node, `  docker run ${[...options, `ticketing-server:${plan.version}`].join(" \\\n    ")}\n`);
   };
 
   const portList = (plan, node) =>
@@ -104,7 +112,7 @@ ${textOfEach(settings(plan, node), (name, value) => `      ${name}: ${yamlString
     const services = composeFirst(plan, first, anchors) + others.map((node) => composeNext(plan, node)).join("");
     const volumes = nodes.map((node) => `  ${stateName(plan, node)}:\n`).join("");
     const file = `services:\n${services}volumes:\n${volumes}`;
-    return inDirectory(plan, `  cat > compose.yaml <<'END'\n${file}END\n  docker compose up --detach\n`);
+    return inDirectory(plan, first, `  cat > compose.yaml <<'END'\n${file}END\n  docker compose up --detach\n`);
   };
 
   const load = ({ version }) => `Load the image first: \`docker load --input ticketing-server-${version}-oci.tar\`.`;
@@ -112,12 +120,14 @@ ${textOfEach(settings(plan, node), (name, value) => `      ${name}: ${yamlString
   const docker = (plan) => ({
     intro: load(plan),
     parts: plan.nodes.map((node) => ({ nodes: [node], text: dockerText(plan, node) })),
+    certificates: certificateStep(plan, hostsOf(plan)),
     status: "docker exec ticketing-server /ticketing-server status",
   });
 
   const compose = (plan) => ({
     intro: `${load(plan)} The text writes \`~/ticketing-server/compose.yaml\` and starts it.`,
     parts: machines(plan.nodes).map((nodes) => ({ nodes, text: composeText(plan, nodes) })),
+    certificates: certificateStep(plan, hostsOf(plan)),
     status: "docker compose --file ~/ticketing-server/compose.yaml ps",
   });
 

@@ -1,4 +1,4 @@
-// The form of the deployment page: it asks three questions and writes the text for every node. Nothing leaves the browser.
+// The form of the deployment page: it asks four questions and writes the text for every node. Nothing leaves the browser.
 "use strict";
 {
   const { deployment } = globalThis;
@@ -17,6 +17,10 @@
     { value: "docker", title: "Docker" },
     { value: "compose", title: "Compose" },
     { value: "kubernetes", title: "Kubernetes" },
+  ];
+  const TRANSPORTS = [
+    { value: "plain", title: "Without TLS", help: "For a trusted network. Keys and locks are sent in the clear." },
+    { value: "tls", title: "With TLS", help: "One more command makes the certificates." },
   ];
 
   /** Explains the proposed addresses if they are those of one machine. */
@@ -55,11 +59,17 @@
 
   /** All texts for a plan, each with a button that copies it. */
   const results = (plan, say) => {
-    const { intro, parts, status, clients } = places[plan.place](plan);
+    const { intro, parts, certificates, status, clients } = places[plan.place](plan);
     const starts = parts.map((part, at) => ({ title: partTitle(plan, part), text: part.text, isOpen: at === 0 }));
     const tries = clients ?? [{ title: "Try it from a shell", text: clientText(plan) }];
     const asks = { title: "Check that it is ready", text: `${status}\n` };
+    const first = [
+      element("h3", {}, "Make the certificates"),
+      element("p", {}, ...prose(`${certificates.intro} Keep \`ca-key.pem\` to [renew them](tls.html#renew-a-certificate).`)),
+      copyable({ title: "Certificates", text: certificates.text }, say),
+    ];
     return [
+      ...(plan.hasTls ? first : []),
       element("h3", {}, isCluster(plan) ? "Start the nodes" : "Start the server"),
       element("p", {}, ...prose(intro)),
       ...starts.map((part) => copyable(part, say)),
@@ -86,7 +96,7 @@
     return `${origin} Start all nodes before ${clock(startBefore)}: after an hour, a new cluster refuses to start.`;
   };
 
-  /** The third question and its fields: addresses, or the image for Kubernetes, which assigns addresses itself. */
+  /** The last question and its fields: addresses, or the image for Kubernetes, which assigns addresses itself. */
   const placeQuestion = ({ count, place, version }, typed) => {
     const asked = (name, title, proposal) => field(name, title, typed.get(name) ?? proposal);
     if (place === "kubernetes") {
@@ -120,8 +130,9 @@
     const questions = element(
       "form",
       {},
-      question("How many servers?", element("div", { class: "counts" }, ...choice("count", COUNTS))),
+      question("How many servers?", element("div", { class: "cards" }, ...choice("count", COUNTS))),
       question("How do you run them?", element("div", { class: "places" }, ...choice("place", PLACES))),
+      question("Are the connections encrypted?", element("div", { class: "cards" }, ...choice("transport", TRANSPORTS))),
       where,
     );
     const note = element("p");
@@ -140,8 +151,9 @@
     let secrets;
 
     const answers = () => {
-      const { count, place, image } = questions.elements;
-      return { count: Number(count.value), place: place.value, image: image?.value, version: root.dataset.version };
+      const { count, place, transport, image } = questions.elements;
+      const hasTls = transport.value === "tls";
+      return { count: Number(count.value), place: place.value, hasTls, image: image?.value, version: root.dataset.version };
     };
     const write = () => {
       const nodes = answeredNodes(answers(), fields);

@@ -2,13 +2,13 @@
 "use strict";
 {
   const deployment = (globalThis.deployment ??= {});
-  const { PEER_PORT_OFFSET, PORT, clientAddresses, clientText, fingerprint, isCluster, nodeSettings, secretFiles, textOfEach } =
-    deployment;
-  const { characterFault, yamlString } = deployment;
+  const { PEER_PORT_OFFSET, PORT, clientText, clientUrl, isCluster, nodeSettings, secretFiles, textOfEach } = deployment;
+  const { certificatesCommand, certificatesOf, characterFault, yamlString } = deployment;
 
   const PATHS = {
     token: "/run/secrets/ticketing/token",
     peerToken: "/run/secrets/ticketing/peer-token",
+    tls: "/run/secrets/ticketing-tls",
     state: "/var/lib/ticketing",
     socket: "/run/ticketing/admin",
   };
@@ -52,11 +52,29 @@
     return nodes.map(forward).join("") + clientText({ ...plan, nodes });
   };
 
-  const podText = (plan) => `env:
-  - { name: TICKETING_ADDRESSES, value: "${clientAddresses(plan)}" }
-${isCluster(plan) ? `  - { name: TICKETING_FINGERPRINT, value: "${fingerprint(plan)}" }\n` : ""}  - name: TICKETING_TOKEN
-    valueFrom: { secretKeyRef: { name: ticketing, key: token } }
+  /** The pods share one certificate. It is also valid for forwarded ports. */
+  const certificateStep = (plan) => ({
+    intro: "Run this once. It puts the certificate of all pods into the Secret `ticketing-tls`.",
+    text:
+      certificatesCommand([[...plan.nodes.map(({ host }) => host), "127.0.0.1"]]) +
+      `kubectl create secret generic ticketing-tls --from-file ${certificatesOf(plan.nodes[0])}\n`,
+  });
+
+  /** Clients get the authority's certificate, and not the servers' key. */
+  const authorityVolume = `    volumeMounts:
+      - { name: ticketing-ca, mountPath: ${PATHS.tls}, readOnly: true }
+volumes:
+  - name: ticketing-ca
+    secret: { secretName: ticketing-tls, items: [{ key: ca.pem, path: ca.pem }] }
 `;
+
+  const podText = (plan) => `containers:
+  - name: your-program
+    env:
+      - { name: TICKETING_URL, value: "${clientUrl(plan, { ca: `${PATHS.tls}/ca.pem` })}" }
+      - name: TICKETING_TOKEN
+        valueFrom: { secretKeyRef: { name: ticketing, key: token } }
+${plan.hasTls ? authorityVolume : ""}`;
 
   const secret = (plan) => `apiVersion: v1
 kind: Secret
@@ -150,12 +168,12 @@ ${isCluster(plan) ? `            - { name: nodes, containerPort: ${PORT + PEER_P
             capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: secrets, mountPath: /run/secrets/ticketing, readOnly: true }
-            - { name: socket, mountPath: /run/ticketing }
+${plan.hasTls ? `            - { name: tls, mountPath: ${PATHS.tls}, readOnly: true }\n` : ""}            - { name: socket, mountPath: /run/ticketing }
             - { name: state, mountPath: /var/lib/ticketing }
       volumes:
         - name: secrets
           secret: { secretName: ticketing }
-        - name: socket
+${plan.hasTls ? "        - name: tls\n          secret: { secretName: ticketing-tls }\n" : ""}        - name: socket
           emptyDir: {}
   volumeClaimTemplates:
     - metadata:
@@ -176,6 +194,7 @@ ${isCluster(plan) ? `            - { name: nodes, containerPort: ${PORT + PEER_P
         text: [secret(plan), service(plan), ...(isCluster(plan) ? [disruptionBudget] : []), statefulSet(plan)].join("---\n"),
       },
     ],
+    certificates: certificateStep(plan),
     status: "kubectl exec ticketing-0 -- /ticketing-server status",
     clients: [
       { title: "Try it from your machine", text: forwardedText(plan) },

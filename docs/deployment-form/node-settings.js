@@ -16,16 +16,22 @@
 
   /**
    * Settings and values, in the order of the handbook's table. `paths` has the paths of `token`, `peerToken`, `state` and
-   * `socket`. Containers replace `listen` and `slots`.
+   * `socket`, and of the directory `tls`. Containers replace `listen` and `slots`.
    */
   const nodeSettings = (plan, node, paths, { listen = listenAddress(node), slots = clientAddresses(plan) } = {}) => ({
     TICKETING_LISTEN: listen,
     TICKETING_TOKEN_FILE: paths.token,
+    ...(plan.hasTls && { TICKETING_TLS_CERT: `${paths.tls}/cert.pem`, TICKETING_TLS_KEY: `${paths.tls}/key.pem` }),
     ...(isCluster(plan) && {
       TICKETING_CLUSTER_ID: plan.secrets.id,
       TICKETING_CLUSTER_SLOTS: slots,
       TICKETING_SLOT: String(node.number - 1),
       TICKETING_PEER_TOKEN_FILE: paths.peerToken,
+      ...(plan.hasTls && {
+        TICKETING_PEER_TLS_CERT: `${paths.tls}/cert.pem`,
+        TICKETING_PEER_TLS_KEY: `${paths.tls}/key.pem`,
+        TICKETING_PEER_TLS_CA: `${paths.tls}/ca.pem`,
+      }),
     }),
     ...(paths.state && { TICKETING_STATE_DIR: paths.state }),
     ...(paths.socket && { TICKETING_ADMIN_SOCKET: paths.socket }),

@@ -2,7 +2,7 @@
 "use strict";
 {
   const deployment = (globalThis.deployment ??= {});
-  const { isCluster, machines, nodeSettings, quoted, secretFiles, textOfEach } = deployment;
+  const { certificateStep, certificatesOf, isCluster, machines, nodeSettings, quoted, secretFiles, textOfEach } = deployment;
 
   /** A node's directory. Nodes that share a machine have different ones. */
   const directory = (plan, node) => {
@@ -16,12 +16,13 @@
   };
 
   const shellText = (plan, node) => {
-    const paths = { token: "token", peerToken: "peer-token", state: "state", socket: "admin" };
+    const paths = { token: "token", peerToken: "peer-token", state: "state", socket: "admin", tls: "." };
     const files = textOfEach(secretFiles(plan), (name, secret) => `  echo ${secret} > ${name}\n`);
+    const copy = plan.hasTls ? `  cp ${certificatesOf(node)}/*.pem . || exit\n` : "";
     return `(
   umask 077
   mkdir -p ${directory(plan, node)} && cd ${directory(plan, node)} || exit
-${files}  exec ticketing-server${textOfEach(nodeSettings(plan, node, paths), flag)}
+${copy}${files}  exec ticketing-server${textOfEach(nodeSettings(plan, node, paths), flag)}
 )
 `;
   };
@@ -31,10 +32,11 @@ ${files}  exec ticketing-server${textOfEach(nodeSettings(plan, node, paths), fla
 
   /** The unit sets the state directory and the socket. */
   const systemdText = (plan, node) => {
-    const paths = { token: "/etc/ticketing/token", peerToken: "/etc/ticketing/peer-token" };
+    const paths = { token: "/etc/ticketing/token", peerToken: "/etc/ticketing/peer-token", tls: "/etc/ticketing" };
     const files = textOfEach(secretFiles(plan), (name, secret) => installFile(`/etc/ticketing/${name}`, `${secret}\n`));
     const settings = textOfEach(nodeSettings(plan, node, paths), (name, value) => `${name}=${value}\n`);
-    return `${files}${installFile("/etc/ticketing/server.env", settings)}sudo systemctl enable ticketing-server
+    const copy = plan.hasTls ? `sudo install -m 640 -g ticketing ${certificatesOf(node)}/*.pem ${paths.tls}\n` : "";
+    return `${copy}${files}${installFile("/etc/ticketing/server.env", settings)}sudo systemctl enable ticketing-server
 sudo systemctl restart ticketing-server
 `;
   };
@@ -44,6 +46,7 @@ sudo systemctl restart ticketing-server
       ? "Run each text in a new shell on the node's machine. The node runs until you press Ctrl+C."
       : "The server runs until you press Ctrl+C.",
     parts: plan.nodes.map((node) => ({ nodes: [node], text: shellText(plan, node) })),
+    certificates: certificateStep(plan),
     status: `ticketing-server status --admin-socket ${directory(plan, plan.nodes[0])}/admin`,
   });
 
@@ -52,6 +55,7 @@ sudo systemctl restart ticketing-server
       `Install the Debian package first: \`sudo apt install ./ticketing-server_${plan.version}_amd64.deb\`. ` +
       "Other distributions need [a unit and a user](#systemd-without-the-debian-package).",
     parts: plan.nodes.map((node) => ({ nodes: [node], text: systemdText(plan, node) })),
+    certificates: certificateStep(plan),
     status: "sudo ticketing-server status --admin-socket /run/ticketing/admin",
   });
 

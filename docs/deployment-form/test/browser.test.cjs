@@ -46,20 +46,23 @@ const open = async (t, options = {}, prepare = () => {}) => {
 const answer = (page, name) => page.getByRole("radio", { name: new RegExp(`^${name}`) });
 const textOf = (page, title) => page.getByRole("region", { name: title, includeHidden: true }).textContent();
 
-test("three shells with the page's text are a cluster that grants locks", { timeout: TEST_MS }, async (t) => {
+/** Three shells with the page's texts are a cluster that grants locks. */
+const tryCluster = async (t, hasTls) => {
   const page = await open(t);
+  if (hasTls) await answer(page, "With TLS").check();
   await answer(page, "Three").check();
   const ports = await freePorts();
   for (const [at, port] of ports.entries()) await page.getByRole("textbox", { name: `Node ${at + 1}` }).fill(`127.0.0.1:${port}`);
 
   const { env } = standIns(t, {});
+  if (hasTls) run("sh", ["-c", await textOf(page, "Certificates")], { env });
   for (const [at] of ports.entries()) {
     const text = await textOf(page, `Node ${at + 1}`);
     const shell = spawn("sh", ["-c", text], { env, detached: true, stdio: ["ignore", "pipe", "inherit"] });
     // The server is a child of the shell.
     t.after(() => process.kill(-shell.pid, "SIGKILL"));
     const [line] = await once(shell.stdout, "data");
-    assert.match(String(line), /^ticketing-server listening on .* mode=cluster auth=on/);
+    assert.match(String(line), new RegExp(`^ticketing-server listening on .* mode=cluster auth=on tls=${hasTls ? "on" : "off"}`));
   }
 
   const client = await textOf(page, "Try it from a shell");
@@ -68,10 +71,15 @@ test("three shells with the page's text are a cluster that grants locks", { time
   assert.match(run("sh", ["-c", client], { env }), /^round trip: min/m);
   const lock = client.replace("ticketing ping", "ticketing lock seat-1 -- echo sold");
   assert.equal(run("sh", ["-c", lock], { env }), "sold\n");
-});
+};
+
+test("three shells with the page's text are a cluster that grants locks", { timeout: TEST_MS }, (t) => tryCluster(t, false));
+
+test("the same holds with TLS", { timeout: TEST_MS }, (t) => tryCluster(t, true));
 
 test("no answer makes a phone scroll sideways", async (t) => {
   const page = await open(t, { viewport: PHONE });
+  await answer(page, "With TLS").check();
   for (const count of ["One", "Three", "Five"]) {
     for (const place of ["Shell", "systemd", "Docker", "Compose", "Kubernetes"]) {
       await answer(page, count).check();

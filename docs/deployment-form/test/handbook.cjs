@@ -24,11 +24,11 @@ for (const path of scripts.slice(0, -1)) require(join(DOCS, path));
 const { deployment } = globalThis;
 
 /** What the form shows for these answers, with its plan. */
-const results = (place, count, typed = deployment.proposed(place, count)) => {
+const results = (place, count, typed = deployment.proposed(place, count), hasTls = false) => {
   const image = `registry.example/ticketing-server:${VERSION}`;
   const { nodes, faults } = place === "kubernetes" ? deployment.readPods(image, count) : deployment.readNodes(place, typed);
   if (faults.some(Boolean)) throw new Error(faults.join("\n"));
-  const plan = { place, nodes, image, version: VERSION, secrets: deployment.newSecrets() };
+  const plan = { place, nodes, hasTls, image, version: VERSION, secrets: deployment.newSecrets() };
   return { plan, ...deployment.places[place](plan) };
 };
 

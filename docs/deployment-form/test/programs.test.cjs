@@ -6,7 +6,7 @@ const { spawnSync } = require("node:child_process");
 const { readFileSync, statSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
-const { DOCS, PROGRAMS, directory, results, run, standIns, understood } = require("./handbook.cjs");
+const { DOCS, PROGRAMS, deployment, directory, results, run, standIns, understood } = require("./handbook.cjs");
 
 const page = readFileSync(join(DOCS, "src/deployment.md"), "utf8");
 const [, unit] = /^```ini\n([^]*?)^```/m.exec(page);
@@ -24,7 +24,9 @@ test("every script is sound in any shell", (t) => {
   const file = join(directory(t), "script");
   for (const place of ["shell", "systemd", "docker", "compose"]) {
     for (const count of [1, 3]) {
-      for (const { text } of results(place, count).parts) {
+      const [plain, tls] = [false, true].map((hasTls) => results(place, count, undefined, hasTls));
+      const texts = [...plain.parts, ...tls.parts, tls.certificates].map(({ text }) => text);
+      for (const text of [...texts, deployment.clientText(tls.plan)]) {
         writeFileSync(file, text);
         run("shellcheck", ["--shell=sh", file]);
       }

@@ -3,6 +3,8 @@
 import base64
 import json
 import os
+import re
+import shutil
 import signal
 import time
 from pathlib import Path
@@ -43,6 +45,17 @@ def connect(kubelet, **options):
         token=Path(variables["TICKETING_TOKEN_FILE"]).read_text(),
         **options,
     )
+
+
+def assert_url_of_notes_works(kubelet):
+    token_file = Path(client_environment(kubelet)["TICKETING_TOKEN_FILE"])
+    notes = run("helm get notes ticketing")
+    assert token_file.read_text().strip() not in notes
+    (url,) = re.findall(r"TICKETING_URL=(\S+)", notes)
+    if Path("ca.crt").exists():
+        shutil.copy("ca.crt", token_file.parent)
+    with Broker.from_url(url.replace("=/run/", "=./run/")) as broker:
+        acquire(broker).release()
 
 
 def acquire(broker):
@@ -88,6 +101,7 @@ def test_an_update_waits_for_each_vote_and_all_addresses_change(api, namespace, 
 
     install_cluster(kubelet)
     eventually(lambda: may_evict("ticketing-0"))
+    assert_url_of_notes_works(kubelet)
     with connect(kubelet, ssl="ca.crt") as broker:
         held, old = acquire(broker), addresses(kubelet)
 
@@ -132,6 +146,7 @@ def single(kubelet):
 
 
 def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
+    assert_url_of_notes_works(kubelet)
     with connect(kubelet) as broker:
         held = acquire(broker)
         run("kubectl delete pod ticketing-0 --wait=false")

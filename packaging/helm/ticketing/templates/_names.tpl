@@ -56,6 +56,15 @@ change. So every later version of the chart must compute the same text.
   {{- end }}
 {{- end }}
 
+{{/* The URL for clients. It names the token's file, at the path of the handbook's example. */}}
+{{- define "ticketing.url" }}
+  {{- $hasTls := include "ticketing.tlsSecret" (list . "clients") }}
+  {{- empty $hasTls | ternary "ticketing" "ticketings" }}://{{ include "ticketing.addresses" . }}?
+  {{- if include "ticketing.isCluster" . }}fingerprint={{ .Values.cluster.fingerprint }}&{{ end -}}
+  token_file=/run/secrets/ticketing/token
+  {{- if $hasTls }}&ca=/run/secrets/ticketing/ca.crt{{ end }}
+{{- end }}
+
 {{/* Takes a list: the context, and "clients" or "peers". Empty if that side has no TLS. */}}
 {{- define "ticketing.tlsSecret" }}
   {{- $tls := get (first .).Values.tls (last .) }}
