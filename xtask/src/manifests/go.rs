@@ -11,8 +11,8 @@ const OTHER_MODULES: [&str; 3] =
     ["clients/go/gocron/", "clients/go/metrics/", "clients/go/scripts/"];
 /// Pages of the handbook that contain Go programs.
 const PAGES: [&str; 1] = ["docs/src/errors.md"];
-/// Separates the module path from the rest of an import.
-const INSIDE: &str = "/internal/";
+/// The module's folders. One of them separates the module path from the rest of an import.
+const INSIDE: [&str; 2] = ["/internal/", "/ticketingtest"];
 
 /// Copied into the module: its zip can contain neither links nor files from outside.
 const LICENCES: [&str; 2] = ["LICENSE-APACHE", "LICENSE-MIT"];
@@ -48,8 +48,8 @@ fn fill_line(line: &str, module: &str) -> String {
     let import = line.trim().trim_start_matches("import ");
     let path = import.strip_prefix('"').and_then(|import| import.strip_suffix('"'));
     let Some(path) = path.filter(|path| is_own(path)) else { return line.to_owned() };
-    let own = path.split(INSIDE).next().unwrap_or(path);
-    line.replacen(own, module, 1)
+    let end = INSIDE.iter().filter_map(|folder| path.find(folder)).min().unwrap_or(path.len());
+    line.replacen(&path[..end], module, 1)
 }
 
 fn is_own(path: &str) -> bool {
@@ -68,6 +68,7 @@ mod tests {
             "import (\n\t\"net/http\"\n\n\t\"c.example/internal/wire\"\n\t\"c.example\"\n)\n";
         assert_eq!(fill_imports(text, "c.example"), filled);
         assert_eq!(fill_imports("import \"a.b/c\"\n", "d.e/f"), "import \"d.e/f\"\n");
+        assert_eq!(fill_imports("\"a.b/c/ticketingtest\"", "d.e/f"), "\"d.e/f/ticketingtest\"");
         assert_eq!(fill_imports("\tx := \"a.b/c\"\n", "d.e/f"), "\tx := \"a.b/c\"\n");
     }
 }

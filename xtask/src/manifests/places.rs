@@ -105,9 +105,12 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("clients/java/client/pom.xml", PARENT),
+    ("clients/java/junit/pom.xml", PARENT),
     ("clients/java/kotlin/pom.xml", PARENT),
     ("clients/java/kotlin-oldest/pom.xml", PARENT),
+    ("clients/java/shedlock/pom.xml", PARENT),
     ("clients/java/spring-boot/pom.xml", PARENT),
+    ("clients/java/spring-integration/pom.xml", PARENT),
     ("clients/javascript/README.md", &[" git+{{repository}}.git\n", "@git+{{repository}}.git "]),
     (
         "clients/javascript/node-cron/package.json",
