@@ -1,5 +1,6 @@
 //! Exit codes. Those below 100 have the meaning that `sysexits.h` gives them.
 
+use crate::sys::ending_signal;
 use std::fmt::Display;
 use std::process::{ExitCode, ExitStatus};
 use ticketing_client::Error;
@@ -98,8 +99,7 @@ pub(crate) fn of_signal(signal: i32) -> Code {
 
 /// Returns the exit code that a shell uses for this status.
 pub(crate) fn of_status(status: ExitStatus) -> Code {
-    use std::os::unix::process::ExitStatusExt;
-    match (status.code(), status.signal()) {
+    match (status.code(), ending_signal(status)) {
         (Some(code), _) => Code(u8::try_from(code).unwrap_or(u8::MAX)),
         (None, Some(signal)) => of_signal(signal),
         (None, None) => INTERNAL,

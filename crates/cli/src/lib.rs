@@ -14,27 +14,32 @@
 // These macros panic if writing fails. See messages.rs.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 
-#[cfg(not(unix))]
-compile_error!("the command line needs Unix; the client library, ticketing-client, does not");
-
 mod args;
 mod clock;
+#[cfg(unix)]
 mod descendants;
 mod duration;
 mod exit;
+#[cfg(unix)]
 mod front;
 mod lock;
 mod marker;
 mod messages;
 mod ping;
+#[cfg(unix)]
 mod processes;
 mod replicas;
 mod settings;
+#[cfg(unix)]
 mod signals;
 mod supervise;
+#[cfg(unix)]
 mod sys;
+#[cfg(unix)]
 mod terminal;
 mod terms;
+#[cfg(windows)]
+mod windows;
 
 use args::{Arguments, Command};
 use clap::{CommandFactory, Parser};
@@ -42,6 +47,8 @@ use front::{Keeper, Role};
 use messages::{Messages, say_now};
 use std::process::ExitCode;
 use tokio::runtime::Builder;
+#[cfg(windows)]
+use windows::{front, processes, signals, sys};
 
 /// Returns the definition of all commands and flags.
 pub fn definition() -> clap::Command {

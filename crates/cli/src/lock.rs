@@ -39,7 +39,7 @@ pub(crate) async fn run(
     let (relay, front) = keeper.map(|keeper| (keeper.relay, keeper.front)).unzip();
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;
-    let children = signals::listen(libc::SIGCHLD)?;
+    let children = signals::listen_to_children()?;
     let broker = lock.settings.builder(messages)?.build();
     let broker = broker.map_err(|error| lock.settings.explain(error))?;
     let mut held = Held::default();

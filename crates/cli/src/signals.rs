@@ -11,8 +11,12 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::UnixStream;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-const FORWARDED: [i32; 6] =
-    [libc::SIGTERM, libc::SIGINT, libc::SIGHUP, libc::SIGQUIT, libc::SIGUSR1, libc::SIGUSR2];
+pub(crate) use libc::{SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
+
+/// Tells that a child has ended.
+pub(crate) type Children = Signal;
+
+const FORWARDED: [i32; 6] = [SIGTERM, SIGINT, SIGHUP, SIGQUIT, libc::SIGUSR1, libc::SIGUSR2];
 /// Marks [`Received::has_reached_job`] in the byte that the front sends.
 const REACHED_BIT: u8 = 0x80;
 
@@ -24,7 +28,7 @@ pub(crate) fn forwarded() -> impl Iterator<Item = i32> {
 
 /// Whether a signal asks a program to end.
 pub(crate) fn asks_to_end(number: i32) -> bool {
-    matches!(number, libc::SIGTERM | libc::SIGINT | libc::SIGHUP | libc::SIGQUIT | libc::SIGKILL)
+    matches!(number, SIGTERM | SIGINT | SIGHUP | SIGQUIT | SIGKILL)
 }
 
 /// A signal to this program. It is KILL if the front has died.
@@ -79,12 +83,16 @@ impl Signals {
             Received::decode(*byte)
         } else {
             self.relay = None;
-            Received { number: libc::SIGKILL, has_reached_job: false }
+            Received { number: SIGKILL, has_reached_job: false }
         })
     }
 }
 
-pub(crate) fn listen(number: i32) -> Result<Signal, Failure> {
+pub(crate) fn listen_to_children() -> Result<Children, Failure> {
+    listen(libc::SIGCHLD)
+}
+
+fn listen(number: i32) -> Result<Signal, Failure> {
     signal(SignalKind::from_raw(number)).map_err(failure)
 }
 

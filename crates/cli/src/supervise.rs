@@ -3,12 +3,13 @@
 use crate::exit::{self, CUT_OFF, Code, SUCCESS};
 use crate::messages::Messages;
 use crate::processes::{Processes, Reach};
-use crate::signals::{Received, Signals, asks_to_end};
+use crate::signals::{
+    Children, Received, SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, Signals, asks_to_end,
+};
+use crate::sys::ending_signal;
 use crate::terms::Terms;
-use std::os::unix::process::ExitStatusExt;
 use std::time::Duration;
 use ticketing_client::TicketSet;
-use tokio::signal::unix::Signal;
 use tokio::time::{Instant, sleep};
 
 /// Time for killed processes to disappear.
@@ -31,8 +32,7 @@ pub(crate) struct Supervisor<'a> {
     ticket: &'a TicketSet,
     terms: Terms,
     signals: &'a mut Signals,
-    /// Tells that a child has ended.
-    children: Signal,
+    children: Children,
     messages: &'a Messages,
     /// The processes that must end before the lock does.
     reach: Reach,
@@ -48,7 +48,7 @@ impl<'a> Supervisor<'a> {
         ticket: &'a TicketSet,
         terms: Terms,
         signals: &'a mut Signals,
-        children: Signal,
+        children: Children,
         messages: &'a Messages,
     ) -> Self {
         let reach = if terms.waits_for_all { Reach::All } else { Reach::Session };
@@ -108,7 +108,7 @@ impl<'a> Supervisor<'a> {
     /// still use what the lock protects. Returns a code if the lease or a signal cut that short.
     async fn wait_for_rest(&mut self) -> Option<Code> {
         let status = self.processes.status().expect("the command has ended");
-        let cause = self.interruption.take().or(status.signal().filter(|n| asks_to_end(*n)));
+        let cause = self.interruption.take().or(ending_signal(status).filter(|n| asks_to_end(*n)));
         if cause.is_some() {
             self.reach = Reach::All;
         }
@@ -152,9 +152,9 @@ impl<'a> Supervisor<'a> {
     /// Sends TERM and waits for the grace time. Returns whether the processes have ended.
     async fn terminate(&mut self) -> bool {
         if !self.terms.until_kill(self.ticket).is_zero() {
-            self.processes.signal(libc::SIGTERM, self.reach);
+            self.processes.signal(SIGTERM, self.reach);
             // A stopped process handles TERM only after CONT.
-            self.processes.signal(libc::SIGCONT, self.reach);
+            self.processes.signal(SIGCONT, self.reach);
         }
         let begin = Instant::now();
         while !self.processes.have_ended(self.reach) {
@@ -188,7 +188,7 @@ impl<'a> Supervisor<'a> {
     /// Waits until a child ends, a signal was forwarded, or the time is over.
     async fn pause(&mut self, time: Duration) {
         if self.is_killing {
-            self.processes.signal(libc::SIGKILL, self.reach);
+            self.processes.signal(SIGKILL, self.reach);
         }
         tokio::select! {
             biased;
@@ -204,11 +204,11 @@ impl<'a> Supervisor<'a> {
             self.interruption = Some(signal.number);
             self.reach = Reach::All;
         }
-        self.is_killing |= signal.number == libc::SIGKILL;
+        self.is_killing |= signal.number == SIGKILL;
         let reach = match signal.number {
-            libc::SIGTERM | libc::SIGKILL => Reach::All,
+            SIGTERM | SIGKILL => Reach::All,
             // The command may handle these and go on, and then needs its daemons.
-            libc::SIGINT | libc::SIGHUP | libc::SIGQUIT => Reach::Session,
+            SIGINT | SIGHUP | SIGQUIT => Reach::Session,
             _ => Reach::Group,
         };
         self.processes.forward(signal, reach);

@@ -6,7 +6,8 @@ use std::ffi::CStr;
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsRawFd, BorrowedFd};
-use std::process::Command;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, ExitStatus};
 use std::ptr;
 
 /// Sends a signal to every process of the group. Does nothing if it has ended.
@@ -100,6 +101,11 @@ pub(crate) fn reap() -> Reaped {
         Err(Errno::CHILD) => Reaped::NoChildren,
         Ok(None) | Err(_) => Reaped::AllAlive,
     }
+}
+
+/// The signal that has ended a process.
+pub(crate) fn ending_signal(status: ExitStatus) -> Option<i32> {
+    status.signal()
 }
 
 /// Whether this process ignores the signal, as after `nohup`.

@@ -1,6 +1,5 @@
 //! The only module of this crate that reads a clock.
 
-use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use ticketing_lock_core::Instant;
 
@@ -26,13 +25,24 @@ impl Clock {
 
 /// The time since the machine was started. Unlike [`Clock`], this counts the time for which it was
 /// suspended.
+#[cfg(unix)]
 pub fn boot_time() -> Duration {
+    use rustix::time::{ClockId, clock_gettime};
     #[cfg(target_os = "linux")]
     let time = clock_gettime(ClockId::Boottime);
     // On other systems this one counts suspension.
     #[cfg(not(target_os = "linux"))]
     let time = clock_gettime(ClockId::Monotonic);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// The time since the machine was started, including the time for which it was suspended.
+#[cfg(windows)]
+pub fn boot_time() -> Duration {
+    // SAFETY: reads a number.
+    Duration::from_millis(unsafe {
+        windows_sys::Win32::System::SystemInformation::GetTickCount64()
+    })
 }
 
 /// Milliseconds since the Unix epoch, or 0 if the system clock is set before it.

@@ -40,7 +40,8 @@ pub mod engine {
 }
 
 pub use os::memory::{CountingAllocator, MemorySize};
-pub use os::system::{is_signal_ignored, raise_file_limit};
+pub use os::open_files::raise_file_limit;
+pub use os::system::is_signal_ignored;
 pub use program::{definition, main};
 pub use storage::directory::StateError;
 #[cfg(fuzzing)]

@@ -7,11 +7,12 @@ use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
 use crate::os::log::Log;
 use crate::os::memory;
+use crate::os::open_files::ConnectionLimits;
 use crate::os::parent::Parent;
 use crate::os::service_manager;
 use crate::os::signals::{self, Signals};
 use crate::os::start_delay::report_delay;
-use crate::os::system::{ConnectionLimits, save_memory};
+use crate::os::system::save_memory;
 use crate::raise_file_limit;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
@@ -75,7 +76,9 @@ pub fn definition() -> clap::Command {
 /// The whole program.
 pub fn main() -> ExitCode {
     let parent = Parent::find();
-    let Reading { arguments, faults } = config::read(std::env::args_os(), std::env::vars_os());
+    let Reading::<Arguments> { arguments, mut faults } =
+        config::read(std::env::args_os(), std::env::vars_os());
+    faults.extend(arguments.iter().flat_map(|arguments| arguments.settings.unsupported()));
     let result = match arguments {
         Some(Arguments { command: Some(Command::Check), settings }) => {
             check::run(&settings, &faults)

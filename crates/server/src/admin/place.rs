@@ -2,10 +2,11 @@
 //! open. The commands find it there without any setting too.
 
 use crate::config::Settings;
-use std::fs::{self, DirBuilder};
+use crate::os::admin_socket::{is_private, user_id};
+use crate::os::private_files;
+use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 /// The socket of the packaged service, as in `packaging/ticketing-server.service`.
@@ -14,14 +15,15 @@ pub(crate) const SERVICE_SOCKET: &str = "/run/ticketing/admin";
 /// The name of the socket of a server with the default address.
 const DEFAULT_NAME: &str = "5225";
 
-/// The path for a server with these settings. `None` if the system chooses its port.
+/// The path for a server with these settings. `None` if the system chooses its port, or has no
+/// admin sockets.
 pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
     let address = settings.listen.first().filter(|address| address.port() != 0)?;
     // No two servers can have these with one port, so the commands need not know which it is.
     let is_usual =
         [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
     let name = if is_usual { address.port().to_string() } else { address.to_string() };
-    Some(std::env::temp_dir().join(format!("ticketing-{}", user_id())).join(name))
+    Some(std::env::temp_dir().join(format!("ticketing-{}", user_id()?)).join(name))
 }
 
 /// The socket that a command should use if no setting names one: this user's, or that of the
@@ -37,7 +39,7 @@ pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
 /// If there is none, or if it is not private.
 pub(crate) fn prepare(path: &Path) -> io::Result<()> {
     let directory = path.parent().unwrap_or(path);
-    match DirBuilder::new().mode(0o700).create(directory) {
+    match private_files::create_directory(directory) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
         _ => check(path),
     }
@@ -50,15 +52,11 @@ pub(crate) fn prepare(path: &Path) -> io::Result<()> {
 /// If there is none, or if it is not private.
 pub(crate) fn check(path: &Path) -> io::Result<()> {
     let directory = fs::symlink_metadata(path.parent().unwrap_or(path))?;
-    if directory.is_dir() && directory.uid() == user_id() && directory.mode() & 0o077 == 0 {
+    if directory.is_dir() && is_private(&directory) {
         return Ok(());
     }
     let reason = "the directory is not this user's, or others can open it";
     Err(io::Error::new(ErrorKind::PermissionDenied, reason))
-}
-
-fn user_id() -> u32 {
-    rustix::process::geteuid().as_raw()
 }
 
 #[cfg(test)]

@@ -2,9 +2,9 @@
 
 use crate::admin::place::{self, SERVICE_SOCKET};
 use crate::config::Settings;
+use crate::os::admin_socket::{self, BlockingStream};
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
-use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_auth::{visible, visible_path};
@@ -23,6 +23,9 @@ impl AdminSocket {
     /// # Errors
     /// If there is none, or if another user could have made it.
     pub(crate) fn of(settings: &Settings) -> Result<Self, String> {
+        if let Some(refusal) = admin_socket::REFUSAL {
+            return Err(refusal.into());
+        }
         if let Some(path) = &settings.admin_socket {
             return Ok(Self(path.clone()));
         }
@@ -42,8 +45,8 @@ impl AdminSocket {
     ///
     /// # Errors
     /// If no server listens on the socket.
-    fn ask(&self, request: &str) -> io::Result<UnixStream> {
-        let mut stream = UnixStream::connect(&self.0)?;
+    fn ask(&self, request: &str) -> io::Result<BlockingStream> {
+        let mut stream = admin_socket::connect(&self.0)?;
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
         stream.write_all(request.as_bytes())?;
         // Tells the server that nothing follows. It may have answered and closed already.

@@ -3,6 +3,7 @@
 use super::service_links::is_service_link;
 use super::values::list_item;
 use super::{LogFilter, Settings};
+use crate::os::{admin_socket, files};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, CommandFactory};
 use std::ffi::OsString;
@@ -105,6 +106,16 @@ pub(super) fn check_client_tls(variables: &[(OsString, OsString)]) -> Result<(),
 }
 
 impl Settings {
+    /// The faults of settings that this operating system cannot follow.
+    pub(crate) fn unsupported(&self) -> impl Iterator<Item = ConfigError> + use<> {
+        let refusals = [
+            ("TICKETING_STATE_DIR", self.state_dir.as_ref().and(files::STATE_DIRECTORY_REFUSAL)),
+            ("TICKETING_ADMIN_SOCKET", self.admin_socket.as_ref().and(admin_socket::REFUSAL)),
+        ];
+        let fault = |(name, refusal): (_, Option<_>)| Some(format!("{name}: {}", refusal?));
+        refusals.into_iter().filter_map(fault).map(ConfigError::Value)
+    }
+
     /// Checks that only processes of this host can connect if there is no token.
     ///
     /// # Errors

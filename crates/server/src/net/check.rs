@@ -9,8 +9,10 @@ use super::transport::listener;
 use crate::clock::unix_milliseconds;
 use crate::config::{ClusterConfig, ClusterError, ConfigError, Settings};
 use crate::limits::HELLO_WAIT_TIME_MAX;
+use crate::os::admin_socket;
 use crate::os::calendar::date_and_time;
-use crate::os::system::ConnectionLimits;
+use crate::os::files::STATE_DIRECTORY_REFUSAL;
+use crate::os::open_files::ConnectionLimits;
 use crate::raise_file_limit;
 use crate::storage::directory::StateError;
 use crate::storage::directory::check_state_dir;
@@ -42,7 +44,7 @@ pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findi
     findings.check(settings.check_openness());
     findings.check_cluster(settings);
     findings.check_credentials(settings);
-    let state_dir = settings.state_dir.as_deref();
+    let state_dir = settings.state_dir.as_deref().filter(|_| STATE_DIRECTORY_REFUSAL.is_none());
     let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
     let is_state_used = is_usable && state_dir.is_some_and(StateDir::is_in_use);
     let is_running = findings.check_addresses(settings, is_state_used);
@@ -121,7 +123,8 @@ impl Findings {
 
     /// Returns whether a server runs with these settings.
     fn check_addresses(&mut self, settings: &Settings, is_state_used: bool) -> bool {
-        let admin = settings.admin_socket.as_deref().map(admin::check);
+        let admin = settings.admin_socket.as_deref().filter(|_| admin_socket::REFUSAL.is_none());
+        let admin = admin.map(admin::check);
         let mut is_running = admin.and_then(|result| self.check(result)).unwrap_or_default();
         let listen = settings.listen.iter().map(|address| (*address, "TICKETING_LISTEN"));
         let peers = settings.cluster().ok().flatten();

@@ -2,7 +2,7 @@
 
 use super::start_error::StartError;
 use crate::config::Settings;
-use crate::os::system::ConnectionLimits;
+use crate::os::open_files::ConnectionLimits;
 use ring::rand::{SecureRandom, SystemRandom};
 use ticketing_engine::requests::{EngineSettings, Persisted};
 use ticketing_lock_core::{Instant, TableLimits};

@@ -30,7 +30,7 @@ use crate::limits::{
     SHUTDOWN_TIME_MAX, STOP_PATIENCE,
 };
 use crate::os::memory;
-use crate::os::system::ConnectionLimits;
+use crate::os::open_files::ConnectionLimits;
 use crate::storage::node_files::Names;
 use base16ct::lower::encode_string as hex;
 use ring::rand::SystemRandom;
@@ -97,6 +97,9 @@ impl Server {
         settings: &Settings,
         ports: &mut ReservedPorts,
     ) -> Result<Self, StartError> {
+        if let Some(fault) = settings.unsupported().next() {
+            return Err(StartError::Config(fault));
+        }
         settings.check_openness().map_err(StartError::Config)?;
         let mut files = Files::default();
         let credentials =

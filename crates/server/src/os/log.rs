@@ -6,7 +6,6 @@
 use crate::limits::LOG_SIZE_BYTES_MAX;
 use std::io::{self, Write};
 use std::mem;
-use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -48,7 +47,11 @@ impl Log {
     /// Writes to standard error through its own descriptor. If a write through the standard library
     /// blocked, it would keep the lock and block all other users of standard error.
     pub(crate) fn start() -> io::Result<Self> {
-        let stderr = io::stderr().as_fd().try_clone_to_owned()?;
+        #[cfg(unix)]
+        let stderr = std::os::fd::AsFd::as_fd(&io::stderr()).try_clone_to_owned()?;
+        #[cfg(windows)]
+        let stderr =
+            std::os::windows::io::AsHandle::as_handle(&io::stderr()).try_clone_to_owned()?;
         Self::start_to(std::fs::File::from(stderr))
     }
 

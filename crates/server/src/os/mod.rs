@@ -1,11 +1,28 @@
 //! The operating system: system calls, signals, systemd, the log and memory.
+//!
+//! A module that is only for Unix has a counterpart with the same items in `windows/`.
 
+#[cfg(unix)]
+pub(crate) mod admin_socket;
 pub(crate) mod calendar;
+#[cfg(unix)]
+pub(crate) mod files;
 pub(crate) mod log;
 pub(crate) mod memory;
+pub(crate) mod open_files;
 pub(crate) mod parent;
 pub(crate) mod private_files;
+#[cfg(unix)]
 pub(crate) mod service_manager;
+#[cfg(unix)]
 pub(crate) mod signals;
 pub(crate) mod start_delay;
+#[cfg(unix)]
 pub(crate) mod system;
+#[cfg(unix)]
+pub(crate) mod tcp;
+#[cfg(windows)]
+mod windows;
+
+#[cfg(windows)]
+pub(crate) use windows::{admin_socket, files, service_manager, signals, system, tcp};

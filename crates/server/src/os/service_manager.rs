@@ -3,7 +3,6 @@
 use std::env;
 use std::ffi::OsStr;
 use std::io;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 use tracing::warn;
@@ -62,6 +61,7 @@ fn sender() -> io::Result<UnixDatagram> {
 #[cfg(target_os = "linux")]
 fn address(socket: &OsStr) -> io::Result<SocketAddr> {
     use std::os::linux::net::SocketAddrExt;
+    use std::os::unix::ffi::OsStrExt;
     match socket.as_bytes().strip_prefix(b"@") {
         Some(name) => SocketAddr::from_abstract_name(name),
         None => SocketAddr::from_pathname(socket),

@@ -4,7 +4,9 @@ use crate::os::system::{has_terminal, ignore_signal, is_signal_ignored};
 use std::future::poll_fn;
 use std::io;
 use std::task::Poll;
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::signal::unix::{SignalKind, signal};
+
+pub(crate) use tokio::signal::unix::Signal;
 
 pub(crate) struct Signals {
     /// Any of them has tokens and certificates read again.

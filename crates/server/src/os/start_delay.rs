@@ -1,11 +1,10 @@
 //! A start that takes long, because a disk does not answer.
 
 use crate::limits::{DISK_TIME_MAX, STOPPED_START_TIME_MAX};
-use crate::os::signals;
+use crate::os::signals::{self, Signal};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 use std::{process, thread};
-use tokio::signal::unix::Signal;
 use tokio::{runtime, time};
 use tracing::warn;
 

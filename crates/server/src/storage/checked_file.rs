@@ -1,10 +1,10 @@
 //! Files that survive a crash: written in one step, with a checksum at the end.
 
+use crate::os::files::{FileExt, private_options};
 use crate::os::system::allocate;
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// Size of the BLAKE3 hash after the content.
@@ -59,9 +59,9 @@ pub(crate) fn write_with(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> io::Result<File> {
     // The names of keys may be confidential.
-    let mut options = File::options();
+    let mut options = private_options();
     // What the file already has of the disk stays its own until the end.
-    let writer = options.write(true).create(true).truncate(false).mode(0o600).open(file)?;
+    let writer = options.write(true).create(true).truncate(false).open(file)?;
     let mut content = Checked::new(writer);
     write(&mut content)?;
     let Checked { inner: mut writer, hasher } = content;
@@ -74,8 +74,8 @@ pub(crate) fn write_with(
 /// Reserves disk space, so that [`write_with`] can write this many bytes on a full disk. The file
 /// has no valid content until then.
 pub(crate) fn reserve(file: &Path, size_bytes: u64) -> io::Result<()> {
-    let mut options = File::options();
-    let file = options.write(true).create(true).truncate(false).mode(0o600).open(file)?;
+    let mut options = private_options();
+    let file = options.write(true).create(true).truncate(false).open(file)?;
     allocate(&file, size_bytes + CHECKSUM_SIZE_BYTES as u64)
 }
 

@@ -4,12 +4,12 @@
 //! identity as it is.
 
 use super::directory::{FILE_NAME_LOCK, PREFIXES_OF_NODES, StateError, check_state_dir, lock};
+use crate::os::files::{FileExt, is_same, private_options};
 use crate::os::system::allocate;
 use base16ct::lower::encode_string as hex;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use ticketing_engine::cluster::disk::{FileId, Files, OpenError, Side, is_newer_marker};
@@ -120,15 +120,15 @@ impl NodeFiles {
 
 /// The names of keys may be confidential.
 fn options() -> fs::OpenOptions {
-    let mut options = File::options();
-    options.read(true).write(true).truncate(false).mode(0o600);
+    let mut options = private_options();
+    options.read(true).write(true).truncate(false);
     options
 }
 
 fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
     let own = open.metadata()?;
     let found = unless_missing(fs::metadata(path))?;
-    Ok(found.is_some_and(|found| (found.dev(), found.ino()) == (own.dev(), own.ino())))
+    Ok(found.is_some_and(|found| is_same(&found, &own)))
 }
 
 fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {

@@ -10,12 +10,12 @@ mod versions;
 
 use super::directory::{FILE_NAME_LOCK, StateError, lock};
 use super::state_file::{Head, RunState};
+use crate::os::files::is_same;
 use crate::os::memory;
 use crate::storage::checked_file::{self, ReadError};
 use std::cell::RefCell;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_engine::requests::{Clients, FinalState, Persisted};
@@ -211,7 +211,7 @@ impl StateDir {
 
     fn has_lock(&self) -> io::Result<bool> {
         let own = self.lock.borrow().metadata()?;
-        let is_own = |file: fs::Metadata| (file.dev(), file.ino()) == (own.dev(), own.ino());
+        let is_own = |file: fs::Metadata| is_same(&file, &own);
         Ok(fs::metadata(self.path.join(FILE_NAME_LOCK)).is_ok_and(is_own))
     }
 

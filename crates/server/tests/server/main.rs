@@ -1,7 +1,11 @@
 //! Tests of the server through its sockets and its command line.
 
+// The process tests need Linux, and only they use some of the helpers.
+#![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "see above"))]
+
 mod certificate;
 mod first_release;
+#[cfg(target_os = "linux")]
 mod process;
 mod public_paths;
 mod sockets;

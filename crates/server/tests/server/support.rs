@@ -1,6 +1,6 @@
 //! A blocking test client.
 
-use socket2::{SockAddr, SockAddrStorage, SockRef};
+use socket2::SockRef;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -201,7 +201,16 @@ impl Client {
     }
 
     /// Resets the connection.
+    #[cfg(not(target_os = "linux"))]
     pub(crate) fn reset(self) {
+        let socket = SockRef::from(self.stream.socket());
+        socket.set_linger(Some(Duration::ZERO)).expect("a socket option");
+    }
+
+    /// Resets the connection.
+    #[cfg(target_os = "linux")]
+    pub(crate) fn reset(self) {
+        use socket2::{SockAddr, SockAddrStorage};
         // The system resets a connection whose socket is connected to no address.
         let size = size_of::<libc::sa_family_t>() as libc::socklen_t;
         // SAFETY: the family is AF_UNSPEC, which is 0 and has no further fields.

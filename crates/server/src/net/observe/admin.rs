@@ -8,14 +8,12 @@ use crate::config::Settings;
 use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX};
 use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
+use crate::os::admin_socket::{self, Listener};
 use crate::os::system::check_writable;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::os::unix::net::{SocketAddr, UnixStream};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use tokio::net::UnixListener;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
@@ -34,7 +32,7 @@ pub struct AdminError {
 /// A listening admin socket. Dropping it removes its file.
 #[derive(Debug)]
 pub(crate) struct Admin {
-    listener: UnixListener,
+    listener: Listener,
     path: PathBuf,
 }
 
@@ -47,9 +45,9 @@ impl Admin {
         let fail = |error, remedy| AdminError { path: path.to_owned(), error, remedy };
         remove_stale_socket(path).map_err(|(error, remedy)| fail(error, remedy))?;
         let in_directory = |error| fail(error, DIRECTORY_REMEDY);
-        let listener = UnixListener::bind(path).map_err(in_directory)?;
+        let listener = admin_socket::listen(path).map_err(in_directory)?;
         let admin = Self { listener, path: path.to_owned() };
-        fs::set_permissions(path, fs::Permissions::from_mode(0o600)).map_err(in_directory)?;
+        admin_socket::restrict(path).map_err(in_directory)?;
         Ok(admin)
     }
 
@@ -118,13 +116,14 @@ enum Found {
 }
 
 fn find(path: &Path) -> Result<Found, (io::Error, &'static str)> {
-    SocketAddr::from_pathname(path).map_err(|error| (error, "use a shorter path"))?;
+    let remedy = admin_socket::REFUSAL.unwrap_or("use a shorter path");
+    admin_socket::check_path(path).map_err(|error| (error, remedy))?;
     let Ok(file) = fs::symlink_metadata(path) else { return Ok(Found::Nothing) };
-    if !file.file_type().is_socket() {
+    if !admin_socket::is_socket(&file) {
         let error = io::Error::new(ErrorKind::AlreadyExists, "the path exists and is not a socket");
         return Err((error, "use another path, or remove the file"));
     }
-    match UnixStream::connect(path) {
+    match admin_socket::connect(path) {
         Ok(_) => Ok(Found::Running),
         Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(Found::Stale),
         Err(error) => {

@@ -2,10 +2,11 @@
 
 use super::handshake::{self, Refusal};
 use super::limits::{
-    PEER_HANDSHAKE_TIME_MAX, PEER_PROBE_COUNT, PEER_PROBE_PAUSE, PEER_UNACKNOWLEDGED_TIME_MAX,
-    QUEUED_SIZE_BYTES_MAX, REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
+    PEER_HANDSHAKE_TIME_MAX, PEER_PROBE_COUNT, PEER_PROBE_PAUSE, QUEUED_SIZE_BYTES_MAX,
+    REDIAL_PAUSE, SPARE_FRAMES_SIZE_BYTES_MAX,
 };
 use super::{PeerStream, Peers, route};
+use crate::os::tcp;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
@@ -95,13 +96,10 @@ async fn authenticate(
 pub(super) fn set_socket_options(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let options = SockRef::from(stream);
-    let keepalive = TcpKeepalive::new()
-        .with_time(PEER_PROBE_PAUSE)
-        .with_interval(PEER_PROBE_PAUSE)
-        .with_retries(PEER_PROBE_COUNT);
-    options.set_tcp_keepalive(&keepalive)?;
+    let keepalive = TcpKeepalive::new().with_time(PEER_PROBE_PAUSE).with_interval(PEER_PROBE_PAUSE);
+    options.set_tcp_keepalive(&tcp::with_probe_count(keepalive, PEER_PROBE_COUNT))?;
     #[cfg(target_os = "linux")]
-    options.set_tcp_user_timeout(Some(PEER_UNACKNOWLEDGED_TIME_MAX))?;
+    options.set_tcp_user_timeout(Some(super::limits::PEER_UNACKNOWLEDGED_TIME_MAX))?;
     Ok(())
 }
 

@@ -32,6 +32,7 @@ pub(super) const SNAPSHOT_SILENCE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time limit for the receiver to decode and confirm a complete snapshot.
 pub(super) const SNAPSHOT_TAKEN_TIME_MAX: Duration = Duration::from_secs(60);
 /// A link is closed after unacknowledged bytes or probes of this age. Its host is gone.
+#[cfg(target_os = "linux")]
 pub(super) const PEER_UNACKNOWLEDGED_TIME_MAX: Duration = Duration::from_secs(4);
 /// Idle time before the kernel probes the other host, and between two probes. An acceptor sends
 /// nothing on a link and would not notice a lost host otherwise.

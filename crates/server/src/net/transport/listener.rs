@@ -3,6 +3,7 @@
 use crate::limits::{
     ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, LISTEN_BACKLOG,
 };
+use crate::os::tcp;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::io;
 use std::net::SocketAddr;
@@ -77,8 +78,7 @@ fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
         // The default differs between systems. This allows `0.0.0.0` and `[::]` side by side.
         socket.set_only_v6(true)?;
     }
-    // Allows a restart while connections of the previous process are in TIME_WAIT.
-    socket.set_reuse_address(true)?;
+    tcp::allow_restart(&socket)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
     Ok(socket)

@@ -1,12 +1,10 @@
 //! A client's TCP socket, with detection of a hang-up while input is unread.
 
 use crate::limits::{
-    KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, KEEPALIVE_PROBE_COUNT, PEER_SILENCE_TIME_MAX,
-    STRANGER_INPUT_SIZE_BYTES_MAX,
+    KEEPALIVE_IDLE, KEEPALIVE_INTERVAL, KEEPALIVE_PROBE_COUNT, STRANGER_INPUT_SIZE_BYTES_MAX,
 };
 use crate::os::memory::ConnectionMemory;
-use rustix::io::Errno;
-use rustix::net::{RecvFlags, recv};
+use crate::os::tcp::{self, UnreadInput};
 use socket2::{SockRef, TcpKeepalive};
 use std::future::Future;
 use std::io::{self, ErrorKind, Read};
@@ -29,6 +27,7 @@ pub(crate) struct Socket {
     /// Set if there may be input that tokio does not know of. Reads then ask the kernel directly,
     /// until it has nothing more.
     is_readiness_stale: bool,
+    unread: UnreadInput,
     _memory: ConnectionMemory,
 }
 
@@ -41,6 +40,7 @@ impl Socket {
             allowance_bytes: STRANGER_INPUT_SIZE_BYTES_MAX,
             received_bytes: 0,
             is_readiness_stale: false,
+            unread: UnreadInput::default(),
             _memory: ConnectionMemory::take(),
         })
     }
@@ -63,13 +63,11 @@ impl Socket {
     /// limit, this would only cost system calls.
     pub(crate) fn watch_host(&self) -> io::Result<()> {
         let socket = SockRef::from(&self.stream);
-        let keepalive = TcpKeepalive::new()
-            .with_time(KEEPALIVE_IDLE)
-            .with_interval(KEEPALIVE_INTERVAL)
-            .with_retries(KEEPALIVE_PROBE_COUNT);
-        socket.set_tcp_keepalive(&keepalive)?;
+        let keepalive =
+            TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL);
+        socket.set_tcp_keepalive(&tcp::with_probe_count(keepalive, KEEPALIVE_PROBE_COUNT))?;
         #[cfg(target_os = "linux")]
-        socket.set_tcp_user_timeout(Some(PEER_SILENCE_TIME_MAX))?;
+        socket.set_tcp_user_timeout(Some(crate::limits::PEER_SILENCE_TIME_MAX))?;
         Ok(())
     }
 
@@ -88,10 +86,9 @@ impl Socket {
     /// Whether there is a complete record, or input that can never become an acceptable one.
     fn has_first_record(&self) -> io::Result<bool> {
         let mut bytes = [0; STRANGER_INPUT_SIZE_BYTES_MAX as usize];
-        let size = match recv(&self.stream, &mut bytes, RecvFlags::PEEK) {
-            Ok((size, _)) => size,
-            Err(Errno::WOULDBLOCK) => 0,
-            Err(error) => return Err(error.into()),
+        let size = match tcp::peek(&self.stream, &mut bytes) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => 0,
+            peeked => peeked?,
         };
         if size < RECORD_HEAD_SIZE_BYTES {
             return Ok(false);
@@ -119,6 +116,7 @@ impl Socket {
                 Poll::Ready(_) => return Poll::Ready(()),
                 Poll::Pending => {}
             }
+            ready!(self.unread.poll_pause(cx));
             // Only input has arrived. Clear the readiness, so that the next event is reported.
             self.is_readiness_stale = true;
             let forget = || Err::<(), _>(ErrorKind::WouldBlock.into());
@@ -223,7 +221,10 @@ mod tests {
         assert_eq!(options.tcp_keepalive_interval().expect("an option"), KEEPALIVE_INTERVAL);
         assert_eq!(options.tcp_keepalive_retries().expect("an option"), KEEPALIVE_PROBE_COUNT);
         #[cfg(target_os = "linux")]
-        assert_eq!(options.tcp_user_timeout().expect("an option"), Some(PEER_SILENCE_TIME_MAX));
+        assert_eq!(
+            options.tcp_user_timeout().expect("an option"),
+            Some(crate::limits::PEER_SILENCE_TIME_MAX)
+        );
     }
 
     async fn has_hung_up(socket: &mut Socket) -> bool {

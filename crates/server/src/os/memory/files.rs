@@ -1,5 +1,6 @@
 //! Reads the files in which the system describes the memory.
 
+use crate::os::system::read_description;
 use std::cell::Cell;
 use std::io;
 use std::path::Path;
@@ -14,7 +15,7 @@ pub(super) struct Files<'a> {
 impl Files<'_> {
     /// Finds something out from the system's files. `None` if it has to be tried again later.
     pub(super) fn look<T>(find: impl FnOnce(&Files<'_>) -> T) -> Option<T> {
-        Self::look_with(&|file| std::fs::read_to_string(file), find)
+        Self::look_with(&read_description, find)
     }
 
     pub(super) fn look_with<T>(

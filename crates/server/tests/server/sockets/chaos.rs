@@ -3,7 +3,9 @@
 //! Guarantees `one-holder`, `first-come`, `lease-ends`, `wait-ends` and `tokens-grow`.
 
 use super::rig::Rig;
-use crate::support::{Client, DISCONNECTS, acquire, acquire_set, id, now, release, release_set};
+use crate::support::{
+    Client, DISCONNECTS, PATIENCE, acquire, acquire_set, id, now, release, release_set,
+};
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
@@ -13,6 +15,8 @@ const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
 const CLIENT_COUNT: usize = 16;
 const RUN_TIME: Duration = Duration::from_secs(8);
 const OWED_COUNT_MAX: usize = 16;
+/// A run with no more grants shows too little. On a slow machine it goes on until it has them.
+const GRANT_COUNT_MIN: usize = 50;
 
 /// What an expected reply answers.
 enum Owed {
@@ -234,7 +238,7 @@ impl Chaos {
                 assert!(!overtook, "a request overtook one that was in the queue before it");
             }
         }
-        assert!(granted.len() > 50, "only {} grants", granted.len());
+        assert!(granted.len() > GRANT_COUNT_MIN, "only {} grants", granted.len());
     }
 }
 
@@ -262,7 +266,10 @@ fn run_random_clients(arguments: &[&str]) {
     let (acquires, held, half_open) = (Vec::new(), Vec::new(), Vec::new());
     let mut chaos = Chaos { rig, seed: seed.max(1), peers, acquires, held, half_open };
     let start = now();
-    while start.elapsed() < RUN_TIME {
+    let has_enough = |chaos: &Chaos| {
+        chaos.acquires.iter().filter(|acquire| acquire.granted.is_some()).count() > GRANT_COUNT_MIN
+    };
+    while start.elapsed() < if has_enough(&chaos) { RUN_TIME } else { PATIENCE } {
         chaos.step();
         std::thread::sleep(Duration::from_millis(1));
     }

@@ -4,7 +4,8 @@ use super::rig::Rig;
 use crate::support::{Client, acquire, id, release};
 use ticketing_wire_codec::Reply;
 
-const ROUND_COUNT: usize = 20_000;
+/// Other systems have fewer ports for outgoing connections, and wine is slow to open one.
+const ROUND_COUNT: usize = if cfg!(target_os = "linux") { 20_000 } else { 400 };
 const THREAD_COUNT: usize = 4;
 
 #[test]

@@ -27,6 +27,7 @@ fn waiters_of_a_closed_connection_leave_the_queue() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only Linux resets a socket that stays open")]
 fn a_disconnect_reaches_the_server_while_another_process_has_the_socket() {
     let rig = Rig::start(&[]);
     for go in DISCONNECTS {

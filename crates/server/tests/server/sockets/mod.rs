@@ -7,6 +7,7 @@ mod churn;
 mod endings;
 mod handshake;
 mod hang_up;
+#[cfg(unix)]
 mod reload;
 mod requests;
 mod rig;

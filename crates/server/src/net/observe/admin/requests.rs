@@ -9,6 +9,7 @@ use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, ADMIN_WRITE_TIME_MAX,
 };
 use crate::net::shared::{Clients, Shared};
+use crate::os::admin_socket::{self, Stream};
 use serde::Serialize;
 use std::io;
 use std::time::Duration;
@@ -17,7 +18,6 @@ use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;
 use ticketing_wire_codec::Token;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::UnixStream;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
@@ -52,7 +52,7 @@ impl<'a> Request<'a> {
 
 /// Reads one request and answers it.
 pub(super) async fn answer(
-    mut stream: UnixStream,
+    mut stream: Stream,
     shared: &Shared,
     status: impl FnOnce() -> String,
 ) -> io::Result<()> {
@@ -73,7 +73,7 @@ pub(super) async fn answer(
 }
 
 /// Programs of earlier versions send nothing, and do not close their side either.
-async fn read_line(stream: &mut UnixStream) -> io::Result<String> {
+async fn read_line(stream: &mut Stream) -> io::Result<String> {
     let mut line = Vec::new();
     let mut reader = BufReader::new(stream.take(ADMIN_REQUEST_SIZE_BYTES_MAX));
     if let Ok(result) = timeout(ADMIN_REQUEST_TIME_MAX, reader.read_until(b'\n', &mut line)).await {
@@ -82,12 +82,12 @@ async fn read_line(stream: &mut UnixStream) -> io::Result<String> {
     String::from_utf8(line).map_err(io::Error::other)
 }
 
-async fn write(stream: &mut UnixStream, bytes: &[u8]) -> io::Result<()> {
+async fn write(stream: &mut Stream, bytes: &[u8]) -> io::Result<()> {
     timeout(ADMIN_WRITE_TIME_MAX, stream.write_all(bytes)).await?
 }
 
 /// Sends these lines.
-async fn send(stream: &mut UnixStream, lines: &[impl Serialize]) -> io::Result<()> {
+async fn send(stream: &mut Stream, lines: &[impl Serialize]) -> io::Result<()> {
     let mut text = Vec::new();
     for line in lines {
         serde_json::to_writer(&mut text, line)?;
@@ -106,7 +106,7 @@ fn knows_locks(shared: &Shared) -> bool {
     log.is_none_or(|log| log.is_some_and(|log| log.role != Role::Learner))
 }
 
-async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io::Result<()> {
+async fn send_keys(stream: &mut Stream, shared: &Shared, prefix: &str) -> io::Result<()> {
     let _places = shared.places.read().await;
     let mut place = Some(0);
     while let Some(from) = place {
@@ -125,7 +125,7 @@ async fn send_keys(stream: &mut UnixStream, shared: &Shared, prefix: &str) -> io
     Ok(())
 }
 
-async fn send_queue(stream: &mut UnixStream, shared: &Shared, key: &str) -> io::Result<()> {
+async fn send_queue(stream: &mut Stream, shared: &Shared, key: &str) -> io::Result<()> {
     let first = shared.read_locks(|table, clients, now| {
         table.key_state(key.as_bytes(), now).map(|state| key_line(&state, clients))
     });
@@ -174,12 +174,7 @@ fn milliseconds(time: Duration) -> u64 {
 }
 
 /// Ends a grant and waits until the key is free or has its next holder.
-async fn release(
-    stream: &UnixStream,
-    shared: &Shared,
-    key: &str,
-    token: Token,
-) -> Result<(), String> {
+async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> Result<(), String> {
     if shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten().is_some() {
         return Err("this node is not ready, so nothing was released; ask a node that is".into());
     }
@@ -192,8 +187,7 @@ async fn release(
     };
     let client = shared.peer(session).map(tracing::field::display);
     let application = shared.application(session);
-    let user = stream.peer_cred().ok();
-    let (uid, pid) = (user.map(|user| user.uid()), user.and_then(|user| user.pid()));
+    let (uid, pid) = admin_socket::peer(stream);
     info!(key, token = number, client, application, uid, pid, "an operator has released a lock");
     let is_held = || {
         shared.read_locks(|table, _, now| {
@@ -236,7 +230,7 @@ mod tests {
             active_from: clock.now(),
         });
         let shared = Shared::new(Engines::Single(Box::new(engine)), clock);
-        let (mut stream, _operator) = UnixStream::pair().expect("a pair of sockets");
+        let (mut stream, _operator) = Stream::pair().expect("a pair of sockets");
         let _no_reading = shared.places.write().await;
         let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut stream, &shared, "k")).await;
         assert!(matches!(sent, Ok(Ok(()))));

@@ -4,10 +4,10 @@
 use super::certificate::Certificate;
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
+use crate::os::files::open_without_waiting;
 use std::fs::File;
 use std::io::{self, Read};
 use std::mem;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use ticketing_auth::visible_path;
@@ -314,7 +314,7 @@ enum Notice {
 /// Reads a file that was none of the special ones before. A pipe in its place is refused: waiting
 /// for its writer would keep all other files from being read.
 fn read_again(path: &Path) -> io::Result<Vec<u8>> {
-    let file = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
+    let file = open_without_waiting(path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::other("not a regular file"));
     }

@@ -1,0 +1,29 @@
+//! There is one process. If it is killed, the system ends the command's job.
+
+use std::convert::Infallible;
+use std::io;
+use std::process::ExitCode;
+
+#[expect(dead_code, reason = "only Linux splits the process")]
+pub(crate) enum Role {
+    Alone,
+    Front(Front),
+    Keeper(Keeper),
+}
+
+pub(crate) struct Keeper {
+    pub(crate) relay: Infallible,
+    pub(crate) front: Infallible,
+}
+
+pub(crate) enum Front {}
+
+impl Front {
+    pub(crate) fn run(self) -> ExitCode {
+        match self {}
+    }
+}
+
+pub(crate) fn split() -> io::Result<Role> {
+    Ok(Role::Alone)
+}

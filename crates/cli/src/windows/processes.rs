@@ -1,0 +1,106 @@
+//! The command and its descendants: starts them, asks them to end, kills them.
+
+use super::job::Job;
+use super::signals::{Received, SIGCONT, SIGKILL};
+use crate::exit::{CANNOT_START, Failure, INTERNAL, NOT_FOUND};
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::os::windows::process::CommandExt;
+use std::process::{Child, Command, ExitStatus};
+use windows_sys::Win32::System::Console::{CTRL_BREAK_EVENT, GenerateConsoleCtrlEvent};
+use windows_sys::Win32::System::Threading::{CREATE_NEW_PROCESS_GROUP, CREATE_SUSPENDED};
+
+/// The exit code of a killed command, as in a Unix shell.
+const KILLED: u32 = 128 + SIGKILL as u32;
+
+/// A variable of the command. Without a value, it is removed.
+pub(crate) type Variable = (&'static str, Option<String>);
+
+/// A part of the command's processes. Each is the whole job here, so no daemon stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reach {
+    Group,
+    Session,
+    All,
+}
+
+pub(crate) struct Processes {
+    command: Child,
+    status: Option<ExitStatus>,
+    job: Job,
+}
+
+impl Processes {
+    /// Starts the command in a job, and in a group of its own, which can get Ctrl-Break alone.
+    pub(crate) fn start(
+        words: &[OsString],
+        variables: &[Variable],
+        _front: Option<Infallible>,
+    ) -> Result<Self, Failure> {
+        let unwatched = |error| {
+            let remedy = "run ticketing outside of a sandbox that forbids job objects";
+            Failure::new(INTERNAL, format!("cannot put the command into a job: {error}; {remedy}"))
+        };
+        let job = Job::new().map_err(unwatched)?;
+        let mut command = spawn_suspended(words, variables)?;
+        if let Err(error) = job.run(&command) {
+            let _ = command.kill();
+            return Err(unwatched(error));
+        }
+        Ok(Self { command, status: None, job })
+    }
+
+    /// The command's own status, once [`reap`](Self::reap) has found it.
+    pub(crate) fn status(&self) -> Option<ExitStatus> {
+        self.status
+    }
+
+    /// Finds out whether the command has ended.
+    pub(crate) fn reap(&mut self) {
+        self.status = self.status.or_else(|| self.command.try_wait().ok().flatten());
+    }
+
+    /// Whether the command and all its descendants have ended.
+    pub(crate) fn have_ended(&mut self, _: Reach) -> bool {
+        self.reap();
+        self.status.is_some() && self.job.is_empty()
+    }
+
+    /// Kills the job for KILL. Every other request to end becomes Ctrl-Break.
+    pub(crate) fn signal(&mut self, number: i32, _: Reach) {
+        self.reap();
+        if number == SIGKILL {
+            self.job.kill(KILLED);
+        } else if number != SIGCONT && self.status.is_none() {
+            // For a group whose first process has ended, the whole console may get the event.
+            // SAFETY: plain numbers. Without a console the call fails, and KILL follows in time.
+            unsafe { GenerateConsoleCtrlEvent(CTRL_BREAK_EVENT, self.command.id()) };
+        }
+    }
+
+    pub(crate) fn forward(&mut self, signal: Received, reach: Reach) {
+        self.signal(signal.number, reach);
+    }
+}
+
+fn spawn_suspended(words: &[OsString], variables: &[Variable]) -> Result<Child, Failure> {
+    let (program, arguments) = words.split_first().expect("the command line requires one");
+    let mut command = Command::new(program);
+    command.args(arguments).creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_SUSPENDED);
+    for (name, value) in variables {
+        match value {
+            Some(value) => command.env(name, value),
+            None => command.env_remove(name),
+        };
+    }
+    command.spawn().map_err(|error| {
+        let (code, remedy) = match error.kind() {
+            ErrorKind::NotFound => {
+                (NOT_FOUND, "check its name and PATH; a script needs its `.cmd`")
+            }
+            _ => (CANNOT_START, "check that it is a program"),
+        };
+        Failure::new(code, format!("cannot run {}: {error}; {remedy}", program.display()))
+    })
+}

@@ -1,0 +1,50 @@
+//! Unix sockets, and the permissions that keep other users from them.
+
+use std::fs::{self, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
+use std::os::unix::net::SocketAddr;
+use std::path::Path;
+
+pub(crate) use std::os::unix::net::UnixStream as BlockingStream;
+pub(crate) use tokio::net::{UnixListener as Listener, UnixStream as Stream};
+
+/// Why there can be no admin socket.
+pub(crate) const REFUSAL: Option<&str> = None;
+
+/// Fails if the path is too long for a socket.
+pub(crate) fn check_path(path: &Path) -> io::Result<()> {
+    SocketAddr::from_pathname(path).map(drop)
+}
+
+pub(crate) fn listen(path: &Path) -> io::Result<Listener> {
+    Listener::bind(path)
+}
+
+pub(crate) fn connect(path: &Path) -> io::Result<BlockingStream> {
+    BlockingStream::connect(path)
+}
+
+/// Lets only this user connect.
+pub(crate) fn restrict(path: &Path) -> io::Result<()> {
+    fs::set_permissions(path, Permissions::from_mode(0o600))
+}
+
+pub(crate) fn is_socket(file: &Metadata) -> bool {
+    file.file_type().is_socket()
+}
+
+/// Whether it is this user's, and no other can open it.
+pub(crate) fn is_private(directory: &Metadata) -> bool {
+    Some(directory.uid()) == user_id() && directory.mode() & 0o077 == 0
+}
+
+/// The user of this process, on a system with admin sockets.
+pub(crate) fn user_id() -> Option<u32> {
+    Some(rustix::process::geteuid().as_raw())
+}
+
+/// The ids of the user and the process at the other end.
+pub(crate) fn peer(stream: &Stream) -> (Option<u32>, Option<i32>) {
+    stream.peer_cred().map_or((None, None), |peer| (Some(peer.uid()), peer.pid()))
+}

@@ -1,0 +1,31 @@
+//! What Unix adds to files.
+
+use std::fs::{File, Metadata, OpenOptions};
+use std::io;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::path::Path;
+
+pub(crate) use std::os::unix::fs::FileExt;
+
+/// Why there can be no state directory.
+pub(crate) const STATE_DIRECTORY_REFUSAL: Option<&str> = None;
+
+/// Options with which a new file is only this user's.
+pub(crate) fn private_options() -> OpenOptions {
+    let mut options = File::options();
+    options.mode(0o600);
+    options
+}
+
+/// Opens a file for reading. If it is a pipe, this does not wait for a writer.
+///
+/// # Errors
+/// If it cannot be read.
+pub(crate) fn open_without_waiting(path: &Path) -> io::Result<File> {
+    File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)
+}
+
+/// Whether both describe one file, whatever its names are.
+pub(crate) fn is_same(one: &Metadata, other: &Metadata) -> bool {
+    (one.dev(), one.ino()) == (other.dev(), other.ino())
+}

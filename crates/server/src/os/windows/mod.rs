@@ -1,0 +1,8 @@
+//! Windows, where the server is for development and tests.
+
+pub(crate) mod admin_socket;
+pub(crate) mod files;
+pub(crate) mod service_manager;
+pub(crate) mod signals;
+pub(crate) mod system;
+pub(crate) mod tcp;
