@@ -269,7 +269,8 @@ def single(programs: Programs) -> Iterator[str]:
 
 def dev(programs: Programs) -> Iterator[str]:
     with programs.start(f"{SERVER} dev --nodes 3 --tls", {}) as process:
-        yield from named_values(f"{SERVER} dev", process.stdout.readline() if process.stdout else "")
+        line = process.stdout.readline() if process.stdout else ""
+        yield from named_values(f"{SERVER} dev", line)
         process.terminate()
         yield f"{SERVER} dev: exits with {process.wait(PATIENCE_SECONDS)} after SIGTERM"
 
