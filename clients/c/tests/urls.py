@@ -59,7 +59,9 @@ def random_url(chance: random.Random) -> tuple[str, Settings]:
     def text() -> str:
         return "".join(chance.choices("az09 %#/?&=@:+,'\"\tä€😀", k=chance.randint(10, 20)))
 
-    hosts = chance.choices(["a", "b-1.example", "10.0.0.1", "[fe80::1]"], k=chance.choice([1, 3, 5]))
+    hosts = chance.choices(
+        ["a", "b-1.example", "10.0.0.1", "[fe80::1]"], k=chance.choice([1, 3, 5])
+    )
     addresses = [f"{host}:{chance.randint(1, 65535)}" for host in hosts]
     mode = chance.choice(["off", "system", "ca"])
     token = {"token": SECRET + text()} if chance.random() < 0.7 else {}
@@ -74,7 +76,7 @@ def random_url(chance: random.Random) -> tuple[str, Settings]:
 
 
 def check_properties() -> None:
-    """A URL gives back its settings. A damaged one neither crashes the parser nor shows the token."""
+    """A URL gives back its settings. A damaged one causes no crash and shows no token."""
     chance = random.Random(SEED)
     cases = [random_url(chance) for _ in range(RANDOM_CASE_COUNT)]
     results = outcomes([{"url": url} for url, _ in cases])
@@ -84,7 +86,11 @@ def check_properties() -> None:
     for url, _ in cases:
         for _ in range(chance.randint(1, 3)):
             start = chance.randrange(len(url))
-            url = url[:start] + chance.choice([*"[]@:/?&=%,# ä", ""]) + url[start + chance.randrange(4) :]
+            url = (
+                url[:start]
+                + chance.choice([*"[]@:/?&=%,# ä", ""])
+                + url[start + chance.randrange(4) :]
+            )
         damaged.append({"url": url})
     assert sum("problem" in result for result in outcomes(damaged)) > RANDOM_CASE_COUNT / 2
     assert "without a token" in outcomes([{"url": f"ticketing://{SECRET}"}])[0]["problem"]
