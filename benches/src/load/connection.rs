@@ -132,13 +132,21 @@ impl<D: Driver> Connection<D> {
             Event::Granted { lane } => {
                 let worker = &mut self.workers[lane];
                 let waited = now - worker.sent_at;
-                shared.tally.latency.record(waited);
                 worker.sent_at = now;
+                // While the load ends, all starved workers are served. That would distort the
+                // percentiles.
+                let is_typical = shared.looping || worker.contended.is_none();
+                if is_typical {
+                    shared.tally.latency.record(waited);
+                }
                 if let Some(index) = worker.contended {
-                    shared.tally.wait.record(waited);
-                    let key = &mut shared.contended[index];
-                    if let Some(released_at) = key.released_at.take() {
-                        shared.tally.hand_off.record(now - released_at);
+                    let (tally, key) = (&mut shared.tally, &mut shared.contended[index]);
+                    tally.longest_wait_nanos = tally.longest_wait_nanos.max(waited);
+                    if is_typical {
+                        tally.wait.record(waited);
+                        if let Some(released_at) = key.released_at {
+                            tally.hand_off.record(now - released_at);
+                        }
                     }
                     key.waiting -= 1;
                     key.released_at = (key.waiting > 0).then_some(now);

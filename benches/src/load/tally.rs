@@ -14,6 +14,8 @@ pub(crate) struct Tally {
     pub(crate) latency: Histogram,
     /// Time from an acquire of a shared key to its grant, with all retries.
     pub(crate) wait: Histogram,
+    /// The longest of these times, also among the waits that ended after the load.
+    pub(crate) longest_wait_nanos: u64,
     /// Time from a release to the next grant, if a worker was waiting.
     pub(crate) hand_off: Histogram,
 }
@@ -25,6 +27,7 @@ impl Tally {
         self.denied = 0;
         self.latency.clear();
         self.wait.clear();
+        self.longest_wait_nanos = 0;
         self.hand_off.clear();
     }
 }

@@ -73,7 +73,7 @@ fn hand_offs_are_measured_for_shared_keys() {
         load.run(1_000_000, &mut None).expect("run");
     }
     load.drain().expect("drain");
-    assert!(load.tally().hand_off.count() > 0);
+    assert!(load.tally().hand_off.count() > 0 && load.tally().wait.count() >= 100);
     load.reset();
     assert_eq!(load.tally().requests, 0);
 }
@@ -125,8 +125,8 @@ fn a_denied_request_is_retried_after_a_delay() {
     let tally = load.tally();
     assert_eq!((tally.pairs, tally.requests, tally.denied), (1, 3, 1));
     assert!(now_nanos() - began_at >= RedisDriver::RETRY_DELAY_NANOS);
-    assert_eq!(tally.wait.count(), 1, "only the acquire waits");
-    assert!(tally.wait.quantile(1.0) >= Some(RedisDriver::RETRY_DELAY_NANOS));
+    assert!(tally.longest_wait_nanos >= RedisDriver::RETRY_DELAY_NANOS);
+    assert_eq!(tally.wait.count(), 0, "it was granted after the load had ended");
     server.join().expect("server").expect("answers");
 }
 

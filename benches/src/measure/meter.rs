@@ -123,7 +123,8 @@ impl Reading {
 
     /// Returns the share of the time that other programs took from a process.
     pub(crate) fn lost(self, party: Party) -> f64 {
-        party.lost_nanos() as f64 / self.nanos as f64
+        // Several threads can be ready at the same time.
+        (party.lost_nanos() as f64 / self.nanos as f64).min(1.0)
     }
 }
 

@@ -75,7 +75,7 @@ impl Sample {
             denied_per_second: tally.denied as f64 / seconds,
             latency_micros: Percentiles::of(&tally.latency).unwrap_or_default(),
             wait_micros: Percentiles::of(&tally.wait).unwrap_or_default(),
-            longest_wait_micros: tally.wait.quantile(1.0).unwrap_or_default() as f64 / 1e3,
+            longest_wait_micros: tally.longest_wait_nanos as f64 / 1e3,
             hand_off_micros: Percentiles::of(&tally.hand_off).unwrap_or_default(),
             server_cpu_seconds_per_million_ops: server_seconds / millions,
             server_core_share: spent.used(spent.server),

@@ -97,7 +97,8 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the load for `nanos`, and then until every request is answered. With shared keys, that
-    /// end counts only for the waits: the last workers of a polling system mostly sleep.
+    /// end counts only for the longest wait: the last workers of a polling system mostly
+    /// sleep.
     fn turn(&mut self, nanos: u64, is_contended: bool) -> io::Result<()> {
         self.subject.wake()?;
         let parties = self.subject.parties();

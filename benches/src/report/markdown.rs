@@ -126,7 +126,8 @@ fn ratios(report: &Report, other: System) -> String {
         Some(format!("{} | {speed} | {cost}", result.title))
     });
     let caption = format!(
-        "**Against {}.** Ticketing's figures divided by its figures in the same runs:",
+        "**Ratios.** Ticketing's figures divided by those of {} in the same runs, with confidence \
+         intervals of 95 %:",
         other.name()
     );
     markdown(&caption, &["", "pairs/s", "processor time per request"], rows)
