@@ -8,6 +8,6 @@ cd "$(dirname "$0")/.."
 export PATH="${CI_TOOLS:-$PWD/target/ci-tools}/ticket-shop/bin:$PROGRAMS:$PATH"
 
 ruff check --select B,E,F,I,N,PERF,RET,SIM,UP,W --ignore N815 --line-length 100 \
-  --config 'src = ["examples/ticket-shop"]' examples conformance/documents
-ruff format --check --line-length 100 examples conformance/documents
+  --config 'src = ["examples/ticket-shop"]' examples conformance/documents conformance/platforms
+ruff format --check --line-length 100 examples conformance/documents conformance/platforms
 python3 conformance/documents/tutorial.py

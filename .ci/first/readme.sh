@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the commands that the README shows first, word for word: the programs install, the server starts, the command line
-# holds a lock, and the tests pass. Nothing but Rust is needed.
+# holds a lock, and the tests pass. Nothing but Rust is needed. The oldest Rust that the README promises builds the programs.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -26,10 +26,14 @@ say() { printf '\n$ %s (%s s)\n' "$1" "$SECONDS"; }
 # The build must not ask for a compiler of protocol buffers.
 export PROTOC=false
 export CARGO_INSTALL_ROOT="$work" PATH="$work/bin:$PATH"
+oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
+rustc "+$oldest" --version >/dev/null 2>&1 || rustup toolchain install --no-self-update --profile minimal "$oldest"
 for install in "$install_server" "$install_client"; do
   say "$install"
-  bash -c "$install"
+  RUSTUP_TOOLCHAIN=$oldest bash -c "$install"
 done
+# The handbook's commands run with these programs too.
+[ -z "${INSTALLED_PROGRAMS:-}" ] || cp -r "$work/bin" "$INSTALLED_PROGRAMS"
 
 say "$serve"
 setsid bash -c "exec $serve" >"$work/lines" &

@@ -35,6 +35,10 @@ mkfifo pipe
 expect 0 'define writer "echo >pipe && touch ended"; define reader "cat pipe && touch ended"; define third "test -e ended"
   define first "touch one"; define second "test -e one"; choose; side_by_side 2 writer reader third "first second"' '^5 passed, 0 failed$'
 
+# A check in the background can wait for another one, also for one that fails or is not chosen.
+expect 1 'define early "sleep 0.5; touch built; false"; define late "test -e built"; define other true; choose early late
+  { await other; await early; in_series late; } & in_series early; wait' '^1 passed, 1 failed$'
+
 # A check in the background can be interrupted, and leaves no process: the reader of the pipe sees its end.
 expect 0 'define signal "! sh -c \"kill -INT \\\$\\\$\""; choose; side_by_side 2 signal' '^1 passed, 0 failed$'
 expect 0 'define leaves "exec 3>pipe; sleep 120 &"; define reader "cat pipe"; choose; side_by_side 2 leaves reader' '^2 passed, 0 failed$'

@@ -29,7 +29,8 @@ enter_clone() {
   cd "$scratch/clone" || exit
   # With CI=true, a check that cannot run fails. All builds share the other options, so that none compiles again what another has.
   export CI=true CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_TERM_COLOR=never
-  unset CARGO_TARGET_DIR CONFORMANCE_COMMAND_LINE CONFORMANCE_SERVER CONFORMANCE_RUST_DRIVER PROGRAMS TICKETING_TEST_SERVER XTASK_SETTINGS
+  unset CARGO_TARGET_DIR CONFORMANCE_COMMAND_LINE CONFORMANCE_SERVER CONFORMANCE_RUST_DRIVER CROSS INSTALLED_PROGRAMS PROGRAMS
+  unset TICKETING_TEST_SERVER XTASK_SETTINGS
 }
 
 # define NAME COMMAND [NEEDED...]: the needed checks build something for this one, and are chosen with it.
@@ -76,6 +77,11 @@ side_by_side() {
   ) &
   # Only a job in the background is one that `clean_up` can wait for.
   wait $!
+}
+
+# await NAME: returns when this check, which runs elsewhere, has ended, or at once if it is not chosen.
+await() {
+  until [[ -z ${chosen[$1]:-} || -e $records/${1//\//-}.row || -e $records/ending ]]; do sleep 0.2; done
 }
 
 # yielding NICENESS NAME...: runs checks in series, at a lower priority. Beside a busy check, a niceness of 10 leaves them a tenth

@@ -1,4 +1,5 @@
-# Runs .ci/run for each change, and .ci/nightly once a day or on request. The scripts contain all checks.
+# Runs .ci/run and the tests on macOS and Windows for each change, and .ci/nightly once a day or on request.
+# The scripts contain all checks.
 name: CI
 
 on:
@@ -41,3 +42,28 @@ jobs:
         run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: .ci/nightly
+
+  platforms:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [macos-15, windows-2025]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - name: Keep the line ends of the repository
+        run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.12"
+      - run: .ci/hosted/platform.sh

@@ -42,10 +42,7 @@ pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String>
         }
         pages.retain(|page| page == name);
     }
-    let programs = [
-        program::build(&["--release", "--package", "ticketing-server"]).await?,
-        program::build(&["--release", "--package", "ticketing-cli"]).await?,
-    ];
+    let programs = programs().await?;
     // Only now, because cargo may need the real network to build.
     if let Some(is_good) = network::enter().await? {
         return Ok(is_good);
@@ -61,6 +58,17 @@ pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String>
         is_good &= failures.is_empty();
     }
     Ok(is_good)
+}
+
+/// The server and the command line: those in the folder `INSTALLED_PROGRAMS`, or new builds.
+async fn programs() -> Result<[PathBuf; 2], String> {
+    if let Some(folder) = std::env::var_os("INSTALLED_PROGRAMS") {
+        return Ok(["ticketing-server", "ticketing"].map(|name| Path::new(&folder).join(name)));
+    }
+    Ok([
+        program::build(&["--release", "--package", "ticketing-server"]).await?,
+        program::build(&["--release", "--package", "ticketing-cli"]).await?,
+    ])
 }
 
 /// The README, and every page of the handbook.

@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# The tests of .ci/platforms.sh on a real macOS or Windows, which needs Rust, Go and Python 3.11. On Windows, run it in Git's bash.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+cargo build --locked --package ticketing-server --package ticketing-cli
+cargo test --locked --package ticketing-server --test server sockets::
+PROGRAMS=target/debug PYTHONPATH=clients/python/src python conformance/platforms/test_programs.py
+PATH="$PWD/target/debug:$PATH" go -C clients/go/ticketingtest test -count=1 -v
