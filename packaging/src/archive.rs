@@ -3,8 +3,10 @@
 use crate::Result;
 use flate2::{Compression, GzBuilder};
 use std::collections::BTreeMap;
-use std::io::Write;
+use std::io::{Cursor, Write};
 use tar::{Builder, EntryType, Header};
+use zip::write::SimpleFileOptions;
+use zip::{CompressionMethod, DateTime, ZipWriter};
 
 /// Every user can read the file.
 pub(crate) const DATA: u32 = 0o644;
@@ -59,6 +61,28 @@ impl Tree {
         files.map(|(path, entry)| (path.as_str(), entry.content.as_slice()))
     }
 
+    /// The same files, without entries for their folders.
+    pub(crate) fn without_folders(mut self) -> Self {
+        self.entries.retain(|_, entry| entry.kind == EntryType::Regular);
+        self
+    }
+
+    /// Makes a zip archive of the files. All have this time, which is written as in RFC 3339.
+    pub(crate) fn zip(self, time: &str, compression: Compression) -> Result<Vec<u8>> {
+        let time = zip_time(time).ok_or_else(|| format!("a zip cannot store the time {time}"))?;
+        let options = SimpleFileOptions::default()
+            .compression_method(CompressionMethod::Deflated)
+            .compression_level(Some(compression.level().into()))
+            .last_modified_time(time);
+        let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
+        for (path, entry) in self.without_folders().entries {
+            let started = writer.start_file(&path, options.unix_permissions(entry.mode));
+            started.map_err(|error| format!("packing {path}: {error}"))?;
+            writer.write_all(&entry.content).map_err(|error| format!("packing {path}: {error}"))?;
+        }
+        writer.finish().map(Cursor::into_inner).map_err(|error| format!("packing: {error}"))
+    }
+
     /// Makes a tar archive. Every entry has the same modification time.
     pub(crate) fn pack(&self, time_seconds: u64) -> Result<Vec<u8>> {
         let mut builder = Builder::new(Vec::new());
@@ -80,9 +104,21 @@ impl Tree {
     }
 }
 
+fn zip_time(time: &str) -> Option<DateTime> {
+    let (year, rest) = time.strip_suffix('Z')?.split_once('-')?;
+    let numbers: Option<Vec<u8>> = rest.split(['-', 'T', ':']).map(|n| n.parse().ok()).collect();
+    let [month, day, hour, minute, second] = numbers?[..] else { return None };
+    DateTime::from_date_and_time(year.parse().ok()?, month, day, hour, minute, second).ok()
+}
+
 /// Compresses without a file name or time in the header.
 pub(crate) fn gzip(content: &[u8]) -> Result<Vec<u8>> {
-    let mut encoder = GzBuilder::new().write(Vec::new(), Compression::best());
+    gzip_with(content, Compression::best())
+}
+
+/// The same, with a chosen effort.
+pub(crate) fn gzip_with(content: &[u8], compression: Compression) -> Result<Vec<u8>> {
+    let mut encoder = GzBuilder::new().write(Vec::new(), compression);
     let result = encoder.write_all(content).and_then(|()| encoder.finish());
     result.map_err(|error| format!("compressing: {error}"))
 }
@@ -105,6 +141,20 @@ mod tests {
         let (first, mut turned) = (packed(&files), files);
         turned.reverse();
         assert_eq!(first, packed(&turned));
+    }
+
+    #[test]
+    fn a_zip_has_the_files_with_their_modes_and_the_time() {
+        let mut tree = Tree::default();
+        tree.add("bin/program", PROGRAM, "code");
+        assert!(tree.clone().zip("1970-01-01T00:00:00Z", Compression::fast()).is_err());
+        let bytes = tree.zip("2030-01-02T03:04:06Z", Compression::fast()).expect("packed");
+        let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).expect("an archive");
+        assert_eq!(archive.len(), 1);
+        let file = archive.by_name("bin/program").expect("the file");
+        assert_eq!(file.unix_mode(), Some(0o100_755));
+        assert_eq!(file.last_modified(), DateTime::from_date_and_time(2030, 1, 2, 3, 4, 6).ok());
+        assert_eq!(std::io::read_to_string(file).expect("text"), "code");
     }
 
     #[test]

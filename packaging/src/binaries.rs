@@ -1,13 +1,16 @@
-//! Builds the two programs as static binaries.
+//! Builds the two programs.
 
 use crate::process::run;
 use crate::release::Release;
-use crate::target::Target;
+use crate::target::{System, Target};
 use crate::{Result, step};
+use flate2::Compression;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The server and the command line.
+pub(crate) const NAMES: [&str; 2] = ["ticketing-server", "ticketing"];
 /// Cargo profile of published programs.
 pub(crate) const PUBLISHED_PROFILE: &str = "dist";
 /// A larger server probably has an unwanted dependency.
@@ -19,6 +22,8 @@ const FLAG_SEPARATOR: &str = "\x1f";
 pub(crate) struct Programs {
     pub(crate) server: Vec<u8>,
     pub(crate) command_line: Vec<u8>,
+    /// For the archives that contain them. Those for tests are large, and nothing downloads them.
+    pub(crate) compression: Compression,
 }
 
 impl Programs {
@@ -26,12 +31,11 @@ impl Programs {
         run(&mut cargo(release, target, profile)?)?;
         // Cargo puts the `dev` profile into the folder `debug`.
         let folder = if profile == "dev" { "debug" } else { profile };
-        let folder = release.root.join("target").join(target.triple).join(folder);
-        let read = |name: &str| {
-            let path = folder.join(name);
-            fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))
-        };
-        let programs = Self { server: read("ticketing-server")?, command_line: read("ticketing")? };
+        let programs = Self::read(
+            target,
+            &release.root.join("target").join(target.triple).join(folder),
+            profile,
+        )?;
         let size = programs.server.len();
         step(&format!(
             "ticketing-server: {size} bytes, ticketing: {} bytes",
@@ -45,13 +49,28 @@ impl Programs {
         }
         Ok(programs)
     }
+
+    /// Reads programs that are built already.
+    pub(crate) fn read(target: &Target, folder: &Path, profile: &str) -> Result<Self> {
+        let [server, command_line] = NAMES.map(|name| {
+            let path = folder.join(target.system.program_file(name));
+            fs::read(&path).map_err(|error| format!("{}: {error}", path.display()))
+        });
+        let compression =
+            if profile == PUBLISHED_PROFILE { Compression::best() } else { Compression::fast() };
+        Ok(Self { server: server?, command_line: command_line?, compression })
+    }
+
+    /// Both programs, with the names of their files.
+    pub(crate) fn files(&self, target: &Target) -> impl Iterator<Item = (String, &[u8])> {
+        let names = NAMES.map(|name| target.system.program_file(name));
+        names.into_iter().zip([self.server.as_slice(), &self.command_line])
+    }
 }
 
 fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
-    let compiler = target.compiler();
-    let name = target.triple.replace('-', "_");
     // Panic messages contain source paths. Replace those of the build machine.
-    let flags = [
+    let mut flags = vec![
         format!("--remap-path-prefix={}=/cargo", cargo_home()?.display()),
         format!("--remap-path-prefix={}=/source", release.root.display()),
     ];
@@ -66,12 +85,26 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
             command.env_remove(&*name);
         }
     }
+    match target.system {
+        System::Linux => use_gcc(&mut command, target),
+        System::Macos => {}
+        // The linker would write the time into the program.
+        System::Windows => flags.push("-Clink-arg=-Wl,--no-insert-timestamp".to_owned()),
+    }
     command.env("CARGO_ENCODED_RUSTFLAGS", flags.join(FLAG_SEPARATOR));
+    Ok(command)
+}
+
+/// Chooses the C compiler, which also links. `ring` contains C code.
+fn use_gcc(command: &mut Command, target: &Target) {
+    let is_native = target.processor == std::env::consts::ARCH;
+    let compiler =
+        if is_native { "cc".to_owned() } else { format!("{}-linux-gnu-gcc", target.processor) };
+    let name = target.triple.replace('-', "_");
     command.env(format!("CARGO_TARGET_{}_LINKER", name.to_uppercase()), &compiler);
     command.env(format!("CC_{name}"), &compiler);
     // The glibc headers would add calls to functions that musl does not have.
     command.env(format!("CFLAGS_{name}"), "-U_FORTIFY_SOURCE");
-    Ok(command)
 }
 
 fn cargo_home() -> Result<PathBuf> {

@@ -1,7 +1,7 @@
 //! The Debian package: both programs, the service, and its settings.
 
 use crate::Result;
-use crate::archive::{DATA, PROGRAM, Tree, gzip};
+use crate::archive::{DATA, PROGRAM, Tree, gzip, gzip_with};
 use crate::binaries::Programs;
 use crate::checksums::write_file;
 use crate::documents::Documents;
@@ -34,7 +34,7 @@ pub(crate) fn make(
     for (name, content) in [
         ("debian-binary", b"2.0\n".to_vec()),
         ("control.tar.gz", gzip(&control.pack(release.time_seconds)?)?),
-        ("data.tar.gz", gzip(&files.pack(release.time_seconds)?)?),
+        ("data.tar.gz", gzip_with(&files.pack(release.time_seconds)?, programs.compression)?),
     ] {
         let mut header = ar::Header::new(name.into(), content.len() as u64);
         header.set_mode(0o100_644);

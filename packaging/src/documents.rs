@@ -4,6 +4,7 @@ use crate::Result;
 use crate::dependencies::Dependency;
 use crate::licences;
 use crate::release::Release;
+use crate::target::Target;
 use clap::Command;
 use clap_complete::Shell;
 use clap_mangen::Man;
@@ -28,14 +29,21 @@ pub(crate) struct Completion {
 }
 
 impl Documents {
-    pub(crate) fn make(release: &Release, dependencies: &[Dependency]) -> Result<Self> {
+    pub(crate) fn make(
+        release: &Release,
+        target: &Target,
+        dependencies: &[Dependency],
+    ) -> Result<Self> {
         let mut documents = Self {
             manuals: Vec::new(),
             completions: Vec::new(),
             licences: vec![
                 ("LICENSE-APACHE", release.file("LICENSE-APACHE")?),
                 ("LICENSE-MIT", release.file("LICENSE-MIT")?),
-                ("THIRD-PARTY.txt", licences::third_party(release, dependencies)?.into_bytes()),
+                (
+                    "THIRD-PARTY.txt",
+                    licences::third_party(release, target, dependencies)?.into_bytes(),
+                ),
                 ("RUST-STANDARD-LIBRARY.html", licences::standard_library()?),
             ],
             monitoring: vec![

@@ -1,7 +1,7 @@
-//! Makes the container image, without a container engine. Engines load the archive as it is.
+//! Makes the container images, without a container engine. Engines load the archives as they are.
 
 use crate::Result;
-use crate::archive::{DATA, PROGRAM, Tree, gzip};
+use crate::archive::{DATA, PROGRAM, Tree, gzip_with};
 use crate::binaries::Programs;
 use crate::checksums::{sha256, write_file};
 use crate::documents::Documents;
@@ -19,6 +19,7 @@ const STATE_FOLDER: &str = "var/lib/ticketing";
 const PORT: &str = "5225/tcp";
 
 const CONFIG_TYPE: &str = "application/vnd.oci.image.config.v1+json";
+const INDEX_TYPE: &str = "application/vnd.oci.image.index.v1+json";
 const LAYER_TYPE: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
 const MANIFEST_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
 
@@ -48,19 +49,74 @@ impl Blob {
     }
 }
 
-pub(crate) fn make(
-    release: &Release,
-    target: &Target,
-    programs: &Programs,
-    documents: &Documents,
-    folder: &Path,
-) -> Result {
-    let files = files(programs, documents).pack(release.time_seconds)?;
-    let config = Blob::new(CONFIG_TYPE, json_bytes(&config(release, target, &files)));
-    let layer = Blob::new(LAYER_TYPE, gzip(&files)?);
-    let archive = archive(release, target, &config, &layer).pack(release.time_seconds)?;
-    let suffix = if target.architecture == "amd64" { "" } else { "-arm64" };
-    let name = format!("ticketing-server-{}-oci{suffix}.tar", release.project.version);
+/// The image for one processor.
+pub(crate) struct Image {
+    architecture: &'static str,
+    config: Blob,
+    layer: Blob,
+    manifest: Blob,
+}
+
+impl Image {
+    pub(crate) fn make(
+        release: &Release,
+        target: &Target,
+        programs: &Programs,
+        documents: &Documents,
+    ) -> Result<Self> {
+        let files = files(programs, documents).pack(release.time_seconds)?;
+        let config = Blob::new(CONFIG_TYPE, json_bytes(&config(release, target, &files)));
+        let layer = Blob::new(LAYER_TYPE, gzip_with(&files, programs.compression)?);
+        let manifest = json!({
+            "schemaVersion": 2,
+            "mediaType": MANIFEST_TYPE,
+            "config": config.descriptor(),
+            "layers": [layer.descriptor()],
+            "annotations": labels(release),
+        });
+        let manifest = Blob::new(MANIFEST_TYPE, json_bytes(&manifest));
+        Ok(Self { architecture: target.architecture, config, layer, manifest })
+    }
+
+    /// Writes an archive of this image alone. `manifest.json` is for older versions of Docker,
+    /// which do not read the layout, and names the same blobs.
+    pub(crate) fn write(&self, release: &Release, folder: &Path) -> Result {
+        let version = &release.project.version;
+        let mut tree = layout(release, self.descriptor(), self.blobs());
+        let docker = json!([{
+            "Config": self.config.path(),
+            "RepoTags": [format!("ticketing-server:{version}")],
+            "Layers": [self.layer.path()],
+        }]);
+        tree.add("manifest.json", DATA, json_bytes(&docker));
+        let suffix = if self.architecture == "amd64" { "" } else { "-arm64" };
+        let name = format!("ticketing-server-{version}-oci{suffix}.tar");
+        write_file(folder, &name, &tree.pack(release.time_seconds)?)
+    }
+
+    fn descriptor(&self) -> Value {
+        let mut descriptor = self.manifest.descriptor();
+        descriptor["platform"] = json!({ "architecture": self.architecture, "os": "linux" });
+        descriptor
+    }
+
+    fn blobs(&self) -> [&Blob; 3] {
+        [&self.config, &self.layer, &self.manifest]
+    }
+}
+
+/// Writes an archive with one index of all images, so that one tag serves every processor.
+pub(crate) fn write_index(release: &Release, images: &[Image], folder: &Path) -> Result {
+    let index = json!({
+        "schemaVersion": 2,
+        "mediaType": INDEX_TYPE,
+        "manifests": images.iter().map(Image::descriptor).collect::<Vec<_>>(),
+        "annotations": labels(release),
+    });
+    let index = Blob::new(INDEX_TYPE, json_bytes(&index));
+    let blobs = images.iter().flat_map(Image::blobs).chain([&index]);
+    let archive = layout(release, index.descriptor(), blobs).pack(release.time_seconds)?;
+    let name = format!("ticketing-server-{}-oci-index.tar", release.project.version);
     write_file(folder, &name, &archive)
 }
 
@@ -106,38 +162,22 @@ fn labels(release: &Release) -> Value {
     })
 }
 
-/// An OCI image layout. `manifest.json` is for older versions of Docker, which do not read the
-/// layout, and names the same blobs.
-fn archive(release: &Release, target: &Target, config: &Blob, layer: &Blob) -> Tree {
+/// An OCI image layout, in which the version names what `descriptor` refers to.
+fn layout<'a>(
+    release: &Release,
+    mut descriptor: Value,
+    blobs: impl IntoIterator<Item = &'a Blob>,
+) -> Tree {
     let version = &release.project.version;
-    let name = format!("ticketing-server:{version}");
-    let manifest = Blob::new(
-        MANIFEST_TYPE,
-        json_bytes(&json!({
-            "schemaVersion": 2,
-            "mediaType": MANIFEST_TYPE,
-            "config": config.descriptor(),
-            "layers": [layer.descriptor()],
-            "annotations": labels(release),
-        })),
-    );
-    let mut descriptor = manifest.descriptor();
-    descriptor["platform"] = json!({ "architecture": target.architecture, "os": "linux" });
     descriptor["annotations"] = json!({
-        "io.containerd.image.name": format!("docker.io/library/{name}"),
+        "io.containerd.image.name": format!("docker.io/library/ticketing-server:{version}"),
         "org.opencontainers.image.ref.name": version,
     });
     let index = json!({ "schemaVersion": 2, "manifests": [descriptor] });
-    let docker = json!([{
-        "Config": config.path(),
-        "RepoTags": [name],
-        "Layers": [layer.path()],
-    }]);
     let mut tree = Tree::default();
     tree.add("oci-layout", DATA, json_bytes(&json!({ "imageLayoutVersion": "1.0.0" })));
     tree.add("index.json", DATA, json_bytes(&index));
-    tree.add("manifest.json", DATA, json_bytes(&docker));
-    for blob in [config, layer, &manifest] {
+    for blob in blobs {
         tree.add(&blob.path(), DATA, blob.content.clone());
     }
     tree

@@ -5,6 +5,7 @@ use crate::Result;
 use crate::dependencies::Dependency;
 use crate::process::output;
 use crate::release::Release;
+use crate::target::{System, Target};
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::fs;
@@ -23,7 +24,11 @@ const RULE: &str =
     "\n--------------------------------------------------------------------------------\n";
 
 /// The texts of all linked packages in one file, each text once.
-pub(crate) fn third_party(release: &Release, dependencies: &[Dependency]) -> Result<String> {
+pub(crate) fn third_party(
+    release: &Release,
+    target: &Target,
+    dependencies: &[Dependency],
+) -> Result<String> {
     let mut packages_by_text: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for package in dependencies.iter().filter(|package| package.checksum.is_some()) {
         let name = format!("{} {} ({})", package.name, package.version, package.licence);
@@ -34,8 +39,9 @@ pub(crate) fn third_party(release: &Release, dependencies: &[Dependency]) -> Res
             }
         }
     }
-    let musl = String::from_utf8_lossy(&release.file("packaging/licences/musl.txt")?).into_owned();
-    packages_by_text.entry(musl).or_default().push("musl, the C library (MIT)".to_owned());
+    if let Some((name, text)) = c_runtime(release, target)? {
+        packages_by_text.entry(tidy(&text)).or_default().push(name.to_owned());
+    }
     let mut sections: Vec<_> = packages_by_text.into_iter().collect();
     sections.sort_by(|(_, a), (_, b)| a.cmp(b));
     let mut file = INTRODUCTION.to_owned();
@@ -43,6 +49,16 @@ pub(crate) fn third_party(release: &Release, dependencies: &[Dependency]) -> Res
         write!(file, "{RULE}{}{RULE}\n{text}", packages.join("\n")).expect("a string grows");
     }
     Ok(file)
+}
+
+/// Name and licence of what the programs contain of a C library. macOS has its own.
+fn c_runtime(release: &Release, target: &Target) -> Result<Option<(&'static str, Vec<u8>)>> {
+    let (name, file) = match target.system {
+        System::Linux => ("musl, the C library (MIT)", "musl.txt"),
+        System::Macos => return Ok(None),
+        System::Windows => ("the runtime of MinGW-w64 (ZPL-2.1 and others)", "mingw-w64.txt"),
+    };
+    Ok(Some((name, release.file(&format!("packaging/licences/{file}"))?)))
 }
 
 /// The notices that Rust ships for its standard library.

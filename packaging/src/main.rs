@@ -9,26 +9,29 @@ mod dependencies;
 mod documents;
 mod image;
 mod licences;
+mod npm;
 mod process;
 mod release;
 mod sbom;
 mod tarball;
 mod target;
+mod wheel;
 
 use binaries::Programs;
 use clap::Parser;
 use documents::Documents;
+use image::Image;
 use release::Release;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use target::Target;
+use target::{System, Target};
 
 /// Makes everything that a release publishes, in target/packages.
 ///
-/// These are Linux binaries with manual pages and completions, a Debian package, a container image,
-/// every client's package, a bill of materials (SBOM), and checksums. The same commit gives the
-/// same files.
+/// These are Linux binaries with manual pages and completions, a Debian package, container images,
+/// wheels and npm packages with the programs for Linux, macOS and Windows, every client's package,
+/// bills of materials (SBOM), and checksums. The same commit gives the same files.
 #[derive(Parser)]
 #[command(name = "cargo xtask dist", max_term_width = 100)]
 struct Arguments {
@@ -43,6 +46,15 @@ struct Arguments {
     /// Cargo profile of the programs. Use another one than `dist` for tests only.
     #[arg(long, value_name = "NAME", default_value = binaries::PUBLISHED_PROFILE)]
     profile: String,
+
+    /// Only this platform; repeat it for several. The default is each whose Rust target is
+    /// installed.
+    #[arg(long = "target", value_name = "TRIPLE", value_parser = Target::named)]
+    targets: Vec<Target>,
+
+    /// Pack the programs in FOLDER/TRIPLE instead of building them, such as signed ones.
+    #[arg(long, value_name = "FOLDER", requires = "targets")]
+    programs: Option<PathBuf>,
 }
 
 /// An error says what failed and how to fix it.
@@ -65,12 +77,14 @@ fn run(arguments: &Arguments) -> Result {
     }
     let folder = release.root.join("target/packages");
     empty(&folder)?;
-    for target in target::installed()? {
-        step(&format!("programs for {} (profile {})", target.triple, arguments.profile));
-        let programs = Programs::build(&release, &target, &arguments.profile)?;
-        step(&format!("packages for {}", target.triple));
-        pack(&release, &target, &programs, &folder)?;
-    }
+    let programs = |target: &Target| match &arguments.programs {
+        Some(built) => Programs::read(target, &built.join(target.triple), &arguments.profile),
+        None => {
+            step(&format!("programs for {} (profile {})", target.triple, arguments.profile));
+            Programs::build(&release, target, &arguments.profile)
+        }
+    };
+    pack(&release, &targets(&arguments.targets)?, programs, &folder)?;
     if !arguments.no_clients {
         clients::pack(&release, &folder, arguments.allow_missing)?;
     }
@@ -82,14 +96,43 @@ fn run(arguments: &Arguments) -> Result {
     Ok(())
 }
 
-/// Makes every package that contains the programs, and their bill of materials.
-fn pack(release: &Release, target: &Target, programs: &Programs, folder: &Path) -> Result {
-    let dependencies = dependencies::linked(release, target)?;
-    let documents = Documents::make(release, &dependencies)?;
-    tarball::make(release, target, programs, &documents, folder)?;
-    debian::make(release, target, programs, &documents, folder)?;
-    image::make(release, target, programs, &documents, folder)?;
-    sbom::make(release, target, &dependencies, folder)
+/// The platforms to pack, each once and in a fixed order.
+fn targets(chosen: &[Target]) -> Result<Vec<Target>> {
+    if chosen.is_empty() {
+        return target::installed();
+    }
+    let is_chosen = |target: &Target| chosen.iter().any(|one| one.triple == target.triple);
+    Ok(target::ALL.into_iter().filter(is_chosen).collect())
+}
+
+/// Makes every package that contains the programs, and their bills of materials.
+fn pack(
+    release: &Release,
+    targets: &[Target],
+    programs: impl Fn(&Target) -> Result<Programs>,
+    folder: &Path,
+) -> Result {
+    let mut images = Vec::new();
+    for target in targets {
+        let programs = programs(target)?;
+        step(&format!("packages for {}", target.triple));
+        let dependencies = dependencies::linked(release, target)?;
+        let documents = Documents::make(release, target, &dependencies)?;
+        wheel::make(release, target, &programs, &documents, folder)?;
+        npm::make(release, target, &programs, &documents, folder)?;
+        sbom::make(release, target, &dependencies, folder)?;
+        if target.system == System::Linux {
+            tarball::make(release, target, &programs, &documents, folder)?;
+            debian::make(release, target, &programs, &documents, folder)?;
+            let image = Image::make(release, target, &programs, &documents)?;
+            image.write(release, folder)?;
+            images.push(image);
+        }
+    }
+    if !images.is_empty() {
+        image::write_index(release, &images, folder)?;
+    }
+    npm::make_launcher(release, folder)
 }
 
 /// Creates the folder, without the files of an earlier run.
@@ -112,19 +155,25 @@ mod tests {
     #[test]
     fn the_same_commit_gives_the_same_files() {
         let release = Release::read().expect("a commit");
-        let programs = Programs { server: b"server".to_vec(), command_line: b"ticketing".to_vec() };
+        let programs = |_: &Target| {
+            Ok(Programs {
+                server: b"server".to_vec(),
+                command_line: b"ticketing".to_vec(),
+                compression: flate2::Compression::best(),
+            })
+        };
         let made = || {
             let folder = tempfile::tempdir().expect("a folder");
-            for target in target::ALL {
-                pack(&release, &target, &programs, folder.path()).expect("packed");
-            }
+            pack(&release, &target::ALL, programs, folder.path()).expect("packed");
             checksums::write(folder.path()).expect("written");
             fs::read_to_string(folder.path().join("SHA256SUMS")).expect("text")
         };
         let first = made();
-        // Archives store whole seconds.
-        std::thread::sleep(std::time::Duration::from_millis(1100));
+        // A zip stores only even seconds.
+        std::thread::sleep(std::time::Duration::from_millis(2100));
         assert_eq!(first, made());
-        assert_eq!(first.lines().count(), 4 * target::ALL.len());
+        let count = |end: &str| first.lines().filter(|line| line.ends_with(end)).count();
+        let kinds = [".whl", ".tgz", ".cdx.json", ".tar.gz", ".deb", ".tar", "-oci-index.tar"];
+        assert_eq!(kinds.map(count), [5, 6, 5, 2, 2, 3, 1], "{first}");
     }
 }

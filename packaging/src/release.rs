@@ -7,6 +7,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// What registries show of the programs: one line, and a page in Markdown.
+pub(crate) const SUMMARY: &str = "The Ticketing lock server and its command line";
+pub(crate) const DESCRIPTION: &str = "packaging/description.md";
+/// The licence of the project's own code.
+pub(crate) const LICENCE: &str = "MIT OR Apache-2.0";
+
 /// Facts that appear in the packages.
 #[derive(Debug)]
 pub(crate) struct Release {

@@ -5,7 +5,7 @@ use crate::checksums::write_file;
 use crate::dependencies::Dependency;
 use crate::process::output;
 use crate::release::Release;
-use crate::target::Target;
+use crate::target::{System, Target};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Command;
@@ -19,7 +19,7 @@ pub(crate) fn make(
     let version = &release.project.version;
     let subject = format!("ticketing@{version}");
     let mut components: Vec<Value> = dependencies.iter().map(component).collect();
-    components.push(rust()?);
+    components.push(rust(target)?);
     let programs = [reference("ticketing-server", version), reference("ticketing-cli", version)];
     let mut edges = vec![json!({ "ref": subject, "dependsOn": programs })];
     edges.extend(dependencies.iter().map(|package| {
@@ -49,7 +49,8 @@ pub(crate) fn make(
         "dependencies": edges,
     });
     let text = serde_json::to_string_pretty(&bill).map_err(|error| format!("{error}"))?;
-    let name = format!("ticketing-{version}-{}-linux.cdx.json", target.processor);
+    let name =
+        format!("ticketing-{version}-{}-{}.cdx.json", target.processor, target.system.name());
     write_file(folder, &name, format!("{text}\n").as_bytes())
 }
 
@@ -70,8 +71,13 @@ fn component(package: &Dependency) -> Value {
     component
 }
 
-/// The standard library, which includes the C library.
-fn rust() -> Result<Value> {
+/// The standard library, and the C library below it.
+fn rust(target: &Target) -> Result<Value> {
+    let description = match target.system {
+        System::Linux => "Rust's standard library, with musl as its C library",
+        System::Macos => "Rust's standard library",
+        System::Windows => "Rust's standard library, with the runtime of MinGW-w64",
+    };
     let version = output(Command::new("rustc").arg("--version"))?;
     let version = version.split(' ').nth(1).unwrap_or_default();
     Ok(json!({
@@ -79,7 +85,7 @@ fn rust() -> Result<Value> {
         "bom-ref": format!("rust-std@{version}"),
         "name": "rust-std",
         "version": version,
-        "description": "Rust's standard library, with musl as its C library",
+        "description": description,
         "licenses": [{ "expression": "MIT OR Apache-2.0" }],
     }))
 }

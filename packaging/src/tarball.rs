@@ -1,7 +1,7 @@
 //! Makes the archive for any Linux, with programs and documents.
 
 use crate::Result;
-use crate::archive::{DATA, PROGRAM, Tree, gzip};
+use crate::archive::{DATA, PROGRAM, Tree, gzip_with};
 use crate::binaries::Programs;
 use crate::checksums::write_file;
 use crate::documents::Documents;
@@ -40,6 +40,6 @@ pub(crate) fn make(
         let path = format!("completions/{}/{}", completion.shell, completion.file_name);
         add(&path, DATA, &completion.script);
     }
-    let archive = gzip(&tree.pack(release.time_seconds)?)?;
+    let archive = gzip_with(&tree.pack(release.time_seconds)?, programs.compression)?;
     write_file(folder, &format!("{name}.tar.gz"), &archive)
 }

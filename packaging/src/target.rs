@@ -5,31 +5,89 @@ use crate::{Result, step};
 use std::path::Path;
 use std::process::Command;
 
+/// An operating system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum System {
+    Linux,
+    Macos,
+    Windows,
+}
+
 /// A platform. Each tool has its own name for it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Target {
     /// Name in Rust. Programs for musl are linked statically.
     pub(crate) triple: &'static str,
+    pub(crate) system: System,
     /// Name of the processor in Linux and in compilers.
     pub(crate) processor: &'static str,
     /// Name of the processor in Debian and in container images.
     pub(crate) architecture: &'static str,
+    /// The platform tags of its wheel, sorted. A static program runs with any C library.
+    pub(crate) wheel_tags: &'static [&'static str],
 }
 
 /// All platforms of a release.
-pub(crate) const ALL: [Target; 2] = [
-    Target { triple: "x86_64-unknown-linux-musl", processor: "x86_64", architecture: "amd64" },
-    Target { triple: "aarch64-unknown-linux-musl", processor: "aarch64", architecture: "arm64" },
+pub(crate) const ALL: [Target; 5] = [
+    Target {
+        triple: "x86_64-unknown-linux-musl",
+        system: System::Linux,
+        processor: "x86_64",
+        architecture: "amd64",
+        wheel_tags: &["manylinux2014_x86_64", "manylinux_2_17_x86_64", "musllinux_1_1_x86_64"],
+    },
+    Target {
+        triple: "aarch64-unknown-linux-musl",
+        system: System::Linux,
+        processor: "aarch64",
+        architecture: "arm64",
+        wheel_tags: &["manylinux2014_aarch64", "manylinux_2_17_aarch64", "musllinux_1_1_aarch64"],
+    },
+    Target {
+        triple: "aarch64-apple-darwin",
+        system: System::Macos,
+        processor: "aarch64",
+        architecture: "arm64",
+        wheel_tags: &["macosx_11_0_arm64"],
+    },
+    Target {
+        triple: "x86_64-apple-darwin",
+        system: System::Macos,
+        processor: "x86_64",
+        architecture: "amd64",
+        wheel_tags: &["macosx_11_0_x86_64"],
+    },
+    Target {
+        triple: "x86_64-pc-windows-gnu",
+        system: System::Windows,
+        processor: "x86_64",
+        architecture: "amd64",
+        wheel_tags: &["win_amd64"],
+    },
 ];
 
-impl Target {
-    /// The C compiler, which also links. `ring` contains C code.
-    pub(crate) fn compiler(&self) -> String {
-        if self.processor == std::env::consts::ARCH {
-            "cc".to_owned()
-        } else {
-            format!("{}-linux-gnu-gcc", self.processor)
+impl System {
+    /// Its name in the names of files.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Linux => "linux",
+            Self::Macos => "macos",
+            Self::Windows => "windows",
         }
+    }
+
+    /// The name of a program's file.
+    pub(crate) fn program_file(self, name: &str) -> String {
+        if self == Self::Windows { format!("{name}.exe") } else { name.to_owned() }
+    }
+}
+
+impl Target {
+    /// The platform with this name in Rust.
+    pub(crate) fn named(triple: &str) -> Result<Self> {
+        ALL.into_iter().find(|target| target.triple == triple).ok_or_else(|| {
+            format!("the platforms are {}", ALL.map(|target| target.triple).join(", "))
+        })
     }
 
     fn is_installed(&self) -> Result<bool> {

@@ -13,6 +13,15 @@ done
 grep --quiet "\"org.opencontainers.image.version\": \"$version\"" "$work/oci-archive.json" || fail "the image has no label with version $version"
 grep --quiet "\"ticketing-server:$version\"" <(tar --extract --to-stdout --file="$image" manifest.json) || fail "the image is not named ticketing-server:$version"
 
+# The index gives each processor the image that its own archive has.
+for architecture in amd64 arm64; do
+  own="$image"
+  [ $architecture = amd64 ] || own="${image%.tar}-$architecture.tar"
+  skopeo --insecure-policy --override-arch $architecture copy --quiet "oci-archive:${image%.tar}-index.tar" "oci:$work/index:$architecture"
+  chosen=$(skopeo inspect --format '{{.Architecture}} {{.Digest}}' "oci:$work/index:$architecture")
+  [ "$chosen" = "$architecture $(skopeo inspect --format '{{.Digest}}' "oci-archive:$own")" ] || fail "the index gives $architecture $chosen"
+done
+
 umoci unpack --image "$work/oci-archive:$version" "$work/bundle"
 config="$work/bundle/config.json"
 user=$(sed -n 's/.*"uid": \([0-9]*\).*/\1/p' "$config")
