@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-.ci/install/packages.sh --nightly
+.ci/install/packages.sh
 tools="$(realpath "${CI_TOOLS:-target/ci-tools}")"
 
 [ "${1:-}" = --made ] || .ci/lib/xtask dist --profile dev

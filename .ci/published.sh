@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 
 if [ -z "${TICKETING_TEST_SERVER:-}" ]; then
   .ci/install/rust.sh
-  .ci/lib/xtask dist --profile dev --no-clients
+  .ci/lib/xtask dist --profile dev --no-clients --target x86_64-unknown-linux-musl
   export TICKETING_TEST_SERVER="$PWD/target/x86_64-unknown-linux-musl/debug/ticketing-server"
 fi
 output=$(mktemp)

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# What makes the packages of a release, and what installs them. `--nightly` adds the large tools that only .ci/packages.sh needs.
+# What makes the packages of a release, and what installs them.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 debian cmake file fish libssl-dev lintian man-db pkg-config python3-venv ruby skopeo systemd umoci unzip zsh
 "$(dirname "$0")/rust.sh"
-[ "${1:-}" = --nightly ] || exit 0
+"$(dirname "$0")/platforms.sh"
+(cd "$(dirname "$0")/../.." && rustup target add x86_64-apple-darwin)
 
 pypi wheels twine==7.0.0 wheel==0.48.0
 conda_forge gradle gradle=9.3.1

@@ -15,6 +15,8 @@ pub(crate) const NAMES: [&str; 2] = ["ticketing-server", "ticketing"];
 pub(crate) const PUBLISHED_PROFILE: &str = "dist";
 /// A larger server probably has an unwanted dependency.
 const SERVER_SIZE_BYTES_MAX: usize = 8_000_000;
+/// The tags of the wheels name the same version.
+const OLDEST_MACOS: &str = "11.0";
 /// Separates the words in `CARGO_ENCODED_RUSTFLAGS`.
 const FLAG_SEPARATOR: &str = "\x1f";
 
@@ -28,7 +30,12 @@ pub(crate) struct Programs {
 
 impl Programs {
     pub(crate) fn build(release: &Release, target: &Target, profile: &str) -> Result<Self> {
-        run(&mut cargo(release, target, profile)?)?;
+        run(&mut cargo(release, target, profile)?).map_err(|error| {
+            format!(
+                "{error}; if a compiler is missing, .ci/install/packages.sh installs it, and \
+                 --target chooses other platforms"
+            )
+        })?;
         // Cargo puts the `dev` profile into the folder `debug`.
         let folder = if profile == "dev" { "debug" } else { profile };
         let programs = Self::read(
@@ -87,7 +94,12 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
     }
     match target.system {
         System::Linux => use_gcc(&mut command, target),
-        System::Macos => {}
+        System::Macos => {
+            if cfg!(target_os = "linux") {
+                command.args(["--config", "packaging/cross.toml"]);
+            }
+            command.env("MACOSX_DEPLOYMENT_TARGET", OLDEST_MACOS);
+        }
         // The linker would write the time into the program.
         System::Windows => flags.push("-Clink-arg=-Wl,--no-insert-timestamp".to_owned()),
     }
