@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the Python and JavaScript clients as users do: with the server's package and no Rust, and from a git URL.
+# Installs the Python and JavaScript clients as users do, with the server's package and no Rust, and the Python client from a git URL.
 # .ci/packages.sh tries all clients and platforms.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -18,4 +18,4 @@ python="$(realpath "${CI_TOOLS:-target/ci-tools}")/python/bin/python"
 (cd clients/javascript && npm pack --silent --pack-destination "$packages")
 
 packaging/try/without-rust.sh "$packages" pip npm
-packaging/try/git.sh "$PROGRAMS" pip npm
+packaging/try/git.sh "$PROGRAMS" pip
