@@ -5,7 +5,7 @@ use crate::history::Change;
 use crate::holds::Hold;
 use crate::limits::SET_KEY_COUNT_MAX;
 use crate::node::{NIL, Node, QUEUE, State};
-use crate::table::{LockTable, are_well_formed, arrival_hash};
+use crate::table::{LockTable, are_well_formed};
 use crate::time::Instant;
 
 impl LockTable {
@@ -16,11 +16,42 @@ impl LockTable {
         keys: &[&[u8]],
         events: &mut impl EventSink,
     ) {
+        let grant = keys.iter().find_map(|key| self.find_holder(token, key));
+        self.finish_release(owner, grant, keys, events);
+    }
+
+    /// Ends a plain grant of this key alone, if no request waits for it, and returns how long it
+    /// was held. Otherwise changes nothing, and returns the grant that holds the key with this
+    /// token.
+    pub(crate) fn free_key(&mut self, token: u64, key: &[u8]) -> Result<u64, Option<u32>> {
+        let grant = self.find_holder(token, key).ok_or(None)?;
+        let node = self.nodes.get(grant);
+        let entry = node.key;
+        let is_simple = node.key_count == 1 && !node.is_long_hold() && self.export.is_none();
+        if !is_simple || self.keys.member_count(entry) > 1 {
+            return Err(Some(grant));
+        }
+        let held_nanoseconds = node.lease_age_nanoseconds(self.clock);
+        self.stop_holding(grant);
+        self.nodes.remove(grant);
+        self.keys.remove(entry);
+        Ok(held_nanoseconds)
+    }
+
+    /// `grant` holds one of the keys with the release's token.
+    #[inline(never)]
+    pub(crate) fn finish_release(
+        &mut self,
+        owner: Owner,
+        grant: Option<u32>,
+        keys: &[&[u8]],
+        events: &mut impl EventSink,
+    ) {
         if !are_well_formed(keys) {
             self.emit(Event::Refused { owner, reason: RefusedReason::Malformed }, events);
             return;
         }
-        match keys.iter().find_map(|key| self.find_holder(token, key)) {
+        match grant {
             None => self.emit(Event::NotHeld { owner }, events),
             Some(grant) if !self.has_exactly(grant, keys) => {
                 self.emit(Event::GroupMismatch { owner }, events);
@@ -87,7 +118,7 @@ impl LockTable {
     }
 
     pub(crate) fn find_proxy(&self, arrival: u64) -> Option<u32> {
-        self.waiters.find(arrival_hash(arrival), |proxy| self.nodes.get(proxy).number == arrival)
+        self.waiters.find(&self.nodes, arrival)
     }
 
     pub(crate) fn time_out_waiter(&mut self, waiter: u32, events: &mut impl EventSink) {
@@ -166,7 +197,17 @@ impl LockTable {
         self.end_waiter(waiter, events);
     }
 
+    #[inline(always)]
     pub(crate) fn find_holder(&self, token: u64, key: &[u8]) -> Option<u32> {
+        if let Some(grant) = self.recent.find(&self.nodes, token)
+            && let Node { key_count: 1, key: entry, .. } = *self.nodes.get(grant)
+        {
+            return self.keys.is(entry, key).then_some(grant);
+        }
+        self.find_holder_by_key(token, key)
+    }
+
+    fn find_holder_by_key(&self, token: u64, key: &[u8]) -> Option<u32> {
         let entry = self.keys.find(self.keys.hash(key), key)?;
         let holder = self.holder(entry)?;
         (self.nodes.get(holder).number == token).then_some(holder)
@@ -196,10 +237,15 @@ impl LockTable {
         if node.is_long_hold() {
             self.holds.remove();
         }
+        self.stop_holding(grant);
+        self.leave_queues(grant, events);
+    }
+
+    #[inline(always)]
+    fn stop_holding(&mut self, grant: u32) {
         self.timers.stop(&mut self.nodes, grant);
         self.owners.remove(&mut self.nodes, grant);
         self.holding_count -= 1;
-        self.leave_queues(grant, events);
     }
 
     fn end_waiter(&mut self, waiter: u32, events: &mut impl EventSink) {
@@ -213,7 +259,7 @@ impl LockTable {
         assert!(matches!(state, State::Waiting | State::Dropping));
         let proxy = self.find_proxy(arrival).expect("every waiter has one");
         self.give_up_place(waiter, proxy);
-        self.waiters.remove(arrival_hash(arrival), proxy);
+        self.waiters.remove(&mut self.nodes, proxy);
         self.owners.remove(&mut self.nodes, proxy);
         self.nodes.remove(proxy);
         self.timers.stop(&mut self.nodes, waiter);

@@ -37,7 +37,7 @@ impl History {
         self.fold(effect as u64, detail);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn event(&mut self, event: &Event) {
         match *event {
             Event::Expired { token } => self.fold(1, token),

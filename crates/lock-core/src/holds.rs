@@ -1,12 +1,12 @@
 //! What a long hold has beyond a plain grant: the count of its restarts, and the time of its grant.
 //!
-//! A node has no room for them. So they are in an array beside the keys, at the place of the
-//! grant's first key. A table that has never had a long hold has no such array.
+//! A node has no room for them. So they are in an array beside the nodes. A table that has
+//! never had a long hold has no such array.
 
 use alloc::vec::Vec;
 
 use crate::growth::make_room;
-use crate::keys::Keys;
+use crate::node::Nodes;
 use crate::time::Instant;
 
 const MILLISECOND_NANOSECONDS: u64 = 1_000_000;
@@ -45,7 +45,7 @@ const fn milliseconds(time: Instant) -> u64 {
 
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
-    /// By the place of a key. Only those of the first keys of long holds mean something.
+    /// By the index of a node. Only those of long holds mean something.
     places: Vec<Hold>,
     count: usize,
 }
@@ -65,35 +65,41 @@ impl Holds {
         self.places.capacity() * size_of::<Hold>()
     }
 
-    /// Returns for how many more keys there is a place. Allocates at most `bytes_left` if those are
-    /// fewer than `count`.
-    pub(crate) fn make_room(&mut self, keys: &Keys, count: usize, bytes_left: &mut usize) -> usize {
-        let place_count = keys.place_count() as usize;
+    /// Returns for how many more nodes there is a place. Allocates at most `bytes_left` if those
+    /// are fewer than `count`.
+    pub(crate) fn make_room(
+        &mut self,
+        nodes: &Nodes,
+        count: usize,
+        bytes_left: &mut usize,
+    ) -> usize {
+        let (slot_count, used_count) = (nodes.slot_count() as usize, nodes.count() as usize);
         // The steps of growth follow from what is used.
-        self.places.resize(place_count.min(self.places.capacity()), Hold::default());
-        let more = place_count.max(keys.count() + count) - self.places.len();
+        self.places.resize(slot_count.min(self.places.capacity()), Hold::default());
+        let more = slot_count.max(used_count + count) - self.places.len();
         make_room(&mut self.places, more, bytes_left);
-        self.places.capacity().saturating_sub(keys.count())
+        self.places.capacity().saturating_sub(used_count)
     }
 
-    /// Frees the room for all but `count` further keys.
-    pub(crate) fn keep_room(&mut self, keys: &Keys, count: usize) {
-        self.places.shrink_to(keys.place_count() as usize + count);
+    /// Frees the room for all but `count` further nodes.
+    pub(crate) fn keep_room(&mut self, nodes: &Nodes, count: usize) {
+        self.places.truncate(nodes.slot_count() as usize);
+        self.places.shrink_to(nodes.slot_count() as usize + count);
     }
 
-    pub(crate) fn get(&self, entry: u32) -> Hold {
-        self.places[entry as usize]
+    pub(crate) fn get(&self, grant: u32) -> Hold {
+        self.places[grant as usize]
     }
 
-    pub(crate) fn set(&mut self, entry: u32, hold: Hold) {
-        self.places[entry as usize] = hold;
+    pub(crate) fn set(&mut self, grant: u32, hold: Hold) {
+        self.places[grant as usize] = hold;
     }
 
-    pub(crate) fn add(&mut self, entry: u32, hold: Hold) {
-        if self.places.len() <= entry as usize {
-            self.places.resize(entry as usize + 1, Hold::default());
+    pub(crate) fn add(&mut self, grant: u32, hold: Hold) {
+        if self.places.len() <= grant as usize {
+            self.places.resize(grant as usize + 1, Hold::default());
         }
-        self.set(entry, hold);
+        self.set(grant, hold);
         self.count += 1;
     }
 

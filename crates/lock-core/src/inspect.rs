@@ -150,7 +150,7 @@ impl LockTable {
         mut visit: impl FnMut(KeyState<'_>),
     ) -> Option<u32> {
         let mut steps_left = count_max.saturating_mul(STEPS_PER_KEY);
-        for entry in place..self.keys.place_count() {
+        for entry in self.keys.places(place) {
             if steps_left == 0 {
                 return Some(entry);
             }

@@ -1,29 +1,37 @@
 //! The keys that are held or waited for: their bytes, their queues and the lookup by key.
+//!
+//! There is one pool for each number of [cells](crate::key_cells) that a key needs. The index of a
+//! key names its pool and its slot, so nothing has to point from an entry to its bytes.
 
 use alloc::vec::Vec;
 
 use siphasher::sip::SipHasher13;
 
+use crate::buckets::Buckets;
 use crate::growth::make_room;
-use crate::hash_index::HashIndex;
-use crate::limits::KEY_SIZE_BYTES_MAX;
-use crate::node::NIL;
+use crate::key_cells::{self, CELL_SIZE_BYTES, Cell, cell_count};
+use crate::limits::{KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX};
+use crate::pool::{Compacted, NIL, Neighbours, Pool, Slot};
 
-/// Key bytes are stored in slots; slot sizes are multiples of this.
-const SIZE_STEP_BYTES: usize = 16;
-const SIZE_CLASS_COUNT: usize = KEY_SIZE_BYTES_MAX / SIZE_STEP_BYTES;
+pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
+/// The bits of an index that are its slot. The others are its size class.
+const SLOT_BITS: u32 = u32::BITS - SIZE_CLASS_COUNT.ilog2();
+/// So many keys are fetched into the cache together.
+pub(crate) const WARMED_KEY_COUNT: usize = 64;
+/// Few buckets have more keys than this.
+const WARMED_CHAIN_KEY_COUNT: usize = 4;
 /// Most members of a queue, including the holder. The count has 24 bits.
 const MEMBER_COUNT_MAX: u32 = (1 << 24) - 1;
 
+const _: () = assert!(SIZE_CLASS_COUNT.is_power_of_two() && KEY_COUNT_MAX < 1 << SLOT_BITS);
 const _: () = assert!(MEMBER_COUNT_MAX > crate::limits::WAITERS_PER_KEY_MAX);
 
 /// One key, in 16 bytes.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    /// The head of the queue: the holder, if there is one. In an unused entry, the next unused one.
-    first: u32,
-    /// Slot of the key's bytes, within their size class.
-    slot: u32,
+    /// `prev` is the head of the queue: the holder, if there is one. `next` is the next key in the
+    /// bucket.
+    links: Neighbours,
     hash: u32,
     /// Key size in the high 8 bits, queue length in the low 24.
     size_and_count: u32,
@@ -32,234 +40,335 @@ struct Entry {
 const _: () = assert!(size_of::<Entry>() == 16);
 
 impl Entry {
-    const fn size(self) -> usize {
+    const fn size(&self) -> usize {
         (self.size_and_count >> 24) as usize
     }
 
-    const fn count(self) -> u32 {
+    const fn count(&self) -> u32 {
         self.size_and_count & MEMBER_COUNT_MAX
     }
 }
 
-/// Slots of one size. An unused slot stores the number of the next unused one in its first bytes.
-#[derive(Debug)]
-struct SizeClass {
-    bytes: Vec<u8>,
-    free: u32,
-    free_count: u32,
+impl Slot for Entry {
+    fn is_free(&self) -> bool {
+        self.size_and_count == 0
+    }
+
+    fn set_free(&mut self) {
+        self.size_and_count = 0;
+    }
+
+    fn free_neighbours(&mut self) -> &mut Neighbours {
+        &mut self.links
+    }
 }
 
-impl SizeClass {
-    const EMPTY: Self = Self { bytes: Vec::new(), free: NIL, free_count: 0 };
+/// The keys with the same number of cells.
+#[derive(Debug)]
+struct SizeClass {
+    entries: Pool<Entry>,
+    /// The bytes of each slot of `entries`.
+    cells: Vec<Cell>,
+}
+
+/// All entries and their bytes, by index.
+#[derive(Debug)]
+struct Entries([SizeClass; SIZE_CLASS_COUNT]);
+
+impl Entries {
+    #[inline]
+    fn get(&self, index: u32) -> &Entry {
+        self.0[class_of(index)].entries.get(slot_of(index))
+    }
+
+    #[inline]
+    fn get_mut(&mut self, index: u32) -> &mut Entry {
+        self.0[class_of(index)].entries.get_mut(slot_of(index))
+    }
+
+    #[inline]
+    fn cells(&self, index: u32) -> &[Cell] {
+        let count = class_of(index) + 1;
+        &self.0[class_of(index)].cells[slot_of(index) as usize * count..][..count]
+    }
+
+    /// Returns each class with the number of cells of its keys.
+    fn classes(&self) -> impl Iterator<Item = (&SizeClass, usize)> {
+        self.0.iter().zip(1..)
+    }
+
+    /// Puts a chain of keys into their buckets.
+    fn sort(&mut self, buckets: &mut Buckets, mut index: u32) {
+        while index != NIL {
+            let entry = self.get_mut(index);
+            let before = core::mem::replace(buckets.first_mut(entry.hash), index);
+            index = core::mem::replace(&mut entry.links.next, before);
+        }
+    }
 }
 
 #[derive(Debug)]
 pub(crate) struct Keys {
     hasher: SipHasher13,
-    index: HashIndex,
-    entries: Vec<Entry>,
-    free: u32,
-    size_classes: [SizeClass; SIZE_CLASS_COUNT],
+    buckets: Buckets,
+    entries: Entries,
+    count: usize,
 }
 
 impl Keys {
     pub(crate) fn new(hash_seed: &[u8; 16]) -> Self {
+        let class = |_| SizeClass { entries: Pool::new(), cells: Vec::new() };
         Self {
             hasher: SipHasher13::new_with_key(hash_seed),
-            index: HashIndex::new(),
-            entries: Vec::new(),
-            free: NIL,
-            size_classes: [SizeClass::EMPTY; SIZE_CLASS_COUNT],
+            buckets: Buckets::new(),
+            entries: Entries(core::array::from_fn(class)),
+            count: 0,
         }
     }
 
     pub(crate) const fn count(&self) -> usize {
-        self.index.count()
+        self.count
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
-        let names: usize = self.size_classes.iter().map(|class| class.bytes.capacity()).sum();
-        names + self.entries.capacity() * size_of::<Entry>() + self.index.size_bytes()
+        let size = |class: &SizeClass| {
+            class.entries.size_bytes() + class.cells.capacity() * CELL_SIZE_BYTES
+        };
+        self.entries.0.iter().map(size).sum::<usize>() + self.buckets.size_bytes()
+    }
+
+    /// Returns the memory of keys that have ended.
+    pub(crate) fn free_size_bytes(&self) -> usize {
+        let sizes = self.entries.classes().map(|(class, cell_count)| {
+            class.entries.free_count() * (size_of::<Entry>() + cell_count * CELL_SIZE_BYTES)
+        });
+        sizes.sum()
     }
 
     /// Returns how many more keys fit, whatever their size. Allocates at most `bytes_left` if those
     /// are fewer than `count`.
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
-        let free_count = self.entries.len() - self.count();
-        let more = count.saturating_sub(free_count);
-        let mut room = free_count + make_room(&mut self.entries, more, bytes_left);
-        room = room.min(self.index.make_room(count, bytes_left));
-        for (class, step) in self.size_classes.iter_mut().zip((1..).map(|n| n * SIZE_STEP_BYTES)) {
-            let free_count = class.free_count as usize;
-            let more = count.saturating_sub(free_count);
-            let bytes = make_room(&mut class.bytes, more * step, bytes_left);
-            room = room.min(free_count + bytes / step);
+        let mut room = usize::MAX;
+        for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
+            let more = count.saturating_sub(entries.free_count());
+            let cell_room = make_room(cells, more * cell_count, bytes_left) / cell_count;
+            room = room.min(entries.free_count() + cell_room);
+            room = room.min(entries.make_room(count, bytes_left));
         }
         room
     }
 
     /// Frees the room for all but `count` further keys of each size.
     pub(crate) fn keep_room(&mut self, count: usize) {
-        self.entries.shrink_to(self.entries.len() + count);
-        for (class, step) in self.size_classes.iter_mut().zip((1..).map(|n| n * SIZE_STEP_BYTES)) {
-            class.bytes.shrink_to(class.bytes.len() + count * step);
+        for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
+            entries.keep_room(count);
+            cells.shrink_to(cells.len() + count * cell_count);
         }
+    }
+
+    /// See [`Buckets::expect`].
+    pub(crate) fn expect(&mut self, count: usize, bytes_left: &mut usize) {
+        assert!(self.count == 0);
+        self.buckets.expect(count, bytes_left);
+    }
+
+    /// Adds the buckets for `count` further keys.
+    pub(crate) fn grow_buckets(&mut self, count: usize, bytes_left: &mut usize) {
+        let sort = |buckets: &mut Buckets, first| self.entries.sort(buckets, first);
+        self.buckets.grow(self.count + count, bytes_left, sort);
+    }
+
+    /// See [`Buckets::shrink`].
+    pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
+        let sort = |buckets: &mut Buckets, first| self.entries.sort(buckets, first);
+        self.buckets.shrink(self.count, count_max, sort)
+    }
+
+    /// One step of [`Pool::compact`] for a size class. If a key has moved, the caller tells the
+    /// members of its queue.
+    pub(crate) fn compact(&mut self, class: usize) -> Compacted {
+        let (SizeClass { entries, cells }, cell_count) = (&mut self.entries.0[class], class + 1);
+        let step = entries.compact();
+        let end = entries.slot_count() as usize * cell_count;
+        let Compacted::Moved { from, to } = step else {
+            cells.truncate(end);
+            return step;
+        };
+        cells.copy_within(end.., to as usize * cell_count);
+        cells.truncate(end);
+        let (from, to) = (index_of(class, from), index_of(class, to));
+        self.replace_in_bucket(self.entries.get(to).hash, from, to);
+        Compacted::Moved { from, to }
     }
 
     /// Returns an upper bound of the size of all keys, each with a byte for its length.
     pub(crate) fn encoded_size_max(&self) -> usize {
-        let steps = (1..).map(|n| n * SIZE_STEP_BYTES);
-        let sizes = self.size_classes.iter().zip(steps).map(|(class, step)| {
-            (class.bytes.len() / step - class.free_count as usize) * (1 + step)
+        let sizes = self.entries.classes().map(|(class, cell_count)| {
+            class.entries.count() as usize * (1 + cell_count * CELL_SIZE_BYTES)
         });
         sizes.sum()
     }
 
-    pub(crate) fn hash_seed(&self) -> [u8; 16] {
-        self.hasher.key()
-    }
-
+    #[inline]
     pub(crate) fn hash(&self, key: &[u8]) -> u32 {
-        (self.hasher.hash(key) >> 32) as u32
+        self.hasher.hash(key) as u32
     }
 
+    #[inline(always)]
     pub(crate) fn find(&self, hash: u32, key: &[u8]) -> Option<u32> {
-        self.index.find(hash, |entry| self.bytes(entry) == key)
+        let mut index = self.buckets.first(hash);
+        while index != NIL {
+            let entry = self.entries.get(index);
+            if entry.hash == hash && self.is(index, key) {
+                return Some(index);
+            }
+            index = entry.links.next;
+        }
+        None
+    }
+
+    /// Reads what looking up the first of these keys will read. These reads do not depend on each
+    /// other, so the processor waits for the memory once instead of once for each key.
+    pub(crate) fn warm<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        let mut batch = [NIL; WARMED_KEY_COUNT];
+        let mut count = batch.iter_mut().zip(keys).map(|(at, key)| *at = self.hash(key)).count();
+        batch[..count].iter_mut().for_each(|at| *at = self.buckets.first(*at));
+        for _ in 0..WARMED_CHAIN_KEY_COUNT {
+            // Without a branch, which would have to wait for the reads.
+            for at in 0..core::mem::take(&mut count) {
+                batch[count] = batch[at];
+                count += usize::from(batch[at] != NIL);
+            }
+            batch[..count].iter_mut().for_each(|at| *at = self.entries.get(*at).links.next);
+        }
+        core::hint::black_box(batch);
+    }
+
+    /// Whether the key at this index is `key`.
+    #[inline(always)]
+    pub(crate) fn is(&self, index: u32, key: &[u8]) -> bool {
+        self.entries.get(index).size() == key.len()
+            && key_cells::are_equal(self.entries.cells(index), key)
     }
 
     /// Adds a key that is not in the table, with an empty queue.
+    #[inline(always)]
     pub(crate) fn insert(&mut self, hash: u32, key: &[u8]) -> u32 {
-        assert!(!key.is_empty());
-        assert!(key.len() <= KEY_SIZE_BYTES_MAX);
-        let slot = self.store(key);
-        let size_and_count = (key.len() as u32) << 24;
-        let entry = Entry { first: NIL, slot, hash, size_and_count };
-        let index = if self.free == NIL {
-            self.entries.push(entry);
-            (self.entries.len() - 1) as u32
-        } else {
-            let index = self.free;
-            self.free = self.entries[index as usize].first;
-            self.entries[index as usize] = entry;
-            index
-        };
-        self.index.insert(hash, index);
-        index
+        assert!((1..=KEY_SIZE_BYTES_MAX).contains(&key.len()));
+        let cell_count = cell_count(key.len());
+        let SizeClass { entries, cells } = &mut self.entries.0[cell_count - 1];
+        let first = self.buckets.first_mut(hash);
+        let links = Neighbours { prev: NIL, next: *first };
+        let slot = entries.insert(Entry { links, hash, size_and_count: (key.len() as u32) << 24 });
+        let start = slot as usize * cell_count;
+        if start == cells.len() {
+            cells.resize(start + cell_count, [0; CELL_SIZE_BYTES]);
+        }
+        key_cells::write(&mut cells[start..][..cell_count], key);
+        *first = index_of(cell_count - 1, slot);
+        self.count += 1;
+        *first
     }
 
-    /// Removes a key whose queue is empty.
+    /// Removes a key whose queue is empty, or has only a member that ends with it.
+    #[inline(always)]
     pub(crate) fn remove(&mut self, index: u32) {
-        let entry = self.entries[index as usize];
-        assert!(entry.count() == 0);
-        assert!(entry.first == NIL);
-        self.index.remove(entry.hash, index);
-        let step = size_step(entry.size());
-        let class = &mut self.size_classes[class_of(entry.size())];
-        let start = entry.slot as usize * step;
-        class.bytes[start..start + 4].copy_from_slice(&class.free.to_ne_bytes());
-        class.free = entry.slot;
-        class.free_count += 1;
-        let unused = &mut self.entries[index as usize];
-        unused.first = self.free;
-        unused.size_and_count = 0;
-        self.free = index;
+        let entry = *self.entries.get(index);
+        assert!(entry.count() <= 1);
+        self.entries.0[class_of(index)].entries.remove(slot_of(index));
+        self.replace_in_bucket(entry.hash, index, entry.links.next);
+        self.count -= 1;
+    }
+
+    /// Lets what points to `old` in a bucket point to `new`.
+    #[inline(always)]
+    fn replace_in_bucket(&mut self, hash: u32, old: u32, new: u32) {
+        let mut link = self.buckets.first_mut(hash);
+        while *link != old {
+            let index = *link;
+            link = &mut self.entries.get_mut(index).links.next;
+        }
+        *link = new;
     }
 
     pub(crate) fn bytes(&self, index: u32) -> &[u8] {
-        let entry = self.entries[index as usize];
-        let start = entry.slot as usize * size_step(entry.size());
-        &self.size_classes[class_of(entry.size())].bytes[start..start + entry.size()]
+        &self.entries.cells(index).as_flattened()[..self.entries.get(index).size()]
     }
 
     /// Returns the head of the key's queue.
+    #[inline]
     pub(crate) fn first(&self, index: u32) -> u32 {
-        self.entries[index as usize].first
+        self.entries.get(index).links.prev
     }
 
     /// The same, for changing the order of the queue.
     pub(crate) fn first_mut(&mut self, index: u32) -> &mut u32 {
-        &mut self.entries[index as usize].first
+        &mut self.entries.get_mut(index).links.prev
     }
 
     /// Returns the length of the key's queue, including the holder.
+    #[inline]
     pub(crate) fn member_count(&self, index: u32) -> u32 {
-        self.entries[index as usize].count()
+        self.entries.get(index).count()
     }
 
     /// Counts a member that the caller is about to add. Returns the queue's head for that.
+    #[inline]
     pub(crate) fn grow_queue(&mut self, index: u32) -> &mut u32 {
-        let entry = &mut self.entries[index as usize];
+        let entry = self.entries.get_mut(index);
         assert!(entry.count() < MEMBER_COUNT_MAX);
         entry.size_and_count += 1;
-        &mut entry.first
+        &mut entry.links.prev
     }
 
     /// Counts a member that the caller is about to remove. Returns the queue's head for that.
     pub(crate) fn shrink_queue(&mut self, index: u32) -> &mut u32 {
-        let entry = &mut self.entries[index as usize];
+        let entry = self.entries.get_mut(index);
         assert!(entry.count() > 0);
         entry.size_and_count -= 1;
-        &mut entry.first
+        &mut entry.links.prev
     }
 
-    /// Returns the most keys ever in use at once. Indices are below it.
-    pub(crate) fn place_count(&self) -> u32 {
-        self.entries.len() as u32
+    /// Returns the indices of all slots from `start` on, used or not, in rising order.
+    pub(crate) fn places(&self, start: u32) -> impl Iterator<Item = u32> {
+        self.entries.0.iter().enumerate().flat_map(move |(class, SizeClass { entries, .. })| {
+            start.max(index_of(class, 0))..index_of(class, entries.slot_count())
+        })
     }
 
     pub(crate) fn is_used(&self, index: u32) -> bool {
-        self.entries[index as usize].size() > 0
+        !self.entries.get(index).is_free()
     }
 
     /// Returns every key in use, for consistency checks.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
-        (0..self.place_count()).filter(|index| self.is_used(*index))
+        self.places(0).filter(|index| self.is_used(*index))
     }
 
     /// Panics unless every entry is either in use and found by its key, or free.
     pub(crate) fn check_invariants(&self) {
-        let mut used_count = 0;
         for index in self.indices() {
             let key = self.bytes(index);
             assert!(self.find(self.hash(key), key) == Some(index));
-            used_count += 1;
         }
-        assert!(used_count == self.count());
-        let mut free_count = 0;
-        let mut at = self.free;
-        while at != NIL {
-            free_count += 1;
-            at = self.entries[at as usize].first;
+        assert!(self.indices().count() == self.count);
+        for (SizeClass { entries, cells }, cell_count) in self.entries.classes() {
+            entries.check_invariants();
+            assert!(cells.len() == entries.slot_count() as usize * cell_count);
         }
-        assert!(used_count + free_count == self.entries.len());
-    }
-
-    fn store(&mut self, key: &[u8]) -> u32 {
-        let step = size_step(key.len());
-        let class = &mut self.size_classes[class_of(key.len())];
-        let slot = if class.free == NIL {
-            let slot = (class.bytes.len() / step) as u32;
-            class.bytes.resize(class.bytes.len() + step, 0);
-            slot
-        } else {
-            let start = class.free as usize * step;
-            let mut next = [0; 4];
-            next.copy_from_slice(&class.bytes[start..start + 4]);
-            class.free_count -= 1;
-            core::mem::replace(&mut class.free, u32::from_ne_bytes(next))
-        };
-        let start = slot as usize * step;
-        class.bytes[start..start + key.len()].copy_from_slice(key);
-        slot
     }
 }
 
-const fn class_of(size: usize) -> usize {
-    (size - 1) / SIZE_STEP_BYTES
+const fn index_of(class: usize, slot: u32) -> u32 {
+    (class as u32) << SLOT_BITS | slot
 }
 
-const fn size_step(size: usize) -> usize {
-    (class_of(size) + 1) * SIZE_STEP_BYTES
+const fn class_of(index: u32) -> usize {
+    (index >> SLOT_BITS) as usize
+}
+
+const fn slot_of(index: u32) -> u32 {
+    index & ((1 << SLOT_BITS) - 1)
 }
 
 #[cfg(test)]
@@ -270,23 +379,20 @@ mod tests {
     #[test]
     fn keys_of_every_size_are_stored_apart_and_slots_are_reused() {
         let mut keys = Keys::new(&[7; 16]);
-        let all: Vec<Vec<u8>> =
-            (1..=KEY_SIZE_BYTES_MAX).map(|size| (0..size as u8).collect()).collect();
+        // They differ in nothing but their size, and all have the same hash.
+        let all: Vec<Vec<u8>> = (1..=KEY_SIZE_BYTES_MAX).map(|size| std::vec![0; size]).collect();
         for _ in 0..3 {
-            let indices: Vec<u32> =
-                all.iter().map(|key| keys.insert(keys.hash(key), key)).collect();
+            let indices: Vec<u32> = all.iter().map(|key| keys.insert(9, key)).collect();
             for (key, index) in all.iter().zip(&indices) {
-                assert_eq!(keys.find(keys.hash(key), key), Some(*index));
+                assert_eq!(keys.find(9, key), Some(*index));
                 assert_eq!(keys.bytes(*index), key);
             }
             for index in indices {
                 keys.remove(index);
             }
             assert_eq!(keys.count(), 0);
-            assert_eq!(keys.entries.len(), KEY_SIZE_BYTES_MAX);
-        }
-        for (class, class_slots) in keys.size_classes.iter().enumerate() {
-            assert_eq!(class_slots.bytes.len(), SIZE_STEP_BYTES * size_step(class * 16 + 1));
+            assert_eq!(keys.places(0).count(), KEY_SIZE_BYTES_MAX);
+            keys.check_invariants();
         }
     }
 }

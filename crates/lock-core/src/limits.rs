@@ -19,3 +19,5 @@ pub const WAITERS_PER_KEY_MAX: u32 = (1 << 24) - 2;
 /// Most nodes in one table: 64 GiB. A set of n keys takes n + 1 nodes, a request for one key takes
 /// one. The proxies of waiters are not counted.
 pub const NODE_COUNT_MAX: u32 = 1 << 30;
+/// Most keys in one table, whatever the configured limit.
+pub const KEY_COUNT_MAX: u32 = (1 << 29) - 1;

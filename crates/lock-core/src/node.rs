@@ -8,14 +8,11 @@
 //! Proxies and links have no timer. They use those fields for the waiter's since and for their
 //! place in a [search tree](crate::search_tree).
 
-use alloc::vec::Vec;
-
 use crate::command::Owner;
-use crate::growth::make_room;
+use crate::pool::{Compacted, Neighbours as Ring, Pool, Slot};
 use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
-/// No node, or no key.
-pub(crate) const NIL: u32 = u32::MAX;
+pub(crate) use crate::pool::NIL;
 
 /// A key's queue: the holder, then the waiters.
 pub(crate) const QUEUE: usize = 0;
@@ -27,7 +24,6 @@ pub(crate) const OWNER: usize = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum State {
-    /// Unused. `key` is the next unused node.
     Free,
     /// A set's member in one key's queue.
     Link,
@@ -39,12 +35,6 @@ pub(crate) enum State {
     /// Like `Waiting`, but about to be dropped: it must not be granted.
     Dropping,
     Holding,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Ring {
-    prev: u32,
-    next: u32,
 }
 
 const NO_RING: Ring = Ring { prev: NIL, next: NIL };
@@ -75,7 +65,8 @@ pub(crate) struct Node {
     pub(crate) deadline: Instant,
     /// A link belongs to no session ring. It stores its set in that ring's `prev`, and the set's
     /// next link in `next`. A proxy belongs to no queue, and stores its parent in that ring's
-    /// `prev`. Both store their children in the timer's ring.
+    /// `prev`, and the next proxy in its bucket of arrivals in `next`. Both store their children in
+    /// the timer's ring.
     rings: [Ring; 3],
     /// The key. For a set, its first link.
     pub(crate) key: u32,
@@ -135,8 +126,30 @@ impl Node {
     }
 }
 
+impl Slot for Node {
+    fn is_free(&self) -> bool {
+        self.state == State::Free
+    }
+
+    fn set_free(&mut self) {
+        self.state = State::Free;
+    }
+
+    fn free_neighbours(&mut self) -> &mut Ring {
+        &mut self.rings[QUEUE]
+    }
+}
+
 /// The fields of proxies and links.
 impl Node {
+    pub(crate) const fn next_in_bucket(&self) -> u32 {
+        self.rings[QUEUE].next
+    }
+
+    pub(crate) const fn next_in_bucket_mut(&mut self) -> &mut u32 {
+        &mut self.rings[QUEUE].next
+    }
+
     pub(crate) const fn since(&self) -> u64 {
         self.deadline.as_nanos()
     }
@@ -173,83 +186,72 @@ impl Node {
     }
 }
 
-/// The pool of nodes. It only grows.
-///
-/// The `slab` crate made commands 8 % slower (bench `apply`): it checks on every access whether the
-/// entry is in use, which the rings guarantee here.
+/// The pool of nodes, and the rings that they form.
 #[derive(Debug)]
-pub(crate) struct Nodes {
-    slots: Vec<Node>,
-    free: u32,
-    count: u32,
-}
+pub(crate) struct Nodes(Pool<Node>);
 
 impl Nodes {
     pub(crate) const fn new() -> Self {
-        Self { slots: Vec::new(), free: NIL, count: 0 }
+        Self(Pool::new())
     }
 
     /// Returns the number of nodes in use.
     pub(crate) const fn count(&self) -> u32 {
-        self.count
+        self.0.count()
     }
 
-    /// Returns the most nodes ever in use at once. Indices are below it.
-    pub(crate) fn slot_count(&self) -> u32 {
-        self.slots.len() as u32
+    /// Indices are below it.
+    pub(crate) const fn slot_count(&self) -> u32 {
+        self.0.slot_count()
     }
 
-    pub(crate) fn size_bytes(&self) -> usize {
-        self.slots.capacity() * size_of::<Node>()
+    pub(crate) const fn size_bytes(&self) -> usize {
+        self.0.size_bytes()
     }
 
-    /// Returns how many more nodes fit. Allocates at most `bytes_left` if those are fewer than
-    /// `count`.
+    /// Returns the memory of nodes that have ended.
+    pub(crate) const fn free_size_bytes(&self) -> usize {
+        self.0.free_count() * size_of::<Node>()
+    }
+
+    /// See [`Pool::make_room`].
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
-        let free_count = self.slots.len() - self.count as usize;
-        let more = count.saturating_sub(free_count);
-        free_count + make_room(&mut self.slots, more, bytes_left)
+        self.0.make_room(count, bytes_left)
     }
 
     /// Frees the room for all but `count` further slots.
     pub(crate) fn keep_room(&mut self, count: usize) {
-        self.slots.shrink_to(self.slots.len() + count);
+        self.0.keep_room(count);
+    }
+
+    /// See [`Pool::compact`].
+    pub(crate) fn compact(&mut self) -> Compacted {
+        self.0.compact()
     }
 
     pub(crate) fn get(&self, index: u32) -> &Node {
-        &self.slots[index as usize]
+        self.0.get(index)
     }
 
     pub(crate) fn get_mut(&mut self, index: u32) -> &mut Node {
-        &mut self.slots[index as usize]
+        self.0.get_mut(index)
+    }
+
+    /// Returns the node, used or not, if there is one with this index.
+    pub(crate) fn try_get(&self, index: u32) -> Option<&Node> {
+        self.0.try_get(index)
     }
 
     /// Stores a node. The caller has checked `NODE_COUNT_MAX`.
+    #[inline(always)]
     pub(crate) fn insert(&mut self, node: Node) -> u32 {
-        self.count += 1;
-        if self.free == NIL {
-            let index = self.slots.len() as u32;
-            self.slots.push(node);
-            index
-        } else {
-            let index = self.free;
-            let slot = &mut self.slots[index as usize];
-            assert!(slot.state == State::Free);
-            self.free = slot.key;
-            *slot = node;
-            index
-        }
+        self.0.insert(node)
     }
 
-    /// Frees a node that is in no ring.
+    /// Frees a node that is in no ring, or alone in it.
+    #[inline(always)]
     pub(crate) fn remove(&mut self, index: u32) {
-        let free = self.free;
-        let slot = self.get_mut(index);
-        assert!(slot.state != State::Free);
-        slot.state = State::Free;
-        slot.key = free;
-        self.free = index;
-        self.count -= 1;
+        self.0.remove(index);
     }
 
     /// Adds a link to `set`, for the queue of `key`. `previous` is the set's previous link, or
@@ -306,6 +308,7 @@ impl Nodes {
     }
 
     /// Appends a node to the ring that starts at `*first`.
+    #[inline(always)]
     pub(crate) fn push_back<const RING: usize>(&mut self, first: &mut u32, index: u32) {
         if *first == NIL {
             *first = index;
@@ -332,10 +335,15 @@ impl Nodes {
     }
 
     /// Removes a node from the ring that starts at `*first`.
+    #[inline(always)]
     pub(crate) fn unlink<const RING: usize>(&mut self, first: &mut u32, index: u32) {
         let Ring { prev, next } = self.get(index).rings[RING];
         if *first == index {
-            *first = if next == index { NIL } else { next };
+            if next == index {
+                *first = NIL;
+                return;
+            }
+            *first = next;
         }
         let before = &mut self.get_mut(prev).rings[RING];
         assert!(before.next == index);
@@ -343,6 +351,43 @@ impl Nodes {
         let after = &mut self.get_mut(next).rings[RING];
         assert!(after.prev == index);
         after.prev = prev;
+    }
+
+    /// Corrects the ring that starts at `*first` after one of its members has moved.
+    pub(crate) fn relink<const RING: usize>(&mut self, first: &mut u32, from: u32, to: u32) {
+        let moved = |index| if index == from { to } else { index };
+        let Ring { prev, next } = self.get(to).rings[RING];
+        self.get_mut(moved(prev)).rings[RING].next = to;
+        self.get_mut(moved(next)).rings[RING].prev = to;
+        *first = moved(*first);
+    }
+
+    /// Tells the links of a set where it is now.
+    pub(crate) fn set_moved(&mut self, set: u32) {
+        let mut link = self.get(set).key;
+        while link != NIL {
+            self.get_mut(link).rings[OWNER].prev = set;
+            link = self.next_link(link);
+        }
+    }
+
+    /// Corrects the list of a set's links after one of them has moved.
+    pub(crate) fn link_moved(&mut self, from: u32, to: u32) {
+        let mut link = &mut self.get_mut(self.request_of(to)).key;
+        while *link != from {
+            let index = *link;
+            link = &mut self.get_mut(index).rings[OWNER].next;
+        }
+        *link = to;
+    }
+
+    /// Tells the members of the queue that starts at `first` where their key is now.
+    pub(crate) fn set_key_of_queue(&mut self, first: u32, key: u32) {
+        let mut member = first;
+        while member != NIL {
+            self.get_mut(member).key = key;
+            member = self.next::<QUEUE>(first, member);
+        }
     }
 
     /// Returns the member after `index`, or [`NIL`] at the end.
@@ -358,16 +403,7 @@ impl Nodes {
 
     /// Panics unless every node is either in use or in the free list.
     pub(crate) fn check_invariants(&self) {
-        let mut free_count = 0;
-        let mut at = self.free;
-        while at != NIL {
-            assert!(self.get(at).state == State::Free);
-            free_count += 1;
-            at = self.get(at).key;
-        }
-        let is_used = |node: &&Node| node.state != State::Free;
-        assert!(self.slots.iter().filter(is_used).count() == self.count as usize);
-        assert!(self.count + free_count == self.slot_count());
+        self.0.check_invariants();
     }
 
     /// Returns the last member, or [`NIL`] if the ring is empty.

@@ -1,77 +1,104 @@
 //! Finds grants and waiters by the request that they belong to.
 //!
-//! Requests are in buckets by a hash of their owner. Each bucket is a ring, so a grant costs only
-//! the 4 bytes of its bucket. A new bucket takes its members from one old bucket (linear hashing),
-//! so no request has to wait until all others are sorted again. Clients choose their request ids,
-//! and may use one again. So the hash has a secret key, and no operation searches among requests
-//! with equal ids for longer than it has to.
+//! Requests are in buckets by a hash of their owner. Each bucket is a ring, oldest first. Clients
+//! choose their request ids, and may use one again. So the hash has a secret key, and no operation
+//! searches among requests with equal ids for longer than it has to.
 
-use alloc::vec;
-use alloc::vec::Vec;
-
+use crate::buckets::Buckets;
 use crate::command::Owner;
-use crate::growth::make_room;
 use crate::node::{NIL, Nodes, OWNER, State};
 
-const BUCKET_COUNT_MIN: usize = 16;
+/// Request ids that differ only in so many low bits get neighbouring buckets. Clients count their
+/// ids up, so a large table has fewer misses of the cache.
+const NEIGHBOUR_BITS: u32 = 5;
 /// Keeps the factors of the hash away from 0 if a test has no random seed.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
+#[derive(Clone, Copy, Debug)]
+struct Hasher([u64; 2]);
+
+impl Hasher {
+    /// Multiplies both numbers to 128 bits and folds the halves together.
+    #[inline]
+    fn hash(self, Owner { session, request_id }: Owner) -> u32 {
+        let left = u128::from(session.get() ^ self.0[0]);
+        let product = left * u128::from(request_id >> NEIGHBOUR_BITS ^ self.0[1]);
+        let folded = product as u64 ^ (product >> 64) as u64;
+        (folded >> 32 ^ folded ^ request_id) as u32
+    }
+
+    /// Puts the members of a ring into their buckets, in their order.
+    fn sort(self, nodes: &mut Nodes, buckets: &mut Buckets, mut rest: u32) {
+        while rest != NIL {
+            let index = rest;
+            nodes.unlink::<OWNER>(&mut rest, index);
+            nodes.push_back::<OWNER>(buckets.first_mut(self.hash(nodes.get(index).owner)), index);
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct Owners {
-    keys: [u64; 2],
-    /// The oldest member of each bucket: a grant, or the proxy of a waiter.
-    buckets: Vec<u32>,
+    hasher: Hasher,
+    /// The members are grants, and the proxies of waiters.
+    buckets: Buckets,
     count: usize,
 }
 
 impl Owners {
     pub(crate) fn new(hash_seed: &[u8; 16]) -> Self {
         let seed = u128::from_ne_bytes(*hash_seed);
-        Self {
-            keys: [seed as u64 ^ GOLDEN_RATIO, (seed >> 64) as u64 ^ GOLDEN_RATIO],
-            buckets: vec![NIL; BUCKET_COUNT_MIN],
-            count: 0,
-        }
+        let hasher = Hasher([seed as u64 ^ GOLDEN_RATIO, (seed >> 64) as u64 ^ GOLDEN_RATIO]);
+        Self { hasher, buckets: Buckets::new(), count: 0 }
     }
 
-    /// Makes buckets for this number of members at once. There must be no member yet.
-    pub(crate) fn expect(&mut self, count: usize) {
+    /// See [`Buckets::expect`].
+    pub(crate) fn expect(&mut self, count: usize, bytes_left: &mut usize) {
         assert!(self.count == 0);
-        self.buckets = vec![NIL; count.max(BUCKET_COUNT_MIN)];
+        self.buckets.expect(count, bytes_left);
     }
 
-    pub(crate) fn size_bytes(&self) -> usize {
-        self.buckets.capacity() * size_of::<u32>()
+    pub(crate) const fn size_bytes(&self) -> usize {
+        self.buckets.size_bytes()
     }
 
-    /// Returns how many more members can be added. Allocates at most `bytes_left` if those are
-    /// fewer than `count`.
-    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
-        let free_count = self.buckets.len().saturating_sub(self.count);
-        let more = count.saturating_sub(free_count);
-        free_count + make_room(&mut self.buckets, more, bytes_left)
+    /// Adds the buckets for `count` further members.
+    pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
+        let sort = |buckets: &mut Buckets, first| self.hasher.sort(nodes, buckets, first);
+        self.buckets.grow(self.count + count, bytes_left, sort);
+    }
+
+    /// See [`Buckets::shrink`].
+    pub(crate) fn shrink_buckets(&mut self, nodes: &mut Nodes, count_max: usize) -> bool {
+        let sort = |buckets: &mut Buckets, first| self.hasher.sort(nodes, buckets, first);
+        self.buckets.shrink(self.count, count_max, sort)
     }
 
     /// Adds a new grant, or the proxy of a new waiter.
+    #[inline(always)]
     pub(crate) fn add(&mut self, nodes: &mut Nodes, index: u32) {
         self.count += 1;
-        if self.count > self.buckets.len() {
-            self.split_bucket(nodes);
-        }
-        let bucket = self.bucket_of(nodes.get(index).owner);
-        nodes.push_back::<OWNER>(&mut self.buckets[bucket], index);
+        nodes.push_back::<OWNER>(self.first_mut(nodes.get(index).owner), index);
     }
 
+    #[inline(always)]
     pub(crate) fn remove(&mut self, nodes: &mut Nodes, index: u32) {
         self.count -= 1;
-        let bucket = self.bucket_of(nodes.get(index).owner);
-        nodes.unlink::<OWNER>(&mut self.buckets[bucket], index);
+        nodes.unlink::<OWNER>(self.first_mut(nodes.get(index).owner), index);
+    }
+
+    pub(crate) fn member_moved(&mut self, nodes: &mut Nodes, from: u32, to: u32) {
+        nodes.relink::<OWNER>(self.first_mut(nodes.get(to).owner), from, to);
+    }
+
+    #[inline]
+    fn first_mut(&mut self, owner: Owner) -> &mut u32 {
+        self.buckets.first_mut(self.hasher.hash(owner))
     }
 
     /// Returns the owner's oldest member in this state.
     pub(crate) fn first(&self, nodes: &Nodes, owner: Owner, state: State) -> Option<u32> {
-        let first = self.buckets[self.bucket_of(owner)];
+        let first = self.buckets.first(self.hasher.hash(owner));
         let mut at = first;
         while at != NIL && (nodes.get(at).owner != owner || nodes.get(at).state != state) {
             at = nodes.next::<OWNER>(first, at);
@@ -81,7 +108,7 @@ impl Owners {
 
     /// Returns the owner's grant with this token. The newest is found first.
     pub(crate) fn grant(&self, nodes: &Nodes, owner: Owner, token: u64) -> Option<u32> {
-        let first = self.buckets[self.bucket_of(owner)];
+        let first = self.buckets.first(self.hasher.hash(owner));
         let is_match = |index: u32| {
             let node = nodes.get(index);
             node.owner == owner && node.number == token && node.state == State::Holding
@@ -93,44 +120,15 @@ impl Owners {
         (at != NIL).then_some(at)
     }
 
-    /// Adds a bucket, and moves the members into it that belong there.
-    fn split_bucket(&mut self, nodes: &mut Nodes) {
-        let count = self.buckets.len();
-        // Its members were sorted without the highest bit of the new bucket's number.
-        let old = count & !(1 << count.ilog2());
-        let mut rest = core::mem::replace(&mut self.buckets[old], NIL);
-        self.buckets.push(NIL);
-        while rest != NIL {
-            let index = rest;
-            nodes.unlink::<OWNER>(&mut rest, index);
-            let bucket = self.bucket_of(nodes.get(index).owner);
-            nodes.push_back::<OWNER>(&mut self.buckets[bucket], index);
-        }
-    }
-
-    fn bucket_of(&self, owner: Owner) -> usize {
-        let mask = self.buckets.len().next_power_of_two() - 1;
-        let bucket = self.hash(owner) as usize & mask;
-        if bucket < self.buckets.len() { bucket } else { bucket & mask >> 1 }
-    }
-
-    /// Multiplies both numbers to 128 bits and folds the halves together.
-    fn hash(&self, owner: Owner) -> u32 {
-        let left = u128::from(owner.session.get() ^ self.keys[0]);
-        let product = left * u128::from(owner.request_id ^ self.keys[1]);
-        let folded = product as u64 ^ (product >> 64) as u64;
-        (folded >> 32) as u32 ^ folded as u32
-    }
-
     /// Panics unless every member is in its bucket. Returns their number.
     pub(crate) fn check_invariants(&self, nodes: &Nodes) -> u32 {
         let mut count = 0;
-        for (bucket, first) in self.buckets.iter().enumerate() {
+        for first in self.buckets.firsts() {
             let mut at = *first;
             while at != NIL {
                 let node = nodes.get(at);
                 assert!(matches!(node.state, State::Holding | State::Proxy));
-                assert!(self.bucket_of(node.owner) == bucket);
+                assert!(self.buckets.first(self.hasher.hash(node.owner)) == *first);
                 count += 1;
                 at = nodes.next::<OWNER>(*first, at);
             }
@@ -159,17 +157,19 @@ mod tests {
             node.state = State::Holding;
             node.number = number;
             let index = nodes.insert(node);
+            owners.grow_buckets(&mut nodes, 1, &mut { usize::MAX });
             owners.add(&mut nodes, index);
             assert_eq!(owners.grant(&nodes, owner(number % 50), number), Some(index));
             owners.check_invariants(&nodes);
         }
-        assert_eq!(owners.buckets.len(), 199);
+        assert!(owners.buckets.firsts().len() >= 199);
         for request_id in 0..50 {
             let mut last = 0;
             while let Some(grant) = owners.first(&nodes, owner(request_id), State::Holding) {
                 assert!(nodes.get(grant).number > last, "the oldest comes first");
                 last = nodes.get(grant).number;
                 owners.remove(&mut nodes, grant);
+                owners.shrink_buckets(&mut nodes, usize::MAX);
             }
             assert!(last > 0);
         }

@@ -46,7 +46,7 @@ impl LockTable {
         };
         self.export_before_restart(grant);
         if let Some(hold) = self.hold(grant) {
-            self.holds.set(self.first_key(grant), hold.restarted());
+            self.holds.set(grant, hold.restarted());
             self.timers.stop(&mut self.nodes, grant);
             self.timers.start(&mut self.nodes, grant, self.clock);
         } else {
@@ -60,7 +60,7 @@ impl LockTable {
 
     /// Turns a plain grant into a long hold, whose lease begins now.
     pub(crate) fn begin_hold(&mut self, grant: u32, hold: Hold) {
-        self.holds.add(self.first_key(grant), hold);
+        self.holds.add(grant, hold);
         self.timers.stop(&mut self.nodes, grant);
         self.nodes.get_mut(grant).set_long_hold(true);
         self.timers.start(&mut self.nodes, grant, self.clock);
@@ -69,7 +69,7 @@ impl LockTable {
     /// Returns `None` unless the request is a long hold.
     #[inline]
     pub(crate) fn hold(&self, request: u32) -> Option<Hold> {
-        self.nodes.get(request).is_long_hold().then(|| self.holds.get(self.first_key(request)))
+        self.nodes.get(request).is_long_hold().then(|| self.holds.get(request))
     }
 
     /// The time since a grant. `now` must not be before the table's clock.

@@ -8,14 +8,12 @@ use crate::command::{Event, RefusedReason, TableLimits};
 use crate::format::Format;
 use crate::history::History;
 use crate::holds::Hold;
+use crate::keys::WARMED_KEY_COUNT;
 use crate::node::State;
 use crate::snapshot::{HEADER_SIZE_BYTES, RECORD_SIZE_BYTES_MIN, Reader, Record, Times};
 use crate::table::{AdmitError, Admitted, LockTable};
 use crate::time::Instant;
 
-/// The table is prepared for this many requests at most, because their number may be a lie. That
-/// takes 4 MiB.
-const EXPECTED_COUNT_MAX: usize = 1 << 20;
 /// The memory that is left is asked for again after so many records.
 const RECORDS_PER_MEASUREMENT: usize = 1_024;
 
@@ -127,11 +125,16 @@ impl LockTable {
         let sort_size_max = memory_left.map_or(usize::MAX, |left| left());
         let (grants, waiters) = header.sort_records(reader, form, sort_size_max)?;
         let mut restoration = Restoration::new(header, hash_seed, now);
-        for (count, RecordAt { offset, .. }) in grants.into_iter().chain(waiters).enumerate() {
+        restoration.expect(bytes.len(), memory_left.map_or(usize::MAX, |left| left()));
+        let record_at = |at: &RecordAt| &bytes[HEADER_SIZE_BYTES + at.offset..];
+        for (count, at) in grants.iter().chain(&waiters).enumerate() {
+            if let Some(next) = grants.get(count..).filter(|_| count % WARMED_KEY_COUNT == 0) {
+                restoration.warm(next.iter().map(record_at));
+            }
             if let Some(left) = memory_left.filter(|_| count % RECORDS_PER_MEASUREMENT == 0) {
                 restoration.set_memory_left(left());
             }
-            let mut reader = Reader::new(&bytes[HEADER_SIZE_BYTES + offset..]);
+            let mut reader = Reader::new(record_at(at));
             let record = restoration.read(&mut reader).ok_or(SnapshotFault::Size)?;
             let index = restoration.restore(&record)?;
             if form == Stored::Timed {
@@ -156,9 +159,16 @@ impl Restoration {
         let unlimited = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: u32::MAX };
         let mut table = LockTable::new(hash_seed, unlimited);
         table.advance_clock(now);
-        let count = header.grant_count + header.waiter_count;
-        table.owners.expect(count.min(EXPECTED_COUNT_MAX));
         Self { table, header }
+    }
+
+    /// Makes the buckets for all records at once, which saves sorting them again and again. The
+    /// header's counts may be lies, so the size of the input bounds them.
+    pub(crate) fn expect(&mut self, input_size_bytes: usize, mut bytes_left: usize) {
+        let count_max = input_size_bytes / RECORD_SIZE_BYTES_MIN;
+        let Header { grant_count, waiter_count, .. } = self.header;
+        self.table.keys.expect(grant_count.min(count_max), &mut bytes_left);
+        self.table.owners.expect((grant_count + waiter_count).min(count_max), &mut bytes_left);
     }
 
     pub(crate) fn set_memory_left(&mut self, bytes: usize) {
@@ -168,6 +178,11 @@ impl Restoration {
     /// Reads a record in the format of the header.
     pub(crate) fn read<'a>(&self, reader: &mut Reader<'a>) -> Option<Record<'a>> {
         Record::read(reader, self.header.format)
+    }
+
+    /// Prepares the cache for the next [`WARMED_KEY_COUNT`] records, which begin with these bytes.
+    pub(crate) fn warm<'a>(&self, records: impl Iterator<Item = &'a [u8]>) {
+        self.table.keys.warm(records.filter_map(Record::first_key));
     }
 
     /// Adds the next request and returns its index. Its lease or wait starts now. A waiter is not
@@ -211,21 +226,9 @@ impl Restoration {
     pub(crate) fn set_times(&mut self, index: u32, times: Times) -> Result<(), SnapshotFault> {
         let clock = self.table.clock;
         if let Some(hold) = self.table.hold(index) {
-            self.set_hold(index, Hold::new(hold.restart_count(), times.held, clock));
+            self.table.holds.set(index, Hold::new(hold.restart_count(), times.held, clock));
         }
-        self.set_deadline(index, clock.after(Duration::from_nanos(times.left)))
-    }
-
-    pub(crate) fn set_hold(&mut self, grant: u32, hold: Hold) {
-        self.table.holds.set(self.table.first_key(grant), hold);
-    }
-
-    /// Shortens the timer that was restored last to a time, which may have passed.
-    pub(crate) fn set_deadline(
-        &mut self,
-        index: u32,
-        deadline: Instant,
-    ) -> Result<(), SnapshotFault> {
+        let deadline = clock.after(Duration::from_nanos(times.left));
         let LockTable { timers, nodes, .. } = &mut self.table;
         let is_possible = timers.shorten_last(nodes, index, deadline);
         if is_possible { Ok(()) } else { Err(SnapshotFault::OutOfRange) }

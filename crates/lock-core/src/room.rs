@@ -8,6 +8,11 @@ use crate::table::{AdmitError, LockTable};
 
 /// Room is made for at least this many keys at once, so that it has to be checked rarely.
 const KEY_COUNT_MIN: usize = 64;
+/// Room is checked again after so many keys, and buckets are added for them. That bounds the time
+/// which it takes.
+const KEY_COUNT_PER_CHECK: usize = 256;
+/// A waiter takes two nodes, a set of n keys at most n + 2.
+const NODE_COUNT_PER_KEY: usize = 2;
 
 impl LockTable {
     /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
@@ -31,12 +36,12 @@ impl LockTable {
         self.room >= key_count
     }
 
-    /// Returns whether the table has memory for long holds: 8 bytes for each key, from the first
+    /// Returns whether the table has memory for long holds: 8 bytes for each node, from the first
     /// one on. If not, allocates it within the limit of [`LockTable::set_memory_left`].
     pub fn reserve_long_holds(&mut self) -> bool {
         if !self.holds.is_used() {
             let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
-            let room = self.holds.make_room(&self.keys, 0, &mut bytes_left);
+            let room = self.holds.make_room(&self.nodes, 0, &mut bytes_left) / NODE_COUNT_PER_KEY;
             self.room = self.room.min(room);
             self.memory_left = self.memory_left.and(Some(bytes_left));
         }
@@ -45,41 +50,45 @@ impl LockTable {
 
     /// Frees the room at the end of each pool, except that for a few requests.
     pub fn give_back_room(&mut self) {
-        self.nodes.keep_room(2 * KEY_COUNT_MIN);
+        self.nodes.keep_room(NODE_COUNT_PER_KEY * KEY_COUNT_MIN);
         self.keys.keep_room(KEY_COUNT_MIN);
-        self.holds.keep_room(&self.keys, KEY_COUNT_MIN);
+        self.holds.keep_room(&self.nodes, NODE_COUNT_PER_KEY * KEY_COUNT_MIN);
         self.room = 0;
     }
 
     /// Takes room for a request, which is made if there is not enough.
     #[inline]
     pub(crate) fn take_room(&mut self, key_count: usize) -> Result<(), AdmitError> {
-        if self.room < key_count {
-            let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
-            let has_room = self.reserve(key_count, &mut bytes_left);
-            if self.memory_left.is_some() {
-                self.memory_left = Some(bytes_left);
-                if !has_room {
-                    return Err(AdmitError::Refused(RefusedReason::Memory));
-                }
-            }
+        if self.room < key_count && !self.find_room(key_count) {
+            return Err(AdmitError::Refused(RefusedReason::Memory));
         }
         self.room = self.room.saturating_sub(key_count);
         Ok(())
+    }
+
+    /// Returns whether the request may go on. On a replica it always may.
+    #[cold]
+    fn find_room(&mut self, key_count: usize) -> bool {
+        let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
+        let has_room = self.reserve(key_count, &mut bytes_left);
+        self.memory_left = self.memory_left.and(Some(bytes_left));
+        has_room || self.memory_left.is_none()
     }
 
     /// Counts the keys that fit into the memory of every pool, and lets pools grow if those are
     /// fewer than `key_count`.
     #[cold]
     fn make_room(&mut self, key_count: usize, bytes_left: &mut usize) {
-        // A waiter takes two nodes, a set of n keys at most n + 2.
-        let nodes = self.nodes.make_room(2 * key_count, bytes_left) / 2;
-        let keys = self.keys.make_room(key_count, bytes_left);
-        let waiters = self.waiters.make_room(key_count, bytes_left);
-        let owners = self.owners.make_room(key_count, bytes_left);
-        self.room = nodes.min(keys).min(waiters).min(owners);
+        self.note_use();
+        let node_count = NODE_COUNT_PER_KEY * key_count;
+        let mut node_room = self.nodes.make_room(node_count, bytes_left);
         if self.holds.is_used() {
-            self.room = self.room.min(self.holds.make_room(&self.keys, key_count, bytes_left));
+            node_room = node_room.min(self.holds.make_room(&self.nodes, node_count, bytes_left));
         }
+        let room = self.keys.make_room(key_count, bytes_left).min(node_room / NODE_COUNT_PER_KEY);
+        self.room = room.min(key_count.max(KEY_COUNT_PER_CHECK));
+        self.keys.grow_buckets(self.room, bytes_left);
+        self.owners.grow_buckets(&mut self.nodes, self.room, bytes_left);
+        self.waiters.grow_buckets(&mut self.nodes, self.room, bytes_left);
     }
 }

@@ -7,17 +7,18 @@
 use alloc::vec::Vec;
 
 use crate::holds::Hold;
+use crate::keys::WARMED_KEY_COUNT;
 use crate::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
 use crate::node::State;
 use crate::restore::{Header, Restoration, SnapshotFault};
-use crate::snapshot::{HEADER_SIZE_BYTES, Reader};
+use crate::snapshot::{HEADER_SIZE_BYTES, RECORD_HEAD_SIZE_BYTES, Reader};
 use crate::table::LockTable;
 use crate::time::Instant;
 
 /// About the size of the pieces in which a table is written.
 const PIECE_SIZE_BYTES: usize = 64 * 1024;
 /// A record without its keys, and its time left.
-const RECORD_SIZE_BYTES_WITHOUT_KEYS: usize = 27 + 8;
+const RECORD_SIZE_BYTES_WITHOUT_KEYS: usize = RECORD_HEAD_SIZE_BYTES + 8;
 /// What a long hold has beyond that: its count, and the time since its grant.
 const HOLD_SIZE_BYTES: usize = 2 + 8;
 /// A long hold's record with the most and the longest keys. A waiter's since is shorter.
@@ -57,7 +58,7 @@ impl LockTable {
         for index in 0..self.nodes.slot_count() {
             if let Some(hold) = self.hold(index) {
                 let moved = Hold::new(hold.restart_count(), hold.held_nanoseconds(from), to);
-                self.holds.set(self.first_key(index), moved);
+                self.holds.set(index, moved);
             }
             let node = self.nodes.get_mut(index);
             if matches!(node.state, State::Holding | State::Waiting | State::Dropping) {
@@ -83,6 +84,9 @@ impl LockTable {
 pub struct Loader {
     hash_seed: [u8; 16],
     now: Instant,
+    /// The size of all pieces together, or 0 if it is not known.
+    size_bytes: usize,
+    memory_left: usize,
     /// `None` until the header is complete.
     restoration: Option<Restoration>,
     /// The beginning of an incomplete record.
@@ -93,12 +97,19 @@ impl Loader {
     /// Starts loading. Leases and waits continue at `now` with the time that they had left.
     /// `hash_seed` is that of [`LockTable::new`].
     pub const fn new(hash_seed: [u8; 16], now: Instant) -> Self {
-        Self { hash_seed, now, restoration: None, rest: Vec::new() }
+        let (size_bytes, memory_left) = (0, usize::MAX);
+        Self { hash_seed, now, size_bytes, memory_left, restoration: None, rest: Vec::new() }
     }
 
-    /// Notes how much more memory the table may allocate for the next pieces, once its header is
-    /// loaded.
+    /// Notes the size of all pieces together, before the first. A large table then loads faster.
+    pub const fn expect_size(&mut self, size_bytes: usize) {
+        self.size_bytes = size_bytes;
+    }
+
+    /// Notes how much more memory the table may allocate for the next pieces. The requests in the
+    /// piece with the header are not limited.
     pub fn set_memory_left(&mut self, bytes: usize) {
+        self.memory_left = bytes;
         if let Some(restoration) = &mut self.restoration {
             restoration.set_memory_left(bytes);
         }
@@ -112,7 +123,14 @@ impl Loader {
         let mut rest = core::mem::take(&mut self.rest);
         rest.extend_from_slice(piece);
         let mut reader = Reader::new(&rest);
-        while self.take_next(&mut reader)? {}
+        for count in 0.. {
+            if count % WARMED_KEY_COUNT == 0 {
+                self.warm(reader);
+            }
+            if !self.take_next(&mut reader)? {
+                break;
+            }
+        }
         let used = rest.len() - reader.remaining();
         rest.drain(..used);
         self.rest = rest;
@@ -130,6 +148,14 @@ impl Loader {
         }
     }
 
+    fn warm(&self, mut reader: Reader<'_>) {
+        let Some(restoration) = &self.restoration else { return };
+        restoration.warm(core::iter::from_fn(|| {
+            let bytes = reader.rest();
+            restoration.read(&mut reader)?.read_times(&mut reader).map(|_| bytes)
+        }));
+    }
+
     /// Takes the header or a record. Returns `false` if the input is incomplete.
     fn take_next(&mut self, reader: &mut Reader<'_>) -> Result<bool, SnapshotFault> {
         let Some(restoration) = &mut self.restoration else {
@@ -137,7 +163,8 @@ impl Loader {
                 return Ok(false);
             }
             let header = Header::read(reader)?;
-            self.restoration = Some(Restoration::new(header, self.hash_seed, self.now));
+            let restoration = Restoration::new(header, self.hash_seed, self.now);
+            self.restoration.insert(restoration).expect(self.size_bytes, self.memory_left);
             return Ok(true);
         };
         let mut ahead = *reader;

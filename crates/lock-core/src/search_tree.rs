@@ -1,9 +1,9 @@
 //! A search tree over waiters, ordered by their since.
 //!
-//! It is a treap: the parent of a node has a higher priority. A priority is a hash of the node's
-//! index with a secret key, so the depth is logarithmic in whichever order clients add waiters. The
-//! tree lies in the unused fields of proxies and links, and nothing points to its root: that is
-//! found from any of its nodes.
+//! It is a treap: the parent of a node has a higher priority. A priority is a hash of the waiter's
+//! arrival number with a secret key, so the depth is logarithmic in whichever order clients add
+//! waiters. The tree lies in the unused fields of proxies and links, and nothing points to its
+//! root: that is found from any of its nodes.
 
 use crate::node::{NIL, Nodes, Side};
 
@@ -62,9 +62,9 @@ impl SearchTrees {
     /// Adds a node that has never been in a tree.
     pub(crate) fn insert(&self, nodes: &mut Nodes, gap: Gap, index: u32) {
         set_child(nodes, gap.parent, gap.side, index);
-        let priority = self.priority(index);
+        let priority = self.priority(nodes, index);
         // The parent of the root is the root.
-        while priority > self.priority(nodes.get(index).parent()) {
+        while priority > self.priority(nodes, nodes.get(index).parent()) {
             rotate_up(nodes, index);
         }
     }
@@ -74,8 +74,12 @@ impl SearchTrees {
         loop {
             let node = nodes.get(index);
             match (node.child(Side::Left), node.child(Side::Right)) {
-                (NIL, only) | (only, NIL) => return replace(nodes, index, only),
-                (left, right) if self.priority(left) > self.priority(right) => {
+                (NIL, only) | (only, NIL) => {
+                    replace(nodes, index, only);
+                    // The links of a set stay when it is granted.
+                    return nodes.get_mut(index).set_parent(NIL);
+                }
+                (left, right) if self.priority(nodes, left) > self.priority(nodes, right) => {
                     rotate_up(nodes, left);
                 }
                 (_, right) => rotate_up(nodes, right),
@@ -83,9 +87,21 @@ impl SearchTrees {
         }
     }
 
-    fn priority(&self, index: u32) -> u64 {
+    /// Corrects the tree of a proxy or a link that has moved, if it is in one.
+    pub(crate) fn node_moved(nodes: &mut Nodes, from: u32, to: u32) {
+        match nodes.get(to).parent() {
+            NIL => return,
+            parent if parent == from => nodes.get_mut(to).set_parent(to),
+            parent => set_child(nodes, parent, side_of(nodes, parent, from), to),
+        }
+        for side in [Side::Left, Side::Right] {
+            set_child(nodes, to, side, nodes.get(to).child(side));
+        }
+    }
+
+    fn priority(&self, nodes: &Nodes, index: u32) -> u64 {
         let stir = |value: u64| (value ^ value >> 32).wrapping_mul(MULTIPLIER);
-        stir(stir(stir(self.key ^ u64::from(index))))
+        stir(stir(stir(self.key ^ nodes.get(nodes.request_of(index)).number)))
     }
 
     /// Panics unless the tree of `any` is consistent. Visits its nodes in order.
@@ -101,7 +117,7 @@ impl SearchTrees {
             let child = nodes.get(index).child(side);
             if child != NIL {
                 assert!(nodes.get(child).parent() == index);
-                assert!(self.priority(child) < self.priority(index));
+                assert!(self.priority(nodes, child) < self.priority(nodes, index));
                 self.check_subtree(nodes, child, visit);
             }
         }
@@ -170,7 +186,9 @@ mod tests {
             let owner = Owner { session: SessionId::new(0, 0), request_id: 1 };
             let waiter = nodes.insert(Node::request(owner, 1, 1, 1, 0));
             let first = nodes.insert_proxy(waiter, order(0));
-            for since in (1..NODE_COUNT).map(order) {
+            for arrival in 1..NODE_COUNT {
+                let since = order(arrival);
+                nodes.get_mut(waiter).number = arrival;
                 let gap = SearchTrees::find_gap(&mut nodes, first, since);
                 let proxy = nodes.insert_proxy(waiter, since);
                 trees.insert(&mut nodes, gap, proxy);

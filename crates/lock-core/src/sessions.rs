@@ -33,6 +33,11 @@ impl Sessions {
         nodes.unlink::<OWNER>(&mut self.rings[session_index], index);
     }
 
+    pub(crate) fn waiter_moved(&mut self, nodes: &mut Nodes, from: u32, to: u32) {
+        let session_index = nodes.get(to).owner.session.index() as usize;
+        nodes.relink::<OWNER>(&mut self.rings[session_index], from, to);
+    }
+
     /// Moves a waiter to the end of its ring. Only for a session that leaves.
     pub(crate) fn make_newest(&mut self, nodes: &mut Nodes, index: u32) {
         self.remove_waiter(nodes, index);

@@ -1,48 +1,47 @@
 //! Giving back the memory of requests that have ended.
 //!
-//! Each pool keeps its memory for later entries of its kind. After a flood of short keys, there may
-//! therefore be none for long keys. The requests that are left lie anywhere in the pools, so the
-//! table moves them to new ones.
+//! The requests that are left lie anywhere in the pools. So the table moves them to the front and
+//! cuts off the rest, in steps between which it serves requests. The state and the deadlines stay
+//! the same, so each replica decides for itself.
 
-use alloc::vec::Vec;
-
-use crate::restore::{Header, Restoration, SnapshotFault};
-use crate::snapshot::Reader;
+use crate::keys::SIZE_CLASS_COUNT;
+use crate::node::{Node, QUEUE, State};
+use crate::pool::Compacted;
+use crate::search_tree::SearchTrees;
+use crate::shrinking::Shrinking;
 use crate::table::LockTable;
+use crate::time::Instant;
 
-/// Smaller tables are not worth the work.
-const TABLE_SIZE_BYTES_MIN: usize = 1 << 20;
-/// Bounds the time in which no request is served.
-const MOVED_NODE_COUNT_MAX: usize = 1 << 14;
-/// A node with the longest key takes about an eighth of this. So the copy needs little memory, and
-/// a table has to grow a lot before it is copied again.
-const SPARSE_NODE_SIZE_BYTES_MIN: usize = 2 * 1024;
+/// Less memory is not worth the work.
+const FREE_SIZE_BYTES_MIN: usize = 1 << 20;
+/// The slots that one step looks at. It bounds the time in which no request is served.
+const SLOT_COUNT_PER_STEP: usize = 2_048;
+/// Moving a slot takes as long as looking at so many.
+const SLOT_COUNT_PER_MOVE: usize = 4;
 
 impl LockTable {
-    /// Shrinks the table if it uses little of its memory, and that is more than `bytes_left`, which
-    /// it could still allocate. Returns whether requests may have changed their places.
-    pub fn shrink_if_sparse(&mut self, bytes_left: usize) -> bool {
-        let size_bytes = self.size_bytes();
-        let node_count_max = (size_bytes / SPARSE_NODE_SIZE_BYTES_MIN).min(MOVED_NODE_COUNT_MAX);
-        let is_due = size_bytes > bytes_left.max(TABLE_SIZE_BYTES_MIN)
-            && self.node_count() <= node_count_max;
-        if is_due {
-            self.shrink();
-        }
-        is_due
+    /// Takes a step of giving back memory, if that is due: when half of it has been unused for a
+    /// few seconds, and at once if the table is larger than `bytes_left`, which it could still
+    /// allocate. Does nothing during a snapshot.
+    ///
+    /// Returns whether it took a step. Then the places of [`LockTable::visit_keys`] and
+    /// [`LockTable::visit_sessions`] may have changed, and the next step should follow soon.
+    pub fn shrink_if_sparse(&mut self, bytes_left: usize, now: Instant) -> bool {
+        let is_short = self.size_bytes() > bytes_left;
+        self.shrinking = self.shrinking.review(self.is_sparse(), is_short, now);
+        self.shrink_step(SLOT_COUNT_PER_STEP)
     }
 
-    /// Moves all requests to new pools, in time linear in their number. The state and the deadlines
-    /// stay the same, so each replica decides for itself. Does nothing during a snapshot, or
-    /// without memory for the copy.
-    ///
-    /// It includes [`LockTable::rearm_due`], and changes the places of [`LockTable::visit_keys`].
+    /// Takes a step of about `slot_count` slots, whether that is due or not. Returns whether more
+    /// steps follow.
+    pub fn shrink_by(&mut self, slot_count: usize) -> bool {
+        self.shrinking = self.shrinking.review(true, true, self.clock);
+        self.shrink_step(slot_count) && self.shrinking != Shrinking::No
+    }
+
+    /// Gives back all unused memory at once. Does nothing during a snapshot.
     pub fn shrink(&mut self) {
-        if self.export.is_none()
-            && let Ok(copy) = self.dense_copy()
-        {
-            *self = Self { memory_left: self.memory_left, ..copy };
-        }
+        while self.shrink_by(usize::MAX) {}
     }
 
     /// Returns the memory of all pools, used or not.
@@ -51,25 +50,104 @@ impl LockTable {
         self.nodes.size_bytes() + self.keys.size_bytes() + self.holds.size_bytes() + indices
     }
 
-    fn dense_copy(&self) -> Result<Self, SnapshotFault> {
-        let mut bytes = Vec::new();
-        self.encode_header(&mut bytes);
-        let header = Header::read(&mut Reader::new(&bytes))?;
-        let mut copy = Restoration::new(header, self.keys.hash_seed(), self.clock);
-        // With a limit, a failed allocation is an error instead of the end of the process.
-        copy.set_memory_left(usize::MAX);
-        let mut copy_request = |index| {
-            bytes.clear();
-            self.encode_record(index, self.format(), &mut bytes);
-            let record = copy.read(&mut Reader::new(&bytes)).ok_or(SnapshotFault::Size)?;
-            let copied = copy.restore(&record)?;
-            if let Some(hold) = self.hold(index) {
-                copy.set_hold(copied, hold);
+    /// Must be called now and then while requests arrive, because the table may fill and empty
+    /// between two calls of [`LockTable::shrink_if_sparse`].
+    pub(crate) fn note_use(&mut self) {
+        if matches!(self.shrinking, Shrinking::Sparse(_)) && !self.is_sparse() {
+            self.shrinking = Shrinking::No;
+        }
+    }
+
+    fn is_sparse(&self) -> bool {
+        let free_bytes = self.nodes.free_size_bytes() + self.keys.free_size_bytes();
+        free_bytes >= FREE_SIZE_BYTES_MIN.max(self.size_bytes() / 2)
+    }
+
+    fn shrink_step(&mut self, slot_count: usize) -> bool {
+        if self.export.is_some() {
+            return false;
+        }
+        let next = match self.shrinking {
+            Shrinking::No | Shrinking::Sparse(_) => return false,
+            Shrinking::Nodes => self.compact_nodes(slot_count).then_some(Shrinking::Keys(0)),
+            Shrinking::Keys(class) => {
+                let is_last = class + 1 == SIZE_CLASS_COUNT;
+                let next = if is_last { Shrinking::Buckets } else { Shrinking::Keys(class + 1) };
+                self.compact_keys(class, slot_count).then_some(next)
             }
-            copy.set_deadline(copied, self.nodes.get(index).deadline)
+            Shrinking::Buckets => {
+                let has_more = self.keys.shrink_buckets(slot_count)
+                    | self.owners.shrink_buckets(&mut self.nodes, slot_count)
+                    | self.waiters.shrink_buckets(&mut self.nodes, slot_count);
+                (!has_more).then_some(Shrinking::No)
+            }
         };
-        let mut result = Ok(());
-        self.visit_in_order(|index| result = result.and_then(|()| copy_request(index)));
-        result.and_then(|()| copy.finish())
+        self.shrinking = next.unwrap_or(self.shrinking);
+        self.give_back_room();
+        true
+    }
+
+    /// Returns whether it is done.
+    fn compact_nodes(&mut self, mut slot_count: usize) -> bool {
+        while slot_count > 0 {
+            slot_count = slot_count.saturating_sub(match self.nodes.compact() {
+                Compacted::Done => return true,
+                Compacted::Moved { from, to } => {
+                    self.node_moved(from, to);
+                    SLOT_COUNT_PER_MOVE
+                }
+                Compacted::Passed => 1,
+            });
+        }
+        false
+    }
+
+    /// Returns whether it is done. A key moves with its whole queue, however long that is.
+    fn compact_keys(&mut self, class: usize, mut slot_count: usize) -> bool {
+        while slot_count > 0 {
+            slot_count = slot_count.saturating_sub(match self.keys.compact(class) {
+                Compacted::Done => return true,
+                Compacted::Moved { to, .. } => {
+                    self.nodes.set_key_of_queue(self.keys.first(to), to);
+                    SLOT_COUNT_PER_MOVE + self.keys.member_count(to) as usize
+                }
+                Compacted::Passed => 1,
+            });
+        }
+        false
+    }
+
+    /// Corrects all that points to a node.
+    fn node_moved(&mut self, from: u32, to: u32) {
+        let Node { state, key, key_count, number, .. } = *self.nodes.get(to);
+        if state == State::Link || key_count == 1 {
+            self.nodes.relink::<QUEUE>(self.keys.first_mut(key), from, to);
+        } else if key_count > 1 {
+            self.nodes.set_moved(to);
+        }
+        match state {
+            State::Free => unreachable!("only nodes in use move"),
+            State::Link => self.nodes.link_moved(from, to),
+            State::Proxy => {
+                self.owners.member_moved(&mut self.nodes, from, to);
+                self.waiters.replace(&mut self.nodes, number, from, to);
+            }
+            State::Waiting | State::Dropping => {
+                self.sessions.waiter_moved(&mut self.nodes, from, to);
+                let proxy = self.find_proxy(number).expect("every waiter has one");
+                self.nodes.get_mut(proxy).key = to;
+            }
+            State::Holding => {
+                self.owners.member_moved(&mut self.nodes, from, to);
+                if self.nodes.get(to).is_long_hold() {
+                    self.holds.set(to, self.holds.get(from));
+                }
+            }
+        }
+        if matches!(state, State::Link | State::Proxy) {
+            SearchTrees::node_moved(&mut self.nodes, from, to);
+        } else {
+            self.timers.request_moved(&mut self.nodes, from, to);
+        }
     }
 }

@@ -27,8 +27,10 @@ use crate::table::{LockTable, Request};
 use crate::time::Instant;
 
 pub(crate) const HEADER_SIZE_BYTES: usize = 44;
+/// What a record has before its keys.
+pub(crate) const RECORD_HEAD_SIZE_BYTES: usize = 27;
 /// A record with one key of one byte.
-pub(crate) const RECORD_SIZE_BYTES_MIN: usize = 29;
+pub(crate) const RECORD_SIZE_BYTES_MIN: usize = RECORD_HEAD_SIZE_BYTES + 2;
 /// Marks the key count of a long hold.
 const LONG_HOLD_BIT: u8 = 0x80;
 /// The digest is computed over chunks of about this size.
@@ -278,6 +280,7 @@ impl<'a> Record<'a> {
 
     /// Reads a record without validating its values. Returns `None` if the input is too short or
     /// the record has too many keys.
+    #[inline]
     pub(crate) fn read(reader: &mut Reader<'a>, format: Format) -> Option<Self> {
         let number = reader.u64()?;
         let session = SessionId::from_u64(reader.u64()?);
@@ -298,6 +301,12 @@ impl<'a> Record<'a> {
         Some(Self { number, request, restart_count, key_count, keys })
     }
 
+    /// Returns the first key of the record with which `bytes` begin.
+    pub(crate) fn first_key(bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let (size, rest) = bytes.get(RECORD_HEAD_SIZE_BYTES..)?.split_first()?;
+        rest.get(..usize::from(*size))
+    }
+
     /// Reads the times after this record.
     pub(crate) fn read_times(&self, reader: &mut Reader<'_>) -> Option<Times> {
         let left = reader.u64()?;
@@ -314,6 +323,10 @@ pub(crate) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(crate) const fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
+    }
+
+    pub(crate) const fn rest(&self) -> &'a [u8] {
+        self.rest
     }
 
     pub(crate) const fn remaining(&self) -> usize {

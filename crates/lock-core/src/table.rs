@@ -1,25 +1,28 @@
 //! The lock table: its state, and how requests enter it.
 
+use crate::arrivals::Arrivals;
 use crate::command::{Command, Event, EventSink, Owner, RefusedReason, TableLimits};
 use crate::export::Export;
-use crate::hash_index::HashIndex;
 use crate::history::{Change, History};
 use crate::holds::Holds;
 use crate::keys::Keys;
 use crate::limits::{
-    KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX, WAITERS_PER_KEY_MAX,
+    KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX,
+    WAITERS_PER_KEY_MAX,
 };
 use crate::node::{NIL, Node, Nodes, QUEUE, State};
 use crate::owners::Owners;
+use crate::recent::RecentGrants;
 use crate::search_tree::SearchTrees;
 use crate::sessions::Sessions;
+use crate::shrinking::Shrinking;
 use crate::time::Instant;
 use crate::timers::Timers;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
 ///
 /// Memory grows with the number of requests. It is reused, so a steady load does not allocate.
-/// [`LockTable::set_memory_left`] limits it, and [`LockTable::shrink`] gives it back.
+/// [`LockTable::set_memory_left`] limits it, and [`LockTable::shrink_if_sparse`] gives it back.
 #[derive(Debug)]
 pub struct LockTable {
     pub(crate) limits: TableLimits,
@@ -37,11 +40,12 @@ pub struct LockTable {
     pub(crate) expected_count: usize,
     /// How much more memory may be allocated. `None` if the table is replicated.
     pub(crate) memory_left: Option<usize>,
+    pub(crate) shrinking: Shrinking,
     pub(crate) nodes: Nodes,
     pub(crate) keys: Keys,
     pub(crate) holds: Holds,
-    /// The proxies of waiters, by arrival number.
-    pub(crate) waiters: HashIndex,
+    pub(crate) recent: RecentGrants,
+    pub(crate) waiters: Arrivals,
     /// No waiter has a later since. It only saves work, and may differ between replicas.
     pub(crate) since_max: u64,
     /// The waiters whose since is not 0.
@@ -88,10 +92,12 @@ impl LockTable {
             room: 0,
             expected_count: usize::MAX,
             memory_left: None,
+            shrinking: Shrinking::No,
             nodes: Nodes::new(),
             keys: Keys::new(&hash_seed),
             holds: Holds::default(),
-            waiters: HashIndex::new(),
+            recent: RecentGrants::new(),
+            waiters: Arrivals::new(),
             since_max: 0,
             dated_count: 0,
             trees: SearchTrees::new(&hash_seed),
@@ -104,12 +110,36 @@ impl LockTable {
 
     /// Applies a command. The same commands produce the same state and events on every replica.
     /// Never panics: an invalid command is refused or has no effect.
+    #[inline(always)]
     pub fn apply(&mut self, command: Command<'_>, now: Instant, events: &mut impl EventSink) {
         self.advance_clock(now);
+        // Most commands take a free key, or release one that no request waits for.
+        match command {
+            Command::Acquire { owner, wait_seconds, lease_seconds, keys: &[key], since } => {
+                let request = Request { owner, wait_seconds, lease_seconds, since };
+                match self.take_free_key(request, key) {
+                    Ok(token) => self.emit(Event::Granted { owner, token, key_count: 1 }, events),
+                    Err(admitted) => self.finish_acquire(request, 1, admitted, events),
+                }
+            }
+            Command::Release { owner, token, keys: &[key] } => match self.free_key(token, key) {
+                Ok(held_nanoseconds) => {
+                    self.emit(Event::Released { owner }, events);
+                    events.held(held_nanoseconds);
+                }
+                Err(grant) => self.finish_release(owner, grant, &[key], events),
+            },
+            _ => self.apply_any(command, events),
+        }
+    }
+
+    #[inline(never)]
+    fn apply_any(&mut self, command: Command<'_>, events: &mut impl EventSink) {
         match command {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
                 let request = Request { owner, wait_seconds, lease_seconds, since };
-                self.acquire(request, keys, events);
+                let admitted = self.admit(request, keys);
+                self.finish_acquire(request, keys.len() as u8, admitted, events);
             }
             Command::ClearWaiters => self.clear_waiters(events),
             Command::CloseSession { session } => self.close_session(session, events),
@@ -197,14 +227,37 @@ impl LockTable {
         self.clock = self.clock.max(now);
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn emit(&mut self, event: Event, events: &mut impl EventSink) {
         self.history.event(&event);
         events.event(event);
     }
 
-    fn acquire(&mut self, request: Request, keys: &[&[u8]], events: &mut impl EventSink) {
-        match self.admit(request, keys) {
+    /// Grants a free key and returns the token. Otherwise returns the result of admitting the
+    /// request.
+    fn take_free_key(
+        &mut self,
+        request: Request,
+        key: &[u8],
+    ) -> Result<u64, Result<Admitted, AdmitError>> {
+        if !request.is_well_formed() || !is_well_formed(key) {
+            return Err(Err(AdmitError::Refused(RefusedReason::Malformed)));
+        }
+        match self.admit_one(request, key) {
+            Ok(Admitted { index, is_free: true }) => Ok(self.begin_holding(index)),
+            admitted => Err(admitted),
+        }
+    }
+
+    #[inline(never)]
+    fn finish_acquire(
+        &mut self,
+        request: Request,
+        key_count: u8,
+        admitted: Result<Admitted, AdmitError>,
+        events: &mut impl EventSink,
+    ) {
+        match admitted {
             Ok(Admitted { index, is_free }) => {
                 if is_free || self.go_first(index, request.since) {
                     self.grant(index, events);
@@ -216,7 +269,6 @@ impl LockTable {
                 self.emit(Event::Refused { owner: request.owner, reason }, events);
             }
             Err(AdmitError::Busy) => {
-                let key_count = keys.len() as u8;
                 self.emit(Event::TimedOut { owner: request.owner, key_count }, events);
             }
         }
@@ -237,21 +289,33 @@ impl LockTable {
         }
     }
 
+    #[inline(always)]
     fn admit_one(&mut self, request: Request, key: &[u8]) -> Result<Admitted, AdmitError> {
         let hash = self.keys.hash(key);
-        let found = self.keys.find(hash, key);
-        if let Some(entry) = found {
-            if request.wait_seconds == 0 {
-                return Err(AdmitError::Busy);
-            }
-            self.check_queue(entry)?;
+        if let Some(entry) = self.keys.find(hash, key) {
+            return self.admit_behind(request, entry);
         }
-        self.check_capacity(usize::from(found.is_none()), 1)?;
+        self.check_capacity(1, 1)?;
         self.take_room(1)?;
-        let entry = found.unwrap_or_else(|| self.keys.insert(hash, key));
+        let entry = self.keys.insert(hash, key);
+        Ok(Admitted { index: self.join_queue(request, entry), is_free: true })
+    }
+
+    fn admit_behind(&mut self, request: Request, entry: u32) -> Result<Admitted, AdmitError> {
+        if request.wait_seconds == 0 {
+            return Err(AdmitError::Busy);
+        }
+        self.check_queue(entry)?;
+        self.check_capacity(0, 1)?;
+        self.take_room(1)?;
+        Ok(Admitted { index: self.join_queue(request, entry), is_free: false })
+    }
+
+    #[inline(always)]
+    fn join_queue(&mut self, request: Request, entry: u32) -> u32 {
         let index = self.nodes.insert(request.node(1, entry));
         self.nodes.push_back::<QUEUE>(self.keys.grow_queue(entry), index);
-        Ok(Admitted { index, is_free: found.is_none() })
+        index
     }
 
     fn admit_set(&mut self, request: Request, keys: &[&[u8]]) -> Result<Admitted, AdmitError> {
@@ -296,7 +360,8 @@ impl LockTable {
     /// numbers last for centuries unless a command raises them; at the end they stop rather than
     /// wrap.
     fn check_capacity(&self, key_count: usize, node_count: usize) -> Result<(), AdmitError> {
-        let keys_fit = self.keys.count() + key_count <= self.limits.key_count_max as usize;
+        let key_count_max = self.limits.key_count_max.min(KEY_COUNT_MAX);
+        let keys_fit = self.keys.count() + key_count <= key_count_max as usize;
         let used_count = self.nodes.count() as usize - self.waiters.count();
         let nodes_fit = used_count + node_count <= NODE_COUNT_MAX as usize;
         let has_numbers = self.token_last < u64::MAX && self.arrival_last < u64::MAX;
@@ -315,14 +380,23 @@ impl LockTable {
 
     /// Grants a request that is in the queues of its keys.
     pub(crate) fn grant(&mut self, index: u32, events: &mut impl EventSink) {
+        let token = self.begin_holding(index);
+        let Node { owner, key_count, .. } = *self.nodes.get(index);
+        self.emit(Event::Granted { owner, token, key_count }, events);
+    }
+
+    /// Returns the token.
+    #[inline(always)]
+    fn begin_holding(&mut self, index: u32) -> u64 {
         assert!(self.token_last < u64::MAX);
         self.token_last += 1;
         let token = self.token_last;
         self.nodes.get_mut(index).set_long_hold(false);
-        let Node { owner, key_count, .. } = *self.start(index, State::Holding, token);
+        self.start(index, State::Holding, token);
         self.owners.add(&mut self.nodes, index);
+        self.recent.note(token, index);
         self.holding_count += 1;
-        self.emit(Event::Granted { owner, token, key_count }, events);
+        token
     }
 
     pub(crate) fn enqueue(&mut self, index: u32, since: u64, events: &mut impl EventSink) {
@@ -333,13 +407,14 @@ impl LockTable {
         self.sessions.add_waiter(&mut self.nodes, index);
         let proxy = self.nodes.insert_proxy(index, since);
         self.owners.add(&mut self.nodes, proxy);
-        self.waiters.insert(arrival_hash(arrival), proxy);
+        self.waiters.insert(&mut self.nodes, proxy);
         self.take_place(index, since);
         self.history.queued(owner, arrival, since);
         events.event(Event::Queued { owner, arrival });
     }
 
     /// Puts the request into its new state and starts its timer.
+    #[inline(always)]
     pub(crate) fn start(&mut self, index: u32, state: State, number: u64) -> &Node {
         let node = self.nodes.get_mut(index);
         node.state = state;
@@ -383,12 +458,10 @@ pub(crate) enum AdmitError {
 /// Whether the keys are one key or a set in strictly ascending order, each of a valid size.
 pub(crate) fn are_well_formed(keys: &[&[u8]]) -> bool {
     (1..=SET_KEY_COUNT_MAX).contains(&keys.len())
-        && keys.iter().all(|key| (1..=KEY_SIZE_BYTES_MAX).contains(&key.len()))
+        && keys.iter().all(|key| is_well_formed(key))
         && keys.is_sorted_by(|left, right| left < right)
 }
 
-/// Arrival numbers are consecutive and not chosen by clients, so multiplying is enough to spread
-/// them.
-pub(crate) const fn arrival_hash(arrival: u64) -> u32 {
-    (arrival.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) as u32
+pub(crate) fn is_well_formed(key: &[u8]) -> bool {
+    (1..=KEY_SIZE_BYTES_MAX).contains(&key.len())
 }

@@ -48,6 +48,7 @@ impl Timers {
     }
 
     /// Starts the timer of a request that has just been queued, granted or restarted.
+    #[inline(always)]
     pub(crate) fn start(&mut self, nodes: &mut Nodes, index: u32, now: Instant) {
         let class = class_of(nodes, index);
         let node = nodes.get_mut(index);
@@ -65,6 +66,14 @@ impl Timers {
             if is_idle || deadline < self.deadline_min {
                 self.deadline_min = deadline;
             }
+        }
+    }
+
+    pub(crate) fn request_moved(&mut self, nodes: &mut Nodes, from: u32, to: u32) {
+        let ring = &mut self.classes[class_of(nodes, to)];
+        nodes.relink::<TIMER>(&mut ring.first, from, to);
+        if ring.cursor == from {
+            ring.cursor = to;
         }
     }
 
@@ -113,6 +122,7 @@ impl Timers {
     }
 
     /// Stops a request's timer. The request must still be in the state in which the timer started.
+    #[inline(always)]
     pub(crate) fn stop(&mut self, nodes: &mut Nodes, index: u32) {
         let class = class_of(nodes, index);
         if self.classes[class].cursor == index {
@@ -198,14 +208,16 @@ impl Timers {
     }
 
     fn is_idle(&self) -> bool {
-        self.armed == [0; CLASS_COUNT / 64]
+        self.armed.iter().fold(0, |all, bits| all | bits) == 0
     }
 
+    #[inline(always)]
     fn advance_cursor(&mut self, nodes: &Nodes, class: usize) {
         let Class { first, cursor, .. } = self.classes[class];
         self.set_cursor(nodes, class, nodes.next::<TIMER>(first, cursor));
     }
 
+    #[inline(always)]
     fn set_cursor(&mut self, nodes: &Nodes, class: usize, index: u32) {
         let ring = &mut self.classes[class];
         ring.cursor = index;
@@ -265,6 +277,7 @@ impl Timers {
     }
 }
 
+#[inline(always)]
 fn class_of(nodes: &Nodes, index: u32) -> usize {
     let node = nodes.get(index);
     match node.state {

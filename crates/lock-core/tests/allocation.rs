@@ -43,9 +43,8 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// The budget of the whole server is 150 bytes. Pools grow by doubling, so part of this is reserved
-/// but untouched memory.
-const BYTES_PER_HELD_KEY_MAX: i64 = 139;
+/// A key takes 120 bytes. Pools grow by an eighth, so the rest is reserved but untouched memory.
+const BYTES_PER_HELD_KEY_MAX: i64 = 130;
 const HELD_KEY_COUNT: u64 = 1_000_000;
 
 const KEY_COUNT: u64 = 512;

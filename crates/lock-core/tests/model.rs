@@ -65,8 +65,11 @@ enum Op {
     },
     /// Replaces a replica by one decoded from its snapshot.
     Restore,
-    /// Shrinks all tables but one.
-    Shrink,
+    /// Takes steps of shrinking all tables but one.
+    Shrink {
+        step_count: usize,
+        slot_count: usize,
+    },
     Slice {
         node_count_max: u32,
     },
@@ -136,7 +139,8 @@ fn any_op() -> impl Strategy<Value = Op> {
         3 => any::<usize>().prop_map(|waiter| Op::TimeOut { waiter }),
         2 => limits.prop_map(|limits| Op::Configure { limits }),
         2 => Just(Op::Restore),
-        3 => Just(Op::Shrink),
+        12 => (1..30_usize, 1..12_usize)
+            .prop_map(|(step_count, slot_count)| Op::Shrink { step_count, slot_count }),
         4 => (1..300_usize).prop_map(|piece_size| Op::Reload { piece_size }),
         1 => Just(Op::Clear),
         1 => prop_oneof![9 => 0..5_u64, 1 => Just(u64::MAX)].prop_map(|by| Op::RaiseFloor { by }),
@@ -227,10 +231,11 @@ impl Harness {
             Op::Reload { piece_size } => self.reload(*piece_size),
             Op::Restart { grant, key } => self.restart(*grant, *key),
             Op::Restore => self.restore(),
-            Op::Shrink => {
-                self.single.shrink();
-                self.replicas[0].shrink();
-                self.note_copy();
+            Op::Shrink { step_count, slot_count } => {
+                for _ in 0..*step_count {
+                    self.single.shrink_by(*slot_count);
+                    self.replicas[0].shrink_by(*slot_count);
+                }
             }
             Op::Slice { node_count_max } => self.slice(*node_count_max),
             Op::TimeOut { waiter } => {

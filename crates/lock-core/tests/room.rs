@@ -72,19 +72,52 @@ fn a_sparse_table_gives_its_memory_back_and_keeps_its_limit() {
     let digest = table.digest();
     assert!(table.size_bytes() > SIZE_BYTES_MAX * 3 / 4, "{}", table.size_bytes());
     table.set_memory_left(0);
-    table.shrink_if_sparse(0);
+    while table.shrink_if_sparse(0, NOW) {}
     assert!(table.size_bytes() < SIZE_BYTES_MAX / 20, "{}", table.size_bytes());
     assert_eq!(table.digest(), digest);
     table.check_invariants();
     assert!(!(1_000_000..1_001_000).all(|number| acquire(&mut table, number)));
 }
 
+fn after(seconds: u8) -> Instant {
+    NOW.after_seconds(seconds)
+}
+
 #[test]
-fn a_table_keeps_its_memory_if_it_uses_much_of_it_or_more_is_left() {
-    for (step, bytes_left) in [(4, 0), (100, 2 * SIZE_BYTES_MAX)] {
-        let mut table = thinned_out(step);
-        let size_bytes = table.size_bytes();
-        table.shrink_if_sparse(bytes_left);
-        assert_eq!(table.size_bytes(), size_bytes, "every {step}th grant");
+fn a_table_keeps_its_memory_if_it_uses_much_of_it() {
+    let mut table = thinned_out(2);
+    for seconds in 0..9 {
+        assert!(!table.shrink_if_sparse(0, after(seconds)));
     }
+}
+
+#[test]
+fn without_a_shortage_memory_goes_back_after_three_seconds_and_in_small_steps() {
+    let mut table = thinned_out(100);
+    let mut size_bytes = table.size_bytes();
+    for seconds in 0..3 {
+        assert!(!table.shrink_if_sparse(usize::MAX, after(seconds)));
+    }
+    // What was never used goes at once, and costs no time.
+    table.give_back_room();
+    size_bytes = size_bytes.min(table.size_bytes());
+    while table.shrink_if_sparse(usize::MAX, after(3)) {
+        assert!(size_bytes - table.size_bytes() < 300_000);
+        size_bytes = table.size_bytes();
+    }
+    assert!(size_bytes < SIZE_BYTES_MAX / 20, "{size_bytes}");
+    table.check_invariants();
+}
+
+#[test]
+fn a_load_that_comes_in_waves_keeps_its_memory() {
+    let mut table = LockTable::new([1; 16], LIMITS);
+    for seconds in 0..9 {
+        assert!((0..15_000).all(|number| acquire(&mut table, number)));
+        for target in (0..15_000).map(owner) {
+            table.apply(Command::Withdraw { owner: owner(0), target }, NOW, &mut |_| {});
+        }
+        assert!(!table.shrink_if_sparse(usize::MAX, after(seconds)));
+    }
+    assert!(table.shrink_if_sparse(usize::MAX, after(11)), "the waves have ended");
 }

@@ -204,3 +204,21 @@ proptest! {
         table.apply(close, NOW, &mut |event| panic!("{event:?}"));
     }
 }
+
+#[test]
+fn the_links_of_a_granted_set_move_without_the_tree_that_they_have_left() {
+    let mut table = table_with([]);
+    let fillers: Vec<[u8; 1]> = (0..20).map(|number| [number]).collect();
+    fillers.iter().for_each(|key| acquire(&mut table, HOLDER, 1, &[key]));
+    acquire(&mut table, WAITER, 20, &[b"k", b"other"]);
+    acquire(&mut table, WAITER, 30, &[b"k"]);
+    acquire(&mut table, WAITER, 10, &[b"k", b"other"]);
+    table.apply(Command::Expire { token: 1, key: b"k" }, NOW, &mut |_| {});
+    for (token, key) in (2..).zip(&fillers) {
+        table.apply(Command::Expire { token, key }, NOW, &mut |_| {});
+    }
+    let digest = table.digest();
+    table.shrink();
+    table.check_invariants();
+    assert_eq!((table.digest(), table.grant_count(), table.waiter_count()), (digest, 1, 2));
+}

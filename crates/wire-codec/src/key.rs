@@ -7,7 +7,28 @@ use crate::limits::{KEY_SIZE_BYTES_MAX, KEY_SIZE_BYTES_MIN, SET_KEY_COUNT_MAX, S
 ///
 /// # Errors
 /// Returns [`ErrorCode::BadKey`].
+#[inline]
 pub fn check_key(key: &[u8]) -> Result<(), ErrorCode> {
+    if is_plain(key) { Ok(()) } else { check_any_key(key) }
+}
+
+/// Whether a key is of the common kind: at least 8 characters of ASCII, all above the space.
+#[inline]
+fn is_plain(key: &[u8]) -> bool {
+    const ONES: u64 = u64::MAX / 255;
+    let Some(last) = key.last_chunk() else { return false };
+    // The high bit is set in the lowest byte that is out of range.
+    let is_plain_word = |bytes: &[u8; 8]| {
+        let word = u64::from_le_bytes(*bytes);
+        (word | word.wrapping_sub(ONES * u64::from(b'!'))) & ONES << 7 == 0
+    };
+    key.len() <= KEY_SIZE_BYTES_MAX
+        && is_plain_word(last)
+        && key.as_chunks().0.iter().all(is_plain_word)
+}
+
+#[inline(never)]
+fn check_any_key(key: &[u8]) -> Result<(), ErrorCode> {
     let size_fits = (KEY_SIZE_BYTES_MIN..=KEY_SIZE_BYTES_MAX).contains(&key.len());
     // No early exit, so that the compiler can vectorise the loop. Most keys are ASCII, which is
     // cheaper to check than UTF-8.
@@ -36,4 +57,21 @@ pub fn check_key_set<'a>(
 
 const fn is_forbidden(byte: u8) -> bool {
     matches!(byte, b' ' | b'\n' | b'\r')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_short_way_agrees_with_the_rule_for_every_byte_in_every_place() {
+        for size in (0..=25).chain([KEY_SIZE_BYTES_MAX, KEY_SIZE_BYTES_MAX + 1]) {
+            for (at, byte) in (0..size).flat_map(|at| (0..=255).map(move |byte| (at, byte))) {
+                let mut key = [b'!'; KEY_SIZE_BYTES_MAX + 1];
+                key[at] = byte;
+                assert_eq!(check_key(&key[..size]), check_any_key(&key[..size]));
+            }
+        }
+        assert!(is_plain(b"order-1234"));
+    }
 }

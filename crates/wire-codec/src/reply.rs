@@ -63,8 +63,16 @@ pub enum ReplyRules {
 
 impl EncodedReply {
     /// Returns the frame.
+    #[inline]
     pub fn as_bytes(&self) -> &[u8] {
         &self.buffer[..usize::from(self.size)]
+    }
+
+    /// Returns the frame, filled with zeros to the size of the longest.
+    #[doc(hidden)]
+    #[inline]
+    pub const fn as_padded_bytes(&self) -> &[u8; REPLY_SIZE_BYTES_MAX] {
+        &self.buffer
     }
 }
 
@@ -102,6 +110,7 @@ impl Reply {
     }
 
     /// Encodes the reply.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub fn encode(self) -> EncodedReply {
         match self {
             Self::Granted { request_id, token } => id_token(b'A', request_id, token),
@@ -123,6 +132,7 @@ impl Reply {
     }
 }
 
+#[inline]
 fn empty(opcode: u8, body_size: usize) -> EncodedReply {
     let mut buffer = [0; REPLY_SIZE_BYTES_MAX];
     buffer[..HEAD_SIZE_BYTES].copy_from_slice(&Head { opcode, body_size }.encode());
@@ -130,6 +140,7 @@ fn empty(opcode: u8, body_size: usize) -> EncodedReply {
     EncodedReply { buffer, size: (HEAD_SIZE_BYTES + body_size) as u8 }
 }
 
+#[inline]
 fn with_id(opcode: u8, body_size: usize, request_id: RequestId) -> EncodedReply {
     let mut reply = empty(opcode, body_size);
     reply.buffer[HEAD_SIZE_BYTES..HEAD_SIZE_BYTES + ID_SIZE_BYTES]
@@ -137,16 +148,19 @@ fn with_id(opcode: u8, body_size: usize, request_id: RequestId) -> EncodedReply 
     reply
 }
 
+#[inline]
 fn id(opcode: u8, request_id: RequestId) -> EncodedReply {
     with_id(opcode, ID_SIZE_BYTES, request_id)
 }
 
+#[inline]
 fn id_token(opcode: u8, request_id: RequestId, token: Token) -> EncodedReply {
     let mut reply = with_id(opcode, ID_TOKEN_SIZE_BYTES, request_id);
     reply.buffer[HEAD_SIZE_BYTES + ID_SIZE_BYTES..].copy_from_slice(&token.get().to_be_bytes());
     reply
 }
 
+#[inline]
 fn id_byte(opcode: u8, request_id: RequestId, byte: u8) -> EncodedReply {
     let mut reply = with_id(opcode, ID_BYTE_SIZE_BYTES, request_id);
     reply.buffer[HEAD_SIZE_BYTES + ID_SIZE_BYTES] = byte;

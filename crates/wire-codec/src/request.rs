@@ -100,6 +100,7 @@ impl ExactSizeIterator for SetKeys<'_> {}
 /// # Errors
 /// Returns a [`RequestFault`] if the server must close the connection. An invalid value in a
 /// well-formed frame is no fault, but the `Err` of [`RequestFrame::operation`].
+#[cfg_attr(not(debug_assertions), inline(always))]
 pub fn decode_request(bytes: &[u8]) -> Result<Step<RequestFrame<'_>>, RequestFault> {
     let Some(head) = Head::decode(bytes) else {
         // A single byte is enough to reject an unknown opcode.
@@ -121,6 +122,7 @@ pub fn decode_request(bytes: &[u8]) -> Result<Step<RequestFrame<'_>>, RequestFau
     Ok(Step::Complete { value: decode_body(kind, body)?, size })
 }
 
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn decode_body(kind: RequestKind, body: &[u8]) -> Result<RequestFrame<'_>, RequestFault> {
     let mut reader = Reader::new(body);
     let short = RequestFault::BodyLength;
@@ -146,6 +148,7 @@ fn decode_body(kind: RequestKind, body: &[u8]) -> Result<RequestFrame<'_>, Reque
     Ok(RequestFrame { request_id, kind, operation })
 }
 
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn decode_keys<'a>(kind: RequestKind, reader: &mut Reader<'a>) -> Result<Keys<'a>, RequestFault> {
     match kind {
         RequestKind::Acquire | RequestKind::Release => Ok(Keys::One(reader.rest())),
@@ -156,6 +159,7 @@ fn decode_keys<'a>(kind: RequestKind, reader: &mut Reader<'a>) -> Result<Keys<'a
     }
 }
 
+#[cfg_attr(not(debug_assertions), inline(always))]
 fn check_keys(keys: Keys<'_>) -> Result<(), ErrorCode> {
     match keys {
         Keys::One(key) => check_key(key),

@@ -35,7 +35,8 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "restart-confirmed-at-once",
         package: ENGINE,
         file: "cluster/node/clients.rs",
-        right: "«leadership.unanswered_mut().add_release(owner)»;\n        self.enqueue(command)",
+        right: "«leadership.unanswered_mut().add(owner, Kind::Release)»;\n        \
+                self.enqueue(command)",
         wrong: "_current.reply(Reply::ReleasedSet { request_id: request_id(owner) })",
     },
     Mutant {

@@ -22,9 +22,8 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-answered-as-a-release",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "Err(code) => {\n                current.reply(\
-                «Reply::Refused { request_id, code }»)",
-        wrong: "if is_acquire { Reply::Refused { request_id, code } } \
+        right: "}\n                current.reply(«Reply::Refused { request_id, code }»)",
+        wrong: "if kind.is_acquire() { Reply::Refused { request_id, code } } \
                 else { Reply::NotHeld { request_id } }",
     },
     Mutant {

@@ -102,11 +102,18 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         wrong: "Reply::Moved { request_id, leader: None }",
     },
     Mutant {
+        name: "ended-grant-taken-for-its-successor",
+        package: TABLE,
+        file: "recent.rs",
+        right: "node.number == token",
+        wrong: "true",
+    },
+    Mutant {
         name: "release-unanswered-after-leadership",
         package: ENGINE,
         file: "cluster/leader/unanswered.rs",
-        right: "0..«counts.acquires + counts.releases»",
-        wrong: "counts.acquires",
+        right: "self.acquires.owners().chain(self.releases.owners())",
+        wrong: "self.acquires.owners()",
     },
     Mutant {
         name: "waiters-of-last-term-kept",

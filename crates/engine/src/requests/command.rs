@@ -20,34 +20,49 @@ pub(crate) fn withdrawn_by(operation: &Operation<'_>) -> Option<Owner> {
     Some(Owner { session: SessionId::from_u64(session), request_id: request_id.get() })
 }
 
-/// Calls `execute` with the command for a request. The keys stay where the request has them.
-#[inline]
-pub(crate) fn with_command(
-    owner: Owner,
-    operation: Operation<'_>,
-    since: u64,
-    execute: impl FnOnce(Command<'_>),
-) {
-    let mut buffer: [&[u8]; SET_KEY_COUNT_MAX] = [&[]; SET_KEY_COUNT_MAX];
-    let one: [&[u8]; 1];
-    let (Operation::Acquire { keys, .. } | Operation::Release { keys, .. }) = operation;
-    let keys: &[&[u8]] = match keys {
-        Keys::One(key) => {
-            one = [key];
-            &one
-        }
-        Keys::Set(set) => {
-            let count = set.len();
-            for (place, key) in buffer.iter_mut().zip(set) {
-                *place = key;
+/// The keys of a request as a slice. Their bytes stay where the request has them.
+pub(crate) struct KeyList<'a> {
+    one: [&'a [u8]; 1],
+    /// Filled only for a set.
+    set: Option<[&'a [u8]; SET_KEY_COUNT_MAX]>,
+}
+
+impl<'a> KeyList<'a> {
+    #[inline]
+    pub(crate) const fn new() -> Self {
+        Self { one: [&[]], set: None }
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(crate) fn of(&mut self, keys: Keys<'a>) -> &[&'a [u8]] {
+        match keys {
+            Keys::One(key) => {
+                self.one = [key];
+                &self.one
             }
-            &buffer[..count]
+            Keys::Set(set) => {
+                let places = &mut self.set.insert([&[]; SET_KEY_COUNT_MAX])[..set.len()];
+                places.iter_mut().zip(set).for_each(|(place, key)| *place = key);
+                places
+            }
         }
-    };
-    execute(match operation {
-        Operation::Acquire { wait_seconds, lease_seconds, .. } => {
-            Command::Acquire { owner, wait_seconds, lease_seconds, keys, since }
+    }
+
+    /// Returns the command for a request.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    pub(crate) fn command(
+        &mut self,
+        owner: Owner,
+        operation: Operation<'a>,
+        since: u64,
+    ) -> Command<'_> {
+        match operation {
+            Operation::Acquire { wait_seconds, lease_seconds, keys } => {
+                Command::Acquire { owner, wait_seconds, lease_seconds, keys: self.of(keys), since }
+            }
+            Operation::Release { token, keys } => {
+                Command::Release { owner, token: token.get(), keys: self.of(keys) }
+            }
         }
-        Operation::Release { token, .. } => Command::Release { owner, token: token.get(), keys },
-    });
+    }
 }

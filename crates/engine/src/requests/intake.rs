@@ -11,7 +11,8 @@ use std::sync::Arc;
 use ticketing_lock_core::{Instant, Owner, SessionId};
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    ErrorCode, Note, Operation, Reply, RequestFault, RequestFrame, Restart, Step, decode_request,
+    ErrorCode, Keys, Note, Operation, Reply, RequestFault, RequestFrame, RequestId, Restart, Step,
+    decode_request,
 };
 
 /// Why execution stopped.
@@ -101,16 +102,16 @@ impl<L: Locks> Engine<L> {
         loop {
             match decode_request(&bytes[used..]) {
                 Ok(Step::Complete { value, size }) => {
-                    let restart = match value.operation {
-                        Ok(_) => None,
-                        Err(_) => self.read_marked(current.session, &bytes[used..used + size], now),
-                    };
-                    let is_done = match restart {
-                        None => self.execute_request(current, &value, rights.as_ref(), now),
-                        Some(restart) => {
-                            self.execute_restart(current, restart, rights.as_ref(), now)
-                        }
-                    };
+                    let rights = rights.as_ref();
+                    // The same call twice, so that each is compiled for its kind of request.
+                    let is_done =
+                        match value.operation {
+                            Ok(acquire @ Operation::Acquire { keys: Keys::One(_), .. }) => self
+                                .execute_request(current, value.request_id, acquire, rights, now),
+                            Ok(release @ Operation::Release { keys: Keys::One(_), .. }) => self
+                                .execute_request(current, value.request_id, release, rights, now),
+                            _ => self.execute_rare(current, &bytes[used..used + size], rights, now),
+                        };
                     if !is_done {
                         return (used, Stop::Stall);
                     }
@@ -120,6 +121,34 @@ impl<L: Locks> Engine<L> {
                 // Earlier requests have to be answered first. The fault is found again after that.
                 Err(_) if self.locks.is_undecided(current.session) => return (used, Stop::Stall),
                 Err(fault) => return (used, Stop::Fault(fault)),
+            }
+        }
+    }
+
+    /// Executes a complete frame with a set or an invalid value. Returns `false` if it has to wait.
+    #[inline(never)]
+    fn execute_rare(
+        &mut self,
+        current: &mut Current<'_>,
+        frame: &[u8],
+        rights: Option<&Arc<Rights>>,
+        now: Instant,
+    ) -> bool {
+        let Ok(Step::Complete { value, .. }) = decode_request(frame) else {
+            unreachable!("the caller has decoded it");
+        };
+        let RequestFrame { request_id, kind, operation } = value;
+        match operation {
+            Ok(operation) => self.execute_request(current, request_id, operation, rights, now),
+            Err(code) => {
+                if let Some(restart) = self.read_marked(current.session, frame, now) {
+                    return self.execute_restart(current, restart, rights, now);
+                }
+                if kind.is_acquire() {
+                    self.sessions.get(current.session).notes.take(request_id);
+                }
+                current.reply(Reply::Refused { request_id, code });
+                true
             }
         }
     }
@@ -141,24 +170,19 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Executes one request. Returns `false` if it has to wait.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn execute_request(
         &mut self,
         current: &mut Current<'_>,
-        frame: &RequestFrame<'_>,
+        request_id: RequestId,
+        operation: Operation<'_>,
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
-        let request_id = frame.request_id;
-        let is_acquire = frame.kind.is_acquire();
-        let take_note = || self.sessions.get(current.session).notes.take(request_id);
-        let first_sent = is_acquire.then(take_note).flatten();
-        let operation = match frame.operation {
-            Ok(operation) => operation,
-            Err(code) => {
-                current.reply(Reply::Refused { request_id, code });
-                return true;
-            }
+        let is_acquire = matches!(operation, Operation::Acquire { .. });
+        let first_sent = match is_acquire {
+            true => self.sessions.get(current.session).notes.take(request_id),
+            false => None,
         };
         let (Operation::Acquire { keys, .. } | Operation::Release { keys, .. }) = operation;
         if let Some(rights) = rights

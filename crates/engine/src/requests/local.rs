@@ -1,7 +1,7 @@
 //! The locks of a single server: requests take effect at once.
 
 use super::clients::Clients;
-use super::command::{with_command, withdrawn_by};
+use super::command::{KeyList, withdrawn_by};
 use super::counters::Counting;
 use super::locks::{Admission, Inspect, Locks};
 use super::promise::{Durability, Persisted, Promise};
@@ -98,7 +98,7 @@ impl Local {
         now.until(self.active_from)
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn apply<'o>(
         &mut self,
         sessions: &mut Sessions,
@@ -114,14 +114,8 @@ impl Local {
 
     /// Whether a request gets its answer at once and no grant.
     fn refuses(&self, operation: &Operation<'_>) -> bool {
-        let mut is_refused = false;
-        let owner = Owner { session: SessionId::from_u64(0), request_id: 0 };
-        with_command(owner, *operation, 0, |command| {
-            if let Command::Acquire { wait_seconds, keys, .. } = command {
-                is_refused = self.table.refuses(wait_seconds, keys);
-            }
-        });
-        is_refused
+        let Operation::Acquire { wait_seconds, keys, .. } = *operation else { return false };
+        self.table.refuses(wait_seconds, KeyList::new().of(keys))
     }
 }
 
@@ -143,10 +137,11 @@ impl Locks for Local {
         self.table.set_memory_left(bytes);
     }
 
-    fn shrink(&mut self, bytes_left: usize) -> bool {
-        self.table.shrink_if_sparse(bytes_left)
+    fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool {
+        self.table.shrink_if_sparse(bytes_left, now)
     }
 
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
         // Only a grant needs the disk.
@@ -157,7 +152,7 @@ impl Locks for Local {
         }
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn execute(
         &mut self,
         sessions: &mut Sessions,
@@ -176,9 +171,8 @@ impl Locks for Local {
             return self.apply(sessions, Some(current), command, now);
         }
         let before = (self.token_last, sessions.in_flight_count());
-        with_command(owner, operation, since, |command| {
-            self.apply(sessions, Some(current), command, now);
-        });
+        let mut keys = KeyList::new();
+        self.apply(sessions, Some(current), keys.command(owner, operation, since), now);
         if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
             && self.promise.is_limited()
             && before != (self.token_last, sessions.in_flight_count())

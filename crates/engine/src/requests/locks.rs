@@ -38,9 +38,8 @@ pub(crate) trait Locks: Inspect {
     /// Notes how much more memory the locks may take.
     fn set_memory_left(&mut self, _bytes: usize) {}
 
-    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it. Returns
-    /// whether requests may have changed their places in the table.
-    fn shrink(&mut self, bytes_left: usize) -> bool;
+    /// See [`LockTable::shrink_if_sparse`].
+    fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool;
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 

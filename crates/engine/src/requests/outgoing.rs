@@ -60,6 +60,15 @@ impl Outgoing {
     }
 }
 
+/// Appends a reply. Its bytes are copied with a constant size, which needs no call.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(crate) fn append(frames: &mut Vec<u8>, reply: Reply) {
+    let reply = reply.encode();
+    let size = frames.len() + reply.as_bytes().len();
+    frames.extend(*reply.as_padded_bytes());
+    frames.truncate(size);
+}
+
 /// The requests that may hold a lock, and whose replies end after the first `written` bytes. The
 /// token is `None` if the reply says that the result is unknown.
 pub(crate) fn undelivered(

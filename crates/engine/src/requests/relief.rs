@@ -17,9 +17,18 @@ impl<L: Locks> Engine<L> {
 
     /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
     pub fn shrink(&mut self, bytes_left: usize) {
-        if self.locks.shrink(bytes_left) {
+        while self.shrink_step(bytes_left, Instant::from_nanos(0)) {}
+    }
+
+    /// Takes a short step of that, also if the memory has only been unused for a few seconds.
+    /// Returns whether it did, and the next one should follow soon.
+    #[doc(hidden)]
+    pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
+        let has_moved = self.locks.shrink(bytes_left, now);
+        if has_moved {
             self.sessions.clients.restart_search();
         }
+        has_moved
     }
 
     /// Notes whether the session's connection has received a large part of a TLS record. The frames

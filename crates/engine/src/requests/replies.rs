@@ -1,6 +1,7 @@
 //! Turns events of the lock table into replies.
 
 use super::busy::BusyLimit;
+use super::outgoing::append;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Command, Event, EventSink, Owner, RefusedReason, SessionId};
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
@@ -31,6 +32,7 @@ pub(crate) struct Replies<'a, 'o> {
 }
 
 impl Cause {
+    #[inline]
     pub(crate) fn of(command: &Command<'_>) -> Self {
         match command {
             Command::Acquire { .. } => Self::Acquire,
@@ -43,12 +45,14 @@ impl Cause {
 }
 
 impl Current<'_> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn reply(&mut self, reply: Reply) {
-        self.out.extend_from_slice(reply.encode().as_bytes());
+        append(self.out, reply);
     }
 }
 
 impl Replies<'_, '_> {
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn reply(&mut self, session: SessionId, reply: Reply) {
         match &mut self.current {
             Some(current) if current.session == session => current.reply(reply),
@@ -57,6 +61,7 @@ impl Replies<'_, '_> {
     }
 
     /// Notes that a request no longer waits, unless it is the acquire being executed.
+    #[inline]
     fn leave_queue(&mut self, session: SessionId) {
         if self.cause != Cause::Acquire {
             self.sessions.end_waiting(session);

@@ -7,6 +7,7 @@ use super::counters::Unavailable;
 use super::deadlines::{Deadlines, ListLink, ListLinks};
 use super::line::Notes;
 use super::logins::{LoginIndex, Logins};
+use super::outgoing::append;
 use super::rights::Rights;
 use super::{Backlog, EndReason};
 use crate::limits::{
@@ -101,11 +102,13 @@ impl Sessions {
     }
 
     /// Waiting requests of all sessions.
+    #[inline]
     pub(crate) fn in_flight_count(&self) -> u64 {
         self.in_flight_count
     }
 
     /// Whether the session may have one more waiting request, given its own limit.
+    #[inline]
     pub(crate) fn may_wait(&mut self, session: SessionId, count_max: u32) -> bool {
         self.in_flight_count < IN_FLIGHT_TOTAL_COUNT_MAX
             && self.get(session).in_flight_count < count_max
@@ -116,11 +119,13 @@ impl Sessions {
         self.get(session).in_flight_count as usize
     }
 
+    #[inline]
     pub(crate) fn begin_waiting(&mut self, session: SessionId) {
         self.get(session).in_flight_count += 1;
         self.in_flight_count += 1;
     }
 
+    #[inline]
     pub(crate) fn end_waiting(&mut self, session: SessionId) {
         self.get(session).in_flight_count -= 1;
         self.in_flight_count -= 1;
@@ -212,6 +217,7 @@ impl Sessions {
     }
 
     /// The state of an open session.
+    #[inline]
     pub(crate) fn get(&mut self, session: SessionId) -> &mut SessionState {
         let state = &mut self.states[session.index() as usize];
         assert!(state.is_open && state.id == session);
@@ -234,15 +240,27 @@ impl Sessions {
     }
 
     /// Queues a reply for the session and wakes it.
+    #[inline]
     pub(crate) fn post(&mut self, session: SessionId, reply: Reply) {
-        let state = self.get(session);
+        let state = &mut self.states[session.index() as usize];
+        assert!(state.is_open && state.id == session);
         if state.outbox.capacity() == 0 {
-            let buffer = self.buffers.pop().unwrap_or_default();
-            self.get(session).outbox = buffer;
+            state.outbox = self.buffers.pop().unwrap_or_default();
         }
-        let state = self.get(session);
-        state.outbox.extend_from_slice(reply.encode().as_bytes());
-        self.wake(session.index());
+        append(&mut state.outbox, reply);
+        if !std::mem::replace(&mut state.is_woken, true) {
+            self.woken.push(session.index());
+        }
+    }
+
+    /// Lets the session that was woken last go before the one before it. A grant that follows from
+    /// a release goes before the reply to that, because the key is idle until its holder knows.
+    pub(crate) fn hasten(&mut self, session: SessionId) {
+        if let [.., before, last] = &mut self.woken[..]
+            && *last == session.index()
+        {
+            std::mem::swap(before, last);
+        }
     }
 
     /// Moves the queued replies to `out`.

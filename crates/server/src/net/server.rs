@@ -236,7 +236,7 @@ impl Server {
         workers.spawn(run_timers(Arc::clone(&shared)));
         workers.spawn(report_active(Arc::clone(&shared)));
         let locks = Arc::clone(&shared);
-        workers.spawn(memory::watch(move || locks.shrink()));
+        workers.spawn(memory::watch(move || locks.shrink_step()));
         if let Some(admin) = admin {
             workers.spawn(admin.serve(Arc::clone(&shared), reload.status()));
         }

@@ -251,7 +251,7 @@ impl StateDir {
 }
 
 /// Reads what the previous run left. `None` if there is no state file.
-fn read(path: &Path, loader: Loader) -> Result<Option<Predecessor>, StateError> {
+fn read(path: &Path, mut loader: Loader) -> Result<Option<Predecessor>, StateError> {
     let file = path.join(FILE_NAME);
     let head = match checked_file::read_sector(&file) {
         Ok(None) => return Ok(None),
@@ -267,15 +267,16 @@ fn read(path: &Path, loader: Loader) -> Result<Option<Predecessor>, StateError> 
     if head.run_state == RunState::Running {
         return Ok(Some(Predecessor::new(head, None)));
     }
-    let table =
-        match checked_file::read_with(&path.join(FILE_NAME_LOCKS), |reader| load(reader, loader)) {
-            Ok(table) => table.flatten(),
-            Err(ReadError::Damaged(_)) => None,
-            Err(ReadError::Io(file, error)) if error.kind() == io::ErrorKind::OutOfMemory => {
-                return Err(StateError::Memory(file));
-            }
-            Err(ReadError::Io(file, error)) => return Err(StateError::Io(file, error)),
-        };
+    let file = path.join(FILE_NAME_LOCKS);
+    loader.expect_size(file.metadata().map_or(0, |file| file.len() as usize));
+    let table = match checked_file::read_with(&file, |reader| load(reader, loader)) {
+        Ok(table) => table.flatten(),
+        Err(ReadError::Damaged(_)) => None,
+        Err(ReadError::Io(file, error)) if error.kind() == io::ErrorKind::OutOfMemory => {
+            return Err(StateError::Memory(file));
+        }
+        Err(ReadError::Io(file, error)) => return Err(StateError::Io(file, error)),
+    };
     // After a crash of the machine, the file may be that of an earlier run.
     let table = table.filter(|table| table.token_last() == head.persisted.token_ceiling);
     Ok(Some(match table {

@@ -64,6 +64,7 @@ impl Capacity {
     }
 
     /// Whether every node has memory for the request.
+    #[inline]
     pub(crate) fn fits_everywhere(
         &self,
         operation: &Operation<'_>,

@@ -3,7 +3,7 @@
 use super::admissions::Admissions;
 use super::lease_demand::LeaseDemand;
 use super::proposals::Proposals;
-use super::unanswered::Unanswered;
+use super::unanswered::{Kind, Unanswered};
 use crate::cluster::log::batch::{Operation, Operations};
 use crate::cluster::log::orphans::Orphans;
 use crate::peer::message::Orphan;
@@ -75,6 +75,8 @@ impl Leadership {
     ) {
         self.proposals.applied(proposal, commits, now);
         self.has_applied_own_entry = true;
+        // Every command of a request has an event. Otherwise it would hold back all later replies.
+        debug_assert!(self.proposals.count() > 0 || self.unanswered.is_decided());
     }
 
     /// Returns `true` the first time.
@@ -94,6 +96,7 @@ impl Leadership {
     /// Proposes the address of a session's client before its first acquire of the term, so that
     /// every node can name the holder of a lock. Replicas may have forgotten it since an earlier
     /// term, because other leaders use the same indices.
+    #[inline]
     pub(crate) fn record_client(&mut self, sessions: &Sessions, session: SessionId) {
         let index = session.index() as usize;
         if self.recorded_clients.len() <= index {
@@ -108,49 +111,43 @@ impl Leadership {
 
     /// Answers every open request. One that was not proposed has no effect, so its client is
     /// redirected. Any other may have taken effect or still may.
-    pub(crate) fn end(
-        mut self,
-        sessions: &mut Sessions,
-        leader: Option<Slot>,
-        orphans: &mut Orphans,
-    ) {
+    pub(crate) fn end(self, sessions: &mut Sessions, leader: Option<Slot>, orphans: &mut Orphans) {
+        let mut left = self.unanswered.into_left();
         for entry in self.proposals.unproposed() {
-            each_owner(entry, |owner, is_acquire| {
-                let reply = Reply::Moved { request_id: request_id(owner), leader };
-                if is_acquire {
-                    self.unanswered.answer_acquire(sessions, owner, reply);
-                } else {
-                    self.unanswered.answer_release(sessions, owner, reply);
+            each_owner(entry, |owner, kind| {
+                if left.take(owner, kind) {
+                    let reply = Reply::Moved { request_id: request_id(owner), leader };
+                    sessions.post(owner.session, reply);
                 }
             });
         }
         // The connections of these acquires have ended, so no client learns who has the lock.
         for entry in self.proposals.undecided() {
-            each_owner(entry, |owner, is_acquire| {
-                if is_acquire && !self.unanswered.contains(owner) {
+            each_owner(entry, |owner, kind| {
+                if kind == Kind::Acquire && !left.has_acquire(owner) {
                     orphans.add(Orphan { owner, token: 0 });
                 }
             });
         }
-        self.unanswered.give_up(sessions);
+        left.give_up(sessions);
         for session in sessions.ids() {
             sessions.end_all_waiting(session);
         }
     }
 }
 
-/// Visits the owner of every request in an entry, and whether it is an acquire.
-fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, bool)) {
+/// Visits the owner and the kind of every request in an entry.
+fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, Kind)) {
     let mut operations = Operations::new(entry);
     while let Some(operation) = operations.next() {
         match operation {
-            Operation::Command(Command::Acquire { owner, .. }) => visit(owner, true),
+            Operation::Command(Command::Acquire { owner, .. }) => visit(owner, Kind::Acquire),
             Operation::Command(
                 Command::Release { owner, .. }
                 | Command::Restart { owner, .. }
                 | Command::Withdraw { owner, .. },
             ) => {
-                visit(owner, false);
+                visit(owner, Kind::Release);
             }
             _ => {}
         }

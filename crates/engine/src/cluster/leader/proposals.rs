@@ -22,7 +22,7 @@ pub(crate) struct Proposals {
 
 impl Proposals {
     /// Adds an operation to the next entries.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn push(&mut self, push: impl FnOnce(&mut Batch)) {
         if self.pending.back().is_none_or(|batch| batch.size_bytes() >= BATCH_SIZE_BYTES) {
             self.pending.push_back(self.spare.take().unwrap_or_else(Batch::new));

@@ -1,136 +1,224 @@
 //! The requests that a leader has taken and not answered. Each one gets exactly one reply, however
 //! leadership ends.
+//!
+//! Requests are decided in the order in which they were taken, because that is their order in the
+//! log. So one queue has them all, and only those that then wait for a key need a map.
 
+use crate::requests::replies::request_id;
 use crate::requests::sessions::Sessions;
-use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 use ticketing_lock_core::{Owner, SessionId};
-use ticketing_wire_codec::{Reply, RequestId};
+use ticketing_wire_codec::Reply;
 
-/// By session and request id.
 #[derive(Debug, Default)]
-pub(crate) struct Unanswered(BTreeMap<(SessionId, u64), Counts>);
-
-/// The requests that share one id. There is more than one only if a client reuses an id before its
-/// reply.
-#[derive(Clone, Copy, Debug, Default)]
-struct Counts {
-    acquires: u32,
-    releases: u32,
-    /// Acquires that are recorded and wait in a queue.
-    queued: u32,
+pub(crate) struct Unanswered {
+    /// The requests whose entries are not applied yet, oldest first. Those of sessions that were
+    /// removed stay until then.
+    undecided: VecDeque<Request>,
+    /// By the index of a session.
+    counts: Vec<Counts>,
+    /// The acquires that are recorded and wait in a queue.
+    queued: Tally,
 }
 
-const fn id(owner: Owner) -> (SessionId, u64) {
-    (owner.session, owner.request_id)
+/// Restarts and withdrawals count as releases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Acquire,
+    Release,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Request {
+    owner: Owner,
+    kind: Kind,
+    /// That of its session's counts when it was taken.
+    generation: u32,
+}
+
+/// The undecided requests of a session.
+#[derive(Clone, Copy, Debug, Default)]
+struct Counts {
+    /// By their kind.
+    undecided: [u32; 2],
+    /// How many sessions with this index were removed.
+    generation: u32,
+}
+
+/// Requests by their owners. One has several only if a client reuses an id before its reply.
+#[derive(Debug, Default)]
+struct Tally(BTreeMap<(SessionId, u64), u32>);
+
+impl Tally {
+    fn add(&mut self, owner: Owner) {
+        *self.0.entry((owner.session, owner.request_id)).or_default() += 1;
+    }
+
+    /// Removes one request. Returns `false` if there is none.
+    fn take(&mut self, owner: Owner) -> bool {
+        let Entry::Occupied(mut entry) = self.0.entry((owner.session, owner.request_id)) else {
+            return false;
+        };
+        *entry.get_mut() -= 1;
+        if *entry.get() == 0 {
+            entry.remove();
+        }
+        true
+    }
+
+    /// Returns whether the session had a request.
+    fn remove_session(&mut self, session: SessionId) -> bool {
+        let ids: Vec<_> =
+            self.0.range((session, 0)..=(session, u64::MAX)).map(|(id, _)| *id).collect();
+        ids.iter().filter_map(|id| self.0.remove(id)).count() > 0
+    }
+
+    fn owners(self) -> impl Iterator<Item = Owner> {
+        self.0.into_iter().flat_map(|((session, request_id), count)| {
+            std::iter::repeat_n(Owner { session, request_id }, count as usize)
+        })
+    }
 }
 
 impl Unanswered {
-    pub(crate) fn add_acquire(&mut self, owner: Owner) {
-        self.0.entry(id(owner)).or_default().acquires += 1;
+    #[inline]
+    pub(crate) fn add(&mut self, owner: Owner, kind: Kind) {
+        let index = owner.session.index() as usize;
+        if self.counts.len() <= index {
+            self.counts.resize(index + 1, Counts::default());
+        }
+        let counts = &mut self.counts[index];
+        counts.undecided[kind as usize] += 1;
+        self.undecided.push_back(Request { owner, kind, generation: counts.generation });
     }
 
-    pub(crate) fn add_release(&mut self, owner: Owner) {
-        self.0.entry(id(owner)).or_default().releases += 1;
+    /// Removes a request whose command was applied. Returns whether its session still waits for
+    /// the reply. Commands of the leader itself have owners too, but no such request.
+    #[inline]
+    pub(crate) fn take_decided(&mut self, owner: Owner, kind: Kind) -> bool {
+        let is_next = |request: &&Request| request.owner == owner && request.kind == kind;
+        let Some(&Request { generation, .. }) = self.undecided.front().filter(is_next) else {
+            return false;
+        };
+        self.undecided.pop_front();
+        let counts = &mut self.counts[owner.session.index() as usize];
+        let is_open = counts.generation == generation;
+        counts.undecided[kind as usize] -= u32::from(is_open);
+        is_open
     }
 
     /// Notes that an acquire waits in a queue.
     pub(crate) fn queue(&mut self, sessions: &mut Sessions, owner: Owner) {
-        if let Some(counts) = self.0.get_mut(&id(owner)) {
-            counts.queued += 1;
+        if self.take_decided(owner, Kind::Acquire) {
+            self.queued.add(owner);
             sessions.wake_if_stalled(owner.session);
         }
     }
 
-    /// Removes an acquire, which the caller answers. Returns `false` if no such request is open.
-    pub(crate) fn take_acquire(&mut self, sessions: &mut Sessions, owner: Owner) -> bool {
-        let is_open = self.take(owner, |counts| &mut counts.acquires);
-        if is_open {
-            sessions.end_waiting(owner.session);
-        }
-        is_open
-    }
-
-    /// Answers an acquire. Returns `false` if no such request is open.
-    pub(crate) fn answer_acquire(
-        &mut self,
-        sessions: &mut Sessions,
-        owner: Owner,
-        reply: Reply,
-    ) -> bool {
-        let is_open = self.take_acquire(sessions, owner);
-        if is_open {
-            sessions.post(owner.session, reply);
-        }
-        is_open
-    }
-
-    /// Answers a release. Returns `false` if no such request is open.
-    pub(crate) fn answer_release(
-        &mut self,
-        sessions: &mut Sessions,
-        owner: Owner,
-        reply: Reply,
-    ) -> bool {
-        let is_open = self.take(owner, |counts| &mut counts.releases);
-        if is_open {
-            sessions.post(owner.session, reply);
-        }
-        is_open
-    }
-
-    /// Answers that each request may or may not take effect.
-    pub(super) fn give_up(self, sessions: &mut Sessions) {
-        for ((session, request_id), counts) in self.0 {
-            let request_id = RequestId::new(request_id).expect("as taken in");
-            for _ in 0..counts.acquires + counts.releases {
-                sessions.post(session, Reply::Indeterminate { request_id });
-            }
-        }
-    }
-
-    /// Removes one request from the count. Returns `false` if there was none.
-    fn take(&mut self, owner: Owner, count: impl FnOnce(&mut Counts) -> &mut u32) -> bool {
-        let Some(counts) = self.0.get_mut(&id(owner)) else { return false };
-        let count = count(counts);
-        let is_any = *count > 0;
-        *count = count.saturating_sub(1);
-        counts.queued = counts.queued.min(counts.acquires);
-        if counts.acquires + counts.releases == 0 {
-            self.0.remove(&id(owner));
-        }
-        is_any
-    }
-
-    pub(super) fn contains(&self, owner: Owner) -> bool {
-        self.0.contains_key(&id(owner))
+    /// Removes an acquire that has waited. Returns whether its session still waits for the reply.
+    pub(crate) fn take_queued(&mut self, owner: Owner) -> bool {
+        self.queued.take(owner)
     }
 
     /// Removes all requests of a session. Returns whether one of them may wait in a queue.
     pub(crate) fn remove_session(&mut self, session: SessionId) -> bool {
-        let requests: Vec<_> = self.of_session(session).collect();
-        for (id, _) in &requests {
-            self.0.remove(id);
-        }
-        requests.iter().any(|(_, counts)| counts.acquires > 0)
+        let Some(counts) = self.counts.get_mut(session.index() as usize) else { return false };
+        let may_queue = counts.undecided[Kind::Acquire as usize] > 0;
+        *counts = Counts { undecided: [0; 2], generation: counts.generation.wrapping_add(1) };
+        self.queued.remove_session(session) || may_queue
     }
 
     /// Whether the effect of some request of the session is still undecided.
     pub(crate) fn is_undecided(&self, session: SessionId) -> bool {
-        self.of_session(session)
-            .any(|(_, counts)| counts.releases > 0 || counts.acquires > counts.queued)
+        self.counts.get(session.index() as usize).is_some_and(|counts| counts.undecided != [0; 2])
     }
 
-    fn of_session(&self, session: SessionId) -> impl Iterator<Item = ((SessionId, u64), Counts)> {
-        self.0.range((session, 0)..=(session, u64::MAX)).map(|(id, counts)| (*id, *counts))
+    /// Whether every request has had its command applied.
+    pub(super) fn is_decided(&self) -> bool {
+        self.undecided.is_empty()
+    }
+
+    /// Returns the requests that are left when leadership ends.
+    pub(super) fn into_left(self) -> Left {
+        let mut left = Left { acquires: self.queued, releases: Tally::default() };
+        for Request { owner, kind, generation } in self.undecided {
+            if self.counts[owner.session.index() as usize].generation == generation {
+                left.of(kind).add(owner);
+            }
+        }
+        left
     }
 
     #[cfg(test)]
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.queued.0.is_empty() && self.counts.iter().all(|counts| counts.undecided == [0; 2])
     }
 
     #[cfg(test)]
-    pub(crate) fn acquire_count(&self) -> usize {
-        self.0.values().map(|counts| counts.acquires as usize).sum()
+    pub(crate) fn queued_count(&self) -> usize {
+        self.queued.0.values().sum::<u32>() as usize
+    }
+}
+
+/// The requests that a former leader still has to answer.
+pub(super) struct Left {
+    acquires: Tally,
+    releases: Tally,
+}
+
+impl Left {
+    /// Removes a request, which the caller answers. Returns `false` if there is no such one.
+    pub(super) fn take(&mut self, owner: Owner, kind: Kind) -> bool {
+        self.of(kind).take(owner)
+    }
+
+    pub(super) fn has_acquire(&self, owner: Owner) -> bool {
+        self.acquires.0.contains_key(&(owner.session, owner.request_id))
+    }
+
+    /// Answers that each request may or may not take effect.
+    pub(super) fn give_up(self, sessions: &mut Sessions) {
+        for owner in self.acquires.owners().chain(self.releases.owners()) {
+            let request_id = request_id(owner);
+            sessions.post(owner.session, Reply::Indeterminate { request_id });
+        }
+    }
+
+    const fn of(&mut self, kind: Kind) -> &mut Tally {
+        match kind {
+            Kind::Acquire => &mut self.acquires,
+            Kind::Release => &mut self.releases,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SESSION: SessionId = SessionId::new(3, 1);
+    const OWNER: Owner = Owner { session: SESSION, request_id: 7 };
+
+    #[test]
+    fn a_request_of_a_removed_session_is_not_taken_for_that_of_its_successor() {
+        let mut unanswered = Unanswered::default();
+        unanswered.add(OWNER, Kind::Acquire);
+        assert!(unanswered.remove_session(SESSION));
+        assert!(!unanswered.is_undecided(SESSION));
+        unanswered.add(OWNER, Kind::Acquire);
+        assert!(!unanswered.take_decided(OWNER, Kind::Acquire));
+        assert!(unanswered.is_undecided(SESSION));
+        assert!(unanswered.take_decided(OWNER, Kind::Acquire));
+        assert!(unanswered.is_empty() && unanswered.is_decided());
+    }
+
+    #[test]
+    fn a_command_of_the_leader_takes_no_request() {
+        let mut unanswered = Unanswered::default();
+        unanswered.add(OWNER, Kind::Acquire);
+        assert!(!unanswered.take_decided(OWNER, Kind::Release));
+        assert!(!unanswered.take_decided(Owner { request_id: 8, ..OWNER }, Kind::Acquire));
+        assert!(unanswered.into_left().has_acquire(OWNER));
     }
 }

@@ -71,13 +71,14 @@ impl Batch {
     }
 
     /// Appends a command in a form that replicas of this version of the protocol know.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn push(&mut self, command: Command<'_>, version: u16) {
         match command {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
                 let has_since = since > 0 && version >= VERSION_SINCE;
                 self.bytes.push(if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE });
                 self.owner(owner);
-                self.bytes.extend_from_slice(&[wait_seconds, lease_seconds]);
+                self.bytes.extend([wait_seconds, lease_seconds]);
                 self.keys(keys);
                 if has_since {
                     self.u64(since);
@@ -156,15 +157,19 @@ impl Batch {
         client.encode(&mut self.bytes);
     }
 
+    /// Extending by an array instead of a slice needs no call.
+    #[inline]
     fn u64(&mut self, value: u64) {
-        self.bytes.extend_from_slice(&value.to_be_bytes());
+        self.bytes.extend(value.to_be_bytes());
     }
 
+    #[inline]
     fn owner(&mut self, owner: Owner) {
         self.u64(owner.session.get());
         self.u64(owner.request_id);
     }
 
+    #[inline]
     fn keys(&mut self, keys: &[&[u8]]) {
         self.bytes.push(keys.len() as u8);
         for key in keys {
@@ -203,6 +208,7 @@ impl<'a> Operations<'a> {
     }
 
     /// The next operation. `None` at the end of the entry or at a malformed operation.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn next(&mut self) -> Option<Operation<'_>> {
         let [kind] = self.array()?;
         let command = match kind {

@@ -156,8 +156,8 @@ impl Replica {
     }
 
     /// See [`LockTable::shrink_if_sparse`].
-    pub(crate) fn shrink_if_sparse(&mut self, bytes_left: usize) -> bool {
-        let has_moved = self.table.shrink_if_sparse(bytes_left);
+    pub(crate) fn shrink_if_sparse(&mut self, bytes_left: usize, now: Instant) -> bool {
+        let has_moved = self.table.shrink_if_sparse(bytes_left, now);
         if has_moved {
             self.clients.restart_search();
         }

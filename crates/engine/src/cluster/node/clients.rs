@@ -4,6 +4,7 @@ use super::{Exit, Node};
 use crate::cluster::health::capacity::acquired_key_count;
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
 use crate::cluster::log::orphans::had_client;
@@ -13,7 +14,7 @@ use crate::cluster::log::versions::{
 };
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::{Orphan, PeerMessage};
-use crate::requests::command::{with_command, withdrawn_by};
+use crate::requests::command::{KeyList, withdrawn_by};
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::replies::{Cause, Current, reply, request_id};
 use crate::requests::sessions::Sessions;
@@ -34,6 +35,7 @@ impl Inspect for Node {
 }
 
 impl Locks for Node {
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
         let refused = |code| Some(Reply::Refused { request_id, code });
         let Some(log) = self.log.as_ref().filter(|_| self.exit.is_none()) else {
@@ -58,12 +60,13 @@ impl Locks for Node {
         self.capacity.set_own(bytes);
     }
 
-    fn shrink(&mut self, bytes_left: usize) -> bool {
+    fn shrink(&mut self, bytes_left: usize, now: Instant) -> bool {
         self.capacity.set_own(bytes_left);
-        self.replica
-            .shrink_if_sparse(self.capacity.own_room_bytes(self.log.as_ref(), &self.replica))
+        let room_bytes = self.capacity.own_room_bytes(self.log.as_ref(), &self.replica);
+        self.replica.shrink_if_sparse(room_bytes, now)
     }
 
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         if self.stalls() {
             return Admission::Later;
@@ -72,6 +75,7 @@ impl Locks for Node {
         if fits { Admission::Now } else { Admission::Busy }
     }
 
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn execute(
         &mut self,
         sessions: &mut Sessions,
@@ -85,13 +89,13 @@ impl Locks for Node {
         let knows_withdrawals = self.replica.version() >= VERSION_WITHDRAWALS;
         if let Operation::Acquire { .. } = operation {
             self.replica.expect_keys(acquired_key_count(&operation));
-            leadership.unanswered_mut().add_acquire(owner);
+            leadership.unanswered_mut().add(owner, Kind::Acquire);
             sessions.begin_waiting(owner.session);
             if knows_withdrawals {
                 leadership.record_client(sessions, owner.session);
             }
         } else {
-            leadership.unanswered_mut().add_release(owner);
+            leadership.unanswered_mut().add(owner, Kind::Release);
         }
         // Until all members know withdrawals, one is recorded as a release, and answered `N`.
         if let Some(target) = withdrawn_by(&operation).filter(|_| knows_withdrawals) {
@@ -100,7 +104,7 @@ impl Locks for Node {
             }
             self.enqueue(Command::Withdraw { owner, target });
         } else {
-            with_command(owner, operation, since, |command| self.enqueue(command));
+            self.enqueue_request(KeyList::new().command(owner, operation, since));
         }
     }
 
@@ -127,7 +131,7 @@ impl Locks for Node {
         _: Instant,
     ) {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        leadership.unanswered_mut().add_release(owner);
+        leadership.unanswered_mut().add(owner, Kind::Release);
         self.enqueue(command);
     }
 
@@ -183,10 +187,20 @@ impl Locks for Node {
 impl Node {
     /// Adds a command to the next entries, if this node leads.
     pub(super) fn enqueue(&mut self, command: Command<'_>) {
-        let version = self.replica.version();
-        self.enqueue_with(|batch| batch.push(command, version));
+        self.enqueue_request(command);
     }
 
+    /// The same, compiled into its caller, which knows the kind of command.
+    #[cfg_attr(not(debug_assertions), inline(always))]
+    fn enqueue_request(&mut self, command: Command<'_>) {
+        let version = self.replica.version();
+        self.enqueue_with(
+            #[cfg_attr(not(debug_assertions), inline(always))]
+            |batch| batch.push(command, version),
+        );
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(super) fn enqueue_with(&mut self, push: impl FnOnce(&mut Batch)) {
         if let Some(leadership) = &mut self.leadership {
             leadership.proposals_mut().push(push);
@@ -204,6 +218,7 @@ impl Node {
     }
 
     /// Whether a request has to wait. Its session is woken when it no longer has to.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn stalls(&mut self) -> bool {
         if !self.may_propose_more() || !self.is_up_to_date() {
             self.has_stalled = true;
@@ -309,8 +324,9 @@ impl Node {
             (Event::WaiterDropped { owner }, Some(unanswered))
                 if cause == Cause::ClearWaiters && self.hand_over.stage() == Stage::Clearing =>
             {
-                let is_open = unanswered.take_acquire(sessions, owner);
+                let is_open = unanswered.take_queued(owner);
                 if is_open {
+                    sessions.end_waiting(owner.session);
                     self.hand_over.add_waiter(owner.session, request_id(owner));
                 }
             }
@@ -325,11 +341,21 @@ impl Node {
             Event::NotRestarted { .. } | Event::Restarted { .. } | Event::Withdrawn { .. }
         ) || !matches!(event, Event::Granted { .. })
             && matches!(cause, Cause::Release | Cause::ReleaseSet);
-        let is_answered = unanswered.is_some_and(|unanswered| match is_release {
-            true => unanswered.answer_release(sessions, owner, reply),
-            false => unanswered.answer_acquire(sessions, owner, reply),
+        let has_waited = !is_release && cause != Cause::Acquire;
+        let kind = if is_release { Kind::Release } else { Kind::Acquire };
+        let is_open = unanswered.is_some_and(|unanswered| match has_waited {
+            true => unanswered.take_queued(owner),
+            false => unanswered.take_decided(owner, kind),
         });
-        if !is_answered && let Event::Granted { token, .. } = event {
+        if is_open {
+            if !is_release {
+                sessions.end_waiting(owner.session);
+            }
+            sessions.post(owner.session, reply);
+            if has_waited && matches!(cause, Cause::Release | Cause::ReleaseSet) {
+                sessions.hasten(owner.session);
+            }
+        } else if let Event::Granted { token, .. } = event {
             // No request waits for the grant any more.
             self.abandon(Orphan { owner, token });
         }

@@ -482,7 +482,7 @@ impl Simulation {
             && let Some(leadership) = locks.leadership
             && leadership.proposals().count() == 0
         {
-            let open = leadership.unanswered().acquire_count();
+            let open = leadership.unanswered().queued_count();
             assert!(locks.replica.table().waiter_count() <= open, "a waiter has no client");
         }
         if is_new && index > 0 && !self.corrupted.contains(&(locks.group, log.id())) {

@@ -12,6 +12,11 @@ use std::task::{Context, Poll};
 use ticketing_engine::requests::logins::{Login, LoginRefusal};
 use ticketing_engine::requests::{Backlog, EndReason, Outgoing, Turn};
 use ticketing_lock_core::SessionId;
+use ticketing_wire_codec::RequestId;
+use ticketing_wire_codec::limits::HEAD_SIZE_BYTES;
+
+/// The size of a reply with only a request id. A grant is longer.
+const RELEASED_SIZE_BYTES: usize = HEAD_SIZE_BYTES + size_of::<RequestId>();
 
 /// A session from the hello on. Dropping it ends the session.
 pub(crate) struct Session {
@@ -36,6 +41,8 @@ pub(crate) struct Connection {
     has_waited: bool,
     /// The number of delays after which the socket was read.
     delay_count: u32,
+    /// The reply to a release, while the next holder's connection writes its grant.
+    held_back: Option<[u8; RELEASED_SIZE_BYTES]>,
 }
 
 pub(crate) struct Ended {
@@ -101,6 +108,7 @@ impl Connection {
             has_large_part: false,
             is_waker_set: false,
             has_waited: false,
+            held_back: None,
         }
     }
 
@@ -143,6 +151,7 @@ impl Connection {
         let is_short = memory::excess_bytes() > 0;
         let read_size = if is_short { read_size.min(READ_SIZE_BYTES_MIN) } else { read_size };
         let mut had_turn = false;
+        let may_hold_back = self.resume(scratch);
         for _ in 0..READS_PER_POLL_MAX {
             let delay_count = self.session.shared.delay_count();
             if delay_count != self.delay_count {
@@ -173,6 +182,10 @@ impl Connection {
             if input_size > 0 || self.delay_count != self.session.shared.delay_count() {
                 continue;
             }
+            if may_hold_back && self.hold_back(scratch) {
+                cx.waker().wake_by_ref();
+                return Poll::Pending;
+            }
             if self.write(cx, &mut scratch.out).is_err() {
                 return Poll::Ready(Stop::End { is_flushed: false });
             }
@@ -190,6 +203,25 @@ impl Connection {
             return Poll::Ready(Stop::End { is_flushed: true });
         }
         Poll::Ready(Stop::MoreInput)
+    }
+
+    /// Keeps the only reply for the next poll if its request has woken another connection. That one
+    /// then writes its grant first, and the key is idle for one write less.
+    fn hold_back(&mut self, scratch: &mut Scratch) -> bool {
+        if scratch.has_woken
+            && self.turn == Turn::Serve
+            && let Ok(reply) = scratch.out[..].try_into()
+        {
+            self.held_back = Some(reply);
+            scratch.out.clear();
+        }
+        self.held_back.is_some()
+    }
+
+    /// Prepares the buffers for a poll. Returns `false` if a reply was held back for it.
+    fn resume(&mut self, scratch: &mut Scratch) -> bool {
+        scratch.has_woken = false;
+        self.held_back.take().inspect(|reply| scratch.out.extend_from_slice(reply)).is_none()
     }
 
     /// Whether the server ends the connection and has written all replies.
@@ -291,3 +323,6 @@ impl Connection {
         self.is_behind = is_behind;
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -70,8 +70,8 @@ impl Engines {
         either!(self, engine => engine.set_memory_left(bytes));
     }
 
-    pub(crate) fn shrink(&mut self, bytes_left: usize) {
-        either!(self, engine => engine.shrink(bytes_left));
+    pub(crate) fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
+        either!(self, engine => engine.shrink_step(bytes_left, now))
     }
 
     pub(crate) fn relieve(&mut self, excess_bytes: usize, now: Instant) {

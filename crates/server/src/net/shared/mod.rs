@@ -93,6 +93,8 @@ pub(crate) struct Scratch {
     pub(crate) input: Box<[u8]>,
     /// Replies to write.
     pub(crate) out: Vec<u8>,
+    /// Whether a turn has woken another connection since this was last cleared.
+    pub(crate) has_woken: bool,
     /// Tasks to wake after the lock is released.
     wakers: Vec<Waker>,
 }
@@ -101,6 +103,7 @@ thread_local! {
     static SCRATCH: RefCell<Scratch> = RefCell::new(Scratch {
         input: vec![0; READ_SIZE_BYTES].into_boxed_slice(),
         out: Vec::new(),
+        has_woken: false,
         wakers: Vec::new(),
     });
     /// The memory for tasks to wake after a change outside of a turn.
@@ -227,7 +230,7 @@ impl Shared {
         input_size: usize,
         scratch: &mut Scratch,
     ) -> Turn {
-        let Scratch { input, out, wakers } = scratch;
+        let Scratch { input, out, has_woken, wakers } = scratch;
         let mut state = self.lock();
         // Read with the lock held, so that the engine never sees time go backwards.
         let now = self.clock.now();
@@ -246,6 +249,7 @@ impl Shared {
         if wants_disk {
             self.disk.notify_one();
         }
+        *has_woken |= !wakers.is_empty();
         wakers.drain(..).for_each(Waker::wake);
         turn
     }
@@ -299,11 +303,10 @@ impl Shared {
         }
     }
 
-    /// Gives back the memory of locks that have ended, if memory is short.
-    pub(crate) fn shrink(&self) {
-        if let Ok(_places) = self.places.try_write() {
-            self.change(|state, _| state.engine.shrink(memory::left_for_locks_bytes()));
-        }
+    /// Takes a step of giving back the memory of locks that have ended. Returns whether it did.
+    pub(crate) fn shrink_step(&self) -> bool {
+        let Ok(_places) = self.places.try_write() else { return false };
+        self.change(|state, now| state.engine.shrink_step(memory::left_for_locks_bytes(), now))
     }
 
     /// Ends every session.

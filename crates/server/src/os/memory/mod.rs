@@ -74,16 +74,19 @@ pub(crate) fn measure() {
     }
 }
 
-/// Measures again and again, more often while memory is short. `shrink` frees what the locks do
-/// not need. The limits of the system may change too, for example when a container is resized.
-pub(crate) async fn watch(shrink: impl Fn()) {
+/// Measures again and again, more often while memory is short. `shrink_step` frees some of what
+/// the locks do not need, until it returns `false`. The limits of the system may change too, for
+/// example when a container is resized.
+pub(crate) async fn watch(shrink_step: impl Fn() -> bool) {
     let mut limits_age = Duration::ZERO;
     loop {
         if limits_age >= MEMORY_LIMIT_PAUSE && limits().iter().any(Limit::is_of_system) {
             limits_age = Duration::ZERO;
             use_limits_of_system();
         }
-        shrink();
+        while shrink_step() {
+            tokio::task::yield_now().await;
+        }
         measure();
         if excess_bytes() > 0 {
             return_freed_memory();

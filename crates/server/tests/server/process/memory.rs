@@ -96,8 +96,9 @@ fn ten_thousand_idle_clients_fit_in_forty_megabytes() {
 }
 
 #[test]
-fn memory_of_released_keys_is_reused() {
+fn memory_of_released_keys_is_reused_and_then_given_back() {
     let server = Server::start(&[]);
+    let empty = server.resident_bytes();
     let mut client = Client::open(server.address());
     let count: u64 = 200_000;
     let mut resident = Vec::new();
@@ -127,6 +128,8 @@ fn memory_of_released_keys_is_reused() {
     }
     assert!(resident[3] < resident[0] + 2 * MEGABYTE, "grows with each round: {resident:?}");
     assert!(resident[0] < count * 200 + 20 * MEGABYTE, "{resident:?}");
+    let is_given_back = || server.resident_bytes() < empty + (resident[3] - empty) / 3;
+    eventually("the memory goes back", is_given_back);
 }
 
 /// Tries each key once. Returns the grants.

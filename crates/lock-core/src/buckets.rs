@@ -1,0 +1,173 @@
+//! The buckets of a hash table whose members are linked through their own fields.
+//!
+//! Buckets come and go one at a time (linear hashing): a new one takes its members from one old
+//! bucket, and gives them back when it goes. So no request waits until all members are sorted
+//! again, and a member costs 4 bytes.
+
+use alloc::vec;
+use alloc::vec::Vec;
+
+use crate::growth::make_room;
+use crate::pool::NIL;
+
+const BUCKET_COUNT_MIN: usize = 16;
+/// A small table has so many buckets for each member. Most are then empty, which the processor
+/// predicts.
+const SPARSE_BUCKETS_PER_MEMBER: usize = 8;
+/// Beyond so many buckets, there is one for each member.
+const SPARSE_BUCKET_COUNT_MAX: usize = 1 << 14;
+
+#[derive(Debug)]
+pub(crate) struct Buckets {
+    /// The first member of each bucket.
+    firsts: Vec<u32>,
+    /// The bits of a hash that can tell the buckets apart.
+    mask: usize,
+}
+
+impl Buckets {
+    pub(crate) fn new() -> Self {
+        Self { firsts: vec![NIL; BUCKET_COUNT_MIN], mask: BUCKET_COUNT_MIN - 1 }
+    }
+
+    pub(crate) const fn size_bytes(&self) -> usize {
+        self.firsts.capacity() * size_of::<u32>()
+    }
+
+    /// Returns the first member of the bucket for this hash.
+    #[inline]
+    pub(crate) fn first(&self, hash: u32) -> u32 {
+        self.firsts[self.place(hash)]
+    }
+
+    #[inline]
+    pub(crate) fn first_mut(&mut self, hash: u32) -> &mut u32 {
+        let place = self.place(hash);
+        &mut self.firsts[place]
+    }
+
+    /// Returns the first members of all buckets.
+    pub(crate) fn firsts(&self) -> &[u32] {
+        &self.firsts
+    }
+
+    /// Makes the buckets for this number of members at once, if `bytes_left` allows it. There must
+    /// be no member yet.
+    pub(crate) fn expect(&mut self, member_count: usize, bytes_left: &mut usize) {
+        let more = wanted(member_count).saturating_sub(self.firsts.len());
+        if make_room(&mut self.firsts, more, bytes_left) >= more {
+            self.resize(self.firsts.len() + more);
+        }
+    }
+
+    /// Adds buckets for this number of members, as far as `bytes_left` allows. Fewer only make
+    /// searches longer. `sort` gets the first member of a bucket that was emptied, and puts all
+    /// of them back.
+    pub(crate) fn grow(
+        &mut self,
+        member_count: usize,
+        bytes_left: &mut usize,
+        mut sort: impl FnMut(&mut Self, u32),
+    ) {
+        let more = wanted(member_count).saturating_sub(self.firsts.len());
+        for _ in 0..more.min(make_room(&mut self.firsts, more, bytes_left)) {
+            let count = self.firsts.len();
+            // Its members were sorted without the highest bit of the new bucket's number.
+            let old = count & !(1 << count.ilog2());
+            let first = core::mem::replace(&mut self.firsts[old], NIL);
+            self.resize(count + 1);
+            sort(self, first);
+        }
+    }
+
+    /// Removes at most `count_max` buckets that this number of members does not need, and frees
+    /// their memory. Returns whether there are more.
+    pub(crate) fn shrink(
+        &mut self,
+        member_count: usize,
+        count_max: usize,
+        mut sort: impl FnMut(&mut Self, u32),
+    ) -> bool {
+        let excess = self.firsts.len().saturating_sub(wanted(member_count));
+        for _ in 0..excess.min(count_max) {
+            let last = self.firsts.len() - 1;
+            let first = self.firsts[last];
+            self.resize(last);
+            sort(self, first);
+        }
+        self.firsts.shrink_to_fit();
+        excess > count_max
+    }
+
+    fn resize(&mut self, count: usize) {
+        self.firsts.resize(count, NIL);
+        self.mask = count.next_power_of_two() - 1;
+    }
+
+    #[inline]
+    fn place(&self, hash: u32) -> usize {
+        let place = hash as usize & self.mask;
+        if place < self.firsts.len() { place } else { place & self.mask >> 1 }
+    }
+}
+
+fn wanted(member_count: usize) -> usize {
+    let sparse = member_count.saturating_mul(SPARSE_BUCKETS_PER_MEMBER);
+    member_count.max(sparse.clamp(BUCKET_COUNT_MIN, SPARSE_BUCKET_COUNT_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MEMBER_COUNT: u32 = 50_000;
+
+    /// Members that are their own hashes, and how often they were sorted.
+    struct Chains {
+        next: Vec<u32>,
+        sorted_count: usize,
+    }
+
+    impl Chains {
+        fn sort(&mut self, buckets: &mut Buckets, mut member: u32) {
+            while member != NIL {
+                let before = core::mem::replace(buckets.first_mut(member), member);
+                member = core::mem::replace(&mut self.next[member as usize], before);
+                self.sorted_count += 1;
+            }
+        }
+
+        fn has(&self, buckets: &Buckets, member: u32) -> bool {
+            let next = |at: &u32| self.next.get(*at as usize).copied();
+            core::iter::successors(Some(buckets.first(member)), next).any(|at| at == member)
+        }
+    }
+
+    #[test]
+    fn each_step_of_growing_and_shrinking_sorts_few_members_and_loses_none() {
+        let mut buckets = Buckets::new();
+        let mut chains = Chains { next: vec![NIL; MEMBER_COUNT as usize], sorted_count: 0 };
+        for member in 0..MEMBER_COUNT {
+            chains.sorted_count = 0;
+            let count = member as usize + 1;
+            buckets.grow(count, &mut { usize::MAX }, |buckets, first| chains.sort(buckets, first));
+            assert!(chains.sorted_count <= 2 * SPARSE_BUCKETS_PER_MEMBER);
+            chains.sort(&mut buckets, member);
+        }
+        assert_eq!(buckets.firsts.len(), MEMBER_COUNT as usize);
+        assert!((0..MEMBER_COUNT).all(|member| chains.has(&buckets, member)));
+        while buckets.shrink(20_000, 100, |buckets, first| chains.sort(buckets, first)) {
+            assert!(core::mem::take(&mut chains.sorted_count) <= 220);
+        }
+        assert_eq!(buckets.size_bytes(), 20_000 * size_of::<u32>());
+        assert!((0..MEMBER_COUNT).all(|member| chains.has(&buckets, member)));
+    }
+
+    #[test]
+    fn without_memory_the_buckets_stay_as_they_are() {
+        let mut buckets = Buckets::new();
+        buckets.grow(1_000, &mut 100, |_, _| panic!("no bucket was added"));
+        buckets.expect(1_000, &mut 100);
+        assert_eq!(buckets.firsts.len(), BUCKET_COUNT_MIN);
+    }
+}
