@@ -56,6 +56,9 @@ func (e environment) withoutURL() (t target, err error) {
 		if text = clean(text); isSet && text == "" && err == nil {
 			err = name.fault("it is empty; give its value, or remove the variable")
 		}
+		if name != variableToken && strings.Contains(text, "://") && err == nil {
+			err = name.fault("it is a URL; set %s instead", variableURL)
+		}
 		return text
 	}
 	same := func(text string) string { return text }

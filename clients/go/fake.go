@@ -17,6 +17,9 @@ type Acquirer interface {
 
 var _ Acquirer = (*Broker)(nil)
 
+// fakeLeaseDefault outlasts a test.
+const fakeLeaseDefault = time.Hour
+
 // FakeGrant describes a ticket that no server has granted.
 type FakeGrant struct {
 	// Keys are the keys, in any order.
@@ -25,7 +28,7 @@ type FakeGrant struct {
 	Token uint64
 	// Cluster is the fingerprint of the token's domain. Nil is a single server.
 	Cluster *Fingerprint
-	// Lease is the time from now until ValidBefore. With 0, the lease has ended.
+	// Lease is the time from now until ValidBefore. 0 means an hour. A negative lease has ended.
 	Lease time.Duration
 	// Release gives the result of Ticket.Release, and Ticket.Abandon calls it too. It is not called again
 	// after it has returned nil or ErrNotHeld. Without it, a release succeeds.
@@ -35,7 +38,7 @@ type FakeGrant struct {
 // FakeTicket returns a ticket for a fake Acquirer in a test. It holds no lock.
 func FakeTicket(grant FakeGrant) *Ticket {
 	t := &Ticket{keys: slices.Compact(sorted(grant.Keys)), token: grant.Token, fake: &fake{onRelease: grant.Release}}
-	t.term.from, t.term.length = time.Now(), grant.Lease
+	t.term.from, t.term.length = time.Now(), either(grant.Lease, fakeLeaseDefault)
 	if grant.Cluster != nil {
 		t.fake.domain = Domain{true, *grant.Cluster}
 	}

@@ -59,3 +59,15 @@ func TestTheLeaseOfAFakeTicketEnds(t *testing.T) {
 	expect(t, context.Cause(work), ErrLeaseEnded)
 	expect(t, ticket.Release(background), nil)
 }
+
+func TestAFakeTicketIsValidUnlessItsLeaseIsNegative(t *testing.T) {
+	for lease, want := range map[time.Duration]error{0: nil, -time.Second: ErrLeaseEnded} {
+		ticket := FakeTicket(FakeGrant{Token: 7, Lease: lease})
+		work, cancel := ticket.Context(background)
+		expect(t, context.Cause(work), want)
+		cancel()
+		if isValid := ticket.Remaining() > 0; isValid != (want == nil) {
+			t.Errorf("a lease of %v leaves %v", lease, ticket.Remaining())
+		}
+	}
+}

@@ -119,7 +119,7 @@ func (s source) parseQuery(query string) (values map[string]string, err error) {
 		name, value, _ := strings.Cut(pair, "=")
 		switch {
 		case !slices.Contains(urlParameters, name):
-			return nil, s.fault("a parameter is unknown; use %s, and write a ? in the token as %%3F",
+			return nil, s.fault("a parameter is unknown; use %s; a token stands before @, with %%3F for ?",
 				strings.Join(urlParameters, ", "))
 		case values[name] != "":
 			return nil, s.fault("%s stands twice; give it once", name)

@@ -80,6 +80,10 @@ static ticketing_status read_variable(ticketing_options *options, const char *na
     if (value[0] == 0) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is empty; set or unset it", name);
     }
+    if (read != read_token && strstr(value, "://") != NULL) {
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is a URL; set %s instead", name,
+                            VARIABLES.url);
+    }
     char *copy = strdup(value);
     ticketing_status status = copy == NULL ? options_no_memory(options) : read(options, copy);
     text_free_secret(copy, strlen(value));

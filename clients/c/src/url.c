@@ -109,8 +109,8 @@ static ticketing_status read_parameter(ticketing_options *url, char *value, cons
         index++;
     }
     if (index == PARAMETER_COUNT) {
-        return fail(url, "a parameter is unknown; give fingerprint, token_file, ca or server_name, or write a ? in the "
-                         "token as %3F");
+        return fail(url, "a parameter is unknown; give fingerprint, token_file, ca or server_name; a token stands "
+                         "before @, with %3F for ?");
     }
     if (values[index] != NULL) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is given twice; remove one", name);

@@ -120,7 +120,7 @@ namespace Ticketing
                 string name = parts[0];
                 Require(
                     Known.Contains(name),
-                    $"a parameter is unknown; use only {string.Join(", ", Known)}, and write a ? in the token as %3F");
+                    $"a parameter is unknown; use only {string.Join(", ", Known)}; a token stands before @, with %3F for ?");
                 Require(!parameters.ContainsKey(name), $"it has the parameter {name} twice; remove one");
                 Require(parts.Length == 2 && parts[1].Length > 0, $"the parameter {name} is empty; give it a value, or remove it");
                 parameters[name] = Decoded(parts[1], "the parameter " + name);

@@ -77,7 +77,18 @@ namespace Ticketing
             where T : class
         {
             var parser = new Url(name);
-            return lookUp(name) is { } text ? parse(parser, Filled(parser, text)) : null;
+            string? text = lookUp(name);
+            if (text is null)
+            {
+                return null;
+            }
+
+            if (name != UrlName && name != Name(Part.Token) && text.Contains("://"))
+            {
+                throw parser.Fault($"it is a URL; set {UrlName} instead");
+            }
+
+            return parse(parser, Filled(parser, text));
         }
     }
 }

@@ -22,3 +22,17 @@ func TestAnOrderHasOneHolder(t *testing.T) {
 		t.Fatalf("the second acquire: %v", err)
 	}
 }
+
+type fakeLocks struct{ ticketing.Acquirer }
+
+func (fakeLocks) Acquire(_ context.Context, key string, _ ticketing.AcquireOptions) (*ticketing.Ticket, error) {
+	return ticketing.FakeTicket(ticketing.FakeGrant{Keys: []string{key}, Token: 7}), nil
+}
+
+func TestAFakeGrantsTheOrder(t *testing.T) {
+	var locks ticketing.Acquirer = fakeLocks{}
+	ticket, err := locks.Acquire(context.Background(), "order-1234", ticketing.AcquireOptions{})
+	if err != nil || ticket.Token() != 7 || ticket.Remaining() <= 0 {
+		t.Fatal(ticket, err)
+	}
+}

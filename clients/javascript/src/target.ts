@@ -103,6 +103,9 @@ function variable(environment: Environment, name: string, clean = (text: string)
   const text = environment[name];
   const value = text === undefined ? undefined : clean(text);
   if (value === "") throw fault(name, "it is empty; give its value, or remove the variable");
+  if (name !== URL_VARIABLE && name !== VARIABLES.token && value?.includes("://") === true) {
+    throw fault(name, `it is a URL; set ${URL_VARIABLE} instead`);
+  }
   return value;
 }
 

@@ -88,7 +88,7 @@ function parseQuery(query: string, source: string): Map<string, string> {
   for (const pair of query === "" ? [] : query.split("&")) {
     const [name, value = ""] = cut(pair, "=");
     if (!PARAMETERS.includes(name)) {
-      throw fault(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}, and write a ? in the token as %3F`);
+      throw fault(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`);
     }
     if (parameters.has(name)) throw fault(source, `${name} stands twice; give it once`);
     if (value === "") throw fault(source, `${name} is empty; give its value, or remove it`);

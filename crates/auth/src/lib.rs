@@ -26,6 +26,7 @@ mod text;
 mod token;
 mod token_list;
 mod token_set;
+mod url;
 mod visible;
 
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
@@ -40,4 +41,6 @@ pub use text::{bare, trimmed_lines};
 pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
 pub use token_set::TokenSet;
+#[doc(hidden)]
+pub use url::{is_url, without_url_tokens};
 pub use visible::{path_warning, visible, visible_path};

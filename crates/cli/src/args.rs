@@ -5,7 +5,7 @@ use crate::exit;
 use crate::settings::Settings;
 use clap::builder::ArgPredicate;
 use clap::error::{ContextKind, ContextValue};
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
 use std::time::Duration;
 use ticketing_auth::visible;
@@ -143,6 +143,12 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
              {name}` on the server's machine\n"
         );
     }
+    if let Some(flag) = flag_with_swapped_letters(&error) {
+        error.insert(ContextKind::SuggestedArg, ContextValue::String(flag));
+    }
+    if error.get(ContextKind::SuggestedArg).is_some() {
+        error.insert(ContextKind::Suggested, ContextValue::None);
+    }
     // The parser advises `--` before a value with a hyphen, but here the command follows `--`.
     if error.get(ContextKind::Suggested).is_some_and(|tip| tip.to_string().contains("use '-- ")) {
         let tip = "to give a key that begins with a hyphen, use '--key KEY'";
@@ -167,4 +173,20 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
         }
     }
     error.render().to_string().replacen("error: ", "ticketing: ", 1)
+}
+
+/// Finds `--url` for `--ulr`. The parser's measure of similarity misses that in short names.
+fn flag_with_swapped_letters(error: &clap::Error) -> Option<String> {
+    let letters = |name: &str| {
+        let mut letters = name.as_bytes().to_vec();
+        letters.sort_unstable();
+        letters
+    };
+    let given = error.get(ContextKind::InvalidArg)?.to_string();
+    let given = given.strip_prefix("--")?;
+    let program = Arguments::command();
+    let command = program.find_subcommand(std::env::args_os().nth(1)?)?;
+    let mut flags = command.get_arguments().filter_map(clap::Arg::get_long);
+    let flag = flags.find(|flag| *flag != given && letters(flag) == letters(given))?;
+    Some(format!("--{flag}"))
 }

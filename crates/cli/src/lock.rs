@@ -13,12 +13,16 @@ use crate::terms::{Terms, unix_end};
 use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IsTerminal};
+use std::sync::Arc;
 use std::time::Duration;
-use ticketing_client::{Broker, Error, ReleaseOutcome, TicketSet};
+use ticketing_client::{Broker, Error, Event, ReleaseOutcome, TicketSet};
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 /// Shorter waits are not reported.
 const SILENT_WAIT: Duration = Duration::from_millis(300);
+/// The client's reason for a connection whose handshake was refused.
+const REFUSED: &str = "refused the token";
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
 
@@ -40,7 +44,8 @@ pub(crate) async fn run(
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;
     let children = signals::listen_to_children()?;
-    let broker = lock.settings.builder(messages)?.build();
+    let refusal = Arc::new(Notify::new());
+    let broker = lock.settings.builder(messages)?.listener(tell_refusal(&refusal)).build();
     let broker = broker.map_err(|error| lock.settings.explain(error))?;
     let mut held = Held::default();
     let started = tokio::select! {
@@ -48,6 +53,7 @@ pub(crate) async fn run(
         signal = signals.next() => Err(Ok(exit::of_signal(signal.number))),
         acquired = held.acquire(&broker, &lock, &mut terms, marker) => acquired.map_err(Err),
         never = report_wait(&lock, messages) => match never {},
+        never = report_missing_token(&lock, &refusal, messages) => match never {},
     };
     let started = started.and_then(|ticket| {
         let variables = variables(ticket, &terms, &lock);
@@ -112,6 +118,25 @@ async fn report_wait(lock: &Lock, messages: &Messages) -> Infallible {
         // The protocol has whole seconds.
         let seconds = lock.wait.as_millis().div_ceil(1000);
         messages.say(format_args!("waiting for {keys}, {seconds}s at most"));
+    }
+    pending().await
+}
+
+/// Returns a listener that tells when the server refuses a handshake.
+fn tell_refusal(refusal: &Arc<Notify>) -> impl Fn(&Event<'_>) + use<> {
+    let refusal = Arc::clone(refusal);
+    move |event| {
+        if matches!(event, Event::Disconnected { reason, .. } if reason.contains(REFUSED)) {
+            refusal.notify_one();
+        }
+    }
+}
+
+/// Reports a missing token at the first refusal. The acquire goes on, as after any refusal.
+async fn report_missing_token(lock: &Lock, refusal: &Notify, messages: &Messages) -> Infallible {
+    if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.is_zero()) {
+        refusal.notified().await;
+        messages.say(format_args!("warning: {problem}; trying again until --wait ends"));
     }
     pending().await
 }

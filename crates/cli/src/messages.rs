@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::Duration;
-use ticketing_auth::visible;
+use ticketing_auth::{visible, without_url_tokens};
 
 /// Time to write the remaining messages before the program exits.
 const READER_LIMIT: Duration = Duration::from_secs(2);
@@ -58,7 +58,7 @@ pub(crate) fn say_now(problem: impl Display) {
 
 fn line(problem: impl Display) -> String {
     // Keys, paths and the names of commands may contain anything.
-    format!("ticketing: {}\n", visible(problem.to_string()))
+    format!("ticketing: {}\n", visible(without_url_tokens(&problem.to_string())))
 }
 
 fn write_now(text: &str) {

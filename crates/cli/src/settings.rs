@@ -6,8 +6,10 @@ use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 use std::env::{self, VarError};
 use std::path::PathBuf;
-use ticketing_auth::{TokenSet, bare, path_warning, visible_path};
-use ticketing_client::{Broker, BrokerBuilder, Error, Tls, split_addresses, url_without_token};
+use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path};
+use ticketing_client::{
+    Broker, BrokerBuilder, Error, Tls, split_addresses, url_paths, url_without_token,
+};
 
 /// Holds the token. There is no flag for it, because other users can see command lines.
 pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
@@ -38,26 +40,27 @@ pub(crate) struct Settings {
     addresses: Vec<String>,
 
     /// Identity of the cluster: 64 hexadecimal digits, printed by its nodes at startup.
-    #[arg(long, env = "TICKETING_FINGERPRINT", value_name = "HEX")]
+    #[arg(long, env = "TICKETING_FINGERPRINT", hide_env_values = true, value_name = "HEX")]
     fingerprint: Option<String>,
 
     /// File whose first token is the client token. The variable TICKETING_TOKEN can hold the
     /// token instead. Not needed on loopback if the server has no token.
-    #[arg(long, env = "TICKETING_TOKEN_FILE", value_name = "PATH")]
+    #[arg(long, env = "TICKETING_TOKEN_FILE", hide_env_values = true, value_name = "PATH")]
     token_file: Option<PathBuf>,
 
     /// TLS 1.2 or 1.3: off, system (trust the operating system's authorities), or insecure (accept
     /// any certificate, for experiments only) [default: off, without --tls-ca]
-    #[arg(long, env = "TICKETING_TLS", value_name = "MODE", value_parser = TlsMode::parse)]
+    #[arg(long, env = "TICKETING_TLS", hide_env_values = true, value_name = "MODE")]
+    #[arg(value_parser = TlsMode::parse)]
     tls: Option<TlsMode>,
 
     /// Use TLS and trust the certificate authorities in this PEM file. Replaces --tls.
-    #[arg(long, env = "TICKETING_TLS_CA", value_name = "PATH")]
+    #[arg(long, env = "TICKETING_TLS_CA", hide_env_values = true, value_name = "PATH")]
     tls_ca: Option<PathBuf>,
 
     /// Name that the server's certificate must be valid for, if it is not the host of the address.
     /// Needs TLS.
-    #[arg(long, env = "TICKETING_TLS_SERVER_NAME", value_name = "NAME")]
+    #[arg(long, env = "TICKETING_TLS_SERVER_NAME", hide_env_values = true, value_name = "NAME")]
     tls_server_name: Option<String>,
 }
 
@@ -77,7 +80,14 @@ impl TlsMode {
 impl Settings {
     /// Reads the token, and warns of what is odd about it and about the paths.
     pub(crate) fn builder(&self, messages: &Messages) -> Result<BrokerBuilder, Failure> {
-        for (name, path) in [("--token-file", &self.token_file), ("--tls-ca", &self.tls_ca)] {
+        self.refuse_misplaced_url()?;
+        let (url_token_file, url_ca) = self.url.as_deref().map(url_paths).unwrap_or_default();
+        for (name, path) in [
+            ("--token-file", &self.token_file),
+            ("--tls-ca", &self.tls_ca),
+            ("token_file of the URL", &url_token_file),
+            ("ca of the URL", &url_ca),
+        ] {
             if let Some(warning) = path.as_deref().and_then(path_warning) {
                 messages.say(format_args!("warning: {name}: {warning}"));
             }
@@ -110,13 +120,38 @@ impl Settings {
             };
             builder = builder.url_flag(url)?;
         }
-        if let Some(tokens) = tokens? {
+        let tokens = match (tokens?, url_token_file) {
+            (None, Some(path)) => Some(TokenSet::from_file(&path).map_err(usage)?),
+            (tokens, _) => tokens,
+        };
+        if let Some(tokens) = tokens {
             for warning in tokens.warnings() {
                 messages.say(format_args!("warning: {warning}"));
             }
             builder = builder.token_set(tokens);
         }
         Ok(builder)
+    }
+
+    /// The message does not quote the value, because it may have a token.
+    fn refuse_misplaced_url(&self) -> Result<(), Failure> {
+        let is_no_address = |list: &String| list.contains("://") || list.contains('@');
+        let settings = [
+            ("--addresses (TICKETING_ADDRESSES)", self.addresses.iter().any(is_no_address)),
+            ("--fingerprint (TICKETING_FINGERPRINT)", self.fingerprint.iter().any(is_url)),
+            ("--token-file (TICKETING_TOKEN_FILE)", self.token_file.iter().any(is_url)),
+            ("--tls-ca (TICKETING_TLS_CA)", self.tls_ca.iter().any(is_url)),
+            (
+                "--tls-server-name (TICKETING_TLS_SERVER_NAME)",
+                self.tls_server_name.iter().any(is_url),
+            ),
+        ];
+        match settings.into_iter().find(|(_, has_url)| *has_url) {
+            Some((name, _)) => {
+                Err(usage(format!("{name} takes no URL; give that to --url or {URL_VARIABLE}")))
+            }
+            None => Ok(()),
+        }
     }
 
     /// Returns the URL for a command. Even without its token it is passed on, so that a nested call
@@ -145,24 +180,39 @@ impl Settings {
         tokens.map(Some).map_err(usage)
     }
 
-    /// Adds the remedy if a token is missing because an outer `ticketing lock` has kept it.
+    /// Adds the remedy if a token is missing.
     pub(crate) fn explain(&self, error: Error) -> Failure {
-        let needs_token = match &error {
-            // The client refuses an address beyond loopback before it connects.
-            Error::InvalidInput { .. } => error.to_string().contains(" without a token: "),
-            error => *error == Error::Unauthorized,
-        };
-        let is_in_url = |url: &str| url_without_token(url).is_some() || url.contains("token_file=");
-        let has_token = self.token_file.is_some()
-            || env::var_os(TOKEN_VARIABLE).is_some()
-            || self.url.as_deref().is_some_and(is_in_url);
+        let is_refused = error == Error::Unauthorized;
         let mut failure = Failure::from(error);
-        if needs_token && !has_token && env::var_os(FENCING_TOKEN_VARIABLE).is_some() {
-            let name = if self.url.is_some() { "the token" } else { TOKEN_VARIABLE };
-            failure.problem +=
-                &format!("; the outer `ticketing lock` passes {name} on only with --pass-token");
+        if is_refused && let Some(problem) = self.missing_token() {
+            failure.problem = problem;
+        } else if failure.problem.contains(" without a token: ") {
+            // The client refuses an address beyond loopback before it connects.
+            failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));
         }
         failure
+    }
+
+    /// Returns what a refusal by the server means, if no token was given.
+    pub(crate) fn missing_token(&self) -> Option<String> {
+        let url = self.url.as_deref().unwrap_or_default();
+        let is_in_url = url_without_token(url).is_some() || url_paths(url).0.is_some();
+        if is_in_url || self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some() {
+            return None;
+        }
+        let is_cluster = self.fingerprint.is_some() || url.contains("fingerprint=");
+        let other_cause = if is_cluster { ", or its cluster has another fingerprint" } else { "" };
+        let remedy = self.outer_remedy().unwrap_or_else(|| {
+            format!("put the token before @ in the URL, or use --token-file or {TOKEN_VARIABLE}")
+        });
+        Some(format!("the server needs a token and none was given{other_cause}; {remedy}"))
+    }
+
+    /// Returns the remedy for a missing token, if an outer `ticketing lock` may have kept it.
+    fn outer_remedy(&self) -> Option<String> {
+        env::var_os(FENCING_TOKEN_VARIABLE)?;
+        let name = if self.url.is_some() { "the token" } else { TOKEN_VARIABLE };
+        Some(format!("the outer `ticketing lock` passes {name} on only with --pass-token"))
     }
 
     /// Refuses contradictory settings, which would give less security than the user expects.

@@ -6,7 +6,7 @@ mod command;
 use command::servers::{ONE, Servers, Setup};
 use command::{code, output, stderr, stdout, ticketing};
 use serde_json::Value;
-use std::io::Write;
+use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 const SECRET: &str = "s3cr3t";
@@ -37,7 +37,11 @@ async fn every_fault_of_the_table_is_a_usage_error() {
     let cases = table["cases"].as_array().expect("a list");
     assert_eq!(table["case_count"], cases.len());
     let directory = tempfile::tempdir().expect("a directory");
-    for case in cases.iter().filter(|case| case["expect"] == "reject") {
+    // For the command line, a path may begin with another scheme.
+    let is_path = |case: &Value| {
+        case["environment"]["TICKETING_TOKEN_FILE"].as_str().is_some_and(|it| it.starts_with("tcp"))
+    };
+    for case in cases.iter().filter(|case| case["expect"] == "reject" && !is_path(case)) {
         let mut command = without_variables(&["ping"]);
         command.current_dir(&directory);
         command.args(case["url"].as_str().into_iter().flat_map(|url| ["--url", url]));
@@ -125,7 +129,7 @@ async fn the_command_gets_the_url_and_its_token_only_if_asked() {
 async fn neither_help_nor_errors_show_the_token_of_a_url() {
     let url = format!("ticketing://{TOKEN}@127.0.0.1:1");
     let (flag, value) = (format!("--{url}"), format!("--pass-token={url}"));
-    let lines: [&[&str]; 9] = [
+    let lines: [&[&str]; 12] = [
         &[&url],
         &["ping", &url],
         &["ping", &flag],
@@ -133,15 +137,25 @@ async fn neither_help_nor_errors_show_the_token_of_a_url() {
         &["ping", "--tls", &url],
         &["ping", "--addresses", &url],
         &["ping", "--fingerprint", &url],
+        &["ping", "--token-file", &url],
+        &["ping", "--tls-ca", &url],
+        &["ping", "--tls", "system", "--tls-server-name", &url],
         &["lock", "k", &value, "--", "true"],
         &["lock", "k", "--wait", &url, "--", "true"],
     ];
     for arguments in lines {
         let output = output(ticketing("127.0.0.1:1", arguments)).await;
         assert!(code(&output) == 64 && !stderr(&output).contains(SECRET), "{output:?}");
+        assert!(stderr(&output).contains("--url"), "{output:?}");
+        assert!(!stderr(&output).contains("from_url"), "{output:?}");
     }
+    let pasted = format!("TICKETING_URL={url}");
+    let missing = output(ticketing("127.0.0.1:1", &["ping", "--token-file", &pasted])).await;
+    assert!(code(&missing) == 64 && !stderr(&missing).contains(SECRET), "{missing:?}");
     let mut help = with_url(&url, &["lock", "--help"]);
-    help.env("TICKETING_ADDRESSES", &url);
+    for name in ["ADDRESSES", "FINGERPRINT", "TOKEN_FILE", "TLS", "TLS_CA", "TLS_SERVER_NAME"] {
+        help.env(format!("TICKETING_{name}"), &url);
+    }
     let help = output(help).await;
     assert!(stdout(&help).contains("TICKETING_URL") && !stdout(&help).contains(SECRET), "{help:?}");
 }
@@ -152,5 +166,69 @@ async fn commands_of_the_server_point_to_its_program() {
         let output = output(without_variables(&[name, "--json"])).await;
         let remedy = format!("run `ticketing-server {name}`");
         assert!(code(&output) == 64 && stderr(&output).contains(&remedy), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_path_may_begin_with_another_scheme() {
+    let servers = server().await;
+    let directory = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(directory.path().join("tcp:")).expect("made");
+    std::fs::write(directory.path().join("tcp:/token"), TOKEN).expect("written");
+    let arguments = ["ping", "--count", "1", "--token-file", "tcp://token"];
+    let mut command = ticketing(servers.address, &arguments);
+    command.current_dir(&directory);
+    assert_eq!(code(&output(command).await), 0);
+}
+
+#[tokio::test]
+async fn a_missing_token_is_reported_while_the_wait_goes_on() {
+    let servers = server().await;
+    let url = format!("ticketing://{}", servers.address);
+    let mut inner = with_url(&url, &["lock", "b", "--wait", "50s", "--", "true"]);
+    let mut child = inner.env("TICKETING_FENCING_TOKEN", "1").spawn().expect("it runs");
+    let mut errors = BufReader::new(child.stderr.take().expect("piped"));
+    let line = tokio::task::spawn_blocking(move || {
+        let mut line = String::new();
+        errors.read_line(&mut line).map(|_| line)
+    });
+    let line = line.await.expect("no panic").expect("a line");
+    command::signal(&child, "TERM");
+    assert_eq!(code(&command::end(child).await), 143, "it was still waiting");
+    assert!(line.contains("none was given") && line.contains("--pass-token"), "{line}");
+}
+
+#[tokio::test]
+async fn a_missing_token_is_not_called_refused() {
+    let servers = server().await;
+    let output = output(with_url(&format!("ticketing://{}", servers.address), &["ping"])).await;
+    let problem = "ticketing: the server needs a token and none was given; put the token before @";
+    assert!(code(&output) == 77 && stderr(&output).starts_with(problem), "{output:?}");
+}
+
+#[tokio::test]
+async fn the_token_file_of_a_url_gets_the_warnings_of_the_flag() {
+    let servers = server().await;
+    let url = format!("ticketing://{}", servers.address);
+    for content in [format!("\"{TOKEN}\""), format!("{TOKEN} # prod")] {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, content).expect("written");
+        let path = file.path().to_str().expect("text");
+        let lock = ["lock", "k", "--wait", "0s", "--token-file", path, "--", "true"];
+        let of_flag = output(with_url(&url, &lock));
+        let lock = ["lock", "other", "--wait", "0s", "--", "true"];
+        let of_url = output(with_url(&format!("{url}?token_file={path}"), &lock));
+        let (of_flag, of_url) = tokio::join!(of_flag, of_url);
+        assert!(stderr(&of_flag).contains("warning: "), "{of_flag:?}");
+        assert_eq!(of_url, of_flag);
+    }
+}
+
+#[tokio::test]
+async fn a_mistyped_flag_is_not_taken_for_a_key() {
+    for (typed, meant) in [("--ulr", "'--url'"), ("--tsl", "'--tls'"), ("--leas", "'--lease'")] {
+        let output = output(without_variables(&["lock", "k", typed, "x", "--", "true"])).await;
+        let shown = stderr(&output);
+        assert!(shown.contains(meant) && !shown.contains("hyphen"), "{shown}");
     }
 }

@@ -66,8 +66,12 @@ impl Environment<'_> {
     }
 
     fn value(&self, name: &str) -> Result<Option<OsString>, Error> {
+        let may_be_url = [VARIABLES.url, VARIABLES.token].contains(&name);
         match self.0(name) {
             Some(value) if value.is_empty() => Err(fault(name, "it is empty; set or unset it")),
+            Some(value) if !may_be_url && value.to_string_lossy().contains("://") => {
+                Err(fault(name, "it is a URL; set TICKETING_URL instead"))
+            }
             value => Ok(value),
         }
     }

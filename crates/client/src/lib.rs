@@ -84,7 +84,7 @@ pub use ticket::{Ticket, TicketSet};
 pub use ticketing_wire_codec::ErrorCode;
 pub use tls::Tls;
 #[doc(hidden)]
-pub use url::url_without_token;
+pub use url::{url_paths, url_without_token};
 
 /// The README's examples compile.
 #[cfg(doctest)]

@@ -6,6 +6,7 @@ use crate::settings::{Settings, TokenSource};
 use crate::tls::Tls;
 use rustls::pki_types::ServerName;
 use std::net::Ipv6Addr;
+use std::path::PathBuf;
 use ticketing_auth::bare;
 
 const PARAMETERS: [&str; 4] = ["fingerprint", "token_file", "ca", "server_name"];
@@ -14,7 +15,7 @@ const UNESCAPED: &str =
     "it has a #, a space or a control character; write them as %23, %20 and so on";
 const PATH: &str = "it has a path; remove it, or write a / in the token as %2F";
 const UNKNOWN_PARAMETER: &str = "a parameter is unknown; give fingerprint, token_file, ca or \
-                                 server_name, or write a ? in the token as %3F";
+                                 server_name; a token stands before @, with %3F for ?";
 const HOST: &str = "a host is empty or invalid; give a name of letters, digits, ., - and _, or an \
                     IP address";
 const BRACKETS: &str = "brackets must be around an IPv6 address, and only there, as in [::1]:5225";
@@ -52,6 +53,17 @@ impl<'a> Parts<'a> {
 pub fn url_without_token(url: &str) -> Option<String> {
     let Parts { scheme, token, hosts, tail, .. } = Parts::of(url).ok()?;
     token.map(|_| format!("{scheme}://{hosts}{tail}"))
+}
+
+/// For the command line, which warns of what is odd about them: the paths `token_file` and `ca` of
+/// a valid URL.
+#[doc(hidden)]
+pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
+    let Settings { token, tls, .. } = parse(url).unwrap_or_default();
+    (
+        if let Some(TokenSource::File(path)) = token { Some(path) } else { None },
+        if let Some(Tls::CaFile(path)) = tls { Some(path) } else { None },
+    )
 }
 
 /// Returns the settings of a URL, or its fault. They always have addresses and a TLS mode.

@@ -1,6 +1,6 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
-use crate::commands::output::print_in_background;
+use crate::commands::output::{message_line, print_in_background, report};
 use crate::commands::{certificates, check, cluster, dev, locks, release, status};
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
@@ -16,10 +16,9 @@ use crate::os::system::save_memory;
 use crate::raise_file_limit;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
-use std::fmt::Display;
-use std::io::{self, Write};
 use std::process::ExitCode;
 use std::thread;
+use ticketing_auth::without_url_tokens;
 use tracing::{info, warn};
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
@@ -103,11 +102,6 @@ pub fn main() -> ExitCode {
     })
 }
 
-fn report(error: &dyn Display) {
-    // The exit code reports the failure even if this cannot be written.
-    let _ = writeln!(io::stderr(), "ticketing-server: {error}");
-}
-
 /// Prepares the process and runs its servers. Errors before the log has started are returned.
 fn run(
     settings: &Settings,
@@ -124,7 +118,7 @@ fn run(
         .init();
     stop_on_panic(log.clone());
     let code = start(settings, servers).unwrap_or_else(|error| {
-        log.append(&format!("ticketing-server: {error}\n"));
+        log.append(&message_line(&error));
         match error.downcast_ref() {
             Some(StartError::Config(_)) => ExitCode::from(EXIT_SETTINGS),
             _ => ExitCode::FAILURE,
@@ -141,7 +135,7 @@ fn start(
     raise_file_limit(settings.max_connections);
     let threads = settings.thread_count();
     log_limits(settings, threads);
-    settings.warnings().iter().for_each(|warning| warn!("{warning}"));
+    settings.warnings().iter().for_each(|warning| warn!("{}", without_url_tokens(warning)));
     memory::set_limit(settings.memory_limit);
     let runtime = runtime(threads).map_err(|error| {
         format!(

@@ -63,6 +63,8 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
         text = trimmed(text)
     if not text:
         raise InvalidInputError(f"{name} is empty; give it a value, or unset it")
+    if name not in (URL, _TOKEN) and "://" in text:
+        raise InvalidInputError(f"{name} is a URL; set {URL} instead")
     try:
         return parse(text)
     except InvalidInputError as error:
@@ -70,7 +72,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
 
 
 def _addresses(text: str) -> tuple[Address, ...]:
-    if "://" in text or "@" in text:
+    if "@" in text:
         raise InvalidInputError(f"an address is host:port, not a URL; set {URL} instead")
     return parse_hosts(part.strip() for part in text.split(","))
 

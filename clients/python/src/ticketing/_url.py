@@ -118,8 +118,8 @@ def _parameters(query: str) -> dict[str, str]:
         name, _, value = pair.partition("=")
         if name not in _PARAMETERS:
             raise InvalidInputError(
-                f"it has an unknown parameter; use {', '.join(_PARAMETERS)}, and write a ? in "
-                "the token as %3F"
+                f"it has an unknown parameter; use {', '.join(_PARAMETERS)}; a token stands "
+                "before @, with %3F for ?"
             )
         if name in values:
             raise InvalidInputError(f"it has the parameter {name} twice; remove one")

@@ -41,6 +41,7 @@ module Ticketing
       def value(key, text)
         text = Text.trimmed(text) unless VERBATIM.include?(key)
         check_present(NAMES[key], text)
+        check_no_url(NAMES[key], text) unless key == :token
         Url.naming(NAMES[key]) do
           case key
           when :addresses then addresses(text)
@@ -56,8 +57,12 @@ module Ticketing
         refuse("#{name} is empty; give it a value, or unset it") if text.empty?
       end
 
+      def check_no_url(name, text)
+        refuse("#{name} is a URL; set #{URL} instead") if text.b.include?("://")
+      end
+
       def addresses(text)
-        refuse("an address is host:port, not a URL; set #{URL} instead") if text.match?(%r{://|@})
+        refuse("an address is host:port, not a URL; set #{URL} instead") if text.include?("@")
         Url.hosts(text.split(",", -1).map(&:strip))
       end
 

@@ -106,8 +106,8 @@ module Ticketing
         query.split("&", -1).each_with_object({}) do |pair, values|
           name, _, value = pair.partition("=")
           unless PARAMETERS.include?(name)
-            refuse("it has an unknown parameter; use #{PARAMETERS.join(", ")}, and write a ? in the " \
-                   "token as %3F")
+            refuse("it has an unknown parameter; use #{PARAMETERS.join(", ")}; a token stands " \
+                   "before @, with %3F for ?")
           end
           refuse("it has the parameter #{name} twice; remove one") if values.key?(name.to_sym)
           refuse("the parameter #{name} is empty; give a value, or remove it") if value.empty?

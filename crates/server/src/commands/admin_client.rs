@@ -1,13 +1,15 @@
 //! Asks a running server over its admin socket.
 
 use crate::admin::place::{self, SERVICE_SOCKET};
+use crate::commands::output::print_warnings;
 use crate::config::Settings;
 use crate::os::admin_socket::{self, BlockingStream};
+use std::env;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use ticketing_auth::{visible, visible_path};
+use ticketing_auth::{bare, visible, visible_path};
 
 /// Time limit for each part of the answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
@@ -18,7 +20,7 @@ const STATUS_SIZE_BYTES_MAX: u64 = 64 * 1024;
 pub(crate) struct AdminSocket(PathBuf);
 
 impl AdminSocket {
-    /// The socket of the server with these settings.
+    /// The socket of the server with these settings. Warns if the user may mean another server.
     ///
     /// # Errors
     /// If there is none, or if another user could have made it.
@@ -34,6 +36,7 @@ impl AdminSocket {
                         server, or the server's TICKETING_LISTEN"
                 .into());
         };
+        warn_of_other_url(settings);
         let socket = Self(place::find(path, Path::new(SERVICE_SOCKET)));
         if socket.0 != Path::new(SERVICE_SOCKET) {
             place::check(&socket.0).map_err(|error| socket.explain(&error))?;
@@ -107,4 +110,31 @@ impl AdminSocket {
              TICKETING_ADMIN_SOCKET if it has one"
         )
     }
+}
+
+/// Says which server is asked, if no setting names one and `TICKETING_URL` names another.
+fn warn_of_other_url(settings: &Settings) {
+    let mut arguments = env::args_os().take_while(|argument| argument != "--");
+    let is_named = env::var_os("TICKETING_LISTEN").is_some()
+        || arguments.any(|it| it.to_string_lossy().split('=').next() == Some("--listen"));
+    let url = env::var("TICKETING_URL").unwrap_or_default();
+    let Some(address) = settings.listen.first() else { return };
+    if !is_named && !url.is_empty() && !has_default_address(&url, address.port()) {
+        print_warnings(&[format!(
+            "asking the server at {address}, not that of TICKETING_URL; name another with --listen \
+             IP:PORT, or with the --admin-socket that `ticketing-server dev` prints"
+        )]);
+    }
+}
+
+/// Whether one host of a URL is this machine's loopback address with the default port.
+fn has_default_address(url: &str, default_port: u16) -> bool {
+    let rest = bare(url).split_once("://").map_or("", |(_, rest)| rest);
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default().split(',').any(|address| {
+        let (host, port) = address.split_once(':').unzip();
+        let host = host.unwrap_or(address);
+        (host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost"))
+            && port.is_none_or(|port| port.parse() == Ok(default_port))
+    })
 }

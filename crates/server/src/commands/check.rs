@@ -1,9 +1,8 @@
 //! `ticketing-server check`: says whether a server would start with these settings.
 
-use crate::commands::output::{print, print_warnings};
+use crate::commands::output::{print, print_warnings, report};
 use crate::config::{ConfigError, Settings};
 use crate::net::{Findings, check};
-use std::io::{self, Write};
 use std::process::ExitCode;
 
 /// Prints what was found, faults to standard error. The exit code is 0 if there is no fault.
@@ -13,11 +12,7 @@ pub(crate) fn run(
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let Findings { faults, warnings, notes } = check(settings, config_faults);
     print_warnings(&warnings);
-    let mut errors = io::stderr().lock();
-    for fault in &faults {
-        // The exit code reports the failure even if this cannot be written.
-        let _ = writeln!(errors, "ticketing-server: {fault}");
-    }
+    faults.iter().for_each(|fault| report(fault));
     let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
     if !faults.is_empty() {
         print(&notes)?;

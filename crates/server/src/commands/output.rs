@@ -1,7 +1,9 @@
 //! Output of commands.
 
+use std::fmt::Display;
 use std::io::{self, Write};
 use std::thread;
+use ticketing_auth::without_url_tokens;
 
 /// Prints a command's whole output.
 ///
@@ -46,6 +48,17 @@ fn write(text: &str) -> io::Result<()> {
 /// Prints warnings to standard error. They change no exit code, even if they cannot be written.
 pub(crate) fn print_warnings(warnings: &[String]) {
     for warning in warnings {
-        let _ = writeln!(io::stderr(), "ticketing-server: warning: {warning}");
+        report(&format_args!("warning: {warning}"));
     }
+}
+
+/// Prints a message to standard error. The exit code reports a failure even if this cannot be
+/// written.
+pub(crate) fn report(message: &dyn Display) {
+    let _ = io::stderr().write_all(message_line(message).as_bytes());
+}
+
+/// Returns a message with the program's name. It may quote a value that has a URL in it.
+pub(crate) fn message_line(message: &dyn Display) -> String {
+    without_url_tokens(&format!("ticketing-server: {message}\n"))
 }

@@ -2,7 +2,7 @@
 
 use super::service_links::is_service_link;
 use super::values::list_item;
-use super::{LogFilter, Settings};
+use super::{LogFilter, Settings, misplaced_url};
 use crate::os::{admin_socket, files};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, CommandFactory};
@@ -21,7 +21,7 @@ const CLIENT_VARIABLES: [&str; 4] = [
     "TICKETING_FINGERPRINT",
     "TICKETING_VALID_BEFORE",
 ];
-/// Tells clients where their server is, which may be another one. Its value is never looked at.
+/// Tells clients where their server is, which may be another one. It is no setting of a server.
 const URL: &str = "TICKETING_URL";
 /// Variables that make clients expect TLS.
 const CLIENT_TLS_VARIABLES: [&str; 3] =
@@ -132,7 +132,7 @@ impl Settings {
 
 /// The parser's message, extended by the variables of the flags that it names.
 pub(super) fn explain(error: &clap::Error) -> String {
-    let mut text = error.render().to_string();
+    let mut text = misplaced_url::explain(error).unwrap_or_else(|| error.render().to_string());
     if let Some(message) = text.strip_prefix("error: ") {
         text = message.to_owned();
     }

@@ -4,6 +4,7 @@ mod check;
 mod cluster;
 mod dev;
 mod former;
+mod misplaced_url;
 mod reading;
 mod secret;
 mod service_links;

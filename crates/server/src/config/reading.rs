@@ -1,7 +1,7 @@
 //! Reads the command line and the environment, and finds all faults at once.
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
-use super::{ConfigError, Settings, dev};
+use super::{ConfigError, Settings, dev, misplaced_url};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
@@ -29,7 +29,8 @@ pub fn read<P: Parser>(
     let is_dev = dev::is_asked_for(&arguments);
     let variables: Vec<_> = variables.filter(|_| !is_dev).collect();
     let mut faults = check_environment(&variables);
-    let mut command = if is_dev { dev::adapt(P::command()) } else { P::command() };
+    let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
+    let mut command = misplaced_url::hide_in_help(command);
     for fault in &faults {
         if let ConfigError::VariableNotText(name) = fault {
             command = command.mut_args(|arg| match arg.get_env() {
@@ -40,7 +41,10 @@ pub fn read<P: Parser>(
     }
     let mut matches = loop {
         let error = match command.clone().try_get_matches_from(&arguments) {
-            Ok(matches) => break matches,
+            Ok(matches) => match misplaced_url::find(&command, &matches) {
+                Some(error) => error,
+                None => break matches,
+            },
             Err(error) if error.exit_code() == 0 => error.exit(),
             Err(error) => error,
         };

@@ -15,6 +15,7 @@ mod line;
 mod locks;
 mod log;
 mod memory;
+mod misplaced_url;
 mod output;
 mod released;
 mod reload;

@@ -57,7 +57,13 @@ final class Environment {
     private <T> T value(String name, BiFunction<Url, String, T> parse) {
         Url parser = new Url(name);
         String text = variables.get(name);
-        return text == null ? null : parse.apply(parser, filled(parser, text));
+        if (text == null) {
+            return null;
+        }
+        if (!name.equals(URL) && !name.equals(Part.TOKEN.variable()) && text.contains("://")) {
+            throw parser.fault("it is a URL; set " + URL + " instead");
+        }
+        return parse.apply(parser, filled(parser, text));
     }
 
     private static String filled(Url parser, String text) {

@@ -134,7 +134,7 @@ final class Url {
             String name = parts[0];
             if (!PARAMETERS.contains(name)) {
                 throw fault("a parameter is unknown; use only " + String.join(", ", PARAMETERS)
-                        + ", and write a ? in the token as %3F");
+                        + "; a token stands before @, with %3F for ?");
             }
             if (parameters.containsKey(name)) {
                 throw fault("it has the parameter " + name + " twice; remove one");

@@ -1,0 +1,52 @@
+//! Recognises a URL of the clients where another value belongs. It may have a token.
+
+use crate::text::bare;
+
+const SCHEMES: [&str; 2] = ["ticketing://", "ticketings://"];
+
+/// For the programs: whether a value begins with a scheme of the clients.
+#[doc(hidden)]
+pub fn is_url(value: impl AsRef<std::ffi::OsStr>) -> bool {
+    let value = value.as_ref().to_string_lossy().to_ascii_lowercase();
+    // Of a list in quotes, the first item has only the opening one.
+    let value = bare(&value).trim_start_matches(['"', '\'']);
+    SCHEMES.iter().any(|scheme| value.starts_with(scheme))
+}
+
+/// For the programs: returns a message with `...` for the token of each URL in it.
+#[doc(hidden)]
+pub fn without_url_tokens(message: &str) -> String {
+    let hide = |word: &str| {
+        let lower = word.to_ascii_lowercase();
+        let ends = SCHEMES.iter().filter_map(|scheme| Some(lower.find(scheme)? + scheme.len()));
+        match ends.min().zip(word.rfind('@')) {
+            Some((start, end)) if start < end => format!("{}...{}", &word[..start], &word[end..]),
+            _ => word.to_owned(),
+        }
+    };
+    message.split_inclusive([' ', '\n']).map(hide).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_value_that_begins_with_a_scheme_is_a_url() {
+        for value in ["ticketing://a", " 'TICKETINGS://t@a'\r", "\"ticketing://a"] {
+            assert!(is_url(value), "{value}");
+        }
+        for value in ["", "ticketing", "ticketing:5225", "./ticketing://a", "file://token"] {
+            assert!(!is_url(value), "{value}");
+        }
+    }
+
+    #[test]
+    fn only_tokens_are_hidden() {
+        let message = "é=Ticketings://t@é@a:1: no file\n'ticketing://u@b'";
+        let hidden = "é=Ticketings://...@a:1: no file\n'ticketing://...@b'";
+        assert_eq!(without_url_tokens(message), hidden);
+        let plain = "begin with ticketing://, and me@ticketing://a has an @";
+        assert_eq!(without_url_tokens(plain), plain);
+    }
+}

@@ -1,0 +1,54 @@
+//! Refuses a URL of the clients as the value of any flag or setting, without showing its token.
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{ArgMatches, Command};
+use ticketing_auth::is_url;
+
+/// Names of the values that may be any text.
+const FREE_TEXTS: [&str; 2] = ["KEY", "TOKEN"];
+
+/// Returns an error like the parser's for the first URL that it has accepted, such as a path.
+pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Error> {
+    let own = command.get_arguments().find_map(|arg| {
+        let name = arg.get_value_names()?.first()?.as_str();
+        let mut values = matches.try_get_raw(arg.get_id().as_str()).ok()??;
+        let url = values.find(|value| is_url(value)).filter(|_| !FREE_TEXTS.contains(&name))?;
+        let flag = arg.get_long().map_or(String::new(), |long| format!("--{long} "));
+        let mut error = clap::Error::new(ErrorKind::ValueValidation);
+        error.insert(ContextKind::InvalidArg, ContextValue::String(format!("{flag}<{name}>")));
+        error.insert(ContextKind::InvalidValue, ContextValue::String(url.display().to_string()));
+        Some(error)
+    });
+    own.or_else(|| {
+        let (name, matches) = matches.subcommand()?;
+        find(command.find_subcommand(name)?, matches)
+    })
+}
+
+/// Returns the message in place of the parser's, if that would quote a URL.
+pub(super) fn explain(error: &clap::Error) -> Option<String> {
+    let text = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
+    let argument = text(ContextKind::InvalidArg);
+    let place = if is_url(&argument) || is_url(text(ContextKind::InvalidSubcommand)) {
+        "an argument".to_owned()
+    } else if is_url(text(ContextKind::InvalidValue)) {
+        format!("the value of '{argument}'")
+    } else {
+        return None;
+    };
+    Some(format!(
+        "{place} is a URL, which only clients take, in TICKETING_URL; name a server with --listen \
+         IP:PORT or --admin-socket PATH, and see --help for the form of other values\n"
+    ))
+}
+
+/// Keeps the help from showing a URL as the value of a variable.
+pub(super) fn hide_in_help(command: Command) -> Command {
+    command.mut_args(|arg| {
+        let has_url = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
+            // It may follow other items of a list.
+            value.to_string_lossy().contains("://")
+        });
+        if has_url { arg.hide_env_values(true) } else { arg }
+    })
+}
