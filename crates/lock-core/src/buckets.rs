@@ -6,16 +6,17 @@
 
 use alloc::vec;
 use alloc::vec::Vec;
+use core::hint::select_unpredictable;
 
 use crate::growth::make_room;
 use crate::pool::NIL;
 
 const BUCKET_COUNT_MIN: usize = 16;
-/// A small table has so many buckets for each member. Most are then empty, which the processor
-/// predicts.
-const SPARSE_BUCKETS_PER_MEMBER: usize = 8;
+/// A small table has so many buckets for each member. Searches are then short, and the buckets
+/// still stay in the cache between two turns.
+const SPARSE_BUCKETS_PER_MEMBER: usize = 2;
 /// Beyond so many buckets, there is one for each member.
-const SPARSE_BUCKET_COUNT_MAX: usize = 1 << 14;
+const SPARSE_BUCKET_COUNT_MAX: usize = 1 << 12;
 
 #[derive(Debug)]
 pub(crate) struct Buckets {
@@ -107,7 +108,7 @@ impl Buckets {
     #[inline]
     fn place(&self, hash: u32) -> usize {
         let place = hash as usize & self.mask;
-        if place < self.firsts.len() { place } else { place & self.mask >> 1 }
+        select_unpredictable(place < self.firsts.len(), place, place & self.mask >> 1)
     }
 }
 

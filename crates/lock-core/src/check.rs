@@ -13,7 +13,7 @@ impl LockTable {
         let request_count = single_count + set_count;
         assert!(self.timers.check_invariants(&self.nodes) == request_count);
         assert!(self.timers.holds(&self.nodes).count() == self.holds.count());
-        assert!(self.owners.check_invariants(&self.nodes) == request_count);
+        assert!(self.owners.check_invariants(&self.nodes) + self.check_recent() == request_count);
         assert!(self.sessions.check_invariants(&self.nodes) == self.waiters.count() as u32);
         assert!(self.holding_count + self.waiters.count() as u32 == request_count);
         // A request for one key is itself in the queue; a set is represented by its links.
@@ -21,6 +21,17 @@ impl LockTable {
         self.check_order();
         self.nodes.check_invariants();
         self.keys.check_invariants();
+    }
+
+    /// Counts the grants that are not in the index of owners.
+    fn check_recent(&self) -> u32 {
+        let is_recent = |index: &u32| {
+            let node = self.nodes.get(*index);
+            let is_recent = node.state == State::Holding && self.recent.has(node.number);
+            assert!(!is_recent || self.recent.find(&self.nodes, node.number) == Some(*index));
+            is_recent
+        };
+        (0..self.nodes.slot_count()).filter(is_recent).count() as u32
     }
 
     fn check_queue_invariants(&self, entry: u32) -> u32 {

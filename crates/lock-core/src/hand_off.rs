@@ -89,6 +89,7 @@ impl LockTable {
             let grant = self.timers.find_grant(&self.nodes, token);
             grant.filter(|grant| self.nodes.get(*grant).owner.session == owner.session)
         } else {
+            self.index_all_grants();
             self.owners.grant(&self.nodes, owner, token)
         };
         if let Some(grant) = found {
@@ -104,6 +105,8 @@ impl LockTable {
         while let Some(proxy) = self.owners.first(&self.nodes, target, State::Proxy) {
             self.time_out_waiter(self.nodes.get(proxy).key, events);
         }
+        // Only now, because the end of one wait may grant another. After that none is left.
+        self.index_all_grants();
         while let Some(grant) = self.owners.first(&self.nodes, target, State::Holding) {
             self.history.change(Change::Withdrawn, self.nodes.get(grant).number);
             self.end_grant(grant, events);
@@ -244,7 +247,9 @@ impl LockTable {
     #[inline(always)]
     fn stop_holding(&mut self, grant: u32) {
         self.timers.stop(&mut self.nodes, grant);
-        self.owners.remove(&mut self.nodes, grant);
+        if self.recent.remove(self.nodes.get(grant).number) {
+            self.owners.remove(&mut self.nodes, grant);
+        }
         self.holding_count -= 1;
     }
 

@@ -40,7 +40,7 @@ impl Hasher {
 #[derive(Debug)]
 pub(crate) struct Owners {
     hasher: Hasher,
-    /// The members are grants, and the proxies of waiters.
+    /// The members are the proxies of waiters, and all grants but the [newest](crate::recent).
     buckets: Buckets,
     count: usize,
 }
@@ -74,14 +74,12 @@ impl Owners {
         self.buckets.shrink(self.count, count_max, sort)
     }
 
-    /// Adds a new grant, or the proxy of a new waiter.
-    #[inline(always)]
+    /// Adds a grant that is newer than all others here, or the proxy of a new waiter.
     pub(crate) fn add(&mut self, nodes: &mut Nodes, index: u32) {
         self.count += 1;
         nodes.push_back::<OWNER>(self.first_mut(nodes.get(index).owner), index);
     }
 
-    #[inline(always)]
     pub(crate) fn remove(&mut self, nodes: &mut Nodes, index: u32) {
         self.count -= 1;
         nodes.unlink::<OWNER>(self.first_mut(nodes.get(index).owner), index);

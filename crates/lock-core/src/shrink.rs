@@ -89,6 +89,7 @@ impl LockTable {
 
     /// Returns whether it is done.
     fn compact_nodes(&mut self, mut slot_count: usize) -> bool {
+        self.index_all_grants();
         while slot_count > 0 {
             slot_count = slot_count.saturating_sub(match self.nodes.compact() {
                 Compacted::Done => return true,

@@ -393,10 +393,14 @@ impl LockTable {
         let token = self.token_last;
         self.nodes.get_mut(index).set_long_hold(false);
         self.start(index, State::Holding, token);
-        self.owners.add(&mut self.nodes, index);
-        self.recent.note(token, index);
+        self.recent.add(token, index, |older| self.owners.add(&mut self.nodes, older));
         self.holding_count += 1;
         token
+    }
+
+    /// Must be called before grants are sought by their owners, or moved.
+    pub(crate) fn index_all_grants(&mut self) {
+        self.recent.drain(|grant| self.owners.add(&mut self.nodes, grant));
     }
 
     pub(crate) fn enqueue(&mut self, index: u32, since: u64, events: &mut impl EventSink) {

@@ -134,3 +134,32 @@ fn dropping_the_newest_waiters_of_a_session_never_grants_its_older_ones() {
     assert_eq!([drop_one(), drop_one()], [(true, vec![]), (true, vec![next])]);
     assert_eq!(drop_one(), (false, vec![]));
 }
+
+#[test]
+fn grants_of_every_age_are_withdrawn_in_the_order_of_their_tokens() {
+    let limits = TableLimits { key_count_max: 1 << 20, waiters_per_key_max: 1 };
+    let (mut table, now) = (LockTable::new([1; 16], limits), Instant::from_nanos(0));
+    let [holder, waiter] =
+        [1, 2].map(|request_id| Owner { session: SessionId::new(0, 0), request_id });
+    let count = 10_000_u64;
+    for number in 0..count {
+        if number == 9_000 {
+            table.apply(Command::RaiseTokenFloor { floor: 20_000 }, now, &mut |_| {});
+        }
+        let keys: &[&[u8]] = &[&number.to_be_bytes()];
+        for owner in [holder, Owner { request_id: 10 + number, ..waiter }] {
+            let acquire =
+                Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since: 0 };
+            table.apply(acquire, now, &mut |_| {});
+        }
+    }
+    table.check_invariants();
+    let mut granted = Vec::new();
+    table.apply(Command::Withdraw { owner: waiter, target: holder }, now, &mut |event| {
+        if let Event::Granted { owner, .. } = event {
+            granted.push(owner.request_id - 10);
+        }
+    });
+    assert!(granted.into_iter().eq(0..count));
+    table.check_invariants();
+}

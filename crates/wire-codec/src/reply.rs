@@ -67,13 +67,6 @@ impl EncodedReply {
     pub fn as_bytes(&self) -> &[u8] {
         &self.buffer[..usize::from(self.size)]
     }
-
-    /// Returns the frame, filled with zeros to the size of the longest.
-    #[doc(hidden)]
-    #[inline]
-    pub const fn as_padded_bytes(&self) -> &[u8; REPLY_SIZE_BYTES_MAX] {
-        &self.buffer
-    }
 }
 
 impl Reply {

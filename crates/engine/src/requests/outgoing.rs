@@ -60,13 +60,24 @@ impl Outgoing {
     }
 }
 
-/// Appends a reply. Its bytes are copied with a constant size, which needs no call.
+/// Appends a reply.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn append(frames: &mut Vec<u8>, reply: Reply) {
-    let reply = reply.encode();
-    let size = frames.len() + reply.as_bytes().len();
-    frames.extend(*reply.as_padded_bytes());
-    frames.truncate(size);
+    /// Compiled for each closure. If that has one kind of reply, its bytes are stored directly.
+    #[inline(never)]
+    fn append_made(frames: &mut Vec<u8>, make: impl FnOnce() -> Reply) {
+        frames.extend_from_slice(make().encode().as_bytes());
+    }
+
+    match reply {
+        Reply::Granted { request_id, token } => {
+            append_made(frames, move || Reply::Granted { request_id, token });
+        }
+        Reply::Released { request_id } => {
+            append_made(frames, move || Reply::Released { request_id })
+        }
+        _ => append_made(frames, move || reply),
+    }
 }
 
 /// The requests that may hold a lock, and whose replies end after the first `written` bytes. The

@@ -1,6 +1,7 @@
 //! What exists only while a node leads, and the hand-over.
 
 pub(crate) mod admissions;
+mod entry_memory;
 pub(crate) mod hand_over;
 pub(crate) mod leadership;
 pub(crate) mod lease_demand;

@@ -1,5 +1,6 @@
 //! The operations of a leader on their way into the log.
 
+use super::entry_memory::EntryMemory;
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
 use crate::limits::{BATCH_SIZE_BYTES, ENTRIES_IN_FLIGHT_MAX};
@@ -16,6 +17,7 @@ pub(crate) struct Proposals {
     pending_size_bytes: usize,
     /// The memory of the last batch, for the next one.
     spare: Option<Batch>,
+    memory: EntryMemory,
     /// Entries that are proposed and not applied yet, and when they were proposed.
     in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
 }
@@ -55,7 +57,7 @@ impl Proposals {
         }
         let Some(batch) = self.pending.pop_front() else { return false };
         // The log keeps the entry for long, and counts its size but no spare capacity.
-        let data = Bytes::copy_from_slice(batch.bytes());
+        let data = self.memory.copy(batch.bytes());
         let Ok(proposal) = log.propose(data.clone(), replica, out) else {
             self.pending.push_front(batch);
             return false;

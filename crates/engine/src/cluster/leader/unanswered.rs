@@ -82,7 +82,7 @@ impl Tally {
 }
 
 impl Unanswered {
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn add(&mut self, owner: Owner, kind: Kind) {
         let index = owner.session.index() as usize;
         if self.counts.len() <= index {

@@ -11,6 +11,8 @@ use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
 const VERSION: u8 = 1;
+/// Keys are copied in pieces of this size, which needs no call of the C library.
+const KEY_PIECE_SIZE_BYTES: usize = 16;
 /// A restart with a key of one byte.
 const RESTART_SIZE_BYTES_MIN: usize = 28;
 
@@ -78,7 +80,8 @@ impl Batch {
                 let has_since = since > 0 && version >= VERSION_SINCE;
                 self.bytes.push(if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE });
                 self.owner(owner);
-                self.bytes.extend([wait_seconds, lease_seconds]);
+                self.bytes.push(wait_seconds);
+                self.bytes.push(lease_seconds);
                 self.keys(keys);
                 if has_since {
                     self.u64(since);
@@ -157,24 +160,39 @@ impl Batch {
         client.encode(&mut self.bytes);
     }
 
-    /// Extending by an array instead of a slice needs no call.
-    #[inline]
+    /// A function of its own, in which the compiler stores the bytes directly.
+    #[inline(never)]
+    fn array<const SIZE: usize>(&mut self, bytes: [u8; SIZE]) {
+        self.bytes.extend_from_slice(&bytes);
+    }
+
     fn u64(&mut self, value: u64) {
-        self.bytes.extend(value.to_be_bytes());
+        self.array(value.to_be_bytes());
     }
 
-    #[inline]
-    fn owner(&mut self, owner: Owner) {
-        self.u64(owner.session.get());
-        self.u64(owner.request_id);
+    fn owner(&mut self, Owner { session, request_id }: Owner) {
+        self.array((u128::from(session.get()) << 64 | u128::from(request_id)).to_be_bytes());
     }
 
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn keys(&mut self, keys: &[&[u8]]) {
         self.bytes.push(keys.len() as u8);
         for key in keys {
             self.bytes.push(key.len() as u8);
-            self.bytes.extend_from_slice(key);
+            self.key(key);
+        }
+    }
+
+    /// Copies whole pieces, the last of which may overlap the one before.
+    fn key(&mut self, key: &[u8]) {
+        let Some(last) = key.last_chunk::<KEY_PIECE_SIZE_BYTES>() else {
+            return self.bytes.extend_from_slice(key);
+        };
+        let (pieces, rest) = key.as_chunks::<KEY_PIECE_SIZE_BYTES>();
+        pieces.iter().for_each(|piece| self.array(*piece));
+        if !rest.is_empty() {
+            self.bytes.truncate(self.bytes.len() + rest.len() - KEY_PIECE_SIZE_BYTES);
+            self.array(*last);
         }
     }
 }
