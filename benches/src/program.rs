@@ -17,8 +17,9 @@ const NAME: &str = "ticketing-server";
 
 /// Builds the server that a release contains, which is linked with musl.
 pub(crate) fn build_published(root: &Path) -> io::Result<PathBuf> {
-    cargo(root, &["xtask", "dist", "--no-clients"])?;
-    Ok(root.join(format!("target/{ARCH}-unknown-linux-musl")).join(PROFILE).join(NAME))
+    let target = format!("{ARCH}-unknown-linux-musl");
+    cargo(root, &["xtask", "dist", "--no-clients", "--target", &target])?;
+    Ok(root.join("target").join(target).join(PROFILE).join(NAME))
 }
 
 /// Builds the server for this machine's own C library.
