@@ -78,6 +78,7 @@ class Service(unittest.TestCase):
         slots = "localhost:5225,localhost:5226,localhost:5227"
         identity = run(f"ticketing-server cluster new --slots {slots}")
         settings = dict(re.findall(r"(\w+)=(.*)", identity))
+        del settings["TICKETING_URL"]
         flags = f"--addresses {slots} --fingerprint {settings.pop('fingerprint')}"
         self.use([self.start(n, {**settings, "TICKETING_SLOT": str(n)}) for n in range(3)], flags)
         self.assert_allowed()
