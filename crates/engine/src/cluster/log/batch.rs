@@ -80,8 +80,7 @@ impl Batch {
                 let has_since = since > 0 && version >= VERSION_SINCE;
                 self.bytes.push(if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE });
                 self.owner(owner);
-                self.bytes.push(wait_seconds);
-                self.bytes.push(lease_seconds);
+                self.array([wait_seconds, lease_seconds]);
                 self.keys(keys);
                 if has_since {
                     self.u64(since);
