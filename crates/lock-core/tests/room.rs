@@ -37,6 +37,7 @@ fn a_full_table_takes_as_many_requests_as_it_has_ended() {
     table.set_memory_left(SIZE_BYTES_MAX);
     let count = (0..).take_while(|number| acquire(&mut table, *number)).count() as u64;
     assert!(count > 12_000, "{count} keys");
+    assert!(table.size_bytes() > SIZE_BYTES_MAX * 99 / 100, "{} bytes", table.size_bytes());
     table.set_memory_left(0);
     for _ in 0..3 {
         // Keys of each size end.
