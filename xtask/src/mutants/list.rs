@@ -112,8 +112,8 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "release-unanswered-after-leadership",
         package: ENGINE,
         file: "cluster/leader/unanswered.rs",
-        right: "self.acquires.owners().chain(self.releases.owners())",
-        wrong: "self.acquires.owners()",
+        right: "chain(«self.releases».owners())",
+        wrong: "Tally::default()",
     },
     Mutant {
         name: "waiters-of-last-term-kept",
