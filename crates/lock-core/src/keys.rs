@@ -17,7 +17,7 @@ pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
 /// The bits of an index that are its slot. The others are its size class.
 const SLOT_BITS: u32 = u32::BITS - SIZE_CLASS_COUNT.ilog2();
 /// So many keys are fetched into the cache together.
-pub(crate) const WARMED_KEY_COUNT: usize = 64;
+pub(crate) const WARMED_KEY_COUNT: usize = 256;
 /// Few buckets have more keys than this.
 const WARMED_CHAIN_KEY_COUNT: usize = 4;
 /// Most members of a queue, including the holder. The count has 24 bits.

@@ -6,6 +6,7 @@
 
 use crate::buckets::Buckets;
 use crate::command::Owner;
+use crate::keys::WARMED_KEY_COUNT;
 use crate::node::{NIL, Nodes, OWNER, State};
 
 /// Request ids that differ only in so many low bits get neighbouring buckets. Clients count their
@@ -78,6 +79,25 @@ impl Owners {
     pub(crate) fn add(&mut self, nodes: &mut Nodes, index: u32) {
         self.count += 1;
         nodes.push_back::<OWNER>(self.first_mut(nodes.get(index).owner), index);
+    }
+
+    /// Reads what adding members with these owners will read, as [`Keys::warm`] does for keys.
+    ///
+    /// [`Keys::warm`]: crate::keys::Keys::warm
+    pub(crate) fn warm(&self, nodes: &Nodes, owners: impl Iterator<Item = Owner>) {
+        let mut batch = [NIL; WARMED_KEY_COUNT];
+        let hashes = batch.iter_mut().zip(owners).map(|(at, owner)| *at = self.hasher.hash(owner));
+        let mut count = hashes.count();
+        batch[..count].iter_mut().for_each(|at| *at = self.buckets.first(*at));
+        for at in 0..core::mem::take(&mut count) {
+            batch[count] = batch[at];
+            count += usize::from(batch[at] != NIL);
+        }
+        // The first member of each ring, and then its last one.
+        for _ in 0..2 {
+            batch[..count].iter_mut().for_each(|at| *at = nodes.last::<OWNER>(*at));
+        }
+        core::hint::black_box(batch);
     }
 
     pub(crate) fn remove(&mut self, nodes: &mut Nodes, index: u32) {

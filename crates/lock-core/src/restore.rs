@@ -180,9 +180,24 @@ impl Restoration {
         Record::read(reader, self.header.format)
     }
 
+    /// The same as [`Self::warm`] for timed records that follow each other.
+    pub(crate) fn warm_timed(&mut self, mut reader: Reader<'_>) {
+        let format = self.header.format;
+        self.warm(core::iter::from_fn(|| {
+            let bytes = reader.rest();
+            Record::read(&mut reader, format)?.read_times(&mut reader).map(|_| bytes)
+        }));
+    }
+
     /// Prepares the cache for the next [`WARMED_KEY_COUNT`] records, which begin with these bytes.
-    pub(crate) fn warm<'a>(&self, records: impl Iterator<Item = &'a [u8]>) {
-        self.table.keys.warm(records.filter_map(Record::first_key));
+    pub(crate) fn warm<'a>(&mut self, records: impl Iterator<Item = &'a [u8]>) {
+        // Otherwise they would enter the index much later, when the cache has lost their buckets.
+        self.table.index_all_grants();
+        let mut batch: [&[u8]; WARMED_KEY_COUNT] = [&[]; _];
+        batch.iter_mut().zip(records).for_each(|(place, record)| *place = record);
+        let LockTable { keys, owners, nodes, .. } = &self.table;
+        keys.warm(batch.into_iter().map_while(Record::first_key));
+        owners.warm(nodes, batch.into_iter().map_while(Record::owner));
     }
 
     /// Adds the next request and returns its index. Its lease or wait starts now. A waiter is not

@@ -124,8 +124,10 @@ impl Loader {
         rest.extend_from_slice(piece);
         let mut reader = Reader::new(&rest);
         for count in 0.. {
-            if count % WARMED_KEY_COUNT == 0 {
-                self.warm(reader);
+            if let Some(restoration) = &mut self.restoration
+                && count % WARMED_KEY_COUNT == 0
+            {
+                restoration.warm_timed(reader);
             }
             if !self.take_next(&mut reader)? {
                 break;
@@ -146,14 +148,6 @@ impl Loader {
             Some(restoration) if self.rest.is_empty() => restoration.finish(),
             _ => Err(SnapshotFault::Size),
         }
-    }
-
-    fn warm(&self, mut reader: Reader<'_>) {
-        let Some(restoration) = &self.restoration else { return };
-        restoration.warm(core::iter::from_fn(|| {
-            let bytes = reader.rest();
-            restoration.read(&mut reader)?.read_times(&mut reader).map(|_| bytes)
-        }));
     }
 
     /// Takes the header or a record. Returns `false` if the input is incomplete.

@@ -307,6 +307,12 @@ impl<'a> Record<'a> {
         rest.get(..usize::from(*size))
     }
 
+    /// The owner of the record that begins with these bytes.
+    pub(crate) fn owner(bytes: &[u8]) -> Option<Owner> {
+        let mut reader = Reader::new(bytes.get(size_of::<u64>()..)?);
+        Some(Owner { session: SessionId::from_u64(reader.u64()?), request_id: reader.u64()? })
+    }
+
     /// Reads the times after this record.
     pub(crate) fn read_times(&self, reader: &mut Reader<'_>) -> Option<Times> {
         let left = reader.u64()?;
