@@ -9,8 +9,9 @@ use super::peer::message::{Beginning, PeerMessage};
 use super::peer::wire::kind;
 use crate::cluster::membership::past::BootstrapSettings;
 use crate::cluster::node::{Node, NodeSettings};
+use crate::peer::frames::Frames;
 use crate::requests::Engine;
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use std::time::Duration;
 use ticketing_lock_core::{Instant, TableLimits};
 use ticketing_raft_log::{Body, Message, NodeId, SnapshotOutcome};
@@ -174,8 +175,9 @@ impl Fixture {
     /// Checks that peers can decode everything that the node sends.
     fn check_sent(&mut self) {
         for slot in 0..SLOT {
-            let frames = self.engine.take_frames(slot, Vec::new());
-            let mut rest = frames.as_slice();
+            let mut frames = self.engine.take_frames(slot, Frames::default());
+            let frames = frames.copy_to_bytes(frames.remaining());
+            let mut rest = &frames[..];
             while let Some((head, after)) = rest.split_first_chunk() {
                 let (frame_kind, size) = decode_head(*head).expect("its own frame");
                 let (payload, after) = after.split_at(size);
@@ -196,7 +198,8 @@ impl Fixture {
 /// Checks that a message survives encoding and decoding.
 fn check_encoding(message: &PeerMessage) {
     let mut frame = Vec::new();
-    encode(message.clone(), &mut frame);
+    let rest = encode(message.clone(), &mut frame);
+    frame.extend(rest);
     let (head, payload) = frame.split_first_chunk().expect("a head");
     let (frame_kind, size) = decode_head(*head).expect("a frame below the limit");
     assert_eq!(size, payload.len());

@@ -10,8 +10,10 @@ use super::message::{
     Orphan, PeerMessage, PeerStatus,
 };
 use super::scan;
+use super::split_append::SplitAppend;
 use super::wire::{self, kind};
 use crate::limits::EARLIER_PROCESS_COUNT_MAX;
+use bytes::Bytes;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Owner, SessionId};
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
@@ -40,17 +42,23 @@ fn size_max(frame_kind: u8) -> Result<usize, PeerFault> {
 
 pub fn encode_frame(frame_kind: u8, payload: &impl prost::Message, out: &mut Vec<u8>) {
     let size = payload.encoded_len();
-    let is_taken = size_max(frame_kind).is_ok_and(|size_max| size <= size_max);
-    assert!(is_taken, "a node sends no frame above the limit");
     out.reserve(FRAME_HEAD_SIZE_BYTES + size);
-    out.extend_from_slice(&(size as u32).to_be_bytes());
-    out.push(frame_kind);
+    encode_head(frame_kind, size, out);
     payload.encode_raw(out);
 }
 
-/// Appends the frame of a message. A Raft snapshot has none, because it is sent on its own
-/// connection; see [`snapshot_head`].
-pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
+fn encode_head(frame_kind: u8, size: usize, out: &mut Vec<u8>) {
+    let is_taken = size_max(frame_kind).is_ok_and(|size_max| size <= size_max);
+    assert!(is_taken, "a node sends no frame above the limit");
+    out.extend_from_slice(&(size as u32).to_be_bytes());
+    out.push(frame_kind);
+}
+
+/// Appends the frame of a message. If that ends with the data of a large entry, these are returned
+/// instead. A Raft snapshot has no frame, because it is sent on its own connection; see
+/// [`snapshot_head`].
+#[must_use = "the frame may be incomplete"]
+pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
     match message {
         PeerMessage::Admitted { group, node, token_floor } => {
             let admitted = wire::Admitted { group, node: node.get(), token_floor };
@@ -72,8 +80,13 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
             encode_frame(kind::PROMISE, &wire::Promise { round }, out);
         }
         PeerMessage::Raft { group, message } => {
-            if let Some(raft) = raft_to_wire(group, message) {
-                encode_frame(kind::RAFT, &raft, out);
+            match raft_to_wire(group, message).map(SplitAppend::of) {
+                Some(Ok(append)) => {
+                    encode_head(kind::RAFT, append.size_bytes(), out);
+                    return append.encode(out);
+                }
+                Some(Err(raft)) => encode_frame(kind::RAFT, &raft, out),
+                None => {}
             }
         }
         PeerMessage::Removed { node } => {
@@ -82,10 +95,11 @@ pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) {
         PeerMessage::Report(report) => encode_frame(kind::STATUS, &report_to_wire(&report), out),
         PeerMessage::Status(status) => encode_frame(kind::STATUS, &status_to_wire(status), out),
     }
+    Bytes::new()
 }
 
 /// Decodes the payload of a frame.
-pub fn decode(frame_kind: u8, payload: bytes::Bytes) -> Result<PeerMessage, PeerFault> {
+pub fn decode(frame_kind: u8, payload: Bytes) -> Result<PeerMessage, PeerFault> {
     Ok(match frame_kind {
         kind::ADMITTED => {
             let wire::Admitted { group, node, token_floor } = read(payload)?;
@@ -119,7 +133,7 @@ pub fn decode(frame_kind: u8, payload: bytes::Bytes) -> Result<PeerMessage, Peer
     })
 }
 
-pub(crate) fn read<M: prost::Message + Default>(payload: bytes::Bytes) -> Result<M, PeerFault> {
+pub(crate) fn read<M: prost::Message + Default>(payload: Bytes) -> Result<M, PeerFault> {
     M::decode(payload).map_err(|_| PeerFault::Payload)
 }
 
@@ -262,7 +276,7 @@ fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
     lease.ok_or(PeerFault::Payload)
 }
 
-fn bootstrap_round(payload: bytes::Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
+fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
     let wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds } =
         read(payload)?;
     let old_lease_seconds = lease_seconds(old_lease_seconds)?;
@@ -359,7 +373,7 @@ pub(crate) fn entry_to_wire(entry: Entry) -> wire::Entry {
         Payload::Data(data) => wire::Entry { index, term, data, change: None },
         Payload::Membership(change) => {
             let change = Some(change_to_wire(change));
-            wire::Entry { index, term, data: bytes::Bytes::new(), change }
+            wire::Entry { index, term, data: Bytes::new(), change }
         }
     }
 }
@@ -430,6 +444,6 @@ pub(crate) fn snapshot_message(head: &wire::SnapshotHead) -> Result<Message, Pee
         from: node_id(head.from)?,
         to: node_id(head.to)?,
         term: head.term,
-        body: Body::Snapshot { meta, data: bytes::Bytes::new() },
+        body: Body::Snapshot { meta, data: Bytes::new() },
     })
 }

@@ -16,6 +16,8 @@ const _: () = {
 pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
 /// Most bytes for one peer that wait for the state directory. Further messages are dropped.
 pub(crate) const HELD_FRAMES_SIZE_BYTES_MAX: usize = 64 * 1024;
+/// The data of an entry is not copied into a frame from this size on.
+pub(crate) const SHARED_DATA_SIZE_BYTES_MIN: usize = 2 << 10;
 /// Most orphans in one report.
 pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
 // Each takes at most 34 bytes, and the rest of the report less than 100.

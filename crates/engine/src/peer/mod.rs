@@ -3,10 +3,12 @@
 pub mod assembly;
 pub mod convert;
 pub mod fault;
+pub mod frames;
 pub mod hello;
 pub mod limits;
 pub mod message;
 mod scan;
+mod split_append;
 #[cfg(test)]
 mod tests;
 pub mod wire;

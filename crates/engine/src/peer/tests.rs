@@ -194,7 +194,8 @@ fn every_vector_decodes_to_its_message_and_encodes_back() {
         let bytes = &vectors[id];
         assert_eq!(decode_frame(bytes), Ok(message.clone()), "{id}");
         let mut encoded = Vec::new();
-        encode(message, &mut encoded);
+        let rest = encode(message, &mut encoded);
+        encoded.extend(rest);
         assert_eq!(&encoded, bytes, "{id}");
     }
 }

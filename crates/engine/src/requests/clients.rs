@@ -37,10 +37,10 @@ impl Client {
         Some(Self { session, ip, port: *rest.first_chunk()? })
     }
 
-    pub(crate) fn encode(self, out: &mut Vec<u8>) {
-        out.extend_from_slice(&self.session);
-        out.extend_from_slice(&self.ip);
-        out.extend_from_slice(&self.port);
+    pub(crate) fn encode(self, out: &mut impl bytes::BufMut) {
+        out.put_slice(&self.session);
+        out.put_slice(&self.ip);
+        out.put_slice(&self.port);
     }
 
     const fn session(self) -> SessionId {

@@ -240,7 +240,7 @@ impl Sessions {
     }
 
     /// Queues a reply for the session and wakes it.
-    #[inline]
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn post(&mut self, session: SessionId, reply: Reply) {
         let state = &mut self.states[session.index() as usize];
         assert!(state.is_open && state.id == session);
@@ -268,8 +268,13 @@ impl Sessions {
         let state = self.get(session);
         state.is_woken = false;
         if !state.outbox.is_empty() {
-            let outbox = std::mem::take(&mut state.outbox);
-            out.extend_from_slice(&outbox);
+            let mut outbox = std::mem::take(&mut state.outbox);
+            // A larger buffer would not be pooled, and its caller would have to allocate again.
+            if out.is_empty() && out.capacity() <= POOLED_BUFFER_SIZE_BYTES_MAX {
+                std::mem::swap(out, &mut outbox);
+            } else {
+                out.extend_from_slice(&outbox);
+            }
             self.recycle(outbox);
         }
     }

@@ -35,7 +35,7 @@ pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
 
 /// A record that grants one more key at second `number`, and commits that.
 pub(super) fn record(number: u64) -> Record {
-    let (mut batch, key) = (Batch::new(), number.to_be_bytes());
+    let (mut batch, key) = (Batch::default(), number.to_be_bytes());
     let owner = Owner { session: SessionId::new(1, 1), request_id: number };
     let command =
         Command::Acquire { owner, wait_seconds: 0, lease_seconds: 8, keys: &[&key], since: 0 };

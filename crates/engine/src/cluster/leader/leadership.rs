@@ -98,13 +98,19 @@ impl Leadership {
     /// term, because other leaders use the same indices.
     #[inline]
     pub(crate) fn record_client(&mut self, sessions: &Sessions, session: SessionId) {
+        if self.recorded_clients.get(session.index() as usize) != Some(&Some(session)) {
+            self.record_new_client(sessions, session);
+        }
+    }
+
+    #[cold]
+    fn record_new_client(&mut self, sessions: &Sessions, session: SessionId) {
         let index = session.index() as usize;
         if self.recorded_clients.len() <= index {
             self.recorded_clients.resize(index + 1, None);
         }
-        if self.recorded_clients[index].replace(session) != Some(session)
-            && let Some(client) = sessions.clients.get(session)
-        {
+        self.recorded_clients[index] = Some(session);
+        if let Some(client) = sessions.clients.get(session) {
             self.proposals.push(|batch| batch.push_client(client));
         }
     }

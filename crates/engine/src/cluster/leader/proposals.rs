@@ -12,11 +12,11 @@ use ticketing_raft_log::{Output, ProposalId, RaftLog};
 
 #[derive(Debug, Default)]
 pub(crate) struct Proposals {
-    /// Operations that are not proposed yet, oldest first.
-    pending: VecDeque<Batch>,
+    /// Batches that take no more operations and are not proposed yet, oldest first.
+    pending: VecDeque<Bytes>,
     pending_size_bytes: usize,
-    /// The memory of the last batch, for the next one.
-    spare: Option<Batch>,
+    /// The operations after those.
+    open: Batch,
     memory: EntryMemory,
     /// Entries that are proposed and not applied yet, and when they were proposed.
     in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
@@ -26,22 +26,26 @@ impl Proposals {
     /// Adds an operation to the next entries.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn push(&mut self, push: impl FnOnce(&mut Batch)) {
-        if self.pending.back().is_none_or(|batch| batch.size_bytes() >= BATCH_SIZE_BYTES) {
-            self.pending.push_back(self.spare.take().unwrap_or_else(Batch::new));
+        push(&mut self.open);
+        if self.open.size_bytes() >= BATCH_SIZE_BYTES {
+            self.close_batch();
         }
-        let batch = self.pending.back_mut().expect("just made");
-        let before = batch.size_bytes();
-        push(batch);
-        self.pending_size_bytes += batch.size_bytes() - before;
     }
 
-    pub(crate) const fn pending_size_bytes(&self) -> usize {
-        self.pending_size_bytes
+    fn close_batch(&mut self) {
+        let (batch, memory) = self.memory.cut(self.open.take());
+        self.open = Batch::within(memory);
+        self.pending_size_bytes += batch.len();
+        self.pending.push_back(batch);
+    }
+
+    pub(crate) fn pending_size_bytes(&self) -> usize {
+        self.pending_size_bytes + self.open.size_bytes()
     }
 
     /// The entries that a majority does not have yet.
     pub(crate) fn count(&self) -> usize {
-        self.pending.len() + self.in_flight.len()
+        self.pending.len() + usize::from(!self.open.is_empty()) + self.in_flight.len()
     }
 
     /// Proposes the oldest batch, unless too many entries are in flight or the disk lacks one.
@@ -55,16 +59,16 @@ impl Proposals {
         if self.in_flight.len() >= ENTRIES_IN_FLIGHT_MAX || !log.is_written() {
             return false;
         }
+        if self.pending.is_empty() && !self.open.is_empty() {
+            self.close_batch();
+        }
         let Some(batch) = self.pending.pop_front() else { return false };
-        // The log keeps the entry for long, and counts its size but no spare capacity.
-        let data = self.memory.copy(batch.bytes());
-        let Ok(proposal) = log.propose(data.clone(), replica, out) else {
+        let Ok(proposal) = log.propose(batch.clone(), replica, out) else {
             self.pending.push_front(batch);
             return false;
         };
-        self.in_flight.push_back((proposal, data, now));
-        self.pending_size_bytes = self.pending.iter().map(Batch::size_bytes).sum();
-        self.spare = Some(batch.emptied());
+        self.pending_size_bytes -= batch.len();
+        self.in_flight.push_back((proposal, batch, now));
         true
     }
 
@@ -79,7 +83,7 @@ impl Proposals {
     }
 
     pub(super) fn unproposed(&self) -> impl Iterator<Item = &[u8]> {
-        self.pending.iter().map(Batch::bytes)
+        self.pending.iter().map(|batch| &batch[..]).chain([self.open.bytes()])
     }
 
     pub(super) fn undecided(&self) -> impl Iterator<Item = &[u8]> {

@@ -7,6 +7,7 @@
 use super::versions::{VERSION_LONG_HOLDS, VERSION_SINCE, VERSION_WITHDRAWALS};
 use crate::limits::{BATCH_SIZE_BYTES, ENTRIES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::requests::clients::Client;
+use bytes::BytesMut;
 use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
@@ -50,18 +51,29 @@ mod kind {
 /// An entry under construction.
 #[derive(Debug)]
 pub(crate) struct Batch {
-    bytes: Vec<u8>,
+    bytes: BytesMut,
+}
+
+impl Default for Batch {
+    fn default() -> Self {
+        Self::within(BytesMut::new())
+    }
 }
 
 impl Batch {
-    pub(crate) fn new() -> Self {
-        Self { bytes: vec![VERSION] }
+    /// Begins an entry in this empty memory.
+    pub(crate) fn within(mut bytes: BytesMut) -> Self {
+        bytes.extend_from_slice(&[VERSION]);
+        Self { bytes }
     }
 
-    /// Removes all operations and keeps the memory.
-    pub(crate) fn emptied(mut self) -> Self {
-        self.bytes.truncate(size_of_val(&VERSION));
-        self
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.len() == size_of_val(&VERSION)
+    }
+
+    /// Takes the entry out, with the memory behind it. The batch must be replaced.
+    pub(crate) fn take(&mut self) -> BytesMut {
+        std::mem::take(&mut self.bytes)
     }
 
     pub(crate) fn size_bytes(&self) -> usize {
@@ -78,69 +90,61 @@ impl Batch {
         match command {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
                 let has_since = since > 0 && version >= VERSION_SINCE;
-                self.bytes.push(if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE });
-                self.owner(owner);
-                self.array([wait_seconds, lease_seconds]);
-                self.keys(keys);
+                let kind = if has_since { kind::ACQUIRE_SINCE } else { kind::ACQUIRE };
+                self.request(kind, owner, [wait_seconds, lease_seconds], keys);
                 if has_since {
                     self.u64(since);
                 }
             }
-            Command::ClearWaiters => self.bytes.push(kind::CLEAR_WAITERS),
+            Command::ClearWaiters => self.array([kind::CLEAR_WAITERS]),
             Command::CloseSession { session } => {
-                self.bytes.push(kind::CLOSE_SESSION);
+                self.array([kind::CLOSE_SESSION]);
                 self.u64(session.get());
             }
             Command::Configure { limits } => {
-                self.bytes.push(kind::CONFIGURE);
+                self.array([kind::CONFIGURE]);
                 self.bytes.extend_from_slice(&limits.key_count_max.to_be_bytes());
                 self.bytes.extend_from_slice(&limits.waiters_per_key_max.to_be_bytes());
             }
             Command::Expire { token, key } => {
-                self.bytes.push(kind::EXPIRE);
+                self.array([kind::EXPIRE]);
                 self.u64(token);
                 self.keys(&[key]);
             }
             Command::ExpireHold { token, key, restart_count } => {
-                self.bytes.push(kind::EXPIRE_HOLD);
+                self.array([kind::EXPIRE_HOLD]);
                 self.u64(token);
                 self.keys(&[key]);
                 self.bytes.extend_from_slice(&restart_count.to_be_bytes());
             }
             Command::RaiseTokenFloor { floor } => {
-                self.bytes.push(kind::RAISE_TOKEN_FLOOR);
+                self.array([kind::RAISE_TOKEN_FLOOR]);
                 self.u64(floor);
             }
             Command::Reclaim { owner, token } if version < VERSION_WITHDRAWALS => {
-                self.bytes.push(kind::RECLAIM);
+                self.array([kind::RECLAIM]);
                 self.u64(owner.session.get());
                 self.u64(token);
             }
             Command::Reclaim { owner, token } => {
-                self.bytes.push(kind::RECLAIM_REQUEST);
+                self.array([kind::RECLAIM_REQUEST]);
                 self.owner(owner);
                 self.u64(token);
             }
             Command::Release { owner, token, keys } => {
-                self.bytes.push(kind::RELEASE);
-                self.owner(owner);
-                self.u64(token);
-                self.keys(keys);
+                self.request(kind::RELEASE, owner, token.to_be_bytes(), keys);
             }
             Command::Restart { owner, token, key } => {
                 assert!(version >= VERSION_LONG_HOLDS, "not understood by all replicas");
-                self.bytes.push(kind::RESTART);
-                self.owner(owner);
-                self.u64(token);
-                self.keys(&[key]);
+                self.request(kind::RESTART, owner, token.to_be_bytes(), &[key]);
             }
             Command::TimeOut { arrival } => {
-                self.bytes.push(kind::TIME_OUT);
+                self.array([kind::TIME_OUT]);
                 self.u64(arrival);
             }
             Command::Withdraw { owner, target } => {
                 assert!(version >= VERSION_WITHDRAWALS, "not understood by all replicas");
-                self.bytes.push(kind::WITHDRAW);
+                self.array([kind::WITHDRAW]);
                 self.owner(owner);
                 self.owner(target);
             }
@@ -149,40 +153,64 @@ impl Batch {
 
     /// Appends the agreement on a version of the protocol.
     pub(crate) fn push_version(&mut self, version: u16) {
-        self.bytes.push(kind::USE_VERSION);
+        self.array([kind::USE_VERSION]);
         self.bytes.extend_from_slice(&version.to_be_bytes());
     }
 
     /// Appends the address of a session's client.
     pub(crate) fn push_client(&mut self, client: Client) {
-        self.bytes.push(kind::CLIENT);
+        self.array([kind::CLIENT]);
         client.encode(&mut self.bytes);
     }
 
-    /// A function of its own, in which the compiler stores the bytes directly.
+    /// A function of its own, in which the compiler stores all bytes before the first key directly.
     #[inline(never)]
+    fn request<const SIZE: usize>(
+        &mut self,
+        kind: u8,
+        owner: Owner,
+        values: [u8; SIZE],
+        keys: &[&[u8]],
+    ) {
+        const VALUES_AT: usize = 1 + size_of::<u128>();
+        let mut head = [kind; VALUES_AT + size_of::<u64>() + 2];
+        head[1..VALUES_AT].copy_from_slice(&owner_bytes(owner));
+        head[VALUES_AT..][..SIZE].copy_from_slice(&values);
+        if let [key] = keys {
+            head[VALUES_AT + SIZE..][..2].copy_from_slice(&[1, key.len() as u8]);
+            self.bytes.extend_from_slice(&head[..VALUES_AT + SIZE + 2]);
+            self.key(key);
+        } else {
+            self.bytes.extend_from_slice(&head[..VALUES_AT + SIZE]);
+            self.keys(keys);
+        }
+    }
+
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn array<const SIZE: usize>(&mut self, bytes: [u8; SIZE]) {
         self.bytes.extend_from_slice(&bytes);
     }
 
+    #[inline(never)]
     fn u64(&mut self, value: u64) {
         self.array(value.to_be_bytes());
     }
 
-    fn owner(&mut self, Owner { session, request_id }: Owner) {
-        self.array((u128::from(session.get()) << 64 | u128::from(request_id)).to_be_bytes());
+    fn owner(&mut self, owner: Owner) {
+        self.array(owner_bytes(owner));
     }
 
-    #[cfg_attr(not(debug_assertions), inline(always))]
+    #[inline(never)]
     fn keys(&mut self, keys: &[&[u8]]) {
-        self.bytes.push(keys.len() as u8);
+        self.array([keys.len() as u8]);
         for key in keys {
-            self.bytes.push(key.len() as u8);
+            self.array([key.len() as u8]);
             self.key(key);
         }
     }
 
     /// Copies whole pieces, the last of which may overlap the one before.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn key(&mut self, key: &[u8]) {
         let Some(last) = key.last_chunk::<KEY_PIECE_SIZE_BYTES>() else {
             return self.bytes.extend_from_slice(key);
@@ -194,6 +222,10 @@ impl Batch {
             self.array(*last);
         }
     }
+}
+
+fn owner_bytes(Owner { session, request_id }: Owner) -> [u8; size_of::<u128>()] {
+    (u128::from(session.get()) << 64 | u128::from(request_id)).to_be_bytes()
 }
 
 /// One operation, borrowed from its entry.
@@ -351,7 +383,7 @@ mod tests {
     }
 
     fn entry() -> Vec<u8> {
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         for command in commands() {
             batch.push(command, VERSION_SINCE);
         }
@@ -388,13 +420,13 @@ mod tests {
 
     #[test]
     fn entry_bytes_are_stable() {
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         batch.push(Command::RaiseTokenFloor { floor: 258 }, VERSION_FIRST);
         batch.push(Command::Expire { token: 3, key: b"k" }, VERSION_FIRST);
         let bytes = [1, 7, 0, 0, 0, 0, 0, 0, 1, 2, 6, 0, 0, 0, 0, 0, 0, 0, 3, 1, 1, b'k'];
         assert_eq!(batch.bytes(), bytes);
 
-        let mut batch = batch.emptied();
+        let mut batch = Batch::default();
         batch.push_client(client());
         let parts = [&[1, 14][..], &[0; 7], &[9], &[0; 10], &[255, 255, 192, 0, 2, 1], &[1, 2]];
         assert_eq!(batch.bytes(), parts.concat());
@@ -414,9 +446,9 @@ mod tests {
             Command::ExpireHold { token: 258, key: b"a", restart_count: 772 },
         ];
         let entries = commands.map(|command| {
-            let mut batch = Batch::new();
+            let mut batch = Batch::default();
             batch.push(command, VERSION_LONG_HOLDS);
-            batch.bytes
+            batch.bytes.to_vec()
         });
         assert_eq!(entries[..], vectors(include_str!("../../../../../vectors/peer/holds.json")));
         assert_eq!(entries[0].len(), size_of_val(&VERSION) + RESTART_SIZE_BYTES_MIN);
@@ -434,9 +466,9 @@ mod tests {
             since,
         };
         let encoded = |command, version| {
-            let mut batch = Batch::new();
+            let mut batch = Batch::default();
             batch.push(command, version);
-            batch.bytes
+            batch.bytes.to_vec()
         };
         let commands =
             [acquire(&[b"a"], 0), acquire(&[b"a"], (1 << 40) + 258), acquire(&[b"a", b"bb"], 1)];
@@ -452,7 +484,7 @@ mod tests {
     #[test]
     fn a_replica_of_the_first_version_can_read_a_reclaim() {
         let owner = Owner { session: SessionId::new(1, 0), request_id: 5 };
-        let mut batch = Batch::new();
+        let mut batch = Batch::default();
         batch.push(Command::Reclaim { owner, token: 2 }, VERSION_FIRST);
         let bytes = batch.bytes();
         assert_eq!(bytes, [1, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 2]);

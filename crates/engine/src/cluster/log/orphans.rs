@@ -27,6 +27,7 @@ impl Orphans {
     }
 
     /// Removes the orphan that an applied command has ended.
+    #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn applied(&mut self, command: &Command<'_>) {
         if self.0.is_empty() {
             return;

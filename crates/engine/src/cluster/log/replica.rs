@@ -188,6 +188,7 @@ impl Replica {
         std::mem::take(&mut self.effects)
     }
 
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn command(&mut self, command: Command<'_>, entry: &Applied<'_>) {
         #[cfg(test)]
         if let Command::Withdraw { target, .. } = command {
@@ -300,6 +301,13 @@ impl StateMachine for Replica {
         while let Some(operation) = operations.next() {
             match operation {
                 Operation::Client(client) => self.clients.add(client, &self.table),
+                // The same call three times, so that each is compiled for its kind of command.
+                Operation::Command(acquire @ Command::Acquire { keys: [_], .. }) => {
+                    self.command(acquire, &entry);
+                }
+                Operation::Command(release @ Command::Release { keys: [_], .. }) => {
+                    self.command(release, &entry);
+                }
                 Operation::Command(command) => self.command(command, &entry),
                 Operation::Compare => {}
                 Operation::UseVersion(version) => self.version = self.version.max(version),

@@ -300,6 +300,13 @@ impl Node {
         let mut answers = self.replica.take_answers();
         for answer in answers.drain(..) {
             match (answer, &mut self.leadership) {
+                // The same call three times, so that each is compiled for its kind of event.
+                (Answer::Event(Cause::Acquire, event @ Event::Granted { key_count: 1, .. }), _) => {
+                    self.route(sessions, Cause::Acquire, event);
+                }
+                (Answer::Event(Cause::Release, event @ Event::Released { .. }), _) => {
+                    self.route(sessions, Cause::Release, event);
+                }
                 (Answer::Event(cause, event), _) => self.route(sessions, cause, event),
                 (Answer::Done(proposal), Some(leadership)) => {
                     leadership.entry_applied(proposal, &mut self.commits, now);
@@ -311,6 +318,7 @@ impl Node {
         self.replica.reuse_answers(answers);
     }
 
+    #[cfg_attr(not(debug_assertions), inline(always))]
     fn route(&mut self, sessions: &mut Sessions, cause: Cause, event: Event) {
         let mut unanswered = self.leadership.as_mut().map(Leadership::unanswered_mut);
         match (event, &mut unanswered) {

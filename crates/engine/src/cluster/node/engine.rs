@@ -3,6 +3,7 @@
 use super::{Exit, Node, PeerViolation};
 use crate::cluster::disk::{Job, Outcome};
 use crate::cluster::health::status::NodeStatus;
+use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
 use crate::requests::Engine;
@@ -58,7 +59,7 @@ impl Engine<Node> {
     }
 
     /// Takes the frames to be sent to a slot. The next ones use the memory of `spare`.
-    pub fn take_frames(&mut self, slot: u8, spare: Vec<u8>) -> Vec<u8> {
+    pub fn take_frames(&mut self, slot: u8, spare: Frames) -> Frames {
         self.locks.take_frames(slot, spare)
     }
 

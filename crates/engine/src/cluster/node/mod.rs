@@ -29,6 +29,7 @@ use crate::cluster::membership::lineage::Lineages;
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::past::{BootstrapSettings, Past, Permit};
 use crate::cluster::membership::waiting::WaitReason;
+use crate::peer::frames::Frames;
 use crate::peer::message::PeerMessage;
 use crate::requests::histogram::Histogram;
 use crate::requests::sessions::Sessions;
@@ -255,7 +256,7 @@ impl Node {
         if self.is_silent() { 0 } else { self.outbox.size_bytes(slot) }
     }
 
-    fn take_frames(&mut self, slot: u8, mut spare: Vec<u8>) -> Vec<u8> {
+    fn take_frames(&mut self, slot: u8, mut spare: Frames) -> Frames {
         spare.clear();
         if self.is_silent() { spare } else { self.outbox.take_frames(slot, spare) }
     }

@@ -1,14 +1,15 @@
 //! What a node has to send to its peers. The shell takes it from here.
 
-use crate::peer::convert::encode;
+use crate::peer::frames::Frames;
 use crate::peer::limits::HELD_FRAMES_SIZE_BYTES_MAX;
 use crate::peer::message::PeerMessage;
+use bytes::Buf;
 use ticketing_raft_log::{Body, Message};
 
 #[derive(Debug)]
 pub(super) struct Outbox {
     /// By slot. `None` without a link: Raft sends again what is still needed.
-    frames: Vec<Option<Vec<u8>>>,
+    frames: Vec<Option<Frames>>,
     /// Each with its group.
     snapshots: Vec<(u64, Message)>,
 }
@@ -20,7 +21,7 @@ impl Outbox {
 
     /// Drops the frames of the last link.
     pub(super) fn set_link(&mut self, slot: u8, is_open: bool) {
-        self.frames[usize::from(slot)] = is_open.then(Vec::new);
+        self.frames[usize::from(slot)] = is_open.then(Frames::default);
     }
 
     pub(super) fn send(&mut self, slot: u8, message: PeerMessage) {
@@ -30,7 +31,7 @@ impl Outbox {
             {
                 self.snapshots.push((group, message));
             }
-            (message, Some(Some(frames))) => encode(message, frames),
+            (message, Some(Some(frames))) => frames.push(message),
             _ => {}
         }
     }
@@ -42,11 +43,11 @@ impl Outbox {
 
     #[inline]
     pub(super) fn size_bytes(&self, slot: u8) -> usize {
-        self.frames.get(usize::from(slot)).and_then(Option::as_ref).map_or(0, Vec::len)
+        self.frames.get(usize::from(slot)).and_then(Option::as_ref).map_or(0, Frames::remaining)
     }
 
     /// The next frames use the memory of `spare`, which is empty.
-    pub(super) fn take_frames(&mut self, slot: u8, spare: Vec<u8>) -> Vec<u8> {
+    pub(super) fn take_frames(&mut self, slot: u8, spare: Frames) -> Frames {
         match &mut self.frames[usize::from(slot)] {
             Some(frames) => std::mem::replace(frames, spare),
             None => spare,

@@ -13,10 +13,12 @@ use crate::cluster::log::replica::{Effect, Replica};
 use crate::cluster::node::Node;
 use crate::cluster::node::view::{View, ViewMut, view, view_mut};
 use crate::peer::convert::{decode, decode_head};
+use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use crate::peer::message::PeerMessage;
 use crate::requests::Engine;
+use bytes::Buf;
 use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
@@ -378,7 +380,8 @@ impl Simulation {
         let Some(process) = self.slots[usize::from(slot)].as_mut() else { return };
         for to in 0..slot_count {
             if process.engine.frames_size_bytes(to) > 0 {
-                let (from, bytes) = (slot, process.engine.take_frames(to, Vec::new()));
+                let mut frames = process.engine.take_frames(to, Frames::default());
+                let (from, bytes) = (slot, frames.copy_to_bytes(frames.remaining()).into());
                 self.world.send(slot, to, |epoch| Event::Frames {
                     epoch,
                     from,

@@ -7,10 +7,12 @@ use super::limits::{
 };
 use super::{PeerStream, Peers, route};
 use crate::os::tcp;
+use bytes::Buf;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::sync::Arc;
 use ticketing_auth::PeerTokens;
+use ticketing_engine::peer::frames::Frames;
 use ticketing_engine::peer::hello::{PeerProcess, Purpose, Verdict};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
@@ -113,19 +115,19 @@ async fn run_link(peers: &Peers, slot: u8, stream: Box<dyn PeerStream>) -> io::E
 }
 
 async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream>>) -> io::Error {
-    let mut frames = Vec::new();
+    let mut frames = Frames::default();
     loop {
-        if frames.capacity() > SPARE_FRAMES_SIZE_BYTES_MAX {
-            frames = Vec::new();
+        if frames.capacity_bytes() > SPARE_FRAMES_SIZE_BYTES_MAX {
+            frames = Frames::default();
         }
         peers.shared.peers[usize::from(slot)].notified().await;
         let taken = peers.shared.cluster(|engine, _| engine.take_frames(slot, frames));
         frames = taken.unwrap_or_default();
-        if frames.len() > QUEUED_SIZE_BYTES_MAX {
+        if frames.remaining() > QUEUED_SIZE_BYTES_MAX {
             return io::Error::other("the peer is too far behind");
         }
         let written = async {
-            writer.write_all(&frames).await?;
+            writer.write_all_buf(&mut frames).await?;
             writer.flush().await
         };
         if let Err(error) = written.await {
