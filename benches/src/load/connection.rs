@@ -169,7 +169,7 @@ impl<D: Driver> Connection<D> {
                     let frames = &mut self.lanes[lane];
                     driver.acquire(&mut self.session, lane, frames, &mut shared.output);
                 } else {
-                    shared.retries.push_back((now + D::RETRY_DELAY_NANOS, self.number, lane));
+                    shared.retries.plan((self.number, lane), now);
                 }
             }
         }

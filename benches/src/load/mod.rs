@@ -4,9 +4,9 @@
 //! once. It does not allocate while it runs.
 
 mod connection;
+mod retries;
 mod tally;
 
-use std::collections::VecDeque;
 use std::io::{self, Error, ErrorKind};
 
 use rustix::buffer::spare_capacity;
@@ -19,6 +19,7 @@ use crate::clock::{NANOS_PER_SECOND, now_nanos};
 use crate::driver::Driver;
 use crate::stream::Endpoint;
 use connection::Connection;
+use retries::Retries;
 pub(crate) use tally::Tally;
 
 /// Size of every key.
@@ -69,9 +70,7 @@ struct Shared {
     looping: bool,
     /// Number of workers that have a pending request or wait to retry.
     busy: usize,
-    /// Workers to retry, with their time, connection and lane. All delays are equal, so the queue
-    /// is sorted.
-    retries: VecDeque<(u64, u64, usize)>,
+    retries: Retries,
 }
 
 /// A key that several workers acquire.
@@ -119,7 +118,7 @@ impl<'a, D: Driver> Load<'a, D> {
             contended: vec![Contended::default(); contended],
             looping: false,
             busy: 0,
-            retries: VecDeque::with_capacity(shape.connections * shape.depth),
+            retries: Retries::new(D::RETRY_DELAY_NANOS, shape.connections * shape.depth),
         };
         let events = Vec::with_capacity(EVENT_COUNT_MAX);
         Ok(Self { driver, epoll, events, connections, shared, last_reply_at: now_nanos() })
@@ -197,13 +196,13 @@ impl<'a, D: Driver> Load<'a, D> {
     /// Retries the requests whose delay is over. Returns the time until the next retry.
     fn retry_due(&mut self) -> io::Result<Timespec> {
         let mut sleep_nanos = IDLE_NANOS;
-        while let Some((due, connection, lane)) = self.shared.retries.front().copied() {
+        while let Some(due) = self.shared.retries.next_at() {
             let now = now_nanos();
             if due > now {
                 sleep_nanos = sleep_nanos.min(due - now);
                 break;
             }
-            self.shared.retries.pop_front();
+            let (connection, lane) = self.shared.retries.take_next().expect("it is due");
             let connection = &mut self.connections[connection as usize];
             connection.retry(self.driver, &mut self.shared, &self.epoll, lane)?;
         }

@@ -17,7 +17,7 @@ use crate::system::{System, Tuning};
 /// The large table has this many times the keys of the small one.
 const FACTOR: usize = 10;
 /// Starts with each table.
-const START_COUNT: usize = 3;
+const START_COUNT: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Start {
@@ -41,10 +41,12 @@ pub(crate) fn run(program: &Path, core: usize, keys: usize) -> io::Result<[Start
     }))
 }
 
-/// A state directory with held keys, and the times that were measured with it.
+/// A server with held keys and a state directory, and the times that were measured with it.
 struct Saved<'a> {
     program: &'a Path,
     core: usize,
+    /// Declared before the directory, so that it ends first.
+    server: Process,
     state: TempDir,
     keys: usize,
     /// The last grants. Each start releases one, which shows that the table was saved.
@@ -55,40 +57,35 @@ struct Saved<'a> {
 
 impl<'a> Saved<'a> {
     fn new(program: &'a Path, core: usize, keys: usize) -> io::Result<Self> {
-        let (state, grants, starts, stops) = (TempDir::new()?, Vec::new(), Vec::new(), Vec::new());
-        let mut saved = Self { program, core, state, keys, grants, starts, stops };
-        let (server, driver) = (saved.start()?, driver());
+        let (state, mut grants) = (TempDir::new()?, Vec::new());
+        let (server, driver) = (start(program, core, keys, state.path())?, driver());
         let mut holder = Holder::open(&driver, server.address(), FILL_BATCH_KEYS)?;
         for numbers in batches(keys, FILL_BATCH_KEYS) {
             let last = holder.take(numbers)?.filter(|grant| grant.number + START_COUNT >= keys);
-            saved.grants.extend(last);
+            grants.extend(last);
         }
-        drop(holder);
-        saved.stop(server)?;
-        Ok(saved)
+        let (starts, stops) = (Vec::new(), Vec::new());
+        Ok(Self { program, core, server, state, keys, grants, starts, stops })
     }
 
-    fn start(&self) -> io::Result<Process> {
-        let (keys, state) = (Some(self.keys + SPARE_KEYS), Some(self.state.path()));
-        let tuning = Tuning { keys, state, ..Tuning::default() };
-        System::Ticketing.start(self.program, &[self.core], tuning)
-    }
-
-    fn stop(&mut self, mut server: Process) -> io::Result<()> {
-        let began_at = now_nanos();
-        server.stop()?;
-        self.stops.push(seconds_since(began_at));
-        Ok(())
-    }
-
+    /// The start follows the stop at once. A virtual machine gives memory that stays free back to
+    /// its host, and only the large table would pay for fetching it again.
     fn restart(&mut self) -> io::Result<()> {
         let began_at = now_nanos();
-        let server = self.start()?;
+        self.server.stop()?;
+        self.stops.push(seconds_since(began_at));
+        let began_at = now_nanos();
+        self.server = start(self.program, self.core, self.keys, self.state.path())?;
         let round = self.starts.len();
-        Holder::open(&driver(), server.address(), 1)?.release(&self.grants[round..=round])?;
+        Holder::open(&driver(), self.server.address(), 1)?.release(&self.grants[round..=round])?;
         self.starts.push(seconds_since(began_at));
-        if self.starts.len() < START_COUNT { self.stop(server) } else { Ok(()) }
+        Ok(())
     }
+}
+
+fn start(program: &Path, core: usize, keys: usize, state: &Path) -> io::Result<Process> {
+    let tuning = Tuning { keys: Some(keys + SPARE_KEYS), state: Some(state), ..Tuning::default() };
+    System::Ticketing.start(program, &[core], tuning)
 }
 
 fn driver() -> TicketingDriver {
