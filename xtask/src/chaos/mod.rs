@@ -6,8 +6,8 @@
 //! At its end, Porcupine checks the history of all calls.
 //!
 //! The full run uses an optimised server and the documented times. The short run is for changes: it
-//! has few rounds, uses a development build, and allows more time because the machine may be busy
-//! or stand still. Both check the same invariants.
+//! has few rounds and a lighter load, uses a development build, and allows more time because the
+//! machine may be busy or stand still. Both check the same invariants.
 
 mod client;
 mod cluster;
@@ -74,6 +74,8 @@ pub(crate) struct Plan {
     long_rounds: usize,
     /// Number of rounds in which all nodes crash.
     crash_rounds: usize,
+    /// How long clients hold each lock. Recovery and disks are always tried under full load.
+    hold: Duration,
     /// How long each hostile load lasts in a round.
     attack: Duration,
     /// Round trips between the nodes that are tried.
@@ -107,6 +109,7 @@ const FULL: Plan = Plan {
     slow_rounds: 20,
     long_rounds: 10,
     crash_rounds: 50,
+    hold: workload::HOLD,
     attack: Duration::from_secs(6),
     round_trip_milliseconds: &[2, 100],
     client_count: 1_000,
@@ -127,6 +130,7 @@ const SHORT: Plan = Plan {
     slow_rounds: 1,
     long_rounds: 1,
     crash_rounds: 1,
+    hold: Duration::from_millis(8),
     attack: Duration::from_millis(700),
     round_trip_milliseconds: &[100],
     client_count: 100,

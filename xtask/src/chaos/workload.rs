@@ -18,8 +18,8 @@ const WORKER_COUNT: usize = 8;
 const KEY_COUNT: usize = 4;
 const LEASE_SECONDS: u8 = 2;
 const WAIT_SECONDS: u8 = 2;
-/// Time for which each lock is held.
-const HOLD: Duration = Duration::from_micros(500);
+/// Time for which each lock is held under full load.
+pub(super) const HOLD: Duration = Duration::from_micros(500);
 /// Pause after a reply that names no leader.
 const RETRY_PAUSE: Duration = Duration::from_millis(5);
 /// Time limit for a release. After it, the lease ends.
@@ -92,7 +92,8 @@ impl fmt::Display for Outcome {
 }
 
 impl Workload {
-    pub(crate) fn start(cluster: &Cluster) -> Self {
+    /// The clients hold each lock for `hold`, which sets their pace.
+    pub(crate) fn start(cluster: &Cluster, hold: Duration) -> Self {
         let shared = Arc::new(Shared {
             stop: AtomicBool::new(false),
             leader: AtomicU8::new(0),
@@ -101,14 +102,14 @@ impl Workload {
         let workers = (0..WORKER_COUNT).map(|worker| {
             let target = cluster.caller(worker + 1);
             let shared = Arc::clone(&shared);
-            std::thread::spawn(move || work(&target, &shared, worker))
+            std::thread::spawn(move || work(&target, &shared, worker, hold))
         });
         Self { workers: workers.collect(), shared, history: cluster.caller(0).history }
     }
 
-    /// Like [`Self::start`], with one more client. It takes free keys and never releases them.
+    /// The full load, with one more client. It takes free keys and never releases them.
     pub(crate) fn start_keeping(cluster: &Cluster) -> Self {
-        let mut workload = Self::start(cluster);
+        let mut workload = Self::start(cluster, HOLD);
         let (target, shared) = (cluster.caller(WORKER_COUNT + 1), Arc::clone(&workload.shared));
         workload.workers.push(std::thread::spawn(move || keep(&target, &shared)));
         workload
@@ -223,7 +224,7 @@ fn check(key: &str, held: &[Held]) -> Result<(), String> {
     Ok(())
 }
 
-fn work(cluster: &Caller, shared: &Shared, worker: usize) {
+fn work(cluster: &Caller, shared: &Shared, worker: usize, hold: Duration) {
     let mut connections: BTreeMap<usize, Connection> = BTreeMap::new();
     let mut slot = worker % cluster.identity.slots.len();
     let mut turn = worker;
@@ -245,7 +246,7 @@ fn work(cluster: &Caller, shared: &Shared, worker: usize) {
                 let valid_before = sent + Duration::from_secs(LEASE_SECONDS.into());
                 shared.leader.store(slot as u8, Ordering::Relaxed);
                 record(shared, |seen| seen.note_grant(busy));
-                sleep(HOLD);
+                sleep(hold);
                 let until = now().min(valid_before);
                 if from < until {
                     let held = Held { token, from, until };

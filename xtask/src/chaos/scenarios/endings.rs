@@ -18,8 +18,8 @@ const WINDOW: Duration = Duration::from_secs(12);
 /// How often the processes are restarted.
 const RESTART_COUNT: usize = 2;
 
-pub(super) fn lost_majority(server: &Path, _: Plan) -> Result<String, String> {
-    let (mut cluster, workload) = started(server, 3)?;
+pub(super) fn lost_majority(server: &Path, plan: Plan) -> Result<String, String> {
+    let (mut cluster, workload) = started(server, 3, plan)?;
     let lost = [1, 2];
     for _ in 0..RESTART_COUNT {
         cluster.crash(&lost, &[])?;
@@ -32,22 +32,22 @@ pub(super) fn lost_majority(server: &Path, _: Plan) -> Result<String, String> {
     finish(&cluster, workload)
 }
 
-pub(super) fn lost_all_late(server: &Path, _: Plan) -> Result<String, String> {
+pub(super) fn lost_all_late(server: &Path, plan: Plan) -> Result<String, String> {
     let mut cluster = Cluster::with_window(server, WINDOW)?;
     let made = now();
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     // The creation time in an identity has a resolution of one second.
     sleep((WINDOW + Duration::from_secs(1)).saturating_sub(now() - made));
     lose_all(&mut cluster, workload, "bootstrap window is over")
 }
 
 /// The one directory that is left may have missed leases and tokens.
-pub(super) fn lost_two_directories(server: &Path, _: Plan) -> Result<String, String> {
+pub(super) fn lost_two_directories(server: &Path, plan: Plan) -> Result<String, String> {
     let mut cluster = Cluster::new(server, 3)?;
     cluster.keep_state()?;
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     workload.wait_for_grant()?;
     cluster.crash(&[0, 1, 2], &[0, 2])?;
     check_silence(&workload)?;

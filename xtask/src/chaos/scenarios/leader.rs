@@ -44,7 +44,7 @@ pub(crate) fn kill_leaders(
     limits: [Duration; 2],
 ) -> Result<String, String> {
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     let (mut free, mut busy) = (Vec::new(), Vec::new());
     for _ in 0..rounds {
         sleep(pause);
@@ -66,7 +66,7 @@ pub(crate) fn kill_leaders(
 }
 
 pub(super) fn planned_stop(server: &Path, plan: Plan) -> Result<String, String> {
-    let (mut cluster, workload) = started(server, 3)?;
+    let (mut cluster, workload) = started(server, 3, plan)?;
     let mut gaps = Vec::new();
     let mut spare_count = if plan.stall.is_zero() { 0 } else { plan.rounds };
     while gaps.len() < plan.rounds {
@@ -108,7 +108,7 @@ fn stop_leader(
 
 /// The leader is suspended, another node takes over, and the old leader is resumed.
 pub(super) fn suspend_leader(server: &Path, plan: Plan) -> Result<String, String> {
-    let (cluster, workload) = started(server, 3)?;
+    let (cluster, workload) = started(server, 3, plan)?;
     for round in 0..plan.long_rounds {
         in_round(round, suspend(&cluster, &workload, plan.suspension))?;
     }

@@ -120,10 +120,10 @@ pub(super) const REJOIN_TIME_MAX: Duration = Duration::from_secs(15);
 /// Duration of the load before and between faults.
 pub(super) const LOAD_TIME: Duration = Duration::from_millis(700);
 
-fn started(server: &Path, slot_count: usize) -> Result<(Cluster, Workload), String> {
+fn started(server: &Path, slot_count: usize, plan: Plan) -> Result<(Cluster, Workload), String> {
     let mut cluster = Cluster::new(server, slot_count)?;
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     workload.wait_for_grant()?;
     sleep(LOAD_TIME);
     Ok((cluster, workload))

@@ -22,7 +22,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 pub(super) fn partition(server: &Path, plan: Plan) -> Result<String, String> {
     let mut cluster = Cluster::in_namespaces(server, 3)?;
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     sleep(LOAD_TIME);
     let (mut gaps, mut client_gaps) = (Vec::new(), Vec::new());
     for round in 0..plan.long_rounds {

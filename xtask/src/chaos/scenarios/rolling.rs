@@ -21,7 +21,7 @@ pub(super) fn five(server: &Path, plan: Plan) -> Result<String, String> {
 }
 
 fn rolling(server: &Path, slot_count: usize, plan: Plan) -> Result<String, String> {
-    let (mut cluster, workload) = started(server, slot_count)?;
+    let (mut cluster, workload) = started(server, slot_count, plan)?;
     let mut gaps = Vec::new();
     let mut generations = voters(&cluster)?;
     for round in 0..plan.slow_rounds {

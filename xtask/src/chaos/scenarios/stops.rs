@@ -34,7 +34,7 @@ fn stop_and_start(
     let mut cluster = Cluster::new(server, 3)?;
     cluster.keep_state()?;
     cluster.start_all()?;
-    let workload = Workload::start(&cluster);
+    let workload = Workload::start(&cluster, plan.hold);
     let token = cluster.acquire(KEY, LEASE_SECONDS)?;
     let mut gaps = Vec::new();
     for round in 0..rounds {

@@ -64,7 +64,7 @@ impl Upgrade<'_> {
         }
         let leader = cluster.start_all()?;
         let token = cluster.acquire(KEY, LEASE_SECONDS)?;
-        let workload = Workload::start(&cluster);
+        let workload = Workload::start(&cluster, self.plan.hold);
         sleep(LOAD_TIME);
         let from = now();
         let mut order = [leader, (leader + 1) % 3, (leader + 2) % 3];
