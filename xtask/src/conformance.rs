@@ -17,7 +17,8 @@ pub(crate) struct Arguments {
 
 /// Compiles and runs the examples in the README of every client. Fails if a toolchain is missing.
 pub(crate) fn run_examples() -> TaskResult {
-    run_with(&["--require-all", "--group", "readme"])
+    // Both clients for Python have the same README.
+    run_with(&["--require-all", "--group", "readme", "--skip-language", "python-blocking"])
 }
 
 /// Tests every client, then all of them at the same time against real servers, also while leaders

@@ -5,9 +5,11 @@ source_file="$(realpath "$1")"
 client="$(cd "$(dirname "$0")/.." && pwd)"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
-cmake -S "$client" -B "$work/build" >/dev/null
-cmake --build "$work/build" >/dev/null
-cmake --install "$work/build" --prefix "$work/installed" >/dev/null
+# The next example uses this build again.
+build="$client/build-example"
+cmake -S "$client" -B "$build" -DCMAKE_BUILD_TYPE=None >/dev/null
+cmake --build "$build" >/dev/null
+cmake --install "$build" --prefix "$work/installed" >/dev/null
 export PKG_CONFIG_PATH
 PKG_CONFIG_PATH="$(dirname "$(find "$work/installed" -name ticketing.pc)")"
 # shellcheck disable=SC2046

@@ -3,15 +3,17 @@
 set -eu
 source_file="$(realpath "$1")"
 client="$(cd "$(dirname "$0")/.." && pwd)"
-work="$(mktemp -d)"
-trap 'rm -rf "$work"' EXIT
+# The next example uses the library in this project again.
+work="$client/build-example"
+mkdir -p "$work"
+cp "$source_file" "$work/example.cpp"
 cat >"$work/CMakeLists.txt" <<C
 cmake_minimum_required(VERSION 3.16)
 project(example C CXX)
 add_subdirectory("$client" ticketing)
-add_executable(example "$source_file")
+add_executable(example example.cpp)
 target_link_libraries(example ticketing::cpp)
 C
-cmake -S "$work" -B "$work/build" >/dev/null
+cmake -S "$work" -B "$work/build" -DCMAKE_BUILD_TYPE=None >/dev/null
 cmake --build "$work/build" >/dev/null
 "$work/build/example"
