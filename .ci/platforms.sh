@@ -1,17 +1,25 @@
 #!/usr/bin/env bash
 # Runs the programs for Windows under wine and those for aarch64 Linux under qemu, and looks at those for macOS.
+# Usage: .ci/platforms.sh [windows] [aarch64] [macos]. Without a name, it tries all.
 # CROSS names the folder into which .ci/lib/cross has built them. Without it, they are built now.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-.ci/install/platforms.sh
+[ $# != 0 ] || set -- windows aarch64 macos
+parts=()
+for platform; do
+  case $platform in
+    windows) .ci/install/windows.sh; parts+=(windows_sockets windows_python windows_lock windows_go) ;;
+    aarch64 | macos) .ci/install/platforms.sh; parts+=("$platform") ;;
+    *) echo "there is no platform \`$platform\`; the platforms are: windows aarch64 macos" >&2; exit 2 ;;
+  esac
+done
 export CI_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}"
 . .ci/lib/wine.sh
 work=$(mktemp --directory)
-# The server of this Windows ends all its processes.
-trap 'wineserver --kill || true; rm -r "$work"' EXIT
+trap 'rm -r "$work"' EXIT
 if [ -z "${CROSS:-}" ]; then
   CROSS="$work/cross"
-  .ci/lib/cross "$CROSS"
+  .ci/lib/cross "$CROSS" "$@"
 fi
 export PYTHONDONTWRITEBYTECODE=1
 tests=conformance/platforms
@@ -55,12 +63,15 @@ windows_go() {
   grep --quiet '^--- PASS' "$work/go"
 }
 
-# The services of Windows would keep the output of the first program open.
-wineserver --persistent
-wine cmd /c exit </dev/null >/dev/null 2>&1
+if [[ " $* " == *" windows "* ]]; then
+  # The server of this Windows ends all its processes.
+  trap 'wineserver --kill || true; rm -r "$work"' EXIT
+  # The services of Windows would keep the output of the first program open.
+  wineserver --persistent
+  wine cmd /c exit </dev/null >/dev/null 2>&1
+fi
 
 # The parts mostly wait, so they run side by side. Python under wine needs pipes, not files.
-parts=(macos aarch64 windows_sockets windows_python windows_lock windows_go)
 declare -A ids=()
 for part in "${parts[@]}"; do
   { "$part" </dev/null 2>&1 | cat >"$work/$part.log"; } &

@@ -10,19 +10,22 @@ edition = "2024"
 [dependencies]
 ticketing-client = { path = "$CLIENT/crates/client" }
 tokio = { version = "1", features = ["macros", "rt-multi-thread"] }
+# With the features that these have in the workspace, its builds of ring and rustls are reused.
+getrandom = { version = "0.2", features = ["std"] }
+once_cell = "1"
 
 [workspace]
 
 # As in the workspace, so that its build results are reused.
 [profile.dev]
 debug = "line-tables-only"
+lto = "off"
 
 [profile.dev.package."*"]
 debug = false
 
 [profile.dev.package]
 blake3.opt-level = 1
-tokio.opt-level = 1
 TOML
 cp "$CLIENT/Cargo.lock" .
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$CLIENT/target}"

@@ -6,6 +6,7 @@ set -euo pipefail
 debian cmake file fish libssl-dev lintian man-db pkg-config python3-venv ruby skopeo systemd umoci unzip zsh
 "$(dirname "$0")/rust.sh"
 "$(dirname "$0")/platforms.sh"
+"$(dirname "$0")/windows.sh"
 (cd "$(dirname "$0")/../.." && rustup target add x86_64-apple-darwin)
 
 pypi wheels twine==7.0.0 wheel==0.48.0

@@ -1,26 +1,11 @@
 #!/usr/bin/env bash
-# What builds for Windows, macOS and aarch64 Linux, and what runs those programs here.
+# What builds for macOS and aarch64 Linux, and what runs the programs of the latter here.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
 cd "$(dirname "$0")/../.."
-debian gcc-aarch64-linux-gnu gcc-mingw-w64-x86-64-win32 libc6-dev-arm64-cross qemu-user wine wine64
-for target in aarch64-apple-darwin aarch64-unknown-linux-musl x86_64-pc-windows-gnu; do
+debian gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+for target in aarch64-apple-darwin aarch64-unknown-linux-musl; do
   [ -d "$(rustc --print target-libdir --target $target)" ] || rustup target add $target
 done
 pypi zig cargo-zigbuild==0.24.1 ziglang==0.15.2
-conda_forge windows-python --platform win-64 python=3.12
-
-. .ci/lib/wine.sh
-if ! is_complete "$WINEPREFIX" "$(wine --version 2>/dev/null)"; then
-  rm -rf "$WINEPREFIX"
-  wineboot --init
-  # Programs of Rust and Go get their random bytes from a library that wine 8 lacks.
-  x86_64-w64-mingw32-gcc -shared -o "$WINEPREFIX/drive_c/windows/system32/bcryptprimitives.dll" -x c - -ladvapi32 <<'C'
-#include <windows.h>
-BOOLEAN NTAPI SystemFunction036(PVOID, ULONG);
-__declspec(dllexport) BOOL WINAPI ProcessPrng(PBYTE data, SIZE_T size) { return SystemFunction036(data, (ULONG)size); }
-C
-  wineserver --wait
-  wine --version 2>/dev/null >"$WINEPREFIX/complete"
-fi

@@ -31,6 +31,8 @@ pub(super) fn server(commit: &str, is_release: bool) -> Result<PathBuf, String> 
     options.extend(is_release.then_some("--release"));
     // The first commit optimises all dependencies in development too, which takes minutes.
     options.extend(["--config", "profile.dev.package.'*'.opt-level=0"]);
+    // As in this commit, whose compiled dependencies `.ci/run` puts into that target directory.
+    options.extend(["--config", "profile.dev.lto='off'"]);
     let paths = [manifest.display().to_string(), target.display().to_string()];
     options.extend(["--manifest-path", &paths[0], "--target-dir", &paths[1]]);
     run_cargo(&options)?;
