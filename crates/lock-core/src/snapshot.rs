@@ -217,6 +217,11 @@ impl LockTable {
         has_more
     }
 
+    /// Whether a snapshot was begun, and is neither complete nor dropped.
+    pub const fn has_snapshot_in_progress(&self) -> bool {
+        self.export.is_some()
+    }
+
     /// Drops the snapshot in progress.
     pub fn abandon_snapshot(&mut self) {
         self.export = None;

@@ -1,48 +1,69 @@
 //! The memory of a leader's entries. The log drops them in the order in which they were made, so
-//! they are cut from blocks that are used again. With an allocation for each entry, musl would
+//! they are built in blocks that are used again. With an allocation for each entry, musl would
 //! return its pages to the system and fault them in again all the time.
 
 use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 
 const BLOCK_SIZE_BYTES: usize = 512 * 1024;
-/// No entry begins in a smaller rest of a block.
-const REST_SIZE_BYTES_MIN: usize = BLOCK_SIZE_BYTES / 8;
+/// An entry of this size leaves its block. This bounds what is unused at the end of one.
+pub(super) const LARGE_SIZE_BYTES: usize = 60 * 1024;
+/// No entry begins in a smaller rest of a block. The largest operation takes 2 KiB.
+const REST_SIZE_BYTES_MIN: usize = LARGE_SIZE_BYTES + 4 * 1024;
 /// So many blocks whose entries are gone are kept, because the size of the log varies.
 const SPARE_BLOCK_COUNT: usize = 2;
 
+/// The caller has the entry under construction, which it got from [`EntryMemory::block`].
 #[derive(Debug, Default)]
 pub(super) struct EntryMemory {
     /// What is left of each full block, oldest first.
     full: VecDeque<BytesMut>,
-    /// The size of the memory that was given out last.
-    given_size_bytes: usize,
+    /// The buffer for large entries, or the rest of the block while an entry is in that buffer.
+    aside: BytesMut,
+    is_large: bool,
 }
 
 impl EntryMemory {
-    /// Takes an entry that was written into the memory from the last call. Returns it, and the
-    /// memory for the next one.
-    pub(super) fn cut(&mut self, mut written: BytesMut) -> (Bytes, BytesMut) {
-        let full = &mut self.full;
-        while full.get_mut(SPARE_BLOCK_COUNT).is_some_and(is_unused) {
-            full.remove(SPARE_BLOCK_COUNT);
+    /// Returns an empty block.
+    pub(super) fn block(&mut self) -> BytesMut {
+        let oldest = self.full.front_mut().is_some_and(is_unused).then(|| self.full.pop_front());
+        oldest.flatten().unwrap_or_else(|| BytesMut::with_capacity(BLOCK_SIZE_BYTES))
+    }
+
+    /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`].
+    pub(super) fn enlarge(&mut self, entry: &mut BytesMut) {
+        if !std::mem::replace(&mut self.is_large, true) {
+            self.aside.extend_from_slice(entry);
+            self.swap(entry);
         }
-        let (entry, rest) = if written.capacity() != self.given_size_bytes {
-            // It has outgrown its block. The log counts its size, but no spare capacity.
-            (Bytes::copy_from_slice(&written), None)
-        } else {
-            (written.split().freeze(), Some(written))
-        };
-        let next = match rest {
-            Some(rest) if rest.capacity() >= REST_SIZE_BYTES_MIN => rest,
-            rest => {
-                full.extend(rest);
-                let oldest = full.front_mut().is_some_and(is_unused).then(|| full.pop_front());
-                oldest.flatten().unwrap_or_else(|| BytesMut::with_capacity(BLOCK_SIZE_BYTES))
-            }
-        };
-        self.given_size_bytes = next.capacity();
-        (entry, next)
+    }
+
+    /// Takes a complete entry out, and leaves empty memory for the next one.
+    pub(super) fn cut(&mut self, entry: &mut BytesMut) -> Bytes {
+        if std::mem::take(&mut self.is_large) {
+            // The log keeps it for long, and counts its size but no spare capacity.
+            let exact = Bytes::copy_from_slice(entry);
+            self.swap(entry);
+            return exact;
+        }
+        let cut = entry.split().freeze();
+        if entry.capacity() < REST_SIZE_BYTES_MIN {
+            let rest = std::mem::replace(entry, self.block());
+            self.full.push_back(rest);
+        }
+        cut
+    }
+
+    /// Frees the blocks that are no longer needed.
+    pub(super) fn trim(&mut self) {
+        while self.full.get_mut(SPARE_BLOCK_COUNT).is_some_and(is_unused) {
+            self.full.remove(SPARE_BLOCK_COUNT);
+        }
+    }
+
+    fn swap(&mut self, entry: &mut BytesMut) {
+        entry.clear();
+        std::mem::swap(entry, &mut self.aside);
     }
 }
 
@@ -56,38 +77,46 @@ mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
-    #[test]
-    fn blocks_are_used_again_and_freed_when_their_entries_are_gone() {
-        let (mut memory, mut next) = (EntryMemory::default(), BytesMut::new());
-        let (mut log, mut places) = (VecDeque::new(), BTreeSet::new());
-        for (number, kept_count) in (0..=255_u8).zip([100; 128].into_iter().chain([10; 128])) {
-            next.resize(REST_SIZE_BYTES_MIN, number);
-            let entry;
-            (entry, next) = memory.cut(next);
-            log.push_back((number, entry));
-            while log.len() > kept_count {
-                let (number, entry) = log.pop_front().expect("not empty");
-                assert_eq!(entry, vec![number; REST_SIZE_BYTES_MIN]);
+    const SMALL: usize = LARGE_SIZE_BYTES - 1_000;
+
+    fn write(memory: &mut EntryMemory, open: &mut BytesMut, number: u8, size: usize) -> Bytes {
+        while open.len() < size {
+            open.resize(size.min(open.len() + 2_000), number);
+            if open.len() >= LARGE_SIZE_BYTES {
+                memory.enlarge(open);
             }
-            places.extend(log.back().map(|(_, entry)| entry.as_ptr()).filter(|_| number > 150));
         }
-        let block_count_max = 3 + SPARE_BLOCK_COUNT;
-        assert!(memory.full.len() < block_count_max, "{} blocks", memory.full.len());
-        assert!(places.len() <= block_count_max * BLOCK_SIZE_BYTES / REST_SIZE_BYTES_MIN);
+        memory.cut(open)
     }
 
     #[test]
-    fn an_entry_that_outgrows_its_block_is_whole_and_leaves_no_block_behind() {
-        let (mut memory, mut next) = (EntryMemory::default(), BytesMut::new());
-        let mut log = Vec::new();
-        for number in 0..20 {
-            next.resize(BLOCK_SIZE_BYTES * 2 / 3, number);
-            let entry;
-            (entry, next) = memory.cut(next);
-            log.push(entry);
+    fn blocks_are_used_again_and_freed_when_their_entries_are_gone() {
+        let mut memory = EntryMemory::default();
+        let (mut open, mut log, mut places) = (memory.block(), VecDeque::new(), BTreeSet::new());
+        for (number, kept_count) in (0..=255_u8).zip([100; 128].into_iter().chain([10; 128])) {
+            log.push_back((number, write(&mut memory, &mut open, number, SMALL)));
+            while log.len() > kept_count {
+                let (number, entry) = log.pop_front().expect("not empty");
+                assert_eq!(entry, vec![number; SMALL]);
+            }
+            memory.trim();
+            places.extend(log.back().map(|(_, entry)| entry.as_ptr()).filter(|_| number > 150));
         }
-        assert!(log.iter().zip(0..).all(|(it, number)| *it == vec![number; it.len()]));
-        assert!(log.iter().all(|entry| entry.len() == BLOCK_SIZE_BYTES * 2 / 3));
-        assert!(memory.full.is_empty());
+        assert!(places.len() <= (3 + SPARE_BLOCK_COUNT) * (BLOCK_SIZE_BYTES / SMALL));
+        log.clear();
+        memory.trim();
+        assert_eq!(memory.full.len(), SPARE_BLOCK_COUNT);
+    }
+
+    #[test]
+    fn large_entries_take_no_room_in_a_block() {
+        let mut memory = EntryMemory::default();
+        let mut open = memory.block();
+        let sizes = [SMALL, 300_000].into_iter().cycle().take(2 * (BLOCK_SIZE_BYTES / SMALL));
+        let entry = |(size, number)| (write(&mut memory, &mut open, number, size), size, number);
+        let log: Vec<_> = sizes.zip(0..).map(entry).collect();
+        assert!(log.iter().all(|(entry, size, number)| *entry == vec![*number; *size]));
+        let small: Vec<_> = log.iter().step_by(2).map(|(entry, ..)| entry.as_ptr_range()).collect();
+        assert!(small.windows(2).all(|pair| pair[0].end == pair[1].start));
     }
 }

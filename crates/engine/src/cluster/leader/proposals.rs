@@ -1,6 +1,6 @@
 //! The operations of a leader on their way into the log.
 
-use super::entry_memory::EntryMemory;
+use super::entry_memory::{EntryMemory, LARGE_SIZE_BYTES};
 use crate::cluster::log::batch::Batch;
 use crate::cluster::log::replica::Replica;
 use crate::limits::{BATCH_SIZE_BYTES, ENTRIES_IN_FLIGHT_MAX};
@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Output, ProposalId, RaftLog};
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Proposals {
     /// Batches that take no more operations and are not proposed yet, oldest first.
     pending: VecDeque<Bytes>,
@@ -22,19 +22,35 @@ pub(crate) struct Proposals {
     in_flight: VecDeque<(ProposalId, Bytes, Instant)>,
 }
 
+impl Default for Proposals {
+    fn default() -> Self {
+        let mut memory = EntryMemory::default();
+        let open = Batch::within(memory.block());
+        let (pending, in_flight) = (VecDeque::new(), VecDeque::new());
+        Self { pending, pending_size_bytes: 0, open, memory, in_flight }
+    }
+}
+
 impl Proposals {
     /// Adds an operation to the next entries.
     #[cfg_attr(not(debug_assertions), inline(always))]
     pub(crate) fn push(&mut self, push: impl FnOnce(&mut Batch)) {
         push(&mut self.open);
+        if self.open.size_bytes() >= LARGE_SIZE_BYTES {
+            self.handle_large_batch();
+        }
+    }
+
+    fn handle_large_batch(&mut self) {
+        self.memory.enlarge(self.open.memory_mut());
         if self.open.size_bytes() >= BATCH_SIZE_BYTES {
             self.close_batch();
         }
     }
 
     fn close_batch(&mut self) {
-        let (batch, memory) = self.memory.cut(self.open.take());
-        self.open = Batch::within(memory);
+        let batch = self.memory.cut(self.open.memory_mut());
+        self.open = Batch::within(std::mem::take(self.open.memory_mut()));
         self.pending_size_bytes += batch.len();
         self.pending.push_back(batch);
     }
@@ -56,6 +72,7 @@ impl Proposals {
         out: &mut Output,
         now: Instant,
     ) -> bool {
+        self.memory.trim();
         if self.in_flight.len() >= ENTRIES_IN_FLIGHT_MAX || !log.is_written() {
             return false;
         }

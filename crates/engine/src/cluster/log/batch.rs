@@ -54,6 +54,7 @@ pub(crate) struct Batch {
     bytes: BytesMut,
 }
 
+#[cfg(any(test, fuzzing))]
 impl Default for Batch {
     fn default() -> Self {
         Self::within(BytesMut::new())
@@ -71,9 +72,9 @@ impl Batch {
         self.bytes.len() == size_of_val(&VERSION)
     }
 
-    /// Takes the entry out, with the memory behind it. The batch must be replaced.
-    pub(crate) fn take(&mut self) -> BytesMut {
-        std::mem::take(&mut self.bytes)
+    /// For moving the entry to other memory, or taking it out.
+    pub(crate) const fn memory_mut(&mut self) -> &mut BytesMut {
+        &mut self.bytes
     }
 
     pub(crate) fn size_bytes(&self) -> usize {

@@ -327,6 +327,8 @@ impl StateMachine for Replica {
     }
 
     fn continue_snapshot(&mut self) -> Option<Bytes> {
+        // Otherwise the slices so far would pass for a whole snapshot.
+        assert!(self.table.has_snapshot_in_progress(), "a snapshot is not continued after its end");
         let has_more = self.table.continue_snapshot(SNAPSHOT_SLICE_NODE_COUNT, &mut self.snapshot);
         (!has_more).then(|| std::mem::take(&mut self.snapshot).into())
     }
@@ -359,4 +361,19 @@ pub(crate) fn snapshot_prefix(version: u16, clients: impl FnOnce() -> Vec<u8>) -
 fn split_number(bytes: &[u8]) -> Option<(u32, &[u8])> {
     let (number, rest) = bytes.split_first_chunk()?;
     Some((u32::from_be_bytes(*number), rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[should_panic(expected = "not continued after its end")]
+    fn a_dropped_snapshot_never_passes_for_a_whole_one() {
+        let limits = TableLimits { key_count_max: 1, waiters_per_key_max: 1 };
+        let mut replica = Replica::new([7; 16], limits);
+        replica.begin_timed_snapshot(Instant::from_nanos(1));
+        replica.abandon_snapshot();
+        replica.continue_snapshot();
+    }
 }

@@ -1,12 +1,14 @@
 //! TLS between nodes. Guarantee `known-peers`.
 
 use super::rig::{Cluster, NODE_COUNT};
+use crate::support::{acquire, id};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair,
 };
 use std::fs;
 use tempfile::TempDir;
+use ticketing_wire_codec::Reply;
 
 /// The host of all peer addresses.
 pub(super) const HOST: &str = "127.0.0.1";
@@ -99,6 +101,21 @@ fn nodes_with_certificates_of_one_authority_form_a_cluster() {
     leader.take(2, "k", 60);
     for slot in 0..NODE_COUNT {
         cluster.ready(slot);
+    }
+}
+
+#[test]
+fn entries_of_many_tls_records_are_replicated() {
+    let authority = Authority::new("one");
+    let settings = authority.settings(&authority, HOST);
+    let cluster = with_odd_third(&settings.variables(), &authority);
+    let (_, mut leader) = cluster.leader();
+    let requests = 2..1_000;
+    let frame = |request| acquire(request, 0, 60, &format!("{request:0120}"));
+    leader.send(&requests.clone().flat_map(frame).collect::<Vec<_>>());
+    for request in requests {
+        let reply = leader.receive();
+        assert!(matches!(reply, Reply::Granted { request_id, .. } if request_id == id(request)));
     }
 }
 
