@@ -16,16 +16,18 @@ pub(crate) fn table(report: &Report) -> String {
         let title = format!("{}: {unit}", result.title);
         table.cell(&title, result, |sample| count(sample.pairs_per_second as usize));
         if result.cell == Cell::HandOff {
-            table.cell("their wait: 99th / 99.9th percentile / longest", result, |sample| {
+            table.cell("their wait: median / 99th percentile / longest", result, |sample| {
                 let wait = sample.wait_micros;
-                [wait.p99, wait.p999, sample.longest_wait_micros].map(micros).join(" / ")
+                [wait.p50, wait.p99, sample.longest_wait_micros].map(micros).join(" / ")
             });
         }
     }
     bytes_per_key(&mut table, results);
     table.part(
         &results.pauses,
-        |pauses| format!("longest pause, to {} keys and back", count(pauses.keys)),
+        |pauses| {
+            format!("longest pause in processor time, to {} keys and back", count(pauses.keys))
+        },
         |pauses| micros(pauses.growing.micros.max(pauses.shrinking.micros)),
     );
     let peers = report.systems.iter().filter(|measured| !measured.system.is_ticketing());

@@ -99,7 +99,7 @@ fn the_readme_begins_with_the_busy_key_and_has_no_goals() {
     assert!(!text.contains("goal") && !text.contains("missed"), "{text}");
     let table = "| Ticketing | Redis | Valkey |\n|---|---|---|---|\n\
                  | 64 workers on 1 key: hand-offs/s | 26,000 | 20,000 | failed |\n\
-                 | their wait: 99th / 99.9th percentile / longest | 4.0 ms / 5.0 ms / 6.0 ms |";
+                 | their wait: median / 99th percentile / longest | 1.0 ms / 4.0 ms / 6.0 ms |";
     assert_contains(&text, &[table, "commit abc1234, Redis 1.2, Valkey 1.2"]);
 }
 
