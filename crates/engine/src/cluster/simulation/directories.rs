@@ -65,6 +65,26 @@ impl Simulation {
         simulation
     }
 
+    /// A running cluster with the smallest log files, whose clients ask for nothing. So every write
+    /// belongs to the scenario.
+    pub(super) fn idle_with_directories(seed: u64, slot_count: u8) -> Self {
+        let mut simulation = Self::new(seed, slot_count);
+        simulation.is_closing = true;
+        simulation.keep_small_directories();
+        simulation.run(START_MICROSECONDS / 8);
+        simulation.serves_within(START_MICROSECONDS);
+        simulation
+    }
+
+    /// Gives all slots log files that change after 16 records, and snapshots of few pieces.
+    pub(super) fn keep_small_directories(&mut self) {
+        self.keep_directories(self.all_slots());
+        for slot in self.all_slots() {
+            self.disk(slot).sizes = Sizes { log_bytes: 1 << 16, piece_bytes: 1 << 10 };
+        }
+        self.crash_together(self.all_slots());
+    }
+
     pub(super) fn disk(&mut self, slot: u8) -> &mut Disk {
         self.disks[usize::from(slot)].as_mut().expect("the slot has a directory")
     }

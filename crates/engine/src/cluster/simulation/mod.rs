@@ -4,9 +4,11 @@
 mod admission;
 mod ambushes;
 mod call;
+mod caller;
 mod capacity;
 mod client;
 mod conditions;
+mod dead_machines;
 mod directories;
 mod divergence;
 mod endings;

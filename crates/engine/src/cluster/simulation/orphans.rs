@@ -1,10 +1,14 @@
-//! Connections that end while leadership moves. No lock may be left without a client.
+//! Connections that end while leadership moves or the power fails. No lock may be left without a
+//! client.
 
-use super::withdrawals::acquire;
+use super::caller::{Caller, KEY};
+use super::stops::SERVING_MICROSECONDS_MAX;
+use super::withdrawals::{acquire, withdraw};
 use super::world::Simulation;
-use crate::requests::Outgoing;
+use crate::requests::{Outgoing, tests};
 use ticketing_lock_core::SessionId;
 use ticketing_test_models::network::LinkState;
+use ticketing_wire_codec::Reply;
 
 /// Time until all nodes know a leader.
 const START_MICROSECONDS: u64 = 4_000_000;
@@ -93,5 +97,60 @@ fn an_undecided_request_without_a_client_is_ended_by_the_next_leader() {
             simulation.move_leadership(first, session, end);
             simulation.check_free(&format!("seed {seed}, {end:?}"));
         }
+    }
+}
+
+/// The power fails at each write of an acquire, and at last when it is granted but not delivered.
+#[test]
+fn an_acquire_without_a_reply_is_withdrawn_after_a_power_cut() {
+    for seed in 0..3 {
+        for job_count in 0.. {
+            let mut simulation = Simulation::idle_with_directories(seed, 3);
+            let lost = Caller::send(&mut simulation, &acquire());
+            let is_held = |it: &mut Simulation| it.leading_table().grant_count() == 1;
+            let was_granted = simulation.ends_within_jobs(job_count, is_held);
+            simulation.cut_power(0..3);
+            simulation.serves_within(SERVING_MICROSECONDS_MAX);
+            if was_granted {
+                assert_eq!(simulation.try_key(), None, "seed {seed}: a second holder");
+            }
+            simulation.confirm(&withdraw(lost.session));
+            assert!(simulation.try_key().is_some(), "seed {seed}, {job_count} writes: it is held");
+            if was_granted {
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn an_undelivered_grant_is_withdrawn_when_only_snapshots_have_it() {
+    let mut simulation = Simulation::with_log_size(1, 1 << 16);
+    let lost = Caller::send(&mut simulation, &acquire());
+    // Each node changes its log file several times.
+    simulation.run_jobs(300);
+    simulation.cut_power(0..3);
+    simulation.serves_within(SERVING_MICROSECONDS_MAX);
+    assert_eq!(simulation.try_key(), None, "a second holder");
+    simulation.confirm(&withdraw(lost.session));
+    assert!(simulation.try_key().is_some(), "it is held");
+}
+
+/// No node can know whether the reply was delivered before the power failed.
+#[test]
+fn an_undelivered_grant_that_nobody_withdraws_costs_one_lease_after_a_power_cut() {
+    const LEASE_SECONDS: u8 = 2;
+    for seed in 0..3 {
+        let mut simulation = Simulation::idle_with_directories(seed, 3);
+        let sent = simulation.world.now;
+        Caller::send(&mut simulation, &tests::acquire(1, 0, LEASE_SECONDS, KEY));
+        assert!(simulation.run_until(|it| it.leading_table().grant_count() == 1));
+        simulation.cut_power(0..3);
+        simulation.serves_within(SERVING_MICROSECONDS_MAX);
+        let reply = simulation.reply_to(&tests::acquire(1, 250, 250, KEY));
+        assert!(matches!(reply, Reply::Granted { .. }), "seed {seed}: {reply:?}");
+        // The clocks of the nodes are up to a tenth too fast.
+        let lease_min = u64::from(LEASE_SECONDS) * 1_000_000 * 10 / 11;
+        assert!(simulation.world.now - sent >= lease_min, "seed {seed}: a second holder");
     }
 }

@@ -1,5 +1,6 @@
 //! All nodes lose their power at once, at every write of their disks.
 
+use super::caller::release;
 use super::directories::START_MICROSECONDS;
 use super::stops::SERVING_MICROSECONDS_MAX;
 use super::withdrawals::acquire;
@@ -10,21 +11,32 @@ use ticketing_wire_codec::{Reply, ReplyRules, Step, decode_reply};
 
 impl Simulation {
     /// Runs until the disks have been given so many further jobs.
-    fn run_jobs(&mut self, count: u64) {
+    pub(super) fn run_jobs(&mut self, count: u64) {
         let end = self.job_count + count;
         while self.job_count < end {
             self.run(10);
         }
     }
 
-    fn goes_on_after_a_power_cut(&mut self) {
+    /// The same, but stops early at the end of what is to be interrupted. Returns whether it did.
+    pub(super) fn ends_within_jobs(
+        &mut self,
+        count: u64,
+        mut has_ended: impl FnMut(&mut Self) -> bool,
+    ) -> bool {
+        let end = self.job_count + count;
+        assert!(self.run_until(|it| it.job_count >= end || has_ended(it)), "{}", self.describe());
+        has_ended(self)
+    }
+
+    pub(super) fn goes_on_after_a_power_cut(&mut self) {
         self.cut_power(self.all_slots());
         self.serves_within(SERVING_MICROSECONDS_MAX);
         self.run(START_MICROSECONDS / 10);
         self.check_records();
     }
 
-    fn all_become_voters(&mut self) {
+    pub(super) fn all_become_voters(&mut self) {
         let are_voters = |it: &mut Self| it.all_slots().all(|slot| it.is_active_voter(slot));
         assert!(self.run_until(are_voters), "{}", self.describe());
     }
@@ -81,6 +93,22 @@ fn a_power_cut_at_any_write_loses_nothing() {
         }
         simulation.heal_and_check();
     }
+}
+
+/// A killed process leaves its last write in the page cache, where the next one finds it.
+#[test]
+fn a_power_cut_soon_after_a_kill_loses_nothing() {
+    let mut simulation = Simulation::with_log_size(8, 1 << 16);
+    for job_count in 0..24 {
+        let token = simulation.try_key().expect("is free");
+        simulation.run_jobs(1 + job_count % 5);
+        simulation.crash_together(0..3);
+        simulation.run_jobs(job_count / 2);
+        simulation.cut_power(0..3);
+        simulation.serves_within(SERVING_MICROSECONDS_MAX);
+        simulation.confirm(&release(1, token));
+    }
+    simulation.check_records();
 }
 
 #[test]

@@ -1,12 +1,14 @@
-//! A withdrawal while leadership moves away and back.
+//! A withdrawal while leadership moves away and back, or while the power fails.
 
+use super::caller::{Caller, KEY, release};
+use super::stops::SERVING_MICROSECONDS_MAX;
 use super::world::Simulation;
-use crate::requests::Turn;
 use crate::requests::command::nonce;
+use crate::requests::{Turn, tests};
 use ticketing_lock_core::SessionId;
 use ticketing_test_models::network::LinkState;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
-use ticketing_wire_codec::{RequestId, Token, Withdrawal, encode_acquire, encode_release};
+use ticketing_wire_codec::{Reply, RequestId, Token, Withdrawal, encode_acquire, encode_release};
 
 /// Time until all nodes know a leader.
 const START_MICROSECONDS: u64 = 4_000_000;
@@ -65,7 +67,7 @@ pub(super) fn acquire() -> Vec<u8> {
     encode_acquire(&mut buffer, id, 0, 60, b"key").expect("valid").to_vec()
 }
 
-fn withdraw(session: SessionId) -> Vec<u8> {
+pub(super) fn withdraw(session: SessionId) -> Vec<u8> {
     let (mut buffer, id) = ([0; REQUEST_SIZE_BYTES_MAX], RequestId::new(1).expect("not 0"));
     let key = Withdrawal::key(&nonce(session, 0));
     let token = Token::new(1).expect("not 0");
@@ -118,4 +120,69 @@ fn leads_again(seed: u64) -> bool {
 #[test]
 fn a_leader_that_returns_does_not_grant_what_was_withdrawn_meanwhile() {
     assert!((0..40).any(leads_again), "no seed has the right timing");
+}
+
+/// Sends the withdrawal of a caller's acquire, and further frames. Cuts the power after so many
+/// writes, or as soon as the withdrawal is confirmed. Returns whether it was. Otherwise it is sent
+/// again afterwards, as a client does.
+fn withdraw_across_a_power_cut(
+    simulation: &mut Simulation,
+    of: &Caller,
+    further: &[u8],
+    job_count: u64,
+) -> bool {
+    let mut other = Caller::send(simulation, &[&withdraw(of.session), further].concat());
+    let confirmation = Reply::Released { request_id: tests::id(1) };
+    let is_confirmed =
+        simulation.ends_within_jobs(job_count, |it| other.read(it).contains(&confirmation));
+    simulation.cut_power(0..3);
+    simulation.serves_within(SERVING_MICROSECONDS_MAX);
+    if !is_confirmed {
+        simulation.confirm(&withdraw(of.session));
+    }
+    is_confirmed
+}
+
+/// The release behind the withdrawal would give the key to the waiter.
+#[test]
+fn a_withdrawn_waiter_is_not_granted_after_a_power_cut() {
+    for seed in 0..3 {
+        for job_count in 0.. {
+            let mut simulation = Simulation::idle_with_directories(seed, 3);
+            let token = simulation.try_key().expect("is free");
+            let waiter = Caller::send(&mut simulation, &tests::acquire(1, 250, 250, KEY));
+            assert!(simulation.run_until(|it| it.leading_table().waiter_count() == 1));
+            let release = release(2, token);
+            let was_confirmed =
+                withdraw_across_a_power_cut(&mut simulation, &waiter, &release, job_count);
+            // The first one may or may not have taken effect.
+            simulation.reply_to(&release);
+            assert!(simulation.try_key().is_some(), "seed {seed}, {job_count} writes: it is held");
+            if was_confirmed {
+                break;
+            }
+        }
+    }
+}
+
+/// No record has the commit index of a withdrawal that was just confirmed.
+#[test]
+fn a_withdrawn_grant_does_not_return_after_a_power_cut() {
+    for seed in 0..3 {
+        for job_count in 0.. {
+            let mut simulation = Simulation::idle_with_directories(seed, 3);
+            let holder = Caller::send(&mut simulation, &acquire());
+            assert!(simulation.run_until(|it| it.leading_table().grant_count() == 1));
+            let was_confirmed =
+                withdraw_across_a_power_cut(&mut simulation, &holder, &[], job_count);
+            assert!(simulation.try_key().is_some(), "seed {seed}, {job_count} writes: it is held");
+            // The replay of the withdrawal does not end the next grant.
+            simulation.cut_power(0..3);
+            simulation.serves_within(SERVING_MICROSECONDS_MAX);
+            assert_eq!(simulation.try_key(), None, "seed {seed}: a second holder");
+            if was_confirmed {
+                break;
+            }
+        }
+    }
 }
