@@ -76,6 +76,13 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "false",
     },
     Mutant {
+        name: "stalled-follower-fills-its-memory",
+        package: LOG,
+        file: "node.rs",
+        right: "self.durability.is_full()",
+        wrong: "false",
+    },
+    Mutant {
         name: "hanging-disk-campaigns",
         package: LOG,
         file: "durability.rs",

@@ -4,6 +4,7 @@
 mod cluster;
 mod distance;
 mod machine;
+mod stalls;
 
 use cluster::Cluster;
 use machine::TestMachine;
