@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{JoinHandle, sleep, spawn};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -15,6 +15,9 @@ use ticketing_test_servers::{Process, Slot, Storage, free_slots, wait_until};
 
 /// As many as Ticketing has. One more keeps its locks.
 const WORKER_COUNT: usize = 8;
+/// Only so many of the newest kept locks are checked. A check takes longer than a grant, so each
+/// round would otherwise be longer than the one before.
+const CHECKED_COUNT_MAX: usize = 8;
 /// All locks share one lease, which outlasts the run.
 const LEASE_SECONDS: u64 = 36_000;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
@@ -34,8 +37,10 @@ struct Clients {
     slots: Vec<Slot>,
     lease: AtomicU64,
     name_count: AtomicU64,
-    /// The keys that stand for the kept locks.
+    /// The keys that stand for the newest kept locks.
     kept: Mutex<Vec<Value>>,
+    /// How many there ever were.
+    kept_count: AtomicUsize,
     stop: AtomicBool,
 }
 
@@ -153,12 +158,11 @@ impl Subject for Etcd {
     }
 
     fn kept_count(&self) -> usize {
-        self.clients.kept.lock().unwrap_or_else(PoisonError::into_inner).len()
+        self.clients.kept_count.load(Ordering::Relaxed)
     }
 
     fn check_kept(&mut self) -> Result<usize, String> {
-        let kept =
-            std::mem::take(&mut *self.clients.kept.lock().unwrap_or_else(PoisonError::into_inner));
+        let kept = std::mem::take(&mut *self.clients.kept());
         for key in &kept {
             let key = json!({ "key": key });
             if self.clients.ask("kv/range", &key)?["count"] != "1" {
@@ -181,12 +185,25 @@ impl Drop for Etcd {
 }
 
 impl Clients {
+    fn kept(&self) -> MutexGuard<'_, Vec<Value>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn keep(&self, key: Value) {
+        let mut kept = self.kept();
+        if kept.len() == CHECKED_COUNT_MAX {
+            kept.remove(0);
+        }
+        kept.push(key);
+        self.kept_count.fetch_add(1, Ordering::Relaxed);
+    }
+
     fn work(&self, worker: usize) {
         let mut slot = worker % self.slots.len();
         while !self.stop.load(Ordering::Relaxed) {
             match self.lock(slot) {
                 Some(key) if worker == WORKER_COUNT => {
-                    self.kept.lock().unwrap_or_else(PoisonError::into_inner).push(key);
+                    self.keep(key);
                     sleep(RETRY_PAUSE);
                 }
                 Some(key) => drop(self.post(slot, "lock/unlock", &json!({ "key": key }))),

@@ -27,7 +27,7 @@ pub(crate) trait Subject {
     fn leader(&self) -> Result<usize, String>;
     /// Asks for a free key until it is granted.
     fn wait_for_grant(&mut self) -> Result<(), String>;
-    /// The number of locks that were granted and kept since the last check.
+    /// Grows with each lock that is granted and kept, at least between two checks.
     fn kept_count(&self) -> usize;
     /// Checks that these are still held, and releases them. Returns their number.
     fn check_kept(&mut self) -> Result<usize, String>;
