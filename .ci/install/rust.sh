@@ -9,4 +9,4 @@ rustc "+$oldest" --version >/dev/null 2>&1 || rustup toolchain install --no-self
 [ -d "$(rustc --print target-libdir --target x86_64-unknown-linux-musl)" ] || rustup target add x86_64-unknown-linux-musl
 # libFuzzer is compiled from C++.
 program c++ g++
-debian iproute2 openssl
+debian iproute2 libfaketime openssl

@@ -10,7 +10,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 use ticketing_test_servers::{Process, Slot, Storage, free_address, free_slots, wait_until};
 
@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     scripts: Vec<String>,
     /// The state directory of each slot, if they have one.
     pub(crate) storage: Vec<Storage>,
+    /// Further environment of the next processes and commands.
+    pub(crate) variables: Vec<(&'static str, String)>,
     history: History,
 }
 
@@ -96,6 +98,7 @@ impl Cluster {
             memory: Vec::new(),
             scripts: Vec::new(),
             storage: Vec::new(),
+            variables: Vec::new(),
             history: History::new(),
         })
     }
@@ -167,7 +170,7 @@ impl Cluster {
     pub(crate) fn run(&self, slot: usize, arguments: &[&str]) -> Result<(), String> {
         let mut command = Command::new(&self.nodes.server);
         command.args(arguments).env_clear().envs(self.settings(slot));
-        match command.envs(self.storage_variables(slot)).output() {
+        match command.envs(self.environment(slot)).output() {
             Ok(output) if output.status.success() => Ok(()),
             other => Err(format!("slot {slot}: `{}`: {other:?}", arguments.join(" "))),
         }
@@ -186,17 +189,18 @@ impl Cluster {
         };
         let peers = self.behind_proxies.get(slot).copied();
         let peers = peers.unwrap_or(self.nodes.identity.slots[slot].peers).to_string();
-        let storage = self.storage_variables(slot);
+        let environment = self.environment(slot);
         let mut settings = vec![("TICKETING_PEER_LISTEN", peers.as_str())];
         settings
             .extend(self.memory.get(slot).map(|size| ("TICKETING_MEMORY_LIMIT", size.as_str())));
-        settings.extend(storage.iter().map(|(name, value)| (*name, value.as_str())));
+        settings.extend(environment.iter().map(|(name, value)| (*name, value.as_str())));
         settings.extend(other);
         self.nodes.spawn(slot, command, &settings)
     }
 
-    fn storage_variables(&self, slot: usize) -> Vec<(&'static str, String)> {
-        self.storage.get(slot).map(Storage::variables).unwrap_or_default()
+    fn environment(&self, slot: usize) -> Vec<(&'static str, String)> {
+        let storage = self.storage.get(slot).map(Storage::variables).unwrap_or_default();
+        [storage, self.variables.clone()].concat()
     }
 
     /// Returns a client with this number in the history. The scenario itself has 0.
@@ -246,10 +250,15 @@ impl Cluster {
         })
     }
 
+    /// Returns how the slot's process has ended, if it has.
+    pub(crate) fn exit_status(&mut self, slot: usize) -> Option<ExitStatus> {
+        self.nodes.nodes[slot].as_mut().and_then(Process::exit_status)
+    }
+
     /// Fails if a process has ended by itself.
     pub(crate) fn check_running(&mut self) -> Result<(), String> {
         for slot in 0..self.slot_count() {
-            if let Some(status) = self.nodes.nodes[slot].as_mut().and_then(Process::exit_status) {
+            if let Some(status) = self.exit_status(slot) {
                 return Err(format!("slot {slot} ended with {status}:\n{}", self.log(slot)));
             }
         }

@@ -1,6 +1,6 @@
 //! What a scenario needs from the machine. Without it, the scenario is skipped, except in CI.
 
-use super::network;
+use super::{network, past_clock};
 use crate::process::output;
 
 #[derive(Clone, Copy, Debug)]
@@ -8,6 +8,7 @@ pub(crate) enum Need {
     Namespaces,
     /// For the simulated disk.
     Compiler,
+    Faketime,
 }
 
 impl Need {
@@ -15,6 +16,7 @@ impl Need {
     pub(crate) fn missing(self) -> Option<&'static str> {
         match self {
             Self::Compiler => output("cc", &["--version"]).is_none().then_some("a C compiler"),
+            Self::Faketime => past_clock::library().is_none().then_some("Debian's libfaketime"),
             Self::Namespaces => {
                 (!network::is_available()).then_some("root, `ip` and network namespaces")
             }

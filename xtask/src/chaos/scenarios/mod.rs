@@ -3,6 +3,7 @@
 mod disks;
 mod endings;
 mod hostile;
+mod interrupted;
 pub(super) mod leader;
 mod memory;
 mod neighbours;
@@ -111,6 +112,11 @@ pub(crate) const WAITING: &[Scenario] = &[
     scenario("lost-two-directories", endings::lost_two_directories),
     scenario("new-life-by-command", old_directories::begin_again).long(),
     scenario("new-life-after-672a9c0", old_directories::crashed_release).long(),
+    scenario("interrupted-37c7201", interrupted::from_first).long(),
+    scenario("interrupted-672a9c0", interrupted::from_second).long(),
+    scenario("interrupted-undone", interrupted::undone).long(),
+    scenario("interrupted-one-saved", interrupted::one_saved).long(),
+    scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
 ];
 
 /// Longest allowed time without a grant after a fault.
