@@ -318,7 +318,9 @@ fn restarts_of_a_full_server_make_no_room_for_more_locks() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("text");
     let fill_once = |round: u32| {
-        let server = Server::start(&["--memory-limit", "32M", "--state-dir", path]);
+        // The resident code counts, and differs by about 1 MB between two processes. The table
+        // has to be large beside that.
+        let server = Server::start(&["--memory-limit", "64M", "--state-dir", path]);
         let mut client = Client::open(server.address());
         let keys = |batch| (0..1_000).map(|n| format!("{round}-{batch:08}-{n:016}")).collect();
         let counts = (0..).map(|batch: u32| try_all(&mut client, keys(batch)).len());
