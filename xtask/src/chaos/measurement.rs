@@ -10,6 +10,9 @@ use ticketing_wire_codec::Reply;
 
 /// Pause between two requests.
 const PAUSE: Duration = Duration::from_millis(1);
+/// The first request waits for the first read of every neighbour. In a development build, that can
+/// take the whole time of a measurement.
+const SAMPLE_COUNT_MIN: usize = 15;
 
 pub(crate) struct Measurement {
     address: SocketAddr,
@@ -71,7 +74,7 @@ impl Measurement {
             neighbours.push(Neighbour { connection, input, sent: 0, received: 0 });
         }
         let (start, mut times) = (now(), Vec::new());
-        while start.elapsed() < self.time {
+        while start.elapsed() < self.time || times.len() < SAMPLE_COUNT_MIN {
             self.request_count += 1;
             let key = format!("quiet-{}", self.request_count);
             let request = acquire(self.request_count, 0, 1, &key);
