@@ -48,7 +48,7 @@ class TestServerTest {
     }
 
     @Test
-    void closingEndsBrokersAndServer() throws IOException {
+    void closingEndsBrokersAndServer() throws Exception {
         TestServer server = TestServer.start(script("exec ticketing-server \"$@\"").withNodes(3));
         Broker broker = server.broker(options -> options.withPendingCountMax(1));
         broker.awaitReady(Duration.ofSeconds(30));
@@ -62,14 +62,14 @@ class TestServerTest {
     }
 
     @Test
-    void aMissingProgramAndAFailingOneSayWhatIsWrong() throws IOException {
+    void aMissingProgramAndAFailingOneSayWhatIsWrong() throws Exception {
         fails(() -> TestServer.start(ServerOptions.defaults().withProgram(folder.resolve("none"))), "pip install");
         ServerOptions failing = script("echo no free port >&2; exit 1");
         fails(() -> TestServer.start(failing), "no free port");
     }
 
     @Test
-    void aProgramThatNeverGetsReadyIsStopped() throws IOException {
+    void aProgramThatNeverGetsReadyIsStopped() throws Exception {
         List<String> command = script("echo stuck >&2; exec sleep 60").command();
         fails(() -> new ServerProcess(command).awaitUrl(Duration.ofSeconds(3)), "3 s; its standard error:\nstuck");
         assertEnded();
@@ -85,10 +85,15 @@ class TestServerTest {
         assertEnded();
     }
 
-    private ServerOptions script(String text) throws IOException {
-        Path file = Files.writeString(folder.resolve("server"), "#!/bin/sh\necho $$ >\"$0.pid\"\n" + text + "\n");
-        assertTrue(file.toFile().setExecutable(true));
-        return ServerOptions.defaults().withProgram(file);
+    /**
+     * Another process makes the program. A child of another test would inherit a file that this process is writing, and
+     * Linux does not run a file that is open for writing.
+     */
+    private ServerOptions script(String text) throws Exception {
+        Path source = Files.writeString(folder.resolve("source"), "#!/bin/sh\necho $$ >\"$0.pid\"\n" + text + "\n");
+        Path program = folder.resolve("server");
+        assertEquals(0, new ProcessBuilder("install", source.toString(), program.toString()).start().waitFor());
+        return ServerOptions.defaults().withProgram(program);
     }
 
     private void assertEnded() throws IOException {
