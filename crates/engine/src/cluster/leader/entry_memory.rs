@@ -6,10 +6,12 @@ use bytes::{Bytes, BytesMut};
 use std::collections::VecDeque;
 
 const BLOCK_SIZE_BYTES: usize = 512 * 1024;
-/// An entry of this size leaves its block. This bounds what is unused at the end of one.
+/// From this size on, an entry may reach the end of its block. This bounds what is unused there.
 pub(super) const LARGE_SIZE_BYTES: usize = 60 * 1024;
-/// No entry begins in a smaller rest of a block. The largest operation takes 2 KiB.
-const REST_SIZE_BYTES_MIN: usize = LARGE_SIZE_BYTES + 4 * 1024;
+/// Room for one more operation. The largest takes 2 KiB.
+const ROOM_SIZE_BYTES_MIN: usize = 4 * 1024;
+/// No entry begins in a smaller rest of a block.
+const REST_SIZE_BYTES_MIN: usize = LARGE_SIZE_BYTES + ROOM_SIZE_BYTES_MIN;
 /// So many blocks whose entries are gone are kept, because the size of the log varies.
 const SPARE_BLOCK_COUNT: usize = 2;
 
@@ -18,7 +20,7 @@ const SPARE_BLOCK_COUNT: usize = 2;
 pub(super) struct EntryMemory {
     /// What is left of each full block, oldest first.
     full: VecDeque<BytesMut>,
-    /// The buffer for large entries, or the rest of the block while an entry is in that buffer.
+    /// The buffer for entries that do not fit, or the rest of the block while an entry is in that buffer.
     aside: BytesMut,
     is_large: bool,
 }
@@ -30,9 +32,10 @@ impl EntryMemory {
         oldest.flatten().unwrap_or_else(|| BytesMut::with_capacity(BLOCK_SIZE_BYTES))
     }
 
-    /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`].
+    /// Lets an entry grow beyond [`LARGE_SIZE_BYTES`]. It leaves its block when that is full.
     pub(super) fn enlarge(&mut self, entry: &mut BytesMut) {
-        if !std::mem::replace(&mut self.is_large, true) {
+        let is_full = entry.capacity() - entry.len() < ROOM_SIZE_BYTES_MIN;
+        if is_full && !std::mem::replace(&mut self.is_large, true) {
             self.aside.extend_from_slice(entry);
             self.swap(entry);
         }
@@ -109,14 +112,14 @@ mod tests {
     }
 
     #[test]
-    fn large_entries_take_no_room_in_a_block() {
+    fn only_an_entry_that_does_not_fit_leaves_its_block() {
         let mut memory = EntryMemory::default();
         let mut open = memory.block();
-        let sizes = [SMALL, 300_000].into_iter().cycle().take(2 * (BLOCK_SIZE_BYTES / SMALL));
         let entry = |(size, number)| (write(&mut memory, &mut open, number, size), size, number);
-        let log: Vec<_> = sizes.zip(0..).map(entry).collect();
+        let log: Vec<_> =
+            [SMALL, 300_000, 300_000, SMALL].into_iter().zip(0..).map(entry).collect();
         assert!(log.iter().all(|(entry, size, number)| *entry == vec![*number; *size]));
-        let small: Vec<_> = log.iter().step_by(2).map(|(entry, ..)| entry.as_ptr_range()).collect();
-        assert!(small.windows(2).all(|pair| pair[0].end == pair[1].start));
+        let in_block = [0, 1, 3].map(|at| log[at].0.as_ptr_range());
+        assert!(in_block.windows(2).all(|pair| pair[0].end == pair[1].start));
     }
 }
