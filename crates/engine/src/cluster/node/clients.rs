@@ -266,13 +266,7 @@ impl Node {
     pub(super) fn drive(&mut self, sessions: &mut Sessions, now: Instant) {
         self.replica.set_time(now);
         loop {
-            // Such a connection may have an acquire that this node has not read yet.
-            for session in self.replica.take_named_sessions() {
-                self.end_session(sessions, session, EndReason::Withdrawn, now);
-            }
-            self.route_answers(sessions, now);
-            self.handle_log_events(sessions, now);
-            self.send_messages();
+            self.handle_output(sessions, now);
             self.lift_tokens(now);
             if !self.propose(now) && !self.continue_hand_over(now) {
                 break;
@@ -287,6 +281,17 @@ impl Node {
             self.has_stalled = false;
             sessions.wake_stalled();
         }
+    }
+
+    /// Passes on what the log has applied and wants to send.
+    pub(super) fn handle_output(&mut self, sessions: &mut Sessions, now: Instant) {
+        // Such a connection may have an acquire that this node has not read yet.
+        for session in self.replica.take_named_sessions() {
+            self.end_session(sessions, session, EndReason::Withdrawn, now);
+        }
+        self.route_answers(sessions, now);
+        self.handle_log_events(sessions, now);
+        self.send_messages();
     }
 
     fn propose(&mut self, now: Instant) -> bool {

@@ -100,7 +100,13 @@ impl Node {
                 self.bootstrap.receive(slot, incarnation, &other, own, now, &mut actions);
             }
         }
-        self.apply_actions(sessions, actions, now);
+        self.apply_actions(actions, now);
+        if self.has_work {
+            // The shell still gathers requests for the next entry, and then asks for it.
+            self.handle_output(sessions, now);
+        } else {
+            self.drive(sessions, now);
+        }
         Ok(())
     }
 
@@ -140,13 +146,8 @@ impl Node {
         Ok(())
     }
 
-    /// Does what the bootstrap asks for, and all that follows from it.
-    pub(super) fn apply_actions(
-        &mut self,
-        sessions: &mut Sessions,
-        actions: Vec<Action>,
-        now: Instant,
-    ) {
+    /// Does what the bootstrap asks for.
+    pub(super) fn apply_actions(&mut self, actions: Vec<Action>, now: Instant) {
         let seed = self.settings.seed;
         for action in actions {
             match action {
@@ -178,7 +179,6 @@ impl Node {
                 Action::Send(slot, message) => self.send(slot, message),
             }
         }
-        self.drive(sessions, now);
     }
 
     fn become_member(

@@ -183,7 +183,8 @@ impl Node {
         self.give_up_if_outnumbered(now);
         let mut actions = Vec::new();
         self.bootstrap.tick(now, &mut actions);
-        self.apply_actions(sessions, actions, now);
+        self.apply_actions(actions, now);
+        self.drive(sessions, now);
     }
 
     /// Has the process exit. Its directory gives up the log, or the next process would exit again.

@@ -3,6 +3,7 @@
 use super::world::{PROPOSE_MICROSECONDS_MAX, Simulation};
 use crate::cluster::leader::hand_over::Stage;
 use crate::limits::HAND_OVER_TIME_MAX;
+use crate::peer::message::PeerMessage;
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_test_models::network::LinkState;
@@ -127,8 +128,12 @@ fn requests_that_arrive_together_share_one_entry() {
     fixture.simulation.run(4 * WAIT_MICROSECONDS);
     let applied = |fixture: &Fixture| fixture.simulation.logs().map(|log| log.applied()).max();
     let before = applied(&fixture).expect("a log");
+    let peer = (fixture.leader + 1) % 3;
+    let leader = fixture.simulation.running(fixture.leader).expect("lives").incarnation;
     for (number, key) in [(1, "a"), (2, "b"), (3, "c")] {
         assert_eq!(fixture.turn(&acquire(number, key, 0)), []);
+        // Also if messages come between them. This one has no effect: its process has no link.
+        fixture.simulation.deliver(peer, u64::MAX, (fixture.leader, leader), PeerMessage::Join);
     }
     assert_eq!(fixture.wait().len(), 3);
     assert_eq!(applied(&fixture), Some(before + 1));

@@ -15,6 +15,11 @@ const _: () = assert!(
     QUEUED_SIZE_BYTES_MAX as u64 >= 2 * APPENDS_IN_FLIGHT_MAX as u64 * APPEND_SIZE_BYTES_MAX
 );
 
+/// Most polls of the sockets whose requests a leader gathers for one entry.
+pub(super) const GATHER_POLL_COUNT_MAX: usize = 5;
+/// After this time of gathering, it begins no further poll.
+pub(super) const GATHER_TIME_MAX: Duration = Duration::from_millis(1);
+
 /// Time limit for the lookup of a peer's name. The resolver asks the next name server after 5 s.
 pub(super) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
 /// Most addresses of a name that are tried.

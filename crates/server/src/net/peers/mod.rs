@@ -9,6 +9,7 @@ mod frame;
 mod handshake;
 mod limits;
 mod links;
+mod propose;
 mod route;
 mod snapshot;
 
@@ -83,7 +84,7 @@ impl Peers {
         for slot in (0..self.config.slot_count()).filter(|slot| *slot != self.config.slot) {
             tasks.spawn(dial::maintain_link(Arc::clone(self), slot));
         }
-        tasks.spawn(propose(Arc::clone(&self.shared)));
+        tasks.spawn(propose::propose(Arc::clone(&self.shared)));
         tasks.spawn(snapshot::send_all(Arc::clone(self)));
         tasks.spawn(report(Arc::clone(self)));
     }
@@ -105,17 +106,6 @@ impl Peers {
         message: PeerMessage,
     ) -> Option<Result<(), PeerViolation>> {
         self.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now))
-    }
-}
-
-/// Turns requests into entries. An entry has the requests of all connections that got input
-/// together, and none waits for a timer.
-async fn propose(shared: Arc<Shared>) {
-    loop {
-        shared.proposals.notified().await;
-        // With several threads, tokio runs a woken task before those that were ready.
-        tokio::task::yield_now().await;
-        shared.cluster(|engine, now| engine.propose(now));
     }
 }
 

@@ -1,0 +1,65 @@
+//! Decides when a leader turns its requests into an entry.
+//!
+//! An entry costs the leader a write and a read for each follower, whatever its size. So it first
+//! takes all requests that have arrived. It never waits for one, nor for a timer.
+
+use super::limits::{GATHER_POLL_COUNT_MAX, GATHER_TIME_MAX};
+use crate::net::shared::Shared;
+use std::pin::pin;
+use std::sync::Arc;
+use ticketing_lock_core::Instant;
+use tokio::sync::Notify;
+
+pub(super) async fn propose(shared: Arc<Shared>) {
+    loop {
+        shared.proposals.notified().await;
+        gather(&shared.proposals, || shared.now()).await;
+        shared.cluster(|engine, now| engine.propose(now));
+    }
+}
+
+/// Lets other tasks run until a poll of the sockets has brought no more work, or up to the limits.
+async fn gather(work: &Notify, now: impl Fn() -> Instant) {
+    let start = now();
+    for _ in 0..GATHER_POLL_COUNT_MAX {
+        // tokio runs the tasks that are ready, and those that a poll of the sockets then wakes.
+        tokio::task::yield_now().await;
+        let has_more = pin!(work.notified()).enable();
+        if !has_more || start.until(now()) >= GATHER_TIME_MAX {
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+    use std::task::{Context, Waker};
+    use std::time::Duration;
+
+    /// The polls that it takes if so many bring work, and each takes this long.
+    fn poll_count(busy_count: usize, each: Duration) -> usize {
+        let (work, now) = (Notify::new(), Cell::new(Instant::from_nanos(1)));
+        let (mut gathering, mut count) = (pin!(gather(&work, || now.get())), 0);
+        while gathering.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending() {
+            count += 1;
+            now.set(now.get().after(each));
+            if count <= busy_count {
+                work.notify_one();
+            }
+        }
+        count
+    }
+
+    #[test]
+    fn it_ends_with_the_first_poll_that_brings_nothing() {
+        assert_eq!([0, 2].map(|busy_count| poll_count(busy_count, Duration::ZERO)), [1, 3]);
+    }
+
+    #[test]
+    fn requests_that_never_end_do_not_hold_up_an_entry() {
+        assert_eq!(poll_count(usize::MAX, Duration::ZERO), GATHER_POLL_COUNT_MAX);
+        assert_eq!(poll_count(usize::MAX, GATHER_TIME_MAX / 2), 2);
+    }
+}
