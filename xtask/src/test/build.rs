@@ -8,11 +8,9 @@ use std::path::{Path, PathBuf};
 /// The slowest test targets, slowest first. They start first, so that none of them runs alone at
 /// the end.
 const SLOWEST: &[&str] =
-    &["server", "judge", "ticketing_engine", "ticketing_server", "ticketing-dist", "interop"];
-/// Test targets whose tests mostly wait for timeouts of the server.
-const WAITING: &[&str] = &["server"];
-/// How many tests such a target runs at the same time.
-const WAITING_TEST_COUNT: &str = "16";
+    &["server", "ticketing_engine", "judge", "cli", "table", "ticketing-dist", "simulation"];
+/// Test targets whose tests mostly wait for timeouts, and how many of them run at the same time.
+const WAITING: &[(&str, &str)] = &[("server", "16"), ("cli", "6")];
 /// Programs that some tests start, with the variable that tells them the path. Without it, they
 /// would run cargo.
 const STARTED_BY_TESTS: &[(&str, &str)] = &[
@@ -103,8 +101,8 @@ fn program(artifact: &Artifact) -> Option<Program> {
     let directory = artifact.manifest_path.parent().unwrap_or(Path::new("."));
     let mut command = command(executable);
     command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory);
-    if WAITING.contains(&name.as_str()) {
-        command.env("RUST_TEST_THREADS", WAITING_TEST_COUNT);
+    if let Some((_, test_count)) = WAITING.iter().find(|(waiting, _)| waiting == name) {
+        command.env("RUST_TEST_THREADS", test_count);
     }
     Some(Program {
         name: format!("{package} {target}"),

@@ -1,10 +1,7 @@
 //! `ticketing ping`.
-#![cfg(unix)]
 
-mod command;
-
-use command::servers::{ONE, Servers, Setup};
-use command::{code, output, stderr, stdout, ticketing};
+use crate::command::servers::{ONE, Servers, Setup};
+use crate::command::{code, output, stderr, stdout, ticketing};
 use std::process::Command;
 use ticketing_test_models::servers::{Act, Server};
 use ticketing_wire_codec::Reply;

@@ -1,10 +1,7 @@
 //! Difficult cases for `ticketing lock`: all processes of the command end before the lock, and the
 //! exit code is the command's.
-#![cfg(unix)]
 
-mod command;
-
-use command::{PATIENCE, code, end, is_gone, output, signal, started, stdout, ticketing};
+use crate::command::{PATIENCE, code, end, is_gone, output, signal, started, stdout, ticketing};
 use std::io::{PipeReader, PipeWriter, Write, pipe};
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;

@@ -1,9 +1,6 @@
 //! Tests of the `ticketing` command line against scripted servers.
-#![cfg(unix)]
 
-mod command;
-
-use command::{
+use crate::command::{
     PATIENCE, code, end, is_gone, output, program, signal, started, stderr, stdout, ticketing,
 };
 use std::io::Write;

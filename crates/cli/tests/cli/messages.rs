@@ -1,6 +1,5 @@
 //! The exact messages if the command line cannot acquire a lock. Each names the problem and the
 //! remedy.
-#![cfg(target_os = "linux")]
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Command;

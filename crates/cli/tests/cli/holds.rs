@@ -1,9 +1,6 @@
 //! `ticketing lock --hold-max`.
-#![cfg(unix)]
 
-mod command;
-
-use command::{code, output, stderr, stdout, ticketing};
+use crate::command::{code, output, stderr, stdout, ticketing};
 use std::process::Output;
 use std::sync::atomic::{AtomicBool, Ordering};
 use ticketing_test_models::servers::{Act, Request, Server};

@@ -1,7 +1,5 @@
 //! Runs the `ticketing` command line as a process.
 
-#![allow(dead_code, reason = "not every test program uses all of it")]
-
 pub(crate) mod servers;
 #[cfg(target_os = "linux")]
 pub(crate) mod terminal;

@@ -1,10 +1,7 @@
 //! `--url` and `TICKETING_URL`, and where their token goes.
-#![cfg(unix)]
 
-mod command;
-
-use command::servers::{ONE, Servers, Setup};
-use command::{code, output, stderr, stdout, ticketing};
+use crate::command::servers::{ONE, Servers, Setup};
+use crate::command::{code, output, stderr, stdout, ticketing};
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -32,7 +29,7 @@ async fn server() -> Servers {
 /// The client's tests have the settings of the other cases, whose hosts do not exist.
 #[tokio::test]
 async fn every_fault_of_the_table_is_a_usage_error() {
-    let table = include_str!("../../../vectors/inputs/urls.json");
+    let table = include_str!("../../../../vectors/inputs/urls.json");
     let table: Value = serde_json::from_str(table).expect("JSON");
     let cases = table["cases"].as_array().expect("a list");
     assert_eq!(table["case_count"], cases.len());
@@ -95,7 +92,7 @@ async fn a_token_file_beside_a_url_may_be_a_pipe() {
     let mut command = with_url(&url, &["ping", "--count", "1", "--token-file", "/dev/stdin"]);
     let mut child = command.stdin(Stdio::piped()).spawn().expect("it runs");
     writeln!(child.stdin.take().expect("piped"), "{TOKEN}").expect("written");
-    let output = command::end(child).await;
+    let output = crate::command::end(child).await;
     assert_eq!(code(&output), 0, "{output:?}");
 }
 
@@ -193,8 +190,8 @@ async fn a_missing_token_is_reported_while_the_wait_goes_on() {
         errors.read_line(&mut line).map(|_| line)
     });
     let line = line.await.expect("no panic").expect("a line");
-    command::signal(&child, "TERM");
-    assert_eq!(code(&command::end(child).await), 143, "it was still waiting");
+    crate::command::signal(&child, "TERM");
+    assert_eq!(code(&crate::command::end(child).await), 143, "it was still waiting");
     assert!(line.contains("none was given") && line.contains("--pass-token"), "{line}");
 }
 

@@ -1,10 +1,7 @@
 //! `ticketing lock` in a pseudo-terminal, called by scripts and by an interactive shell.
-#![cfg(target_os = "linux")]
 
-mod command;
-
-use command::terminal::Session;
-use command::{is_gone, until};
+use crate::command::terminal::Session;
+use crate::command::{is_gone, until};
 use ticketing_test_models::servers::{Act, Request, Server};
 
 const CTRL_C: &str = "\x03";
@@ -90,11 +87,11 @@ async fn a_command_that_handles_ctrl_c_gets_it_once_and_goes_on() {
     let mut script = Session::script(server.address, &format!("exec {LOCK} {command}"));
     running(&mut script).await;
     // While `ticketing` is stopped, its INT cannot merge with that of the terminal.
-    command::signal(&script.leader, "STOP");
+    crate::command::signal(&script.leader, "STOP");
     script.press(CTRL_C);
     script.expect("caught").await;
-    command::signal(&script.leader, "CONT");
-    command::signal(&script.leader, "USR1");
+    crate::command::signal(&script.leader, "CONT");
+    crate::command::signal(&script.leader, "USR1");
     assert!(!script.expect("last").await.contains("caught"));
     until("the end", || script.leader.try_wait().expect("a child").is_some()).await;
     assert_eq!(script.leader.wait().expect("it has ended").code(), Some(3));

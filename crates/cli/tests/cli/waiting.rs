@@ -1,8 +1,6 @@
 //! `ticketing lock` reports that it waits, but only on a terminal.
-#![cfg(target_os = "linux")]
 
-mod command;
-use command::{code, output, stderr, ticketing};
+use crate::command::{code, output, stderr, ticketing};
 use std::io::Read;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -26,7 +24,7 @@ fn grant_late(request: &Request) -> Act {
 
 /// Runs `ticketing lock` on a terminal and returns what the terminal shows.
 async fn shown(server: &Server, arguments: &[&str]) -> String {
-    let (mut screen, terminal) = command::terminal::open();
+    let (mut screen, terminal) = crate::command::terminal::open();
     let mut command = ticketing(server.address, &[&["lock"], arguments].concat());
     command.args(["--", "true"]).stderr(terminal);
     let output = output(command).await;

@@ -1,10 +1,7 @@
 //! Values and files as people type and save them.
-#![cfg(unix)]
 
-mod command;
-
-use command::servers::{ONE, Servers, Setup};
-use command::{code, output, stderr, ticketing};
+use crate::command::servers::{ONE, Servers, Setup};
+use crate::command::{code, output, stderr, ticketing};
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
@@ -28,7 +25,7 @@ fn items(list: &Value) -> &[Value] {
 
 #[tokio::test]
 async fn every_case_of_the_token_table_connects_in_each_form_or_names_its_cause() {
-    let table = include_str!("../../../vectors/auth/token-files.json");
+    let table = include_str!("../../../../vectors/auth/token-files.json");
     let table: Value = serde_json::from_str(table).expect("JSON");
     assert_eq!(table["case_count"], items(&table["cases"]).len());
     let file = tempfile::NamedTempFile::new().expect("a file");

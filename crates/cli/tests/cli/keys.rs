@@ -1,10 +1,7 @@
 //! Keys with a hyphen, and the markers of `--hold-min`.
-#![cfg(unix)]
 
-mod command;
-
-use command::servers::{ONE, Servers};
-use command::{code, output, program, stderr, stdout, ticketing};
+use crate::command::servers::{ONE, Servers};
+use crate::command::{code, output, program, stderr, stdout, ticketing};
 use ticketing_test_models::servers::{Act, Request, Server};
 use ticketing_wire_codec::Reply;
 
@@ -100,7 +97,7 @@ async fn a_run_beside_another_is_skipped_without_advice_to_try_again() {
 
 #[tokio::test]
 async fn the_crontab_of_the_handbook_runs_its_job_once_on_three_hosts() {
-    let page = include_str!("../../../docs/src/command-line.md");
+    let page = include_str!("../../../../docs/src/command-line.md");
     let line = page.lines().find_map(|line| line.strip_prefix("*/5 * * * * ")).expect("a line");
     assert!(!line.contains('%'), "cron ends the command there");
     let line = line.replace("/usr/bin/ticketing", env!("CARGO_BIN_EXE_ticketing"));

@@ -1,5 +1,4 @@
 //! `--tls system` trusts only the operating system's authorities.
-#![cfg(unix)]
 
 use ticketing_test_models::servers::Authority;
 

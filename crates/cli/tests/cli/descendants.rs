@@ -1,9 +1,8 @@
 //! What becomes of the command's descendants, whatever their group or session.
-#![cfg(target_os = "linux")]
 
-mod command;
-
-use command::{PATIENCE, code, end, is_gone, output, signal, started, stderr, stdout, ticketing};
+use crate::command::{
+    PATIENCE, code, end, is_gone, output, signal, started, stderr, stdout, ticketing,
+};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Output};
@@ -107,7 +106,7 @@ async fn the_lease_is_watched_while_ticketing_is_stopped() {
     let job = Job::new().await;
     let child = started(job.command(&["--lease", "3s"], &format!("{STEP}; :"))).await;
     signal(&child, "STOP");
-    command::until("the release", || job.server.opcodes() == "AR").await;
+    crate::command::until("the release", || job.server.opcodes() == "AR").await;
     signal(&child, "CONT");
     job.assert_step_ended_before_the_release(&end(child).await);
 }
@@ -142,7 +141,7 @@ async fn a_daemon_is_left_alone_unless_all_are_waited_for() {
     let result = job.directory.path().join("daemon");
     assert!(!result.exists());
     fs::write(job.directory.path().join("go"), "").expect("written");
-    command::until("the daemon's work", || result.exists()).await;
+    crate::command::until("the daemon's work", || result.exists()).await;
 
     let job = Job::new().await;
     let script = "setsid sh -c 'echo $$ >step; sleep 0.5; echo done >daemon' >/dev/null 2>&1 &";
@@ -198,7 +197,7 @@ async fn children_that_the_caller_had_before_are_not_the_commands() {
     let script =
         "exec \"$0\" lock k --grace 0s -- sh -c 'echo; exec sleep 90' 2> >(cat; echo whole)";
     let arguments = ["-c", script, env!("CARGO_BIN_EXE_ticketing")];
-    let child = started(command::program("bash", job.server.address, &arguments)).await;
+    let child = started(crate::command::program("bash", job.server.address, &arguments)).await;
     signal(&child, "TERM");
     let output = end(child).await;
     assert_eq!((code(&output), stdout(&output)), (128 + 15, "whole\n"), "{output:?}");
