@@ -70,7 +70,8 @@ struct Arguments {
     /// Make only these other measurements.
     #[arg(long, value_delimiter = ',', value_name = "PARTS")]
     only: Vec<Part>,
-    /// Runs per workload and system; twice as many where a few percent matter. Intervals need 5
+    /// Runs per workload and system; four times as many where a few percent matter. Intervals need
+    /// 5
     /// [default: 5, with --quick 1].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     runs: Option<u16>,

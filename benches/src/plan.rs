@@ -24,7 +24,7 @@ const TOKEN: &str = "the load tool's client token";
 /// Length of the run for deadlines. Each probe takes more than a second per round.
 const DEADLINE_NANOS: u64 = 5 * NANOS_PER_SECOND;
 /// Where a few percent matter, the builds of Ticketing have this many times the runs.
-pub(crate) const CLOSE_RUN_FACTOR: usize = 2;
+pub(crate) const CLOSE_RUN_FACTOR: usize = 4;
 
 /// A measurement other than a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn the_number_of_steps_is_known_in_advance() {
-        assert_eq!(plan().step_count(), 6 + 3 + 2 + 1);
+        assert_eq!(plan().step_count(), 3 * CLOSE_RUN_FACTOR + 3 + 2 + 1);
     }
 
     #[test]

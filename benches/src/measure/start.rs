@@ -16,29 +16,37 @@ use crate::system::{System, Tuning};
 
 /// The large table has this many times the keys of the small one.
 const FACTOR: usize = 10;
-/// Starts with each table.
-const START_COUNT: usize = 5;
+/// In each round, a table starts as often as takes about as long as one start of the large one. A
+/// single short start would catch the machine in a fast or a slow second.
+const ROUND_COUNT: usize = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Start {
     pub(crate) keys: usize,
-    /// Median time from the start of the process until it has released a saved key.
+    /// Time from the start of the process until it has released a saved key.
     pub(crate) seconds: f64,
-    /// Median time from SIGTERM to the end of the process.
+    /// Time from SIGTERM to the end of the process.
     pub(crate) stop_seconds: f64,
 }
 
 /// Measures a table of `keys` and a larger one, in turns.
 pub(crate) fn run(program: &Path, core: usize, keys: usize) -> io::Result<[Start; 2]> {
     let mut tables = [Saved::new(program, core, keys)?, Saved::new(program, core, FACTOR * keys)?];
-    for _ in 0..START_COUNT {
-        tables.iter_mut().try_for_each(Saved::restart)?;
+    for _ in 0..ROUND_COUNT {
+        let [small, large] = &mut tables;
+        (0..FACTOR).try_for_each(|_| small.restart())?;
+        large.restart()?;
     }
     Ok(tables.map(|table| Start {
         keys: table.keys,
-        seconds: median(table.starts),
-        stop_seconds: median(table.stops),
+        seconds: median_of_rounds(&table.starts),
+        stop_seconds: median_of_rounds(&table.stops),
     }))
+}
+
+fn median_of_rounds(times: &[f64]) -> f64 {
+    let mean = |round: &[f64]| round.iter().sum::<f64>() / round.len() as f64;
+    median(times.chunks(times.len() / ROUND_COUNT).map(mean).collect())
 }
 
 /// A server with held keys and a state directory, and the times that were measured with it.
@@ -61,8 +69,8 @@ impl<'a> Saved<'a> {
         let (server, driver) = (start(program, core, keys, state.path())?, driver());
         let mut holder = Holder::open(&driver, server.address(), FILL_BATCH_KEYS)?;
         for numbers in batches(keys, FILL_BATCH_KEYS) {
-            let last = holder.take(numbers)?.filter(|grant| grant.number + START_COUNT >= keys);
-            grants.extend(last);
+            let is_last = |grant: &Grant| grant.number + ROUND_COUNT * FACTOR >= keys;
+            grants.extend(holder.take(numbers)?.filter(is_last));
         }
         let (starts, stops) = (Vec::new(), Vec::new());
         Ok(Self { program, core, server, state, keys, grants, starts, stops })
