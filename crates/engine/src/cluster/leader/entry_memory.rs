@@ -20,7 +20,7 @@ const SPARE_BLOCK_COUNT: usize = 2;
 pub(super) struct EntryMemory {
     /// What is left of each full block, oldest first.
     full: VecDeque<BytesMut>,
-    /// The buffer for entries that do not fit, or the rest of the block while an entry is in that buffer.
+    /// The buffer for an entry that does not fit, or the rest of the block while one is in it.
     aside: BytesMut,
     is_large: bool,
 }
