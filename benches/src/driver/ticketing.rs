@@ -93,13 +93,15 @@ impl Default for TicketingDriver {
 pub(crate) struct Session {
     nonce: [u8; NONCE_SIZE_BYTES],
     lane_bits: u32,
-    next: u64,
+    last_id: u64,
 }
 
 impl Session {
+    /// The next id whose low bits are the lane. So lanes in their order count up as clients do.
     fn id(&mut self, lane: usize) -> [u8; 8] {
-        self.next += 1;
-        (self.next << self.lane_bits | lane as u64).to_be_bytes()
+        let gap = (lane as u64).wrapping_sub(self.last_id + 1) & ((1 << self.lane_bits) - 1);
+        self.last_id += 1 + gap;
+        self.last_id.to_be_bytes()
     }
 }
 
@@ -117,7 +119,7 @@ impl Driver for TicketingDriver {
     fn greet(&self, stream: &mut (impl Read + Write), depth: usize) -> io::Result<Session> {
         let nonce = self.handshake(stream)?;
         let lane_bits = depth.next_power_of_two().trailing_zeros();
-        Ok(Session { nonce, lane_bits, next: 0 })
+        Ok(Session { nonce, lane_bits, last_id: 0 })
     }
 
     fn lane(&self, _: &Session, key: &[u8]) -> Lane {
@@ -151,7 +153,7 @@ impl Driver for TicketingDriver {
         let (mut stream, _) = self.open(address, 1)?;
         let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
         let (id, key) = (RequestId::new(1).expect("1 is not 0"), Withdrawal::key(&lost.nonce));
-        let token = Token::new(lost.next << lost.lane_bits).expect("a request was sent");
+        let token = Token::new(lost.last_id).expect("a request was sent");
         stream.write_all(encode_release(&mut buffer, id, token, &key).expect("a valid request"))?;
         let mut reply = [0; REPLY_SIZE_BYTES_MAX];
         let size = stream.read(&mut reply)?;
@@ -207,19 +209,15 @@ mod tests {
 
     #[test]
     fn request_ids_contain_the_lane_and_increase() {
-        let mut session = Session { nonce: [0; 16], lane_bits: 4, next: 0 };
-        let mut last = 0;
-        for lane in [3, 0, 15, 3] {
-            let id = u64::from_be_bytes(session.id(lane));
-            assert!(id > last && id & 15 == lane as u64);
-            last = id;
-        }
+        let mut session = Session { nonce: [0; 16], lane_bits: 4, last_id: 0 };
+        let ids = [0, 1, 2, 2, 15, 0].map(|lane| u64::from_be_bytes(session.id(lane)));
+        assert_eq!(ids, [16, 17, 18, 34, 47, 48]);
     }
 
     #[test]
     fn a_grant_sets_the_token_of_the_release() {
         let driver = TicketingDriver::new();
-        let mut session = Session { nonce: [0; 16], lane_bits: 1, next: 0 };
+        let mut session = Session { nonce: [0; 16], lane_bits: 1, last_id: 0 };
         let mut lanes = vec![driver.lane(&session, b"one"), driver.lane(&session, b"two")];
         driver.rekey(&mut lanes[1], b"six");
         let mut output = Vec::new();
@@ -239,7 +237,7 @@ mod tests {
     #[test]
     fn an_unexpected_reply_is_a_fault() {
         let driver = TicketingDriver::new();
-        let mut session = Session { nonce: [0; 16], lane_bits: 0, next: 0 };
+        let mut session = Session { nonce: [0; 16], lane_bits: 0, last_id: 0 };
         let mut lanes = vec![driver.lane(&session, b"one")];
         let request_id = RequestId::new(1).expect("not 0");
         let reply = Reply::Busy { request_id }.encode();
