@@ -4,6 +4,8 @@ use super::directories::START_MICROSECONDS;
 use super::stops::SERVING_MICROSECONDS_MAX;
 use super::world::Simulation;
 use crate::cluster::disk::simulated::Directory;
+use ticketing_raft_log::Role;
+use ticketing_raft_log::limits::{ELECTION_TICKS_MAX, TICK_MILLISECONDS};
 
 const SLOW_MICROSECONDS: u64 = 400_000;
 
@@ -50,7 +52,7 @@ fn a_node_whose_disk_hangs_starts_no_election() {
     simulation.end(leader);
     simulation.pause_for(3 - leader - slot, START_MICROSECONDS);
     simulation.run(START_MICROSECONDS / 2);
-    assert_eq!(simulation.log_of(slot).role(), ticketing_raft_log::Role::Follower);
+    assert_eq!(simulation.log_of(slot).role(), Role::Follower);
 }
 
 #[test]
@@ -84,6 +86,34 @@ fn slow_disks_mostly_elect_a_leader_at_the_first_try_and_keep_it() {
         simulation.check_records();
     }
     assert!(unlucky_seeds.len() <= 3, "{unlucky_seeds:?}");
+}
+
+#[test]
+fn a_candidate_with_a_slow_disk_waits_longer_for_a_vote() {
+    for seed in 0..3 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        (0..3).for_each(|slot| simulation.disk(slot).latency_max = SLOW_MICROSECONDS);
+        simulation.run(2 * START_MICROSECONDS);
+        let term = simulation.term() + 1;
+        simulation.end(simulation.leader().expect("a leader"));
+        let behind = |simulation: &Simulation| -> Vec<u8> {
+            let logs = simulation.logs().filter(|log| log.status().term < term);
+            logs.map(|log| log.id().slot()).collect()
+        };
+        while behind(&simulation).len() == 2 {
+            simulation.run(100);
+        }
+        // From when it is asked for, the vote takes longer than any timeout with fast disks.
+        while let [voter] = behind(&simulation)[..] {
+            simulation.disk(voter).latency_max = 1_000;
+            simulation.hang(voter, (ELECTION_TICKS_MAX as u64 + 1) * TICK_MILLISECONDS * 1_000);
+            simulation.run(100);
+        }
+        while simulation.leader().is_none() {
+            simulation.run(1_000);
+        }
+        assert_eq!(simulation.term(), term, "seed {seed}");
+    }
 }
 
 #[test]
