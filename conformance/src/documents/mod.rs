@@ -60,9 +60,9 @@ pub async fn judge(root: &Path, chosen: Option<&String>) -> Result<bool, String>
     Ok(is_good)
 }
 
-/// The server and the command line: those in the folder `INSTALLED_PROGRAMS`, or new builds.
+/// The server and the command line: those in the folder `PROGRAMS`, or new builds.
 async fn programs() -> Result<[PathBuf; 2], String> {
-    if let Some(folder) = std::env::var_os("INSTALLED_PROGRAMS") {
+    if let Some(folder) = std::env::var_os("PROGRAMS") {
         return Ok(["ticketing-server", "ticketing"].map(|name| Path::new(&folder).join(name)));
     }
     Ok([
