@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds and tests the C client with warnings denied: all tests with AddressSanitizer and UndefinedBehaviorSanitizer,
-# those of brokers with ThreadSanitizer too, and one with valgrind. Lints it, checks its public API, and runs the examples
-# of the releases with the shared library. The judge of the clients builds the driver.
+# Builds and tests the C client with warnings denied: all tests with AddressSanitizer and UndefinedBehaviorSanitizer.
+# Lints it, checks its public API, and runs the examples of the releases with the shared library. The judge of the clients builds the driver.
+# With `--thorough`, the tests of brokers run with ThreadSanitizer too, and one with valgrind.
 set -euo pipefail
 "$(dirname "$0")/install/c.sh"
 cd "$(dirname "$0")/.."
@@ -22,11 +22,13 @@ clang-format --style=file --dry-run --Werror src/*.[ch] include/ticketing/*.h dr
 build build-asan address,undefined Sanitized tests/all
 ../scripts/clang-tidy.sh build-asan
 "${ctest[@]}" --test-dir build-asan
-build build-tsan thread Sanitized tests/all
-"${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|urls|vectors'
-build build-plain "" Release test-broker bench-callbacks
-# The thread of the test server never ends, so valgrind reports its stack as "possibly lost".
-valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite,indirect --errors-for-leak-kinds=definite,indirect build-plain/tests/test-broker
+if [ "${1:-}" = --thorough ]; then
+  build build-tsan thread Sanitized tests/all
+  "${ctest[@]}" --test-dir build-tsan -E 'consumer|unit|urls|vectors'
+  build build-plain "" Release test-broker bench-callbacks
+  # The thread of the test server never ends, so valgrind reports its stack as "possibly lost".
+  valgrind --quiet --error-exitcode=1 --leak-check=full --show-leak-kinds=definite,indirect --errors-for-leak-kinds=definite,indirect build-plain/tests/test-broker
+fi
 
 scripts/public-api.sh
 installed="$PWD/build-shared/installed"

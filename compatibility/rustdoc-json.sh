@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Takes the place of rustdoc in `cargo test --doc`, and writes the crate's JSON into $API_JSON instead of testing it.
 # So it reads the libraries that the tests have built. `cargo doc` would compile all dependencies once more.
+# A warning about their documentation is an error.
 set -euo pipefail
 
 arguments=()
@@ -14,4 +15,4 @@ while [ $# -gt 0 ]; do
 done
 [[ " ${arguments[*]} " =~ \ --crate-name\ ticketing_($API_CRATES)\  ]] || exit 0
 # The format is not stable yet, and this variable lets a stable toolchain write it.
-RUSTC_BOOTSTRAP=1 exec rustdoc "${arguments[@]}" -Z unstable-options --output-format json --cap-lints allow --out-dir "$API_JSON"
+RUSTC_BOOTSTRAP=1 exec rustdoc "${arguments[@]}" -Z unstable-options --output-format json --deny warnings --out-dir "$API_JSON"

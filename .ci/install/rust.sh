@@ -5,8 +5,9 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../.."
 oldest=$(sed -n 's/^rust-version = "\(.*\)"$/\1.0/p' Cargo.toml)
-rustc "+$oldest" --version >/dev/null 2>&1 || rustup toolchain install --no-self-update --profile minimal "$oldest"
+cargo "+$oldest" clippy --version >/dev/null 2>&1 ||
+  rustup toolchain install --no-self-update --profile minimal --component clippy "$oldest"
 [ -d "$(rustc --print target-libdir --target x86_64-unknown-linux-musl)" ] || rustup target add x86_64-unknown-linux-musl
-# libFuzzer is compiled from C++.
+# libFuzzer is written in C++.
 program c++ g++
-debian iproute2 libfaketime openssl
+debian iproute2 libfaketime libfuzzer-14-dev openssl

@@ -44,6 +44,7 @@ const CHECKS: &[Check] = &[
     ("manifests", || passed(manifests::run(&manifests::Arguments { check: true }))),
     ("licences", deny),
     ("lints", || passed(lint())),
+    ("comments", || passed(lint_comments())),
     ("oldest-rust", oldest_rust),
     ("fuzzing", || passed(fuzz_smoke::run(&fuzz_smoke::Arguments { seconds: FUZZ_SECONDS }))),
     ("first-release", || passed(chaos::previous_server().map(drop))),
@@ -103,10 +104,13 @@ fn format() -> TaskResult {
     run_cargo(&["fmt", "--manifest-path", "fuzz/Cargo.toml", "--check"])
 }
 
-/// Checks the code and its documentation.
 fn lint() -> TaskResult {
     let arguments = ["clippy", "--workspace", "--all-targets", "--locked", "--quiet"];
-    run_cargo(&[&arguments[..], &["--", "-D", "warnings"]].concat())?;
+    run_cargo(&[&arguments[..], &["--", "-D", "warnings"]].concat())
+}
+
+/// Checks the documentation comments of every crate, such as their links.
+fn lint_comments() -> TaskResult {
     run_cargo_with(
         &["doc", "--workspace", "--no-deps", "--locked", "--quiet"],
         &[("RUSTDOCFLAGS", "-D warnings")],

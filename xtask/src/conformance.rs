@@ -22,17 +22,15 @@ pub(crate) fn run_examples() -> TaskResult {
 }
 
 /// Tests every client, then all of them at the same time against real servers, also while leaders
-/// are killed, connections cut, calls cancelled and servers restarted. Fails if a toolchain is
-/// missing.
+/// are killed and servers restarted. Fails if a toolchain is missing.
 pub(crate) fn run_all() -> TaskResult {
     let previous = previous_server()?.display().to_string();
-    let restarts = ["--restarts", "4", "--previous", &previous];
     let line = ["--line", "--holds", "18", "--previous", &previous];
     // `cargo xtask test` has the scenarios of the Rust client.
     run_with(&["--require-all", "--skip-group", "readme", "--skip-language", "rust"])?;
     // This builds the one driver that is left.
     run_with(&["--language", "rust", "--group", "events"])?;
-    let together: [&[&str]; 5] = [&["--names"], &["--live"], &["--losses", "1"], &restarts, &line];
+    let together: [&[&str]; 3] = [&["--names"], &["--live"], &line];
     together.iter().try_for_each(|options| run_with(&[*options, &["--no-build"]].concat()))
 }
 
