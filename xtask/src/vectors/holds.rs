@@ -15,7 +15,7 @@ pub(super) fn files() -> [(&'static str, String); 2] {
 
 /// The answer is that of a server without long holds.
 fn restart(description: &str, request_id: u64, token: u64, key: &[u8]) -> Case {
-    let bytes = encode::release_set(request_id, token, &[b" ", key]);
+    let bytes = encode::release_set(request_id, token, &[b" ".as_slice(), key]);
     let fields = Fields::op(b'G').number("request_id", request_id);
     Case::new(description, "restart-a-lease", "request", &bytes)
         .fields(fields.number("token", token).bytes("key_hex", key))
