@@ -31,6 +31,8 @@ enter_clone() {
   export CI=true CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_TERM_COLOR=never
   unset CARGO_TARGET_DIR CONFORMANCE_COMMAND_LINE CONFORMANCE_SERVER CONFORMANCE_RUST_DRIVER CROSS PROGRAMS
   unset TICKETING_TEST_SERVER XTASK_SETTINGS
+  # Some images set it, and every start of Python would compile its modules again.
+  unset PYTHONDONTWRITEBYTECODE
 }
 
 # define NAME COMMAND [NEEDED...]: the needed checks build something for this one, and are chosen with it.
