@@ -71,8 +71,7 @@ struct Arguments {
     #[arg(long, value_delimiter = ',', value_name = "PARTS")]
     only: Vec<Part>,
     /// Runs per workload and system; four times as many where a few percent matter. Intervals need
-    /// 5
-    /// [default: 5, with --quick 1].
+    /// 5 [default: 5, with --quick 1].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     runs: Option<u16>,
     /// Each system's time in a run, in seconds [default: 0.5, with --quick 0.2].
