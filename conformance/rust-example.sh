@@ -18,11 +18,8 @@ once_cell = "1"
 
 # As in the workspace, so that its build results are reused.
 [profile.dev]
-debug = "line-tables-only"
-lto = "off"
-
-[profile.dev.package."*"]
 debug = false
+lto = "off"
 
 [profile.dev.package]
 blake3.opt-level = 1

@@ -26,7 +26,7 @@ pub(crate) fn run_examples() -> TaskResult {
 pub(crate) fn run_all() -> TaskResult {
     let previous = previous_server()?.display().to_string();
     let line = ["--line", "--holds", "18", "--previous", &previous];
-    // `cargo xtask test` has the scenarios of the Rust client.
+    // `cargo xtask test --tools` has the scenarios of the Rust client.
     run_with(&["--require-all", "--skip-group", "readme", "--skip-language", "rust"])?;
     // This builds the one driver that is left.
     run_with(&["--language", "rust", "--group", "events"])?;

@@ -51,8 +51,8 @@ enum Command {
     Mutants(mutants::Arguments),
     /// Simulate clusters with random faults in virtual time.
     Sim(sim::Arguments),
-    /// Run all tests that need only the Rust toolchain.
-    Test,
+    /// Run the tests that need only the Rust toolchain.
+    Test(test::Arguments),
     /// Check rules of this repository that other tools do not know.
     Tidy,
     /// Update or check the golden vectors.
@@ -74,7 +74,7 @@ fn main() -> ExitCode {
         Command::Manifests(arguments) => manifests::run(&arguments),
         Command::Mutants(arguments) => mutants::run(&arguments),
         Command::Sim(arguments) => sim::run(&arguments),
-        Command::Test => test::run(),
+        Command::Test(arguments) => test::run(&arguments),
         Command::Tidy => tidy::run(),
         Command::Vectors(arguments) => vectors::run(&arguments),
     };

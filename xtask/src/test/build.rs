@@ -1,10 +1,12 @@
 //! Builds the test programs.
 
-use super::Program;
+use super::{Part, Program};
 use crate::process::{cargo, command, read_cargo};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 
+/// The packages that test, measure and pack the product.
+const TOOLS: [&str; 3] = ["ticketing-benches", "ticketing-conformance", "ticketing-dist"];
 /// The slowest test targets, slowest first. They start first, so that none of them runs alone at
 /// the end.
 const SLOWEST: &[&str] =
@@ -40,21 +42,29 @@ struct Profile {
     test: bool,
 }
 
-/// Builds every test program of the workspace.
-pub(super) fn build() -> Result<Vec<Program>, String> {
-    let lines = read_cargo(&[
-        "test",
-        "--workspace",
-        // It has no tests, and its dependencies take long to compile.
-        "--exclude=ticketing-table-bench",
-        "--locked",
-        "--no-run",
-        "--message-format=json-render-diagnostics",
-    ])?;
-    programs(&lines)
+/// Builds the test programs of one part of the workspace.
+pub(super) fn build(part: Part) -> Result<Vec<Program>, String> {
+    let mut words = cargo_test(part);
+    words.extend(["--no-run", "--message-format=json-render-diagnostics"]);
+    programs(&read_cargo(&words)?, part)
 }
 
-fn programs(lines: &str) -> Result<Vec<Program>, String> {
+/// Returns the first words for cargo. The tools are built with the whole workspace: alone, they
+/// would have other features, and the product would be compiled again.
+fn cargo_test(part: Part) -> Vec<&'static str> {
+    // That benchmark has no tests, and its dependencies take long to compile.
+    let mut words = vec!["test", "--locked", "--workspace", "--exclude=ticketing-table-bench"];
+    if part == Part::Product {
+        words.extend(TOOLS.into_iter().flat_map(|tool| ["--exclude", tool]));
+    }
+    words
+}
+
+fn part_of(artifact: &Artifact) -> Part {
+    if TOOLS.contains(&package(&artifact.package_id)) { Part::Tools } else { Part::Product }
+}
+
+fn programs(lines: &str, part: Part) -> Result<Vec<Program>, String> {
     let artifacts: Vec<Artifact> =
         lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let find = |name: &str| {
@@ -67,11 +77,14 @@ fn programs(lines: &str) -> Result<Vec<Program>, String> {
         variables.push((*variable, path));
     }
     let mut tests: Vec<&Artifact> =
-        artifacts.iter().filter(|artifact| artifact.profile.test).collect();
+        artifacts.iter().filter(|it| it.profile.test && part_of(it) == part).collect();
+    if tests.is_empty() {
+        return Err("cargo built no test program".into());
+    }
     tests.sort_by_key(|artifact| {
         SLOWEST.iter().position(|name| *name == artifact.target.name).unwrap_or(SLOWEST.len())
     });
-    let mut programs = vec![documentation()];
+    let mut programs = vec![documentation(part)];
     programs.extend(tests.into_iter().filter_map(program));
     for program in &mut programs {
         program.command.envs(variables.iter().map(|(name, path)| (name, path)));
@@ -80,12 +93,12 @@ fn programs(lines: &str) -> Result<Vec<Program>, String> {
 }
 
 /// Returns the examples in comments. Only cargo can build and run them.
-fn documentation() -> Program {
-    const WORDS: [&str; 5] =
-        ["test", "--workspace", "--exclude=ticketing-table-bench", "--locked", "--doc"];
+fn documentation(part: Part) -> Program {
+    let mut words = cargo_test(part);
+    words.push("--doc");
     let mut command = cargo();
-    command.args(WORDS);
-    let again = format!("cargo {}", WORDS.join(" "));
+    command.args(&words);
+    let again = format!("cargo {}", words.join(" "));
     Program { name: "examples in comments".into(), command, again }
 }
 
@@ -117,5 +130,35 @@ fn package(id: &str) -> &str {
     match rest.split_once('@') {
         Some((name, _)) => name,
         None => path.rsplit('/').next().unwrap_or(path),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn line(package: &str, name: &str, is_test: bool) -> String {
+        let artifact = serde_json::json!({
+            "package_id": format!("path+file:///x#{package}@0.1.0"),
+            "manifest_path": "/x/Cargo.toml",
+            "target": { "name": name, "kind": ["test"] },
+            "profile": { "test": is_test },
+            "executable": format!("/x/{name}"),
+        });
+        format!("{artifact}\n")
+    }
+
+    #[test]
+    fn every_test_program_is_in_exactly_one_part() {
+        let mut lines = String::new();
+        lines.extend(STARTED_BY_TESTS.iter().map(|(name, _)| line("any", name, false)));
+        assert!(programs(&lines, Part::Tools).is_err());
+        lines += &(line("ticketing-conformance", "judge", true) + &line("new", "first", true));
+        let names = |part| -> Vec<String> {
+            let programs = programs(&lines, part).expect("programs");
+            programs.into_iter().skip(1).map(|program| program.name).collect()
+        };
+        assert_eq!(names(Part::Product), ["new --test first"]);
+        assert_eq!(names(Part::Tools), ["ticketing-conformance --test judge"]);
     }
 }

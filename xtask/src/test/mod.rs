@@ -1,4 +1,4 @@
-//! `cargo xtask test`: every test that needs nothing but the Rust toolchain.
+//! `cargo xtask test`: the tests that need nothing but the Rust toolchain.
 //!
 //! `cargo test` runs one test program after another, and most of them mostly wait. So cargo only
 //! builds the programs, and several of them run at the same time.
@@ -20,6 +20,22 @@ use std::thread;
 /// How many test programs run at the same time.
 const PROGRAM_COUNT_AT_ONCE: usize = 4;
 
+/// The arguments of `cargo xtask test`.
+#[derive(clap::Args, Debug)]
+pub(crate) struct Arguments {
+    /// Test the tools instead of the product: the conformance suite, which also runs against the
+    /// Rust client, the load generator, and the packer of releases.
+    #[arg(long)]
+    pub(crate) tools: bool,
+}
+
+/// A part of the workspace. Together the parts are all of it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Part {
+    Product,
+    Tools,
+}
+
 /// A test program that has been built.
 struct Program {
     /// As cargo names it: package and target.
@@ -36,8 +52,8 @@ struct Ended {
 }
 
 /// Runs the command.
-pub(crate) fn run() -> TaskResult {
-    let programs = build::build()?;
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    let programs = build::build(if arguments.tools { Part::Tools } else { Part::Product })?;
     let progress = Progress::start(programs.len());
     let ended = run_all(programs, &progress).map_err(|error| format!("the tests: {error}"))?;
     progress.finish();
