@@ -51,7 +51,7 @@ enum Command {
     Mutants(mutants::Arguments),
     /// Simulate clusters with random faults in virtual time.
     Sim(sim::Arguments),
-    /// Run the tests that need only the Rust toolchain.
+    /// Test the product, or the tools. This needs only the Rust toolchain.
     Test(test::Arguments),
     /// Check rules of this repository that other tools do not know.
     Tidy,

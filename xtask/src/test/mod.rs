@@ -1,4 +1,4 @@
-//! `cargo xtask test`: the tests that need nothing but the Rust toolchain.
+//! `cargo xtask test`: the tests of the product, or of the tools. They need only Rust.
 //!
 //! `cargo test` runs one test program after another, and most of them mostly wait. So cargo only
 //! builds the programs, and several of them run at the same time.
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     pub(crate) tools: bool,
 }
 
-/// A part of the workspace. Together the parts are all of it.
+/// A part of the workspace. Every test program is in one of them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Part {
     Product,
