@@ -141,6 +141,23 @@ async fn probes(context: TestContext, op: Option<char>) -> Check {
     counts_from(sent, &mut call, granted).await
 }
 
+/// The answers that spare a client its probes. On a busy machine they may come too late for that.
+struct Proofs {
+    /// The last answered request was not sent before this.
+    sent: Instant,
+    was_late: bool,
+}
+
+impl Proofs {
+    /// Notes the next answer, and returns whether the probes that were read with it were due. An
+    /// answer proves only the time of its request, and a probe may be read one request later.
+    fn excuse_a_probe(&mut self, sent: Instant, answered: Instant) -> bool {
+        let is_late = answered - self.sent > PROBE_PAUSE * 3 / 4;
+        self.sent = sent;
+        std::mem::replace(&mut self.was_late, is_late) || is_late
+    }
+}
+
 /// There is no probe if no call waits, or if other answers prove the same.
 async fn no_probe(context: TestContext) -> Check {
     let (mut server, broker) = one_connection(&context).await?;
@@ -148,16 +165,16 @@ async fn no_probe(context: TestContext) -> Check {
     server.quiet_for(PROBE_PAUSE * 2).await?;
     let mut call = broker.acquire("61", 20_000, 30);
     let acquire = server.request_of('A').await?;
+    let mut proofs = Proofs { sent: call.at, was_late: false };
     for _ in 0..10 {
-        let begun = clock::now();
         tokio::time::sleep(PROBE_PAUSE / 4).await;
+        let sent = clock::now();
         crate::warm_up::probe(&mut server, &broker).await?;
-        if begun.elapsed() > PROBE_PAUSE / 2 {
-            // This machine is too busy to tell.
+        if proofs.excuse_a_probe(sent, clock::now()) {
             server.probes.clear();
         }
+        same("number of probes", 0, server.probes.len())?;
     }
-    same("number of probes", 0, server.probes.len())?;
     server.reply_success(&acquire, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
 }
@@ -171,4 +188,21 @@ async fn end(context: TestContext) -> Check {
     call.granted(TOKEN).await?;
     let outcome = broker.lease_end(&call).expect("ended").await?;
     timing("the end of the lease", Duration::from_secs(1), sent, outcome.at)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stall_excuses_the_probes_that_it_causes_and_no_later_ones() {
+        let start = clock::now();
+        let at = |ms| start + Duration::from_millis(ms);
+        let mut proofs = Proofs { sent: start, was_late: false };
+        // The second answer is late, so the client knows only an old time until the third.
+        let requests = [(250, 260), (510, 1400), (1650, 1660), (1910, 1920), (2170, 2180)];
+        let excused =
+            requests.map(|(sent, answered)| proofs.excuse_a_probe(at(sent), at(answered)));
+        assert_eq!(excused, [false, true, true, true, false]);
+    }
 }
