@@ -149,16 +149,19 @@ mod tests {
     }
 
     #[test]
-    fn every_test_program_is_in_exactly_one_part() {
+    fn each_part_has_its_own_test_programs_and_the_examples() {
         let mut lines = String::new();
         lines.extend(STARTED_BY_TESTS.iter().map(|(name, _)| line("any", name, false)));
         assert!(programs(&lines, Part::Tools).is_err());
         lines += &(line("ticketing-conformance", "judge", true) + &line("new", "first", true));
         let names = |part| -> Vec<String> {
             let programs = programs(&lines, part).expect("programs");
-            programs.into_iter().skip(1).map(|program| program.name).collect()
+            programs.into_iter().map(|program| program.name).collect()
         };
-        assert_eq!(names(Part::Product), ["new --test first"]);
-        assert_eq!(names(Part::Tools), ["ticketing-conformance --test judge"]);
+        assert_eq!(names(Part::Product), ["examples in comments", "new --test first"]);
+        assert_eq!(
+            names(Part::Tools),
+            ["examples in comments", "ticketing-conformance --test judge"]
+        );
     }
 }
