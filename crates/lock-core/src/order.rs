@@ -192,7 +192,7 @@ mod tests {
             let keys: &[&[u8]] = &[b"k"];
             let acquire =
                 Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since };
-            table.apply(acquire, Instant::from_nanos(0), &mut |_| {});
+            table.apply(acquire, Instant::from_nanos(0), &mut drop);
         }
         table.check_invariants();
         let proxies = (1..=table.arrival_last).filter_map(|arrival| table.find_proxy(arrival));
@@ -207,7 +207,7 @@ mod tests {
         assert_eq!(tree_size_after(&mut table, [1_000]), 0);
         assert_eq!(tree_size_after(&mut table, [35]), 4);
         assert_eq!(tree_size_after(&mut table, [5, 2_000]), 5);
-        table.apply(Command::ClearWaiters, Instant::from_nanos(0), &mut |_| {});
+        table.apply(Command::ClearWaiters, Instant::from_nanos(0), &mut drop);
         assert_eq!(table.since_max, 0, "or every waiter of the next term is sorted in");
     }
 }

@@ -159,14 +159,14 @@ mod tests {
                 let keys: &[&[u8]] = &[&number.to_be_bytes()];
                 let acquire =
                     Command::Acquire { owner, wait_seconds: 0, lease_seconds: 9, keys, since: 0 };
-                self.table.apply(acquire, NOW, &mut |_| {});
+                self.table.apply(acquire, NOW, &mut drop);
             }
         }
 
         fn release(&mut self, numbers: impl Iterator<Item = u32>) {
             for number in numbers {
                 let owner = Owner { session: client(number).session(), request_id: 1 };
-                self.table.apply(Command::Withdraw { owner, target: owner }, NOW, &mut |_| {});
+                self.table.apply(Command::Withdraw { owner, target: owner }, NOW, &mut drop);
             }
         }
 

@@ -1,5 +1,6 @@
 //! Limits at their edges, and operations that must stay cheap at any size.
 
+use crate::events_of;
 use ticketing_lock_core::{
     Command, Event, Instant, LockTable, Owner, RefusedReason, SessionId, TableLimits, limits,
 };
@@ -9,9 +10,7 @@ const NOW: Instant = Instant::from_nanos(0);
 const SESSION: SessionId = SessionId::new(1, 1);
 
 fn apply(table: &mut LockTable, command: Command<'_>) -> Vec<Event> {
-    let mut events = Vec::new();
-    table.apply(command, NOW, &mut |event| events.push(event));
-    events
+    events_of(table, command, NOW)
 }
 
 fn acquire(table: &mut LockTable, session: SessionId, keys: &[&[u8]]) -> Event {
@@ -144,22 +143,22 @@ fn grants_of_every_age_are_withdrawn_in_the_order_of_their_tokens() {
     let count = 10_000_u64;
     for number in 0..count {
         if number == 9_000 {
-            table.apply(Command::RaiseTokenFloor { floor: 20_000 }, now, &mut |_| {});
+            table.apply(Command::RaiseTokenFloor { floor: 20_000 }, now, &mut drop);
         }
         let keys: &[&[u8]] = &[&number.to_be_bytes()];
         for owner in [holder, Owner { request_id: 10 + number, ..waiter }] {
             let acquire =
                 Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since: 0 };
-            table.apply(acquire, now, &mut |_| {});
+            table.apply(acquire, now, &mut drop);
         }
     }
     table.check_invariants();
     let mut granted = Vec::new();
-    table.apply(Command::Withdraw { owner: waiter, target: holder }, now, &mut |event| {
+    for event in events_of(&mut table, Command::Withdraw { owner: waiter, target: holder }, now) {
         if let Event::Granted { owner, .. } = event {
             granted.push(owner.request_id - 10);
         }
-    });
+    }
     assert!(granted.into_iter().eq(0..count));
     table.check_invariants();
 }

@@ -1,5 +1,6 @@
 //! Long holds: restarts and expiries, copies of the table, and memory.
 
+use crate::{collect, events_of};
 use std::time::Duration;
 use ticketing_lock_core::{
     Command, Due, Event, EventSink, Instant, Loader, LockTable, Owner, SessionId, Stored,
@@ -15,9 +16,7 @@ fn at(seconds: u64) -> Instant {
 }
 
 fn apply(table: &mut LockTable, command: Command<'_>, seconds: u64) -> Vec<Event> {
-    let mut events = Vec::new();
-    table.apply(command, at(seconds), &mut |event| events.push(event));
-    events
+    events_of(table, command, at(seconds))
 }
 
 /// The key of each grant is its token.
@@ -54,7 +53,7 @@ fn times(table: &LockTable, now: Instant) -> Vec<(u64, Duration, Duration)> {
 
 fn expiries(mut table: LockTable) -> Vec<Event> {
     let mut events = Vec::new();
-    table.apply_due(at(1_000), usize::MAX, &mut |event| events.push(event));
+    table.apply_due(at(1_000), usize::MAX, &mut collect(&mut events));
     events
 }
 

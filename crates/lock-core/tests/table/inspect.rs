@@ -19,12 +19,12 @@ fn owner(request_id: u64) -> Owner {
 fn acquire(table: &mut LockTable, request_id: u64, keys: &[&[u8]], now: Instant) {
     let owner = owner(request_id);
     let command = Command::Acquire { owner, wait_seconds: 100, lease_seconds: 80, keys, since: 0 };
-    table.apply(command, now, &mut |_| {});
+    table.apply(command, now, &mut drop);
 }
 
 fn withdraw(table: &mut LockTable, request_id: u64) {
     let target = owner(request_id);
-    table.apply(Command::Withdraw { owner: target, target }, at(0), &mut |_| {});
+    table.apply(Command::Withdraw { owner: target, target }, at(0), &mut drop);
 }
 
 /// The request ids of the waiters that the next call visits.
@@ -68,7 +68,7 @@ fn the_oldest_grant_is_known_whatever_its_lease() {
         let (owner, name) = (owner(now), now.to_string());
         let keys: &[&[u8]] = &[name.as_bytes()];
         let command = Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys, since: 0 };
-        table.apply(command, at(now), &mut |_| {});
+        table.apply(command, at(now), &mut drop);
     }
     assert_eq!(held_longest(&table), Some(10));
     withdraw(&mut table, 10);
@@ -161,7 +161,7 @@ fn grants_are_listed_by_age_whatever_their_leases() {
     for (number, (lease_seconds, keys)) in (1..).zip(grants) {
         let owner = owner(number);
         let command = Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys, since: 0 };
-        table.apply(command, at(number), &mut |_| {});
+        table.apply(command, at(number), &mut drop);
     }
     let keys: Vec<_> = table.oldest_grants(at(4)).map(|state| state.key).collect();
     assert_eq!(keys, [b"d", b"b", b"c", b"a"]);

@@ -1,8 +1,9 @@
 //! Compares the table and its replicas with a naive model under random commands.
 
+use crate::{collect, events_of};
 use proptest::prelude::*;
 use ticketing_lock_core::{
-    Command, Due, Event, Instant, Loader, LockTable, Owner, SessionId, TableLimits,
+    Command, Due, Instant, Loader, LockTable, Owner, SessionId, TableLimits,
 };
 use ticketing_test_models::lock_table::Model;
 
@@ -320,7 +321,7 @@ impl Harness {
             count += 1;
         }
         let mut events = Vec::new();
-        let applied = self.single.apply_due(now, count_max, &mut |event| events.push(event));
+        let applied = self.single.apply_due(now, count_max, &mut collect(&mut events));
         assert_eq!(applied, count);
         assert_eq!(events, self.model.events);
         assert_eq!(replicas_events, [events.clone(), events]);
@@ -416,12 +417,6 @@ impl Harness {
         assert_eq!(ours.is_some(), exact.is_some());
         assert!(ours <= exact, "the reported deadline is too late");
     }
-}
-
-fn events_of(table: &mut LockTable, command: Command<'_>, now: Instant) -> Vec<Event> {
-    let mut events = Vec::new();
-    table.apply(command, now, &mut |event| events.push(event));
-    events
 }
 
 fn with_keys(numbers: &[u8], then: impl FnOnce(&[&[u8]])) {

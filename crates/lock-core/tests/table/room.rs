@@ -1,5 +1,6 @@
 //! A table with limited memory refuses requests that need more.
 
+use crate::events_of;
 use ticketing_lock_core::{
     Command, Event, Instant, LockTable, Owner, RefusedReason, SessionId, TableLimits,
 };
@@ -19,15 +20,12 @@ fn acquire(table: &mut LockTable, number: u64) -> bool {
     key[..8].copy_from_slice(&number.to_be_bytes());
     let keys: &[&[u8]] = &[&key];
     let owner = owner(number);
-    let mut is_granted = false;
-    table.apply(
-        Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since: 0 },
-        NOW,
-        &mut |event| match event {
-            Event::Granted { .. } => is_granted = true,
-            other => assert_eq!(other, Event::Refused { owner, reason: RefusedReason::Memory }),
-        },
-    );
+    let command = Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since: 0 };
+    let events = events_of(table, command, NOW);
+    let is_granted = matches!(events[..], [Event::Granted { .. }]);
+    if !is_granted {
+        assert_eq!(events, [Event::Refused { owner, reason: RefusedReason::Memory }]);
+    }
     is_granted
 }
 
@@ -43,7 +41,7 @@ fn a_full_table_takes_as_many_requests_as_it_has_ended() {
         // Keys of each size end.
         for number in count - 1_210..count {
             let command = Command::Withdraw { owner: owner(0), target: owner(number) };
-            table.apply(command, NOW, &mut |_| {});
+            table.apply(command, NOW, &mut drop);
         }
         for number in count - 1_210..count {
             assert!(acquire(&mut table, number));
@@ -62,7 +60,7 @@ fn thinned_out(step: u64) -> LockTable {
     table.set_memory_left(SIZE_BYTES_MAX);
     let count = (0..).take_while(|number| acquire(&mut table, *number)).count() as u64;
     for number in (0..count).filter(|number| number % step != 0) {
-        table.apply(Command::Withdraw { owner: owner(0), target: owner(number) }, NOW, &mut |_| {});
+        table.apply(Command::Withdraw { owner: owner(0), target: owner(number) }, NOW, &mut drop);
     }
     table
 }
@@ -116,7 +114,7 @@ fn a_load_that_comes_in_waves_keeps_its_memory() {
     for seconds in 0..9 {
         assert!((0..15_000).all(|number| acquire(&mut table, number)));
         for target in (0..15_000).map(owner) {
-            table.apply(Command::Withdraw { owner: owner(0), target }, NOW, &mut |_| {});
+            table.apply(Command::Withdraw { owner: owner(0), target }, NOW, &mut drop);
         }
         assert!(!table.shrink_if_sparse(usize::MAX, after(seconds)));
     }

@@ -1,5 +1,6 @@
 //! Saving a table and loading it in a later process.
 
+use crate::{collect, events_of};
 use proptest::prelude::*;
 use ticketing_lock_core::{
     Command, Event, Instant, Loader, LockTable, Owner, SessionId, SnapshotFault, TableLimits,
@@ -17,7 +18,7 @@ fn acquire(table: &mut LockTable, times: (u64, u8, u8), keys: &[&[u8]]) {
     let (now, wait_seconds, lease_seconds) = times;
     let owner = Owner { session: SessionId::new(2, 1), request_id: now + 1 };
     let command = Command::Acquire { owner, wait_seconds, lease_seconds, keys, since: 0 };
-    table.apply(command, at(now), &mut |_| {});
+    table.apply(command, at(now), &mut drop);
 }
 
 /// Three grants, of which two have the same lease, and two waiters.
@@ -51,7 +52,9 @@ fn load(bytes: &[u8], now: Instant) -> Result<LockTable, SnapshotFault> {
 fn ends(mut table: LockTable, now: Instant) -> Vec<(u64, Event)> {
     let mut ends = Vec::new();
     while let Some(next) = table.next_deadline() {
-        table.apply_due(next, 1, &mut |event| ends.push((now.until(next).as_secs(), event)));
+        let mut events = Vec::new();
+        table.apply_due(next, 1, &mut collect(&mut events));
+        ends.extend(events.into_iter().map(|event| (now.until(next).as_secs(), event)));
     }
     ends
 }
@@ -119,7 +122,7 @@ fn the_size_of_a_saved_table_is_known_before() {
         assert!(size <= size_max && size_max < size * 3 / 2, "{size} {size_max}");
     }
     // Expired grants need no space.
-    table.apply_due(at(1_000), usize::MAX, &mut |_| {});
+    table.apply_due(at(1_000), usize::MAX, &mut drop);
     assert_eq!(table.saved_size_max(), saved(&table, at(1_000)).len());
 }
 
@@ -144,11 +147,10 @@ fn the_table_tells_which_acquires_it_refuses() {
             }
             acquire(&mut table, (1, 9, 9), &[b"a"]);
             let is_refused = table.refuses(*wait, keys);
-            let mut events = Vec::new();
             let owner = Owner { session: SessionId::new(2, 1), request_id: 9 };
             let command =
                 Command::Acquire { owner, wait_seconds: *wait, lease_seconds: 9, keys, since: 0 };
-            table.apply(command, at(1), &mut |event| events.push(event));
+            let events = events_of(&mut table, command, at(1));
             let refused = matches!(events[0], Event::Refused { .. } | Event::TimedOut { .. });
             assert_eq!(is_refused, refused, "{held} held, {wait} s, {keys:?}: {events:?}");
             seen[usize::from(refused)] += 1;

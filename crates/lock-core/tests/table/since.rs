@@ -1,5 +1,6 @@
 //! Waiters that are sorted in: in snapshots, in the checksum, for readers, and in long queues.
 
+use crate::events_of;
 use proptest::prelude::*;
 use ticketing_lock_core::{
     Command, Event, Instant, LockTable, Owner, QueuePlace, SessionId, SnapshotFault, TableLimits,
@@ -14,7 +15,7 @@ const WAITER: SessionId = SessionId::new(2, 1);
 fn acquire(table: &mut LockTable, session: SessionId, since: u64, keys: &[&[u8]]) {
     let owner = Owner { session, request_id: since };
     let command = Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since };
-    table.apply(command, NOW, &mut |_| {});
+    table.apply(command, NOW, &mut drop);
 }
 
 /// A table in which `k` is held, and has waiters that arrived in this order.
@@ -61,7 +62,7 @@ fn a_snapshot_has_format_2_exactly_while_a_waiter_has_a_since() {
 
     second.last_chunk_mut::<8>().expect("a since").fill(0);
     assert_eq!(decode(&second).err(), Some(SnapshotFault::OutOfRange));
-    table.apply(Command::TimeOut { arrival: 2 }, NOW, &mut |_| {});
+    table.apply(Command::TimeOut { arrival: 2 }, NOW, &mut drop);
     assert_eq!(encoded(&table)[..4], [0, 0, 0, 1]);
 }
 
@@ -71,7 +72,7 @@ fn a_snapshot_in_slices_keeps_the_format_of_its_start() {
         let mut table = table_with([0, at_start]);
         let digest = table.digest();
         table.begin_snapshot();
-        table.apply(Command::TimeOut { arrival: 2 }, NOW, &mut |_| {});
+        table.apply(Command::TimeOut { arrival: 2 }, NOW, &mut drop);
         acquire(&mut table, WAITER, later, &[b"k"]);
         let mut bytes = Vec::new();
         while table.continue_snapshot(1, &mut bytes) {}
@@ -85,7 +86,7 @@ fn restoring_grants_nothing_to_a_waiter_that_a_later_arrival_holds_back() {
     acquire(&mut table, HOLDER, 1, &[b"free"]);
     acquire(&mut table, WAITER, 20, &[b"free"]);
     acquire(&mut table, WAITER, 10, &[b"free", b"k"]);
-    table.apply(Command::Expire { token: 2, key: b"free" }, NOW, &mut |_| {});
+    table.apply(Command::Expire { token: 2, key: b"free" }, NOW, &mut drop);
     let (digest, restored) = (table.digest(), decode(&encoded(&table)).expect("valid"));
     table.shrink();
     for copy in [table, restored] {
@@ -100,7 +101,7 @@ fn the_checksum_tells_waiters_with_different_sinces_apart() {
         let mut table = table_with([]);
         let (owner, keys): (_, &[&[u8]]) = (Owner { session: WAITER, request_id: 1 }, &[b"k"]);
         let command = Command::Acquire { owner, wait_seconds: 9, lease_seconds: 9, keys, since };
-        table.apply(command, NOW, &mut |_| {});
+        table.apply(command, NOW, &mut drop);
         table.history()
     };
     assert_eq!(history(0), 0x4354_8787_f755_fac6, "replicas of earlier versions compute this");
@@ -113,7 +114,7 @@ fn a_reader_misses_no_waiter_that_arrived_before_those_ahead_of_it() {
     let (found, place) = read_on(&table, QueuePlace::default(), 4);
     assert_eq!(found, [10, 20, 30]);
     // The reader has to find its place again.
-    table.apply(Command::TimeOut { arrival: 4 }, NOW, &mut |_| {});
+    table.apply(Command::TimeOut { arrival: 4 }, NOW, &mut drop);
     [15, 45].into_iter().for_each(|since| acquire(&mut table, WAITER, since, &[b"k"]));
     assert_eq!(read_on(&table, place.expect("more"), 99).0, [40, 45, 50, 60]);
 }
@@ -143,7 +144,7 @@ fn a_session_that_leaves_is_granted_nothing_and_takes_two_steps_for_each_waiter(
         acquire(&mut table, HOLDER, 0, &[&name(since)]);
         let token = table.token_last();
         acquire(&mut table, WAITER, since, &[&name(since), &name(since + 1)]);
-        table.apply(Command::Expire { token: token - 1, key: &name(since + 1) }, NOW, &mut |_| {});
+        table.apply(Command::Expire { token: token - 1, key: &name(since + 1) }, NOW, &mut drop);
     }
     assert_eq!((table.grant_count(), table.waiter_count() as u64), (2, COUNT));
     let mut step_count = 0;
@@ -173,7 +174,7 @@ proptest! {
                 expected.sort_unstable();
             } else if !expected.is_empty() {
                 let (_, arrival) = expected.remove(number as usize % expected.len());
-                table.apply(Command::TimeOut { arrival }, NOW, &mut |_| {});
+                table.apply(Command::TimeOut { arrival }, NOW, &mut drop);
             }
             table.check_invariants();
             prop_assert!(line(&table).into_iter().eq(expected.iter().map(|(since, _)| *since)));
@@ -192,7 +193,7 @@ proptest! {
             acquire(&mut table, if is_leaving { WAITER } else { HOLDER }, since, &keys);
         }
         // Sets that wait for `k` now hold back others at free keys.
-        table.apply(Command::Expire { token: 2, key: b"a" }, NOW, &mut |_| {});
+        table.apply(Command::Expire { token: 2, key: b"a" }, NOW, &mut drop);
         let mut check = |event| match event {
             Event::Granted { owner, .. } => assert_eq!(owner.session, HOLDER),
             _ => assert!(matches!(event, Event::WaiterDropped { .. })),
@@ -201,7 +202,7 @@ proptest! {
             table.check_invariants();
         }
         let close = Command::CloseSession { session: WAITER };
-        table.apply(close, NOW, &mut |event| panic!("{event:?}"));
+        assert_eq!(events_of(&mut table, close, NOW), []);
     }
 }
 
@@ -213,9 +214,9 @@ fn the_links_of_a_granted_set_move_without_the_tree_that_they_have_left() {
     acquire(&mut table, WAITER, 20, &[b"k", b"other"]);
     acquire(&mut table, WAITER, 30, &[b"k"]);
     acquire(&mut table, WAITER, 10, &[b"k", b"other"]);
-    table.apply(Command::Expire { token: 1, key: b"k" }, NOW, &mut |_| {});
+    table.apply(Command::Expire { token: 1, key: b"k" }, NOW, &mut drop);
     for (token, key) in (2..).zip(&fillers) {
-        table.apply(Command::Expire { token, key }, NOW, &mut |_| {});
+        table.apply(Command::Expire { token, key }, NOW, &mut drop);
     }
     let digest = table.digest();
     table.shrink();

@@ -1,5 +1,6 @@
 //! The snapshot format, invalid snapshots, and commands with arbitrary content.
 
+use crate::events_of;
 use proptest::prelude::*;
 use ticketing_lock_core::{
     Command, Event, Instant, LockTable, Owner, SessionId, SnapshotFault, TableLimits,
@@ -13,7 +14,7 @@ const HEADER_SIZE_BYTES: usize = 44;
 fn acquire(table: &mut LockTable, request_id: u64, wait_seconds: u8, keys: &[&[u8]]) {
     let owner = Owner { session: SessionId::new(2, 1), request_id };
     let command = Command::Acquire { owner, wait_seconds, lease_seconds: 30, keys, since: 0 };
-    table.apply(command, NOW, &mut |_| {});
+    table.apply(command, NOW, &mut drop);
 }
 
 /// One single key and one set are held; one request for each kind waits.
@@ -113,10 +114,7 @@ fn a_restored_table_behaves_like_the_original() {
         Command::Expire { token: 3, key: b"a" },
         Command::CloseSession { session: SessionId::new(2, 1) },
     ] {
-        let mut events = [Vec::new(), Vec::new()];
-        original.apply(command, NOW, &mut |event| events[0].push(event));
-        restored.apply(command, NOW, &mut |event| events[1].push(event));
-        assert_eq!(events[0], events[1]);
+        assert_eq!(events_of(&mut original, command, NOW), events_of(&mut restored, command, NOW));
         assert_eq!(original.digest(), restored.digest());
     }
     assert_eq!(original.token_last(), 4);
@@ -196,10 +194,9 @@ fn records_may_be_in_any_order() {
 #[test]
 fn waiters_are_restored_when_the_tokens_are_used_up() {
     let mut table = small_table();
-    table.apply(Command::RaiseTokenFloor { floor: u64::MAX }, NOW, &mut |_| {});
-    table.apply(Command::Expire { token: 1, key: b"a" }, NOW, &mut |event| {
-        assert_eq!(event, Event::Expired { token: 1 });
-    });
+    table.apply(Command::RaiseTokenFloor { floor: u64::MAX }, NOW, &mut drop);
+    let events = events_of(&mut table, Command::Expire { token: 1, key: b"a" }, NOW);
+    assert_eq!(events, [Event::Expired { token: 1 }]);
     let restored = decode(&encoded(&table)).expect("valid");
     restored.check_invariants();
     assert_eq!(restored.waiter_count(), 2);
@@ -214,8 +211,8 @@ fn a_snapshot_in_slices_has_the_state_at_its_start() {
     assert!(table.continue_snapshot(1, &mut bytes));
     acquire(&mut table, 5, 0, &[b"new"]);
     let owner = Owner { session: SessionId::new(3, 0), request_id: 1 };
-    table.apply(Command::Release { owner, token: 1, keys: &[b"a"] }, NOW, &mut |_| {});
-    table.apply(Command::Expire { token: 2, key: b"c" }, NOW, &mut |_| {});
+    table.apply(Command::Release { owner, token: 1, keys: &[b"a"] }, NOW, &mut drop);
+    table.apply(Command::Expire { token: 2, key: b"c" }, NOW, &mut drop);
     while table.continue_snapshot(1, &mut bytes) {
         acquire(&mut table, 6, 0, &[b"newer"]);
     }
@@ -230,7 +227,9 @@ fn a_snapshot_in_slices_has_the_state_at_its_start() {
 }
 
 fn any_owner() -> impl Strategy<Value = Owner> {
-    let session = prop_oneof![3 => 0..4_u64, 1 => any::<u64>()];
+    // A large index is rare, because each later check of the invariants reads all smaller ones.
+    let reused = (0..64_u32, any::<u64>()).prop_map(|(index, n)| SessionId::new(index, n).get());
+    let session = prop_oneof![30 => 0..4_u64, 9 => reused, 1 => any::<u64>()];
     (session, any::<u64>()).prop_map(|(session, request_id)| Owner {
         session: SessionId::from_u64(session),
         request_id,
@@ -283,9 +282,7 @@ fn apply_raw(table: &mut LockTable, raw: &Raw, now: Instant) -> Vec<Event> {
             },
         },
     };
-    let mut events = Vec::new();
-    table.apply(command, now, &mut |event| events.push(event));
-    events
+    events_of(table, command, now)
 }
 
 proptest! {

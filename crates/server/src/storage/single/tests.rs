@@ -19,13 +19,13 @@ fn stopped(lock_count: u64) -> FinalState {
     let limits = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: 1 };
     let mut table = LockTable::new([7; 16], limits);
     let floor = PROMISE.token_ceiling - lock_count;
-    table.apply(Command::RaiseTokenFloor { floor }, NOW, &mut |_| {});
+    table.apply(Command::RaiseTokenFloor { floor }, NOW, &mut drop);
     for number in 0..lock_count {
         let owner = Owner { session: SessionId::new(0, 0), request_id: number + 1 };
         let keys: &[&[u8]] = &[&number.to_be_bytes()];
         let acquire =
             Command::Acquire { owner, wait_seconds: 0, lease_seconds: 60, keys, since: 0 };
-        table.apply(acquire, NOW, &mut |_| {});
+        table.apply(acquire, NOW, &mut drop);
     }
     let lease_time_left = Duration::from_nanos(7_000_000_001);
     let clients = Clients::default();
@@ -176,7 +176,7 @@ fn locks_of_another_run_are_not_taken_over() {
     state.write_stopped(&stopped(2)).expect("written");
     let old = fs::read(&locks).expect("written");
     let mut next = stopped(3);
-    next.table.apply(Command::RaiseTokenFloor { floor: 1 << 62 }, NOW, &mut |_| {});
+    next.table.apply(Command::RaiseTokenFloor { floor: 1 << 62 }, NOW, &mut drop);
     next.persisted.token_ceiling = 1 << 62;
     state.write_stopped(&next).expect("written");
     drop(state);
