@@ -5,6 +5,8 @@ use std::time::Duration;
 
 /// Time until there is a leader.
 const START_MICROSECONDS: u64 = 5_000_000;
+/// Round trips until a leader is elected, or a new process votes.
+const SETTLING_ROUND_TRIPS: u64 = 16;
 /// Time between two losses of packets.
 const LOSS_MICROSECONDS: u64 = 1_500_000;
 
@@ -45,10 +47,10 @@ impl Cluster {
 fn gaps(slot_count: u8, round_trip: u64, notice: bool) -> (u64, u64) {
     let gap = |seed| {
         let mut cluster = Cluster::at_distance(seed, slot_count, round_trip);
-        cluster.run(START_MICROSECONDS);
+        cluster.run(SETTLING_ROUND_TRIPS * round_trip);
         // Nodes that have joined later have a place in the order of succession too.
         cluster.leader_gap(notice);
-        cluster.run(START_MICROSECONDS);
+        cluster.run(SETTLING_ROUND_TRIPS * round_trip);
         cluster.set_round_trip(round_trip);
         cluster.leader_gap(notice)
     };

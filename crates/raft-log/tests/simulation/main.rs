@@ -3,6 +3,7 @@
 
 mod cluster;
 mod distance;
+mod hostile;
 mod machine;
 mod stalls;
 

@@ -11,6 +11,8 @@ use ticketing_test_models::network::LinkState;
 const START_MICROSECONDS: u64 = 4_000_000;
 /// Time until a new process has joined.
 const JOIN_MICROSECONDS: u64 = 3_000_000;
+/// Time until all nodes follow a leader that serves.
+const SETTLING_MICROSECONDS: u64 = 1_000_000;
 /// The incarnation of a process that was started with the wrong slot.
 pub(super) const MISCONFIGURED: u64 = u64::MAX;
 
@@ -94,7 +96,8 @@ fn bootstraps_despite(to: u8, slot: u8, message: &PeerMessage) {
             simulation.with(to, own, |process, now| {
                 process.engine.peer_closed(slot, MISCONFIGURED, now);
             });
-            simulation.run(START_MICROSECONDS);
+            simulation.serves_within(START_MICROSECONDS);
+            simulation.run(SETTLING_MICROSECONDS);
             assert!(simulation.leader().is_some(), "seed {seed}, linked {is_linked_before}");
             for slot in 0..3 {
                 let first = NodeId::new(1, slot);

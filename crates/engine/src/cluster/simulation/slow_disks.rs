@@ -100,17 +100,22 @@ fn a_candidate_with_a_slow_disk_waits_longer_for_a_vote() {
             let logs = simulation.logs().filter(|log| log.status().term < term);
             logs.map(|log| log.id().slot()).collect()
         };
+        let end = simulation.world.now + 2 * START_MICROSECONDS;
+        let step = |simulation: &mut Simulation, microseconds| {
+            assert!(simulation.world.now < end, "seed {seed}: the election does not end");
+            simulation.run(microseconds);
+        };
         while behind(&simulation).len() == 2 {
-            simulation.run(100);
+            step(&mut simulation, 100);
         }
         // From when it is asked for, the vote takes longer than any timeout with fast disks.
         while let [voter] = behind(&simulation)[..] {
             simulation.disk(voter).latency_max = 1_000;
             simulation.hang(voter, (ELECTION_TICKS_MAX as u64 + 1) * TICK_MILLISECONDS * 1_000);
-            simulation.run(100);
+            step(&mut simulation, 100);
         }
         while simulation.leader().is_none() {
-            simulation.run(1_000);
+            step(&mut simulation, 1_000);
         }
         assert_eq!(simulation.term(), term, "seed {seed}");
     }
