@@ -29,20 +29,24 @@ pub(crate) struct Programs {
 }
 
 impl Programs {
-    pub(crate) fn build(release: &Release, target: &Target, profile: &str) -> Result<Self> {
-        run(&mut cargo(release, target, profile)?).map_err(|error| {
-            format!(
-                "{error}; if a compiler is missing, .ci/install/packages.sh installs it, and \
+    pub(crate) fn build(
+        release: &Release,
+        target: &Target,
+        profile: &str,
+        target_directory: &Path,
+    ) -> Result<Self> {
+        run(cargo(release, target, profile)?.arg("--target-dir").arg(target_directory)).map_err(
+            |error| {
+                format!(
+                    "{error}; if a compiler is missing, .ci/install/packages.sh installs it, and \
                  --target chooses other platforms"
-            )
-        })?;
+                )
+            },
+        )?;
         // Cargo puts the `dev` profile into the folder `debug`.
         let folder = if profile == "dev" { "debug" } else { profile };
-        let programs = Self::read(
-            target,
-            &release.root.join("target").join(target.triple).join(folder),
-            profile,
-        )?;
+        let programs =
+            Self::read(target, &target_directory.join(target.triple).join(folder), profile)?;
         let size = programs.server.len();
         step(&format!(
             "ticketing-server: {size} bytes, ticketing: {} bytes",
@@ -84,7 +88,7 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--locked", "--profile", profile, "--target", target.triple]);
     command.args(["--package", "ticketing-server", "--package", "ticketing-cli"]);
-    command.arg("--target-dir").arg(release.root.join("target")).current_dir(&release.root);
+    command.current_dir(&release.root);
     // Cargo sets these for the running package. Build scripts that read them would run again.
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy();

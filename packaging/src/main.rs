@@ -52,6 +52,10 @@ struct Arguments {
     #[arg(long = "target", value_name = "TRIPLE", value_parser = Target::named)]
     targets: Vec<Target>,
 
+    /// Build the programs in this folder of the repository, so that other builds need not wait.
+    #[arg(long, value_name = "FOLDER", default_value = "target")]
+    target_dir: PathBuf,
+
     /// Pack the programs in FOLDER/TRIPLE instead of building them, such as signed ones.
     #[arg(long, value_name = "FOLDER", requires = "targets")]
     programs: Option<PathBuf>,
@@ -81,7 +85,8 @@ fn run(arguments: &Arguments) -> Result {
         Some(built) => Programs::read(target, &built.join(target.triple), &arguments.profile),
         None => {
             step(&format!("programs for {} (profile {})", target.triple, arguments.profile));
-            Programs::build(&release, target, &arguments.profile)
+            let built = release.root.join(&arguments.target_dir);
+            Programs::build(&release, target, &arguments.profile, &built)
         }
     };
     pack(&release, &targets(&arguments.targets)?, programs, &folder)?;
