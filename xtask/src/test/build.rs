@@ -1,19 +1,23 @@
 //! Builds the test programs.
 
 use super::{Part, Program};
-use crate::process::{cargo, command, read_cargo};
+use crate::process::{cargo, command, read};
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// The packages that test, measure and pack the product.
 const TOOLS: [&str; 3] = ["ticketing-benches", "ticketing-conformance", "ticketing-dist"];
+/// The test targets of the product. The tools have the others: programs such as this one, examples,
+/// and the examples in comments.
+const PRODUCT_KINDS: [&str; 2] = ["lib", "test"];
 /// The slowest test targets, slowest first. They start first, so that none of them runs alone at
 /// the end.
 const SLOWEST: &[&str] =
     &["server", "ticketing_engine", "judge", "cli", "table", "ticketing-dist", "simulation"];
 /// Test targets whose tests mostly wait for timeouts, and how many of them run at the same time.
 const WAITING: &[(&str, &str)] = &[("server", "16"), ("cli", "6")];
-/// Programs that some tests start, with the variable that tells them the path. Without it, they
+/// Programs that tests of the tools start, with the variable that tells them the path. Without it, they
 /// would run cargo.
 const STARTED_BY_TESTS: &[(&str, &str)] = &[
     ("ticketing-server", "CONFORMANCE_SERVER"),
@@ -46,7 +50,16 @@ struct Profile {
 pub(super) fn build(part: Part) -> Result<Vec<Program>, String> {
     let mut words = cargo_test(part);
     words.extend(["--no-run", "--message-format=json-render-diagnostics"]);
-    programs(&read_cargo(&words)?, part)
+    println!("$ cargo {}", words.join(" "));
+    programs(&read(&mut compiler(&words))?, part)
+}
+
+/// Returns cargo with these words. The build is not incremental unless `CARGO_INCREMENTAL` is 1:
+/// keeping that state adds a sixth to the first build of our crates.
+fn compiler(words: &[&str]) -> Command {
+    let mut command = cargo();
+    command.args(words).env("CARGO_PROFILE_DEV_INCREMENTAL", "false");
+    command
 }
 
 /// Returns the first words for cargo. The tools are built with the whole workspace: alone, they
@@ -56,26 +69,20 @@ fn cargo_test(part: Part) -> Vec<&'static str> {
     let mut words = vec!["test", "--locked", "--workspace", "--exclude=ticketing-table-bench"];
     if part == Part::Product {
         words.extend(TOOLS.into_iter().flat_map(|tool| ["--exclude", tool]));
+        words.extend(["--lib", "--test=*"]);
     }
     words
 }
 
 fn part_of(artifact: &Artifact) -> Part {
-    if TOOLS.contains(&package(&artifact.package_id)) { Part::Tools } else { Part::Product }
+    let has_kind = artifact.target.kind.iter().any(|kind| PRODUCT_KINDS.contains(&kind.as_str()));
+    let is_tool = TOOLS.contains(&package(&artifact.package_id));
+    if has_kind && !is_tool { Part::Product } else { Part::Tools }
 }
 
 fn programs(lines: &str, part: Part) -> Result<Vec<Program>, String> {
     let artifacts: Vec<Artifact> =
         lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let find = |name: &str| {
-        let is_it = |artifact: &&Artifact| artifact.target.name == name && !artifact.profile.test;
-        artifacts.iter().filter(is_it).find_map(|artifact| artifact.executable.clone())
-    };
-    let mut variables = Vec::new();
-    for (name, variable) in STARTED_BY_TESTS {
-        let path = find(name).ok_or_else(|| format!("cargo built no program `{name}`"))?;
-        variables.push((*variable, path));
-    }
     let mut tests: Vec<&Artifact> =
         artifacts.iter().filter(|it| it.profile.test && part_of(it) == part).collect();
     if tests.is_empty() {
@@ -84,20 +91,30 @@ fn programs(lines: &str, part: Part) -> Result<Vec<Program>, String> {
     tests.sort_by_key(|artifact| {
         SLOWEST.iter().position(|name| *name == artifact.target.name).unwrap_or(SLOWEST.len())
     });
-    let mut programs = vec![documentation(part)];
-    programs.extend(tests.into_iter().filter_map(program));
-    for program in &mut programs {
-        program.command.envs(variables.iter().map(|(name, path)| (name, path)));
+    let mut programs: Vec<Program> = tests.into_iter().filter_map(program).collect();
+    if part == Part::Tools {
+        programs.insert(0, documentation());
+        for (name, variable) in STARTED_BY_TESTS {
+            let path = executable(&artifacts, name)?;
+            for program in &mut programs {
+                program.command.env(variable, path);
+            }
+        }
     }
     Ok(programs)
 }
 
+fn executable<'a>(artifacts: &'a [Artifact], name: &str) -> Result<&'a Path, String> {
+    let is_it = |artifact: &&Artifact| artifact.target.name == name && !artifact.profile.test;
+    let path = artifacts.iter().filter(is_it).find_map(|artifact| artifact.executable.as_deref());
+    path.ok_or_else(|| format!("cargo built no program `{name}`"))
+}
+
 /// Returns the examples in comments. Only cargo can build and run them.
-fn documentation(part: Part) -> Program {
-    let mut words = cargo_test(part);
+fn documentation() -> Program {
+    let mut words = cargo_test(Part::Tools);
     words.push("--doc");
-    let mut command = cargo();
-    command.args(&words);
+    let command = compiler(&words);
     let again = format!("cargo {}", words.join(" "));
     Program { name: "examples in comments".into(), command, again }
 }
@@ -137,11 +154,11 @@ fn package(id: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn line(package: &str, name: &str, is_test: bool) -> String {
+    fn line(package: &str, kind: &str, name: &str, is_test: bool) -> String {
         let artifact = serde_json::json!({
             "package_id": format!("path+file:///x#{package}@0.1.0"),
             "manifest_path": "/x/Cargo.toml",
-            "target": { "name": name, "kind": ["test"] },
+            "target": { "name": name, "kind": [kind] },
             "profile": { "test": is_test },
             "executable": format!("/x/{name}"),
         });
@@ -149,19 +166,20 @@ mod tests {
     }
 
     #[test]
-    fn each_part_has_its_own_test_programs_and_the_examples() {
+    fn each_part_has_its_own_test_programs() {
         let mut lines = String::new();
-        lines.extend(STARTED_BY_TESTS.iter().map(|(name, _)| line("any", name, false)));
+        lines.extend(STARTED_BY_TESTS.iter().map(|(name, _)| line("any", "bin", name, false)));
         assert!(programs(&lines, Part::Tools).is_err());
-        lines += &(line("ticketing-conformance", "judge", true) + &line("new", "first", true));
+        lines += &line("ticketing-conformance", "test", "judge", true);
+        lines.extend(["lib", "test", "bin"].map(|kind| line("new", kind, "first", true)));
         let names = |part| -> Vec<String> {
             let programs = programs(&lines, part).expect("programs");
             programs.into_iter().map(|program| program.name).collect()
         };
-        assert_eq!(names(Part::Product), ["examples in comments", "new --test first"]);
+        assert_eq!(names(Part::Product), ["new --lib", "new --test first"]);
         assert_eq!(
             names(Part::Tools),
-            ["examples in comments", "ticketing-conformance --test judge"]
+            ["examples in comments", "ticketing-conformance --test judge", "new --bin first"]
         );
     }
 }

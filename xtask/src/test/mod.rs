@@ -24,7 +24,8 @@ const PROGRAM_COUNT_AT_ONCE: usize = 4;
 #[derive(clap::Args, Debug)]
 pub(crate) struct Arguments {
     /// Test the tools instead of the product: the conformance suite, which also runs against the
-    /// Rust client, the load generator, and the packer of releases.
+    /// Rust client, the load generator, the packer of releases, these tasks, and the examples in
+    /// comments.
     #[arg(long)]
     pub(crate) tools: bool,
 }
