@@ -10,6 +10,7 @@ if [ -z "${TICKETING_TEST_SERVER:-}" ]; then
 fi
 output=$(mktemp)
 trap 'rm "$output"' EXIT
-# The packages and threads are those of `cargo xtask test --tools`, which has built the tests.
+# The packages, the profile and the threads are those of `cargo xtask test --tools`, which has built the tests.
+export CARGO_PROFILE_DEV_INCREMENTAL=false
 cargo test --locked --workspace --exclude=ticketing-table-bench --test server -- --test-threads=16 process:: | tee "$output"
 grep --quiet '^test result: ok. [1-9]' "$output" || { echo "error: no test has a name with process::" >&2; exit 1; }

@@ -8,7 +8,8 @@ API_JSON=$(mktemp --directory)
 trap 'rm -rf "$API_JSON"' EXIT
 # The libraries, and the crates whose items they re-export.
 export API_JSON API_CRATES='auth|client|engine|server|wire_codec'
-# The same packages as in `cargo xtask test --tools`, so that nothing is compiled again.
+# The same packages and profile as in `cargo xtask test --tools`, so that nothing is compiled again.
+export CARGO_PROFILE_DEV_INCREMENTAL=false
 RUSTDOC=$PWD/compatibility/rustdoc-json.sh cargo test --workspace --exclude=ticketing-table-bench --locked --quiet --doc
 . .ci/lib/programs.sh
 

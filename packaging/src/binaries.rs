@@ -39,7 +39,7 @@ impl Programs {
             |error| {
                 format!(
                     "{error}; if a compiler is missing, .ci/install/packages.sh installs it, and \
-                 --target chooses other platforms"
+                     --target chooses other platforms"
                 )
             },
         )?;

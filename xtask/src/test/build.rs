@@ -8,17 +8,20 @@ use std::process::Command;
 
 /// The packages that test, measure and pack the product.
 const TOOLS: [&str; 3] = ["ticketing-benches", "ticketing-conformance", "ticketing-dist"];
-/// The test targets of the product. The tools have the others: programs such as this one, examples,
-/// and the examples in comments.
+/// The kinds of test targets of the product. The tools have the others: programs such as this one,
+/// examples, and the examples in comments.
 const PRODUCT_KINDS: [&str; 2] = ["lib", "test"];
+/// Keeping incremental state adds a sixth to the first build of our crates. `CARGO_INCREMENTAL=1`
+/// overrides this variable.
+const INCREMENTAL_VARIABLE: &str = "CARGO_PROFILE_DEV_INCREMENTAL";
 /// The slowest test targets, slowest first. They start first, so that none of them runs alone at
 /// the end.
 const SLOWEST: &[&str] =
     &["server", "ticketing_engine", "judge", "cli", "table", "ticketing-dist", "simulation"];
 /// Test targets whose tests mostly wait for timeouts, and how many of them run at the same time.
 const WAITING: &[(&str, &str)] = &[("server", "16"), ("cli", "6")];
-/// Programs that tests of the tools start, with the variable that tells them the path. Without it, they
-/// would run cargo.
+/// Programs that tests of the tools start, with the variable that tells them the path. Without it,
+/// they would run cargo.
 const STARTED_BY_TESTS: &[(&str, &str)] = &[
     ("ticketing-server", "CONFORMANCE_SERVER"),
     ("conformance-driver", "CONFORMANCE_RUST_DRIVER"),
@@ -50,15 +53,13 @@ struct Profile {
 pub(super) fn build(part: Part) -> Result<Vec<Program>, String> {
     let mut words = cargo_test(part);
     words.extend(["--no-run", "--message-format=json-render-diagnostics"]);
-    println!("$ cargo {}", words.join(" "));
+    println!("$ {INCREMENTAL_VARIABLE}=false cargo {}", words.join(" "));
     programs(&read(&mut compiler(&words))?, part)
 }
 
-/// Returns cargo with these words. The build is not incremental unless `CARGO_INCREMENTAL` is 1:
-/// keeping that state adds a sixth to the first build of our crates.
 fn compiler(words: &[&str]) -> Command {
     let mut command = cargo();
-    command.args(words).env("CARGO_PROFILE_DEV_INCREMENTAL", "false");
+    command.args(words).env(INCREMENTAL_VARIABLE, "false");
     command
 }
 
@@ -115,7 +116,7 @@ fn documentation() -> Program {
     let mut words = cargo_test(Part::Tools);
     words.push("--doc");
     let command = compiler(&words);
-    let again = format!("cargo {}", words.join(" "));
+    let again = format!("{INCREMENTAL_VARIABLE}=false cargo {}", words.join(" "));
     Program { name: "examples in comments".into(), command, again }
 }
 

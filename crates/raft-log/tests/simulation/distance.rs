@@ -5,7 +5,8 @@ use std::time::Duration;
 
 /// Time until there is a leader.
 const START_MICROSECONDS: u64 = 5_000_000;
-/// Round trips until a leader is elected, or a new process votes.
+/// Far nodes elect a leader and admit a new process in so many round trips more than the time that
+/// `leader_gap` gives them.
 const SETTLING_ROUND_TRIPS: u64 = 16;
 /// Time between two losses of packets.
 const LOSS_MICROSECONDS: u64 = 1_500_000;
