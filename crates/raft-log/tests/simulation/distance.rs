@@ -8,6 +8,8 @@ const START_MICROSECONDS: u64 = 5_000_000;
 /// Far nodes elect a leader and admit a new process in so many round trips more than the time that
 /// `leader_gap` gives them.
 const SETTLING_ROUND_TRIPS: u64 = 16;
+/// A new process is admitted in this time, and in those round trips.
+const ADMISSION_MICROSECONDS: u64 = 1_000_000;
 /// Time between two losses of packets.
 const LOSS_MICROSECONDS: u64 = 1_500_000;
 
@@ -51,7 +53,7 @@ fn gaps(slot_count: u8, round_trip: u64, notice: bool) -> (u64, u64) {
         cluster.run(SETTLING_ROUND_TRIPS * round_trip);
         // Nodes that have joined later have a place in the order of succession too.
         cluster.leader_gap(notice);
-        cluster.run(SETTLING_ROUND_TRIPS * round_trip);
+        cluster.run(ADMISSION_MICROSECONDS + SETTLING_ROUND_TRIPS * round_trip);
         cluster.set_round_trip(round_trip);
         cluster.leader_gap(notice)
     };
