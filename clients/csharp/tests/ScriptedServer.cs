@@ -238,8 +238,10 @@ namespace Ticketing.Tests
                         continue;
                     }
 
+                    // A test that has seen the request may set another script, which is for later ones.
+                    Action<Received> current = script;
                     Requests.Enqueue(request);
-                    script(request);
+                    current(request);
                 }
             }
             catch (Exception ended) when (ended is IOException || ended is ObjectDisposedException || ended is AuthenticationException)

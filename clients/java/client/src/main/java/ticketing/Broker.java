@@ -17,7 +17,8 @@ import java.util.concurrent.locks.ReentrantLock;
  * survives a restart of the server. Thread-safe.
  */
 public final class Broker implements LockBroker, AutoCloseable {
-    private final Timers timers = new Timers();
+    final Timers timers = new Timers();
+
     private final Callbacks callbacks;
     private final Events events;
     private final Router router;

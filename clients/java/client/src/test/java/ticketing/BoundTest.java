@@ -28,22 +28,14 @@ class BoundTest {
         return Broker.connect(BrokerOptions.single(server.address()).withCallbackExecutor(Runnable::run));
     }
 
-    /** Blocks the thread of the timers in an action of a call whose wait ends between attempts. */
+    /** Blocks the thread of the timers while no call waits for it, and lets the server answer nothing. */
     private void blockTimers(ScriptedServer server, Broker broker) {
-        server.script(r -> r.peer().reply('E', r.requestId(), (byte) Reply.CODE_NOT_ACTIVE));
-        AtomicBoolean blocked = new AtomicBoolean();
-        while (!blocked.get()) {
-            CompletableFuture<Void> ended = new CompletableFuture<>();
-            broker.acquireAsync("k", SECOND).whenComplete((ticket, failure) -> {
-                // The wait may also end with an answer, in the thread that reads it.
-                blocked.set(Thread.currentThread().getName().equals("ticketing-timers"));
-                ended.complete(null);
-                if (blocked.get()) {
-                    over.join();
-                }
-            });
-            ended.join();
-        }
+        CompletableFuture<Void> blocked = new CompletableFuture<>();
+        broker.timers.after(0, () -> {
+            blocked.complete(null);
+            over.join();
+        });
+        blocked.join();
         server.script(r -> {});
     }
 
@@ -51,15 +43,17 @@ class BoundTest {
     void anAcquireEndsWithoutTheTimersAndItsLateGrantIsReleased() throws Exception {
         try (ScriptedServer server = ScriptedServer.single(friendly());
                 Broker broker = connectDirectly(server)) {
+            // A call that waits for the first connection is sent by the timers.
+            Ticket first = broker.acquire("k", TIMES);
             blockTimers(server, broker);
-            int before = server.requests.size();
             assertThrows(TicketingException.Indeterminate.class, () -> broker.acquire("l", SECOND));
-            Received acquire = server.requests.get(before);
-            until(() -> server.requests.size() == before + 2, "the withdrawal");
+            Received acquire = server.requests.get(1);
+            until(() -> server.requests.size() == 3, "the withdrawal");
             server.script(friendly());
             acquire.peer().grant(acquire, 7_777);
-            friendly().accept(server.requests.get(before + 1));
+            friendly().accept(server.requests.get(2));
             until(() -> server.requests.stream().anyMatch(r -> r.token() == 7_777), "the release");
+            first.close();
         } finally {
             over.complete(null);
         }

@@ -192,8 +192,10 @@ final class ScriptedServer implements AutoCloseable {
                     peer.reply(noteAnswer, requestId, noteAnswer == 'E' ? new byte[] {1} : new byte[0]);
                     continue;
                 }
+                // A test that has seen the request may set another script, which is for later ones.
+                Consumer<Received> script = onRequest;
                 (request.withdraws(request) ? probes : requests).add(request);
-                onRequest.accept(request);
+                script.accept(request);
             }
         } catch (Exception ended) {
             // The client or the test has closed the connection.
