@@ -55,7 +55,7 @@ class Bench:
 
 @pytest.fixture
 def bench() -> Iterator[Bench]:
-    before = threading.active_count()
+    before = set(threading.enumerate())
     with serve() as server, ThreadPoolExecutor() as pool:
         with QuickBroker(server.address) as broker:
             table = Bench(server, broker, pool)
@@ -68,7 +68,7 @@ def bench() -> Iterator[Bench]:
             yield table
             for peer in server.peers:
                 peer.socket.close()
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
 
 
 def test_the_context_managers(bench: Bench) -> None:
@@ -177,7 +177,7 @@ def test_a_dropped_ticket_is_released_with_a_warning(bench: Bench) -> None:
 
 
 def test_a_dropped_broker_closes_after_its_tickets() -> None:
-    before = threading.active_count()
+    before = set(threading.enumerate())
     with serve() as server, ThreadPoolExecutor(1) as pool:
         broker = QuickBroker(server.address)
         for _ in range(2):
@@ -193,7 +193,7 @@ def test_a_dropped_broker_closes_after_its_tickets() -> None:
         with pytest.warns(ResourceWarning, match="without being closed"):
             del ticket
         thread.join(PATIENCE)
-    assert threading.active_count() == before
+    assert set(threading.enumerate()) <= before
 
 
 @pytest.mark.parametrize("clone", [copy.copy, copy.deepcopy, pickle.dumps])

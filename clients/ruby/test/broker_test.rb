@@ -7,7 +7,7 @@ class BrokerTest < Minitest::Test
   include Ticketing
 
   def setup
-    @threads = Thread.list.size
+    @threads = Thread.list
     @script = Script.new
     @broker = Broker.new(@script.address, timing: Script::QUICK)
     2.times { @script.accept }
@@ -17,7 +17,7 @@ class BrokerTest < Minitest::Test
   def teardown
     @broker.close
     @script.close
-    assert_equal @threads, Thread.list.size, "threads are still running"
+    assert_empty Thread.list - @threads, "threads are still running"
   end
 
   # Runs a blocking call in a thread.
@@ -297,7 +297,7 @@ class BrokerTest < Minitest::Test
     Ticketing.open("no-such-host.invalid:1", token: "0123456789abcdef", timing: Script::QUICK) do |broker|
       assert_raises(NotConnectedError) { broker.ready(0.05) }
     end
-    sleep(0.01) while Thread.list.size > @threads + 2 # The thread of the resolver cannot be interrupted.
+    sleep(0.01) while (Thread.list - @threads).size > 2 # The thread of the resolver cannot be interrupted.
   end
 
   def test_inspect_does_not_contain_the_token
