@@ -6,8 +6,8 @@ cd "$(dirname "$0")/.."
 . .ci/lib/programs.sh
 tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
 
-"$tools/ruff" check --no-cache compatibility
-"$tools/ruff" format --no-cache --check compatibility
-MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null compatibility
-compatibility/api.sh
-CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . compatibility/examples/*.md
+"$tools/ruff" check --no-cache conformance/compatibility
+"$tools/ruff" format --no-cache --check conformance/compatibility
+MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null conformance/compatibility
+conformance/compatibility/api.sh
+CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . conformance/compatibility/examples/*.md

@@ -12,7 +12,7 @@ umask 022
 export SOURCE_DATE_EPOCH="${SOURCE_DATE_EPOCH:-$(git -C "$root" log -1 --format=%ct)}"
 
 # project NAME: prints a value of project.toml.
-project() { sed -n "s/^$1 = \"\(.*\)\"\$/\1/p" "$root/project.toml"; }
+project() { sed -n "s/^$1 = \"\(.*\)\"\$/\1/p" "$root/packaging/project.toml"; }
 
 # need TOOL...: exits with status 77, which means "toolchain missing", if a tool is not installed.
 need() {

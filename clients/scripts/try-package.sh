@@ -5,7 +5,7 @@ set -euo pipefail
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)"
 client="$(cd "$(dirname "$0")/.." && pwd)"
 packages="$(cd "${1:?usage: try-package.sh DIR}" && pwd)"
-version="$(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/project.toml")"
+version="$(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/packaging/project.toml")"
 : "${TICKETING_PORT:?must be the port of a running server on 127.0.0.1}"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT

@@ -43,7 +43,7 @@ impl Release {
     pub(crate) fn read() -> Result<Self> {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         let root = root.canonicalize().map_err(|error| format!("{}: {error}", root.display()))?;
-        let path = root.join("project.toml");
+        let path = root.join("packaging/project.toml");
         let text =
             fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let project: Project =

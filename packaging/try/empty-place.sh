@@ -4,7 +4,7 @@ set -euo pipefail
 checkout="$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)"
 
 # project NAME: prints a value of project.toml.
-project() { sed -n "s/^$1 = \"\(.*\)\"\$/\1/p" "$checkout/project.toml"; }
+project() { sed -n "s/^$1 = \"\(.*\)\"\$/\1/p" "$checkout/packaging/project.toml"; }
 
 packages="$(cd "${1:?usage: $(basename "$0") FOLDER}" && pwd)"
 version="$(project version)"

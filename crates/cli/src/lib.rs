@@ -127,6 +127,6 @@ fn run(
 /// The examples of the client's released READMEs compile. They are here because the client's
 /// published package has no files from outside its folder.
 #[cfg(doctest)]
-#[doc = include_str!("../../../compatibility/examples/37c7201.md")]
-#[doc = include_str!("../../../compatibility/examples/672a9c0.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/37c7201.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/672a9c0.md")]
 struct ReleasedExamples;

@@ -9,8 +9,8 @@ const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
 const { after, before, test } = require("node:test");
 const { chromium } = require("playwright-core");
-const { chromiumOptions } = require("../../../test-servers/node/chromium.cjs");
-const { freePorts } = require("../../../test-servers/node/ports.cjs");
+const { chromiumOptions } = require("../../../crates/test-servers/node/chromium.cjs");
+const { freePorts } = require("../../../crates/test-servers/node/ports.cjs");
 const { DOCS, VERSION, directory, run, scripts, standIns } = require("./handbook.cjs");
 
 const PHONE = { width: 400, height: 800 };

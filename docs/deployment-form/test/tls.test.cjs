@@ -7,7 +7,7 @@ const { mkdirSync, readFileSync, statSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const yaml = require("yaml");
-const { freePorts } = require("../../../test-servers/node/ports.cjs");
+const { freePorts } = require("../../../crates/test-servers/node/ports.cjs");
 const { PROGRAMS, directory, results, run, standIns } = require("./handbook.cjs");
 
 const SERVER = join(PROGRAMS, "ticketing-server");

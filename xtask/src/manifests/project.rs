@@ -3,7 +3,7 @@
 use super::files::read;
 use std::collections::BTreeMap;
 
-const PATH: &str = "project.toml";
+const PATH: &str = "packaging/project.toml";
 
 /// The values of the file by name.
 pub(super) struct Project(BTreeMap<String, String>);

@@ -4,7 +4,7 @@
 const assert = require("node:assert/strict");
 const axe = require("axe-core");
 const { chromium } = require("playwright-core");
-const { chromiumOptions } = require("../../../../test-servers/node/chromium.cjs");
+const { chromiumOptions } = require("../../../test-servers/node/chromium.cjs");
 
 /** Longer than the 30 s for which the verdict remembers a stall of the machine. */
 const CONDITION_MS_MAX = 90_000;

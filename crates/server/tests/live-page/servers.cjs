@@ -9,7 +9,7 @@ const { join } = require("node:path");
 const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Broker, TicketingError } = require("../../../../clients/javascript");
-const { freePorts } = require("../../../../test-servers/node/ports.cjs");
+const { freePorts } = require("../../../test-servers/node/ports.cjs");
 
 const ROOT = join(__dirname, "../../../..");
 const SERVER = join(process.env.PROGRAMS ?? join(ROOT, "target/debug"), "ticketing-server");

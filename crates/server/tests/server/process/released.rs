@@ -1,4 +1,4 @@
-//! The state directories that released single servers have written (`compatibility/state`).
+//! The state directories that released single servers have written (`conformance/compatibility/state`).
 
 use super::crash::grant_when_active;
 use super::rig::{Server, run};
@@ -41,7 +41,8 @@ impl Grant {
 
 impl Fixture {
     pub(super) fn read(commit: &str, name: &str) -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compatibility/state");
+        let root =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../conformance/compatibility/state");
         let path = root.join(commit).join(name);
         let record = fs::read(path.join("fixture.json")).expect("a fixture");
         Self { path, ..serde_json::from_slice(&record).expect("a valid record") }

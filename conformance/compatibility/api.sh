@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares the Rust libraries and both programs with their listings. --add writes new entries into them, and never removes one.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 libraries=(auth client server wire-codec)
 API_JSON=$(mktemp --directory)
@@ -10,19 +10,19 @@ trap 'rm -rf "$API_JSON"' EXIT
 export API_JSON API_CRATES='auth|client|engine|server|wire_codec'
 # The same packages and profile as in `cargo xtask test --tools`, so that nothing is compiled again.
 export CARGO_PROFILE_DEV_INCREMENTAL=false
-RUSTDOC=$PWD/compatibility/rustdoc-json.sh cargo test --workspace --exclude=ticketing-table-bench --locked --quiet --doc
+RUSTDOC=$PWD/conformance/compatibility/rustdoc-json.sh cargo test --workspace --exclude=ticketing-table-bench --locked --quiet --doc
 . .ci/lib/programs.sh
 
 status=0
 compare() {
-  clients/scripts/compare-api.sh "compatibility/$1-public-api.txt" compatibility/api.sh "${@:2}" <"$API_JSON/entries" || status=1
+  clients/scripts/compare-api.sh "conformance/compatibility/$1-public-api.txt" conformance/compatibility/api.sh "${@:2}" <"$API_JSON/entries" || status=1
 }
 for library in "${libraries[@]}"; do
-  python3 -B compatibility/rust_api.py "$API_JSON" "ticketing_${library//-/_}" >"$API_JSON/entries"
+  python3 -B conformance/compatibility/rust_api.py "$API_JSON" "ticketing_${library//-/_}" >"$API_JSON/entries"
   sed -n '/^\[features\]/,/^\[/s/^\([a-z0-9_-]*\) = .*/feature \1/p' "crates/$library/Cargo.toml" >>"$API_JSON/entries"
   compare "$library" "$@"
 done
-python3 -B compatibility/programs_api.py "$PROGRAMS" >"$API_JSON/entries"
+python3 -B conformance/compatibility/programs_api.py "$PROGRAMS" >"$API_JSON/entries"
 sed -nE 's/^(USER|EXPOSE|ENTRYPOINT) /Dockerfile: &/p' Dockerfile >>"$API_JSON/entries"
 compare programs "$@"
 exit $status

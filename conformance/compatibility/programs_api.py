@@ -20,7 +20,7 @@ Variables = dict[str, str]
 
 PATIENCE_SECONDS = 60
 POLL_SECONDS = 0.05
-CRATES = Path(__file__).resolve().parents[1] / "crates"
+CRATES = Path(__file__).resolve().parents[2] / "crates"
 SERVER, CLIENT = "ticketing-server", "ticketing"
 TOKEN = "a token for this listing"
 # A loopback host of this process alone, so that no other takes its free ports.
