@@ -108,8 +108,10 @@ const PLACES: &[(&str, &[&str])] = &[
     ("clients/java/junit/pom.xml", PARENT),
     ("clients/java/kotlin/pom.xml", PARENT),
     ("clients/java/kotlin-oldest/pom.xml", PARENT),
+    ("clients/java/shedlock/README.md", DEPENDENCY),
     ("clients/java/shedlock/pom.xml", PARENT),
     ("clients/java/spring-boot/pom.xml", PARENT),
+    ("clients/java/spring-integration/README.md", DEPENDENCY),
     ("clients/java/spring-integration/pom.xml", PARENT),
     ("clients/javascript/README.md", &[" git+{{repository}}.git\n", "@git+{{repository}}.git "]),
     (
@@ -190,6 +192,8 @@ const LAST_IMPORT: &[&str] = &["\t\"{{go_module}}\"\n)\n"];
 const VCPKG: &[&str] = &["\"version\": \"{{version}}\"", "\"homepage\": \"{{repository}}\""];
 
 /// Templates for the parent of a Maven module.
+const DEPENDENCY: &[&str] =
+    &["<groupId>{{maven_group}}</groupId>", "<version>{{version}}</version>"];
 const PARENT: &[&str] =
     &["\n    <groupId>{{maven_group}}</groupId>", "\n    <version>{{version}}</version>"];
 
