@@ -9,8 +9,8 @@ cd "$(dirname "$0")/.."
 home=$(mktemp --directory)
 trap 'rm -rf "$home"' EXIT
 cc -shared -fPIC -O1 conformance/power-cut/power_cut.c -o "$home/disk.so"
-cargo build --quiet --profile dist --package ticketing-server --package ticketing-benches
-programs=$(realpath "${CARGO_TARGET_DIR:-target}/dist")
+cargo build --quiet --release --package ticketing-server --package ticketing-benches
+programs=$(realpath "${CARGO_TARGET_DIR:-target}/release")
 
 cat >"$home/ticketing-server" <<END
 #!/bin/sh

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The Cargo profile of published programs.
-const PROFILE: &str = "dist";
+const PROFILE: &str = "release";
 /// Cargo's folders for the profiles of this workspace, and their names.
 const PROFILES: [(&str, &str); 4] =
-    [(PROFILE, PROFILE), ("release", "release"), ("debug", "dev"), ("sim", "sim")];
+    [(PROFILE, PROFILE), ("dist", "dist"), ("debug", "dev"), ("sim", "sim")];
 /// Start of the symbol versions in a program that is linked with glibc.
 const GLIBC_MARK: &[u8] = b"GLIBC_2.";
 const NAME: &str = "ticketing-server";

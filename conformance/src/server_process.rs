@@ -29,7 +29,7 @@ pub(crate) enum Profile {
     /// Builds quickly and has debug assertions.
     Debug,
     /// Like published binaries, for measurements.
-    Dist,
+    Release,
 }
 
 /// Builds the server, once per process, and returns its path.
@@ -42,7 +42,7 @@ async fn build(profile: Profile) -> Result<PathBuf, String> {
     const WORDS: [&str; 4] = ["--package", "ticketing-server", "--bin", "ticketing-server"];
     match profile {
         Profile::Debug => program(SERVER_VARIABLE, &WORDS).await,
-        Profile::Dist => program::build(&[&WORDS[..], &["--profile", "dist"]].concat()).await,
+        Profile::Release => program::build(&[&WORDS[..], &["--release"]].concat()).await,
     }
 }
 
@@ -54,7 +54,7 @@ impl ServerProcess {
 
     /// Starts a server for measurements on a free port.
     pub(crate) async fn start_for_measuring() -> Result<Self, String> {
-        Self::run(Command::new(server_binary(Profile::Dist).await?), ANY_PORT, &[]).await
+        Self::run(Command::new(server_binary(Profile::Release).await?), ANY_PORT, &[]).await
     }
 
     /// Starts a server at an address.

@@ -12,7 +12,7 @@ use std::process::Command;
 /// The server and the command line.
 pub(crate) const NAMES: [&str; 2] = ["ticketing-server", "ticketing"];
 /// Cargo profile of published programs.
-pub(crate) const PUBLISHED_PROFILE: &str = "dist";
+pub(crate) const PUBLISHED_PROFILE: &str = "release";
 /// A larger server probably has an unwanted dependency.
 const SERVER_SIZE_BYTES_MAX: usize = 8_000_000;
 /// The tags of the wheels name the same version.

@@ -43,7 +43,7 @@ struct Arguments {
     #[arg(long)]
     no_clients: bool,
 
-    /// Cargo profile of the programs. Use another one than `dist` for tests only.
+    /// Cargo profile of the programs. Use another one than `release` for tests only.
     #[arg(long, value_name = "NAME", default_value = binaries::PUBLISHED_PROFILE)]
     profile: String,
 

@@ -12,8 +12,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
-    let mut options =
-        vec!["run", "--quiet", "--profile", "dist", "--package", "ticketing-benches", "--"];
+    let mut options = vec!["run", "--quiet", "--release", "--package", "ticketing-benches", "--"];
     options.extend(arguments.options.iter().map(String::as_str));
     run_cargo(&options)
 }

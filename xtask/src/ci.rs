@@ -52,8 +52,8 @@ const CHECKS: &[Check] = &[
     ("clients", || passed(conformance::run_all())),
     ("simulations", || passed(sim::run_all())),
     ("chaos", || passed(chaos::run_short())),
-    ("tests", || passed(test::run(&test::Arguments { tools: false }))),
-    ("tools", || passed(test::run(&test::Arguments { tools: true }))),
+    ("tests", || passed(test::run(&test::Arguments { tools: false, name: None }))),
+    ("tools", || passed(test::run(&test::Arguments { tools: true, name: None }))),
 ];
 
 fn names() -> PossibleValuesParser {

@@ -1,0 +1,32 @@
+//! `cargo xtask test`: calls `cargo test`. The tests need only Rust.
+
+use crate::TaskResult;
+use crate::process::run_cargo;
+
+/// The packages that test, measure and pack the product. `ticketing-table-bench` has no tests.
+const TOOLS: [&str; 6] = [
+    "--package=ticketing-benches",
+    "--package=ticketing-conformance",
+    "--package=ticketing-dist",
+    "--package=ticketing-test-models",
+    "--package=ticketing-test-servers",
+    "--package=xtask",
+];
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// Test the tools instead of the product. That includes the Rust client's conformance tests.
+    #[arg(long)]
+    pub(crate) tools: bool,
+    /// Run only the tests whose names contain this text.
+    pub(crate) name: Option<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    let mut words = vec!["test", "--locked", "--no-fail-fast"];
+    if arguments.tools {
+        words.extend(TOOLS);
+    }
+    words.extend(arguments.name.as_deref());
+    run_cargo(&words)
+}
