@@ -47,11 +47,11 @@ const CHECKS: &[Check] = &[
     ("comments", || passed(lint_comments())),
     ("oldest-rust", oldest_rust),
     ("fuzzing", || passed(fuzz_smoke::run(&fuzz_smoke::Arguments { seconds: FUZZ_SECONDS }))),
-    ("first-release", || passed(chaos::previous_server().map(drop))),
+    ("first-release", || passed(chaos::released_servers().map(drop))),
     ("examples", || passed(conformance::run_examples())),
     ("clients", || passed(conformance::run_all())),
     ("simulations", || passed(sim::run_all())),
-    ("chaos", || passed(chaos::run_short())),
+    ("chaos", || passed(chaos::run(&chaos::Arguments { words: vec!["--short".into()] }))),
     ("tests", || passed(test::run(&test::Arguments { tools: false, name: None }))),
     ("tools", || passed(test::run(&test::Arguments { tools: true, name: None }))),
 ];

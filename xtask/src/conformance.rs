@@ -1,7 +1,7 @@
 //! `cargo xtask conformance`: tests all clients.
 
 use crate::TaskResult;
-use crate::chaos::{previous_server, released_servers};
+use crate::chaos::released_servers;
 use crate::process::run_package;
 
 #[derive(clap::Args, Default)]
@@ -24,7 +24,7 @@ pub(crate) fn run_examples() -> TaskResult {
 /// Tests every client, then all of them at the same time against real servers, also while leaders
 /// are killed and servers restarted. Fails if a toolchain is missing.
 pub(crate) fn run_all() -> TaskResult {
-    let previous = previous_server()?.display().to_string();
+    let previous = released_servers()?.remove(0);
     let line = ["--line", "--holds", "18", "--previous", &previous];
     // `cargo xtask test --tools` has the scenarios of the Rust client.
     run_with(&["--require-all", "--skip-group", "readme", "--skip-language", "rust"])?;
@@ -38,7 +38,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let mut options = arguments.options.clone();
     if arguments.released {
         for server in released_servers()? {
-            options.extend(["--previous".to_owned(), server.display().to_string()]);
+            options.extend(["--previous".to_owned(), server]);
         }
     }
     run_with(&options.iter().map(String::as_str).collect::<Vec<_>>())

@@ -35,13 +35,18 @@ pub(crate) fn target_directory() -> PathBuf {
     repository().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-/// Runs the program of a package of this workspace. Builds it first, unless that has been done.
-pub(crate) fn run_package(package: &str, arguments: &[&str]) -> TaskResult {
-    let Some(folder) = std::env::var_os(PROGRAMS_VARIABLE) else {
-        let words = ["run", "--quiet", "--locked", "--package", package, "--"];
-        return run_cargo(&[&words, arguments].concat());
-    };
-    run(command(Path::new(&folder).join(package)).args(arguments))
+/// Returns the program of a package of this workspace. It is built first, unless that has been done.
+pub(crate) fn package(name: &str) -> Command {
+    if let Some(folder) = std::env::var_os(PROGRAMS_VARIABLE) {
+        return command(Path::new(&folder).join(name));
+    }
+    let mut cargo = cargo();
+    cargo.args(["run", "--quiet", "--locked", "--package", name, "--"]);
+    cargo
+}
+
+pub(crate) fn run_package(name: &str, arguments: &[&str]) -> TaskResult {
+    run(package(name).args(arguments))
 }
 
 /// Shows a command and runs it.

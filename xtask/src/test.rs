@@ -4,8 +4,9 @@ use crate::TaskResult;
 use crate::process::run_cargo;
 
 /// The packages that test, measure and pack the product. `ticketing-table-bench` has no tests.
-const TOOLS: [&str; 6] = [
+const TOOLS: [&str; 7] = [
     "--package=ticketing-benches",
+    "--package=ticketing-chaos",
     "--package=ticketing-conformance",
     "--package=ticketing-dist",
     "--package=ticketing-test-models",

@@ -12,6 +12,7 @@ type Edges = BTreeMap<String, Vec<String>>;
 const NORMAL: &[(&str, &[&str])] = &[
     ("auth", &[]),
     ("benches", &["auth", "test-servers", "wire-codec"]),
+    ("chaos", &["auth", "test-servers", "wire-codec"]),
     ("cli", &["auth", "client", "wire-codec"]),
     ("client", &["auth", "wire-codec"]),
     ("conformance", &["test-servers"]),
@@ -25,7 +26,7 @@ const NORMAL: &[(&str, &[&str])] = &[
     ("test-models", &["auth", "lock-core", "wire-codec"]),
     ("test-servers", &[]),
     ("wire-codec", &[]),
-    ("xtask", &["auth", "test-servers", "wire-codec"]),
+    ("xtask", &["auth", "wire-codec"]),
 ];
 
 const DEVELOPMENT: &[(&str, &[&str])] = &[

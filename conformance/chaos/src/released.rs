@@ -1,18 +1,25 @@
 //! The servers of the released commits, which have to work with the current one.
 
 use super::programs::{existing, path_in, server_in, target_directory};
-use crate::process::run_cargo;
-use crate::root::repository;
+use crate::tools::{self, run_cargo};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// Its nodes know only version 1 of the cluster protocol, and store nothing.
 pub(super) const FIRST: &str = "37c7201";
 /// Its nodes know version 4, and store their locks only when they are stopped in order.
 pub(super) const SECOND: &str = "672a9c0";
+pub(super) const COMMITS: [&str; 2] = [FIRST, SECOND];
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";
+
+/// Prints the path of one commit's server, or those of all, in development builds.
+pub(super) fn print(only: Option<&str>) -> Result<(), String> {
+    for commit in COMMITS.into_iter().filter(|commit| only.is_none_or(|only| only == *commit)) {
+        println!("{}", server(commit, false)?.display());
+    }
+    Ok(())
+}
 
 /// Returns the server of a commit. Builds it, unless it is given or that has been done.
 pub(super) fn server(commit: &str, is_release: bool) -> Result<PathBuf, String> {
@@ -49,8 +56,7 @@ fn extract(commit: &str, directory: &Path) -> Result<(), String> {
         ("git", &["archive", "--output", &names[0], commit][..]),
         ("tar", &["--extract", "--file", &names[0], "--directory", &names[1]]),
     ] {
-        let status = Command::new(program).args(arguments).current_dir(repository()).status();
-        if !status.is_ok_and(|status| status.success()) {
+        if tools::run(program, arguments).is_err() {
             return Err(format!(
                 "{program} cannot extract commit {commit}; the test needs a clone with \
                  its whole history"

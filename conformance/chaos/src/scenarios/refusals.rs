@@ -1,8 +1,8 @@
 //! Invalid configurations, which must be refused with a message that names the reason.
 
 use super::REJOIN_TIME_MAX;
-use crate::chaos::Plan;
-use crate::chaos::cluster::Cluster;
+use crate::Plan;
+use crate::cluster::Cluster;
 use std::path::Path;
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! What a scenario needs from the machine. Without it, the scenario is skipped, except in CI.
 
 use super::{network, past_clock};
-use crate::process::output;
+use crate::tools::is_installed;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Need {
@@ -15,7 +15,7 @@ impl Need {
     /// Returns what is missing, if anything is.
     pub(crate) fn missing(self) -> Option<&'static str> {
         match self {
-            Self::Compiler => output("cc", &["--version"]).is_none().then_some("a C compiler"),
+            Self::Compiler => (!is_installed("cc", "--version")).then_some("a C compiler"),
             Self::Faketime => past_clock::library().is_none().then_some("Debian's libfaketime"),
             Self::Namespaces => {
                 (!network::is_available()).then_some("root, `ip` and network namespaces")

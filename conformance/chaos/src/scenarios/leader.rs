@@ -1,12 +1,12 @@
 //! The leader is killed, stopped or suspended.
 
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin, started};
-use crate::chaos::client::Answer;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::probe::Probe;
-use crate::chaos::workload::Workload;
-use crate::chaos::{Plan, stall};
+use crate::client::Answer;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::probe::Probe;
+use crate::workload::Workload;
+use crate::{Plan, stall};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};

@@ -2,11 +2,11 @@
 //! on as the same members.
 
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round};
-use crate::chaos::Plan;
-use crate::chaos::client::Answer;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::workload::Workload;
+use crate::Plan;
+use crate::client::Answer;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::workload::Workload;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

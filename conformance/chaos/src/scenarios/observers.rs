@@ -4,10 +4,10 @@
 //! They run in the measuring thread, between its requests. Threads of their own would compete with
 //! it for the processors, and the result would describe this machine instead of the server.
 
-use crate::chaos::Plan;
-use crate::chaos::measurement::{Figures, Measurement};
-use crate::chaos::single::{acquire, fill, start};
+use crate::Plan;
 use crate::clock::now;
+use crate::measurement::{Figures, Measurement};
+use crate::single::{acquire, fill, start};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -2,12 +2,12 @@
 //! exceeds its limit. Guarantee `bounded-memory`.
 
 use super::small_node::fill;
-use crate::chaos::Plan;
-use crate::chaos::client::Connection;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::memory_limit::MemoryLimit;
-use crate::chaos::single::{Requests, acquire, acquire_set, release};
+use crate::Plan;
+use crate::client::Connection;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::memory_limit::MemoryLimit;
+use crate::single::{Requests, acquire, acquire_set, release};
 use std::io;
 use std::path::Path;
 use std::thread::sleep;

@@ -1,8 +1,8 @@
 //! A client takes as many keys as it gets from a cluster in which one node has little memory.
 
 use super::{REJOIN_TIME_MAX, rejoin};
-use crate::chaos::Plan;
-use crate::chaos::cluster::Cluster;
+use crate::Plan;
+use crate::cluster::Cluster;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

@@ -1,9 +1,9 @@
 //! Connections without a token do not delay clients that are connected, and do not keep out those
 //! that come back. Guarantee `bounded-input`.
 
-use crate::chaos::Plan;
-use crate::chaos::strangers::{Ping, Server, flood};
+use crate::Plan;
 use crate::clock::now;
+use crate::strangers::{Ping, Server, flood};
 use std::path::Path;
 use std::time::Duration;
 

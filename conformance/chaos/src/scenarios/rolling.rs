@@ -1,11 +1,11 @@
 //! Every node is killed and replaced, one after another.
 
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin, started};
-use crate::chaos::Plan;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::status::Status;
-use crate::chaos::workload::Workload;
+use crate::Plan;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::status::Status;
+use crate::workload::Workload;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;

@@ -1,10 +1,10 @@
 //! A server with little memory gets more keys, connections and unread replies than fit. It must
 //! refuse them and go on serving. Guarantee `bounded-memory`.
 
-use crate::chaos::Plan;
-use crate::chaos::memory_limit::MemoryLimit;
-use crate::chaos::single::{BATCH_COUNT, Requests, acquire, fill, start};
+use crate::Plan;
 use crate::clock::now;
+use crate::memory_limit::MemoryLimit;
+use crate::single::{BATCH_COUNT, Requests, acquire, fill, start};
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;

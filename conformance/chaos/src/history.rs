@@ -3,7 +3,7 @@
 use super::needs;
 use super::programs::target_directory;
 use crate::clock::now;
-use crate::process::{command, output, read};
+use crate::tools;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -30,11 +30,11 @@ pub(crate) struct Call<'a> {
 
 /// The checker's program, or `None` without Go.
 static CHECKER: LazyLock<Option<Result<PathBuf, String>>> =
-    LazyLock::new(|| output("go", &["version"]).map(|_| build_checker()));
+    LazyLock::new(|| tools::is_installed("go", "version").then(build_checker));
 
 fn build_checker() -> Result<PathBuf, String> {
     let program = target_directory()?.join("histories");
-    read(command("go").args(["-C", "conformance/histories", "build", "-o"]).arg(&program))?;
+    tools::run("go", &["-C", "conformance/histories", "build", "-o", &program.to_string_lossy()])?;
     Ok(program)
 }
 

@@ -1,11 +1,11 @@
 //! Disks that hang, are full or slow, and state directories that vanish or have much to store.
 
 use super::{LOAD_TIME, REJOIN_TIME_MAX, check_gaps, in_round};
-use crate::chaos::client::{Answer, Connection, Request};
-use crate::chaos::cluster::Cluster;
-use crate::chaos::subject::{Subject, Ticketing};
-use crate::chaos::{Plan, kept};
+use crate::client::{Answer, Connection, Request};
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::subject::{Subject, Ticketing};
+use crate::{Plan, kept};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

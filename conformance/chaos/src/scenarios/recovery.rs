@@ -2,11 +2,11 @@
 //! after a majority is back, without an operator, and has every lock that it had granted.
 
 use super::{check_gaps, in_round};
-use crate::chaos::cluster::Cluster;
-use crate::chaos::etcd::Etcd;
-use crate::chaos::subject::{Subject, Ticketing};
-use crate::chaos::{Plan, programs};
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::etcd::Etcd;
+use crate::subject::{Subject, Ticketing};
+use crate::{Plan, programs};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

@@ -2,9 +2,9 @@
 //! granted just before each. It gets no second holder, tokens rise, and the cluster goes on as the
 //! handbook says in "An interrupted upgrade".
 
-use crate::chaos::mixed::{Held, Mixed, SLOTS};
-use crate::chaos::released::{self, FIRST, SECOND};
-use crate::chaos::{Plan, programs};
+use crate::mixed::{Held, Mixed, SLOTS};
+use crate::released::{self, FIRST, SECOND};
+use crate::{Plan, programs};
 use Fault::{Away, Crashed, Lost, Runs, Stopped};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};

@@ -1,11 +1,11 @@
 //! The leader's host is disconnected from the other nodes. Clients can still reach all nodes.
 
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round};
-use crate::chaos::Plan;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::probe::{Exchange, Probe};
-use crate::chaos::workload::Workload;
+use crate::Plan;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::probe::{Exchange, Probe};
+use crate::workload::Workload;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};

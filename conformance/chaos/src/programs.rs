@@ -1,6 +1,6 @@
 //! Finds or builds the programs under test.
 
-use crate::process::run_cargo;
+use crate::tools::run_cargo;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};

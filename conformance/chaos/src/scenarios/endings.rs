@@ -1,10 +1,10 @@
 //! A majority of processes crashes. Without most state directories, this ends the identity.
 
 use super::started;
-use crate::chaos::Plan;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::workload::Workload;
+use crate::Plan;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::workload::Workload;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

@@ -10,6 +10,7 @@
 //! machine may be busy or stand still. Both check the same invariants.
 
 mod client;
+mod clock;
 mod cluster;
 mod distance;
 mod etcd;
@@ -30,18 +31,21 @@ mod stall;
 mod status;
 mod strangers;
 mod subject;
+mod tools;
 mod vanished_host;
 mod workload;
 
-use crate::TaskResult;
 use crate::clock::now;
-use crate::process::output;
+use clap::Parser;
 use scenarios::{RECOVERY, SCENARIOS, STORAGE, Scenario, WAITING};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use std::time::Duration;
 
-#[derive(clap::Args, Default)]
-pub(crate) struct Arguments {
+/// Tests real cluster processes that are killed, stopped, disconnected and replaced under load.
+#[derive(Parser)]
+#[command(name = "cargo xtask chaos", bin_name = "cargo xtask chaos")]
+struct Arguments {
     /// Run few rounds with a development build, and allow more time.
     #[arg(long)]
     short: bool,
@@ -56,6 +60,10 @@ pub(crate) struct Arguments {
     /// Measure the `recovery` scenarios on etcd too.
     #[arg(long)]
     etcd: bool,
+    /// Test nothing, but print the path of a released commit's server, or those of all, one a line
+    /// and the oldest first. They are built if need be.
+    #[arg(long, value_name = "COMMIT", value_parser = released::COMMITS, exclusive = true)]
+    print_released: Option<Option<String>>,
     /// Run only the scenarios whose names contain this text, also those that `--short` omits.
     #[arg(default_value = "")]
     filter: String,
@@ -154,11 +162,24 @@ impl Plan {
     }
 }
 
-pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+fn main() -> ExitCode {
+    let arguments = Arguments::parse();
+    let result = match &arguments.print_released {
+        Some(commit) => released::print(commit.as_deref()),
+        None => run(&arguments),
+    };
+    if let Err(message) = result {
+        eprintln!("chaos: {message}");
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+fn run(arguments: &Arguments) -> Result<(), String> {
     let mut plan = if arguments.short { SHORT } else { FULL };
     plan.crash_rounds = arguments.rounds.map_or(plan.crash_rounds, usize::from);
     plan.has_etcd = arguments.etcd;
-    if plan.has_etcd && output("etcd", &["--version"]).is_none() {
+    if plan.has_etcd && !tools::is_installed("etcd", "--version") {
         return Err("--etcd needs the program `etcd`, such as from Debian's etcd-server".into());
     }
     let lanes = choose(arguments)?;
@@ -181,7 +202,7 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     }
     let failed = results.iter().filter(|(_, figures)| figures.is_none());
     let failed: Vec<_> = failed.map(|(name, _)| *name).collect();
-    if failed.is_empty() { Ok(()) } else { Err(format!("chaos: failed: {}", failed.join(", "))) }
+    if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", "))) }
 }
 
 /// Returns lanes of scenarios. The first lane has the machine for itself. Then the others run side
@@ -220,21 +241,4 @@ fn figures(scenario: &Scenario, server: &Path, plan: Plan) -> Option<String> {
         Err(error) => println!("{name}: FAILED: {error}"),
     }
     result.ok()
-}
-
-pub(crate) fn run_short() -> TaskResult {
-    run(&Arguments { short: true, ..Arguments::default() })
-}
-
-/// Returns the server of the first released commit, in a development build.
-pub(crate) fn previous_server() -> Result<PathBuf, String> {
-    released::server(released::FIRST, false)
-}
-
-/// Returns the servers of all released commits, in development builds.
-pub(crate) fn released_servers() -> Result<Vec<PathBuf>, String> {
-    [released::FIRST, released::SECOND]
-        .map(|commit| released::server(commit, false))
-        .into_iter()
-        .collect()
 }

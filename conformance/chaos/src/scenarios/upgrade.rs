@@ -3,11 +3,11 @@
 
 use super::leader::STALL_TIME_MIN;
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin};
-use crate::chaos::client::{Answer, Connection};
-use crate::chaos::cluster::Cluster;
-use crate::chaos::workload::Workload;
-use crate::chaos::{Plan, released, stall};
+use crate::client::{Answer, Connection};
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::workload::Workload;
+use crate::{Plan, released, stall};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;

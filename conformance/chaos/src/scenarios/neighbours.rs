@@ -1,9 +1,9 @@
 //! Connections that send requests without end share the server with one that sends a request now
 //! and then. Guarantee `fair-share`.
 
-use crate::chaos::Plan;
-use crate::chaos::measurement::Measurement;
-use crate::chaos::single::{acquire, acquire_set, release, start};
+use crate::Plan;
+use crate::measurement::Measurement;
+use crate::single::{acquire, acquire_set, release, start};
 use std::path::Path;
 use ticketing_wire_codec::Token;
 

@@ -1,11 +1,11 @@
 //! Directories that lack the newest locks, or that a released commit wrote. Tokens still grow.
 
 use super::{LOAD_TIME, in_round};
-use crate::chaos::client::Answer;
-use crate::chaos::cluster::Cluster;
-use crate::chaos::subject::{Subject, Ticketing};
-use crate::chaos::{Plan, kept, released};
+use crate::client::Answer;
 use crate::clock::now;
+use crate::cluster::Cluster;
+use crate::subject::{Subject, Ticketing};
+use crate::{Plan, kept, released};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};

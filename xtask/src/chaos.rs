@@ -1,0 +1,22 @@
+//! `cargo xtask chaos`: builds and runs `conformance/chaos`, which tests real processes under faults.
+
+use crate::TaskResult;
+use crate::process::{package, read, run_package};
+
+#[derive(clap::Args)]
+#[command(disable_help_flag = true)]
+pub(crate) struct Arguments {
+    /// Options of `ticketing-chaos`; `--help` lists them.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    pub(crate) words: Vec<String>,
+}
+
+pub(crate) fn run(arguments: &Arguments) -> TaskResult {
+    run_package("ticketing-chaos", &arguments.words.iter().map(String::as_str).collect::<Vec<_>>())
+}
+
+/// Returns the paths of the released servers, the oldest first. Builds them if need be.
+pub(crate) fn released_servers() -> Result<Vec<String>, String> {
+    let paths = read(package("ticketing-chaos").arg("--print-released"))?;
+    Ok(paths.lines().map(str::to_owned).collect())
+}
