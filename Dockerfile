@@ -2,6 +2,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
+# The commit that `--version` prints.
+ARG SOURCE_COMMIT
 # The variable keeps rustup from downloading the toolchain of rust-toolchain.toml.
 # A target given by name keeps the static C runtime away from build scripts and macros.
 RUN export RUSTUP_TOOLCHAIN="$RUST_VERSION" \

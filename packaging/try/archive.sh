@@ -9,7 +9,7 @@ need fish fish
 tar --extract --gzip --file="$packages/ticketing-$version-x86_64-linux.tar.gz" --directory="$work"
 cd "$work/ticketing-$version-x86_64-linux"
 for program in ticketing-server ticketing; do
-  [ "$("bin/$program" --version)" = "$program $version" ] || fail "bin/$program has another version"
+  has_version "bin/$program"
   [ -s "share/man/man1/$program.1" ] || fail "no manual page of $program"
   bash -c "source completions/bash/$program && complete -p $program" >/dev/null
   zsh --no-exec "completions/zsh/_$program"

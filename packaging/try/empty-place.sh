@@ -23,6 +23,13 @@ fail() { echo "$(basename "$0"): $*" >&2; exit 1; }
 # need TOOL PACKAGE: fails if the tool is missing, and names its Debian package.
 need() { command -v "$1" >/dev/null || fail "$1 is missing; install Debian's package $2"; }
 
+# has_version PROGRAM: fails unless the program reports the version and the commit of the checkout.
+has_version() {
+  local seen commit
+  seen=$("$1" --version) commit=$(git -C "$checkout" rev-parse HEAD)
+  [ "$seen" = "${1##*/} $version (${commit:0:7})" ] || fail "$1 has another version: $seen"
+}
+
 # start COMMAND...: starts a server. Sets server (its process id) and address.
 start() {
   local line

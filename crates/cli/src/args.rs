@@ -15,7 +15,8 @@ const SERVER_COMMANDS: [&str; 6] = ["check", "cluster", "dev", "locks", "release
 
 /// Command line of the Ticketing lock server.
 #[derive(Debug, Parser)]
-#[command(name = "ticketing", version, max_term_width = 100, after_help = exit::HELP)]
+#[command(name = "ticketing", version = ticketing_version::TEXT)]
+#[command(max_term_width = 100, after_help = exit::HELP)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,

@@ -32,7 +32,7 @@ const EXIT_REMOVED: u8 = 3;
 const EXIT_DIVERGED: u8 = 4;
 
 #[derive(Parser)]
-#[command(name = "ticketing-server", version, max_term_width = 100)]
+#[command(name = "ticketing-server", version = ticketing_version::TEXT, max_term_width = 100)]
 #[command(after_help = "The flags of settings may stand before or after a command.")]
 struct Arguments {
     #[command(subcommand)]

@@ -191,9 +191,11 @@ const FETCH: &str = "GIT_REPOSITORY {{repository}}.git ";
 const LAST_IMPORT: &[&str] = &["\t\"{{go_module}}\"\n)\n"];
 const VCPKG: &[&str] = &["\"version\": \"{{version}}\"", "\"homepage\": \"{{repository}}\""];
 
-/// Templates for the parent of a Maven module.
+/// Templates for a Maven dependency in a README.
 const DEPENDENCY: &[&str] =
     &["<groupId>{{maven_group}}</groupId>", "<version>{{version}}</version>"];
+
+/// Templates for the parent of a Maven module.
 const PARENT: &[&str] =
     &["\n    <groupId>{{maven_group}}</groupId>", "\n    <version>{{version}}</version>"];
 
