@@ -2,7 +2,7 @@
 
 use crate::process::run;
 use crate::release::Release;
-use crate::target::{System, Target};
+use crate::target::{COMPILERS, System, Target};
 use crate::{Result, step};
 use flate2::Compression;
 use std::fs;
@@ -35,14 +35,8 @@ impl Programs {
         profile: &str,
         target_directory: &Path,
     ) -> Result<Self> {
-        run(cargo(release, target, profile)?.arg("--target-dir").arg(target_directory)).map_err(
-            |error| {
-                format!(
-                    "{error}; if a compiler is missing, .ci/install/packages.sh installs it, and \
-                     --target chooses other platforms"
-                )
-            },
-        )?;
+        run(cargo(release, target, profile)?.arg("--target-dir").arg(target_directory))
+            .map_err(|error| format!("{error}; {COMPILERS}"))?;
         // Cargo puts the `dev` profile into the folder `debug`.
         let folder = if profile == "dev" { "debug" } else { profile };
         let programs =
@@ -88,7 +82,7 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.args(["build", "--locked", "--profile", profile, "--target", target.triple]);
     command.args(["--package", "ticketing-server", "--package", "ticketing-cli"]);
-    command.current_dir(&release.root);
+    command.current_dir(&release.root).env("SOURCE_COMMIT", &release.commit);
     // Cargo sets these for the running package. Build scripts that read them would run again.
     for (name, _) in std::env::vars_os() {
         let name = name.to_string_lossy();
@@ -113,9 +107,7 @@ fn cargo(release: &Release, target: &Target, profile: &str) -> Result<Command> {
 
 /// Chooses the C compiler, which also links. `ring` contains C code.
 fn use_gcc(command: &mut Command, target: &Target) {
-    let is_native = target.processor == std::env::consts::ARCH;
-    let compiler =
-        if is_native { "cc".to_owned() } else { format!("{}-linux-gnu-gcc", target.processor) };
+    let compiler = target.compiler().expect("Linux has one");
     let name = target.triple.replace('-', "_");
     command.env(format!("CARGO_TARGET_{}_LINKER", name.to_uppercase()), &compiler);
     command.env(format!("CC_{name}"), &compiler);

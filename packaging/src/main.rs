@@ -47,8 +47,8 @@ struct Arguments {
     #[arg(long, value_name = "NAME", default_value = binaries::PUBLISHED_PROFILE)]
     profile: String,
 
-    /// Only this platform; repeat it for several. The default is each whose Rust target is
-    /// installed.
+    /// Only this platform; repeat it for several. The default is x86-64 Linux, and each whose
+    /// Rust target is installed. rustup installs a target that is missing.
     #[arg(long = "target", value_name = "TRIPLE", value_parser = Target::named)]
     targets: Vec<Target>,
 
@@ -79,6 +79,10 @@ fn run(arguments: &Arguments) -> Result {
     if !release.is_clean()? {
         step("the work tree has uncommitted changes: use these packages for tests only");
     }
+    let targets = targets(&arguments.targets)?;
+    if arguments.programs.is_none() {
+        targets.iter().try_for_each(Target::prepare)?;
+    }
     let folder = release.root.join("target/packages");
     empty(&folder)?;
     let programs = |target: &Target| match &arguments.programs {
@@ -89,7 +93,7 @@ fn run(arguments: &Arguments) -> Result {
             Programs::build(&release, target, &arguments.profile, &built)
         }
     };
-    pack(&release, &targets(&arguments.targets)?, programs, &folder)?;
+    pack(&release, &targets, programs, &folder)?;
     if !arguments.no_clients {
         clients::pack(&release, &folder, arguments.allow_missing)?;
     }
@@ -104,7 +108,7 @@ fn run(arguments: &Arguments) -> Result {
 /// The platforms to pack, each once and in a fixed order.
 fn targets(chosen: &[Target]) -> Result<Vec<Target>> {
     if chosen.is_empty() {
-        return target::installed();
+        return target::default();
     }
     let is_chosen = |target: &Target| chosen.iter().any(|one| one.triple == target.triple);
     Ok(target::ALL.into_iter().filter(is_chosen).collect())
@@ -117,14 +121,14 @@ fn pack(
     programs: impl Fn(&Target) -> Result<Programs>,
     folder: &Path,
 ) -> Result {
-    let mut images = Vec::new();
+    let (mut images, mut npm) = (Vec::new(), npm::Packages::default());
     for target in targets {
         let programs = programs(target)?;
         step(&format!("packages for {}", target.triple));
         let dependencies = dependencies::linked(release, target)?;
         let documents = Documents::make(release, target, &dependencies)?;
         wheel::make(release, target, &programs, &documents, folder)?;
-        npm::make(release, target, &programs, &documents, folder)?;
+        npm.add(release, target, &programs, &documents, folder)?;
         sbom::make(release, target, &dependencies, folder)?;
         if target.system == System::Linux {
             tarball::make(release, target, &programs, &documents, folder)?;
@@ -137,7 +141,7 @@ fn pack(
     if !images.is_empty() {
         image::write_index(release, &images, folder)?;
     }
-    npm::make_launcher(release, folder)
+    npm.finish(release, folder)
 }
 
 /// Creates the folder, without the files of an earlier run.
@@ -179,6 +183,6 @@ mod tests {
         assert_eq!(first, made());
         let count = |end: &str| first.lines().filter(|line| line.ends_with(end)).count();
         let kinds = [".whl", ".tgz", ".cdx.json", ".tar.gz", ".deb", ".tar", "-oci-index.tar"];
-        assert_eq!(kinds.map(count), [5, 6, 5, 2, 2, 3, 1], "{first}");
+        assert_eq!(kinds.map(count), [5, 7, 5, 2, 2, 3, 1], "{first}");
     }
 }

@@ -1,6 +1,9 @@
-//! Makes the npm packages of the programs: one for each platform, and `ticketing-server`, which
-//! depends on all of them optionally. A package manager takes the one that fits, so no install
-//! script is needed.
+//! Makes the npm packages of the programs. None needs an install script.
+//!
+//! A registry gets one package for each platform, and `ticketing-server`, which depends on all of
+//! them optionally. A package manager takes the one that fits. Without a registry, npm cannot write
+//! the others into its lock file, and `npm ci` refuses that file. So the `ticketing-server` that is
+//! installed from a file contains the programs, and has no dependencies.
 
 use crate::Result;
 use crate::archive::{DATA, PROGRAM, Tree, gzip_with};
@@ -17,53 +20,77 @@ const NAME: &str = "ticketing-server";
 /// The sources of the package that users install.
 const SOURCES: &str = "packaging/npm/server";
 
-/// Makes the package with the programs of one platform.
-pub(crate) fn make(
-    release: &Release,
-    target: &Target,
-    programs: &Programs,
-    documents: &Documents,
-    folder: &Path,
-) -> Result {
-    let mut tree = Tree::default();
-    for (name, content) in programs.files(target) {
-        tree.add(&format!("package/bin/{name}"), PROGRAM, content);
-    }
-    for (name, content) in &documents.licences {
-        tree.add(&format!("package/{name}"), DATA, content.clone());
-    }
-    let (system, processor) = platform(target);
-    // Yarn keeps other packages in archives, from which no program can start.
-    let fields = json!({ "os": [system], "cpu": [processor], "preferUnplugged": true });
-    write(release, &package_name(target), fields, tree, programs.compression, folder)
+/// Collects the programs of all platforms for the package that is installed from a file.
+#[derive(Default)]
+pub(crate) struct Packages {
+    platforms: Vec<String>,
+    files: Tree,
+    compression: Compression,
 }
 
-/// Makes the package that users install. It is the same whichever platforms are built.
-pub(crate) fn make_launcher(release: &Release, folder: &Path) -> Result {
-    let mut tree = Tree::default();
+impl Packages {
+    /// Makes the package with the programs of one platform.
+    pub(crate) fn add(
+        &mut self,
+        release: &Release,
+        target: &Target,
+        programs: &Programs,
+        documents: &Documents,
+        folder: &Path,
+    ) -> Result {
+        let (system, processor) = platform(target);
+        let platform = format!("{system}-{processor}");
+        let mut own = Tree::default();
+        for (tree, root) in
+            [(&mut own, "package"), (&mut self.files, &format!("package/platforms/{platform}"))]
+        {
+            for (name, content) in programs.files(target) {
+                tree.add(&format!("{root}/bin/{name}"), PROGRAM, content);
+            }
+            for (name, content) in &documents.licences {
+                tree.add(&format!("{root}/{name}"), DATA, content.clone());
+            }
+        }
+        self.platforms.push(platform);
+        self.compression = programs.compression;
+        let name = package_name(target);
+        let fields = json!({ "name": name, "os": [system], "cpu": [processor] });
+        write(release, &name, fields, own, self.compression, folder)
+    }
+
+    /// Makes both forms of the package that users install. The one for a registry is the same
+    /// whichever platforms are built.
+    pub(crate) fn finish(self, release: &Release, folder: &Path) -> Result {
+        let version = Value::from(release.project.version.as_str());
+        let all = target::ALL.iter().map(|target| (package_name(target), version.clone()));
+        let fields = json!({ "optionalDependencies": all.collect::<Map<_, _>>() });
+        let (fields, tree) = with_launcher(release, fields, Tree::default())?;
+        write(release, &format!("{NAME}-registry"), fields, tree, Compression::best(), folder)?;
+        let fields = json!({ "platforms": self.platforms });
+        let (fields, tree) = with_launcher(release, fields, self.files)?;
+        write(release, NAME, fields, tree, self.compression, folder)
+    }
+}
+
+/// Adds the scripts that start the programs.
+fn with_launcher(release: &Release, mut fields: Value, mut tree: Tree) -> Result<(Value, Tree)> {
     for name in ["index.d.ts", "index.js", "run.js"] {
         tree.add(&format!("package/{name}"), DATA, release.file(&format!("{SOURCES}/{name}"))?);
     }
     for name in ["LICENSE-APACHE", "LICENSE-MIT"] {
         tree.add(&format!("package/{name}"), DATA, release.file(name)?);
     }
-    let mut commands = Map::new();
     for name in NAMES {
         let path = format!("bin/{name}.js");
         tree.add(&format!("package/{path}"), PROGRAM, release.file(&format!("{SOURCES}/{path}"))?);
-        commands.insert(name.to_owned(), path.into());
+        fields["bin"][name] = path.into();
     }
-    let version = Value::from(release.project.version.as_str());
-    let platforms = target::ALL.iter().map(|target| (package_name(target), version.clone()));
-    let fields = json!({
-        "type": "commonjs",
-        "main": "index.js",
-        "types": "index.d.ts",
-        "bin": commands,
-        "engines": { "node": ">=18" },
-        "optionalDependencies": platforms.collect::<Map<_, _>>(),
-    });
-    write(release, NAME, fields, tree, Compression::best(), folder)
+    fields["name"] = NAME.into();
+    fields["type"] = "commonjs".into();
+    fields["main"] = "index.js".into();
+    fields["types"] = "index.d.ts".into();
+    fields["engines"] = json!({ "node": ">=18" });
+    Ok((fields, tree))
 }
 
 /// `process.platform` and `process.arch` of Node.js.
@@ -81,7 +108,7 @@ fn package_name(target: &Target) -> String {
     format!("{NAME}-{system}-{processor}")
 }
 
-/// Adds what all packages have, and writes the file.
+/// Adds what all packages have, and writes the file with this name and the version.
 fn write(
     release: &Release,
     name: &str,
@@ -91,7 +118,8 @@ fn write(
     folder: &Path,
 ) -> Result {
     let project = &release.project;
-    fields["name"] = name.into();
+    // Otherwise Yarn keeps a package in an archive, from which no program can start.
+    fields["preferUnplugged"] = true.into();
     fields["version"] = project.version.as_str().into();
     fields["description"] = SUMMARY.into();
     fields["license"] = LICENCE.into();

@@ -1,9 +1,13 @@
 //! The platforms of published binaries.
 
-use crate::process::output;
+use crate::process::{output, run};
 use crate::{Result, step};
 use std::path::Path;
 use std::process::Command;
+
+/// The remedy for a missing compiler.
+pub(crate) const COMPILERS: &str =
+    ".ci/install/packages.sh installs all compilers, and --target chooses other platforms";
 
 /// An operating system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,19 +98,42 @@ impl Target {
         let arguments = ["--print", "target-libdir", "--target", self.triple];
         Ok(Path::new(&output(Command::new("rustc").args(arguments))?).exists())
     }
+
+    /// The C compiler, which also links. That for macOS is in `packaging/cross.toml`.
+    pub(crate) fn compiler(&self) -> Option<String> {
+        match self.system {
+            System::Linux if self.processor == std::env::consts::ARCH => Some("cc".to_owned()),
+            System::Linux => Some(format!("{}-linux-gnu-gcc", self.processor)),
+            System::Macos => None,
+            System::Windows => Some(format!("{}-w64-mingw32-gcc", self.processor)),
+        }
+    }
+
+    /// Installs the Rust target if it is missing, and fails if the C compiler is.
+    pub(crate) fn prepare(&self) -> Result {
+        let triple = self.triple;
+        if let Some(compiler) = self.compiler() {
+            output(Command::new(compiler).arg("--version"))
+                .map_err(|error| format!("{triple} needs a C compiler: {error}; {COMPILERS}"))?;
+        }
+        if !self.is_installed()? {
+            step(&format!("installing the Rust target {triple}"));
+            run(Command::new("rustup").args(["target", "add", triple]))
+                .map_err(|error| format!("the Rust target {triple} is missing: {error}"))?;
+        }
+        Ok(())
+    }
 }
 
-/// The platforms whose Rust target is installed. The first is required.
-pub(crate) fn installed() -> Result<Vec<Target>> {
-    let mut found = Vec::new();
-    for target in ALL {
-        let remedy = format!("`rustup target add {}` installs it", target.triple);
+/// The first platform, and the others whose Rust target is installed.
+pub(crate) fn default() -> Result<Vec<Target>> {
+    let [first, others @ ..] = ALL;
+    let mut found = vec![first];
+    for target in others {
         if target.is_installed()? {
             found.push(target);
-        } else if found.is_empty() {
-            return Err(format!("the Rust target {} is missing; {remedy}", target.triple));
         } else {
-            step(&format!("left out: {}, whose Rust target is missing; {remedy}", target.triple));
+            step(&format!("left out: {0}; `rustup target add {0}` adds it", target.triple));
         }
     }
     Ok(found)

@@ -47,7 +47,8 @@ test("programPath gives the native programs, also to an ES module, and no script
   const { programPath } = require("ticketing-server");
   for (const name of ["ticketing-server", "ticketing"]) {
     assert.equal(readFileSync(programPath(name)).toString("latin1", 1, 4), "ELF");
-    assert.equal(spawnSync(`node_modules/.bin/${name}`, ["--version"], { encoding: "utf8" }).stdout, `${name} ${version}\n`);
+    const { stdout } = spawnSync(`node_modules/.bin/${name}`, ["--version"], { encoding: "utf8" });
+    assert.ok(stdout.startsWith(`${name} ${version} (`), stdout);
   }
   assert.throws(() => programPath("../other"), /it has ticketing-server and ticketing/);
   const module = 'import { programPath } from "ticketing-server"; console.log(programPath("ticketing"))';
@@ -64,6 +65,20 @@ for (const stop of ["SIGTERM", "SIGINT", "input"]) {
     if (stop === "input") child.stdin.end();
     else child.kill(/** @type {NodeJS.Signals} */ (stop));
     assert.deepEqual(await once(child, "exit"), [0, null]);
+  });
+}
+
+for (const victim of ["caller", "launcher"]) {
+  test(`dev ends when its ${victim} is killed`, LIMIT, async (t) => {
+    const script = `${victim === "launcher" ? "exec " : ""}node_modules/.bin/ticketing-server dev; true`;
+    const child = spawn("sh", ["-c", script], { detached: true, stdio: ["ignore", "pipe", "ignore"] });
+    let isOver = false;
+    t.after(() => isOver || process.kill(-Number(child.pid), "SIGKILL"));
+    await once(child.stdout, "data");
+    child.kill("SIGKILL");
+    // The pipe closes with the last process that has it.
+    await once(child.stdout.resume(), "end");
+    isOver = true;
   });
 }
 

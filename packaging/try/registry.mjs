@@ -23,7 +23,9 @@ server.listen(0, "127.0.0.1", () => {
     const path = join(folder, file);
     const content = readFileSync(path);
     const manifest = JSON.parse(execFileSync("tar", ["-xzOf", path, "package/package.json"], { encoding: "utf8" }));
-    const { name, version } = manifest;
+    const { name, version, platforms } = manifest;
+    // That package is only installed from its file.
+    if (platforms !== undefined) continue;
     const dist = { tarball: `${url}/-/${file}`, integrity: `sha512-${createHash("sha512").update(content).digest("base64")}` };
     const versions = { [version]: { ...manifest, dist } };
     answers.set(`/${name}`, JSON.stringify({ name, "dist-tags": { latest: version }, versions, time: { [version]: PUBLISHED } }));

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tries the wheels and npm packages of the programs, with no Rust on the PATH: without-rust.sh FOLDER [TRIAL...]
-# The trials pip, npm and pnpm also need the clients' packages, and those that end in `platforms` the packages of all platforms.
+# The trials pip, npm, pnpm and files also need the clients' packages, and those that end in `platforms` the packages of all platforms.
 . "$(dirname "$0")/empty-place.sh"
 trials=("${@:2}")
 [ $# -gt 1 ] || trials=(pip npm pnpm files wheel_platforms npm_platforms)
@@ -31,6 +31,14 @@ has_programs() {
   [ "$(file --brief "$1"/ticketing* | grep --count "$2")" = 2 ] || fail "not two programs like $2: $(file "$1"/*)"
 }
 
+# takes_lock FOLDER: both programs there are those of the checkout, and work together.
+takes_lock() {
+  has_version "$1/ticketing-server"
+  has_version "$1/ticketing"
+  # shellcheck disable=SC2016 # Expanded by sh.
+  "$1/ticketing-server" dev -- "$1/ticketing" lock key -- sh -c '[ "$TICKETING_FENCING_TOKEN" -gt 0 ]'
+}
+
 try_pip() {
   local path="$PATH"
   enter_python_environment
@@ -38,7 +46,7 @@ try_pip() {
   cp "$checkout/clients/python/tests/test_handbook.py" .
   # The environment is not activated, so the helper has to find the server.
   PATH="$path" venv/bin/pytest
-  [ "$(ticketing --version)" = "ticketing $version" ] || fail "the command line is not installed"
+  takes_lock venv/bin
 }
 
 # javascript COMMAND...: the command installs, and then the tests pass.
@@ -47,8 +55,13 @@ javascript() {
   "$@" --save-dev ticketing-client ticketing-server
   cp "$checkout/clients/javascript/test/programs/handbook.test.mjs" "$checkout/packaging/try/launcher.test.mjs" .
   node --test handbook.test.mjs launcher.test.mjs
+  takes_lock node_modules/.bin
 }
-try_npm() { javascript npm install; }
+try_npm() {
+  javascript npm install
+  npm ci
+  node --test handbook.test.mjs
+}
 try_pnpm() { javascript pnpm add; }
 
 # The commands for files in docs/src/deployment.md.
@@ -64,9 +77,12 @@ try_files() {
     commands=$((commands + 1))
   done < <(grep --only-matching -E '`(pip|npm) install [^`]*packages[^`]*`' "$checkout/docs/src/deployment.md" | tr --delete '`')
   [ $commands = 2 ] || fail "deployment.md has $commands commands for files, not 2"
-  for command in venv/bin/ticketing-server node_modules/.bin/ticketing-server; do
-    [ "$("$command" --version)" = "ticketing-server $version" ] || fail "$command has another version"
-  done
+  takes_lock venv/bin
+  takes_lock node_modules/.bin
+  npm install --save-dev --offline "./packages/ticketing-client-$version.tgz"
+  npm ci --offline
+  cp "$checkout/clients/javascript/test/programs/handbook.test.mjs" .
+  node --test handbook.test.mjs
 }
 
 try_wheel_platforms() {

@@ -2,7 +2,7 @@
 "use strict";
 
 const { dirname, join } = require("node:path");
-const { name: self, version, optionalDependencies } = require("./package.json");
+const { name: self, version, optionalDependencies, platforms } = require("./package.json");
 
 const PROGRAMS = ["ticketing-server", "ticketing"];
 
@@ -23,6 +23,11 @@ function programPath(name) {
 function platformFolder() {
   const platform = `${process.platform}-${process.arch}`;
   const needed = `${self}-${platform}`;
+  // The package that is installed from a file has the programs itself.
+  if (platforms !== undefined) {
+    if (platforms.includes(platform)) return join(__dirname, "platforms", platform);
+    throw new Error(`this file of ${self} has no programs for ${platform}, only for ${platforms.join(", ")}; install one that was made for ${platform} too`);
+  }
   if (!(needed in optionalDependencies)) {
     const known = Object.keys(optionalDependencies).map((one) => one.slice(self.length + 1));
     throw new Error(`${self} has no programs for ${platform}, only for ${known.join(", ")}; build them from source with cargo`);

@@ -6,6 +6,7 @@ const { accessSync, constants: files } = require("node:fs");
 const { constants } = require("node:os");
 const { programPath } = require("./index.js");
 
+const CALLER = process.ppid;
 /** What shells return for a program that cannot be started. */
 const NOT_STARTED = 127;
 /** A shell adds the number of a signal to this. */
@@ -14,6 +15,8 @@ const SIGNALLED = 128;
 const UNIX_SIGNALS = ["SIGHUP", "SIGINT", "SIGQUIT", "SIGTERM", "SIGUSR1", "SIGUSR2"];
 /** @type {NodeJS.Signals[]} */
 const CONSOLE_SIGNALS = ["SIGBREAK", "SIGINT"];
+/** Interval at which the process that has started this one is looked at. */
+const CALLER_PAUSE_MILLISECONDS = 100;
 
 /**
  * Runs a program with the arguments, streams and signals of this process, and ends as it does.
@@ -34,6 +37,7 @@ function run(name) {
     // From Node.js 22.15 on, the program takes the place of this process, so nothing has to be passed on.
     if (process.platform !== "win32") process.execve?.(path, [path, ...words], process.env);
     supervise(path, words).on("error", fail);
+    if (name === "ticketing-server" && words[0] === "dev" && !words.includes("--stop-with-input")) endWithCaller();
   } catch (error) {
     fail(error);
   }
@@ -58,6 +62,22 @@ function supervise(path, words) {
     process.removeAllListeners(signal);
     process.kill(process.pid, signal);
   });
+}
+
+/** `dev` ends with its parent, which is this process. So this process ends with its own. */
+function endWithCaller() {
+  setInterval(() => isCallerAlive() || process.exit(), CALLER_PAUSE_MILLISECONDS).unref();
+}
+
+/** @returns {boolean} */
+function isCallerAlive() {
+  // On Unix, another process adopts an orphan.
+  if (process.platform !== "win32") return process.ppid === CALLER;
+  try {
+    return process.kill(CALLER, 0);
+  } catch (error) {
+    return /** @type {NodeJS.ErrnoException} */ (error).code !== "ESRCH";
+  }
 }
 
 module.exports = { run };
