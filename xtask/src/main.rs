@@ -5,6 +5,7 @@ mod chaos;
 mod ci;
 mod clock;
 mod conformance;
+mod demo;
 mod dist;
 mod docs;
 mod fuzz_smoke;
@@ -34,10 +35,12 @@ enum Command {
     Bench(bench::Arguments),
     /// Test real cluster processes that are killed, stopped, disconnected and replaced under load.
     Chaos(chaos::Arguments),
-    /// Run all checks that a change must pass.
+    /// Run the checks that a change must pass, in the work tree.
     Ci(ci::Arguments),
     /// Test the clients over real sockets.
     Conformance(conformance::Arguments),
+    /// Show a real server at work: processes queue for one seat, and a holder is killed.
+    Demo,
     /// Build the packages of a release.
     Dist(dist::Arguments),
     /// Update the generated parts of documents and clients, and compare the protocol page with the
@@ -68,6 +71,7 @@ fn main() -> ExitCode {
         Command::Chaos(arguments) => chaos::run(&arguments),
         Command::Ci(arguments) => ci::run(&arguments),
         Command::Conformance(arguments) => conformance::run(&arguments),
+        Command::Demo => demo::run(),
         Command::Dist(arguments) => dist::run(&arguments),
         Command::Docs(arguments) => docs::run(&arguments),
         Command::FuzzSmoke(arguments) => fuzz_smoke::run(&arguments),
