@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Installs the Python and JavaScript clients as users do, with the server's package and no Rust, and the Python client from a git URL.
+# Installs the wheel, the npm package and the Debian package from target/packages as users do, without Rust, and takes a lock with each.
+# Tests in Python and JavaScript run against them, and the Python client is installed from a git URL.
 # .ci/packages.sh tries all clients and platforms.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-.ci/install/javascript.sh
-.ci/install/python.sh
-# In .ci/run, the check `musl` has made them.
-[ -n "${PROGRAMS:-}" ] || .ci/lib/xtask dist --profile dev --no-clients --target x86_64-unknown-linux-musl
+.ci/install/installs.sh
+# In .ci/run, the check `dist` has made them.
+[ -n "${PROGRAMS:-}" ] || .ci/lib/readme dist
 . .ci/lib/programs.sh
 
 packages=$(mktemp --directory)
@@ -17,5 +17,6 @@ python="$(realpath "${CI_TOOLS:-target/ci-tools}")/python/bin/python"
 (cd clients/python && "$python" -m hatchling build --target wheel --directory "$packages")
 (cd clients/javascript && npm pack --silent --pack-destination "$packages")
 
-packaging/try/without-rust.sh "$packages" pip npm
+packaging/try/without-rust.sh "$packages" pip npm files
+packaging/try/debian.sh target/packages
 packaging/try/git.sh "$PROGRAMS" pip

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Makes everything that a release publishes, and installs each artefact as a user would. The programs are built with the
-# profile `dev`: the optimisation of a release takes minutes, and these tests do not need it. `--made` tries the packages
+# Makes everything that a release publishes, and installs each artefact as a user would. `--made` tries the packages
 # that are in target/packages instead.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,7 +7,7 @@ cd "$(dirname "$0")/.."
 .ci/install/packages.sh
 tools="$(realpath "${CI_TOOLS:-target/ci-tools}")"
 
-[ "${1:-}" = --made ] || .ci/lib/xtask dist --profile dev
+[ "${1:-}" = --made ] || .ci/lib/xtask dist
 for artefact in archive debian image; do
   "packaging/try/$artefact.sh" target/packages
 done

@@ -7,7 +7,5 @@ cd "$(dirname "$0")/.."
 test=seeds_keep_every_invariant
 output=$(mktemp)
 trap 'rm "$output"' EXIT
-# The packages and the profile are those of `cargo xtask test --tools`, so nothing is compiled again.
-export CARGO_PROFILE_DEV_INCREMENTAL=false
-COUNT=100 cargo test --locked --workspace --exclude=ticketing-table-bench --lib --test simulation -- $test 2>&1 | tee "$output"
+COUNT=100 cargo test --locked --lib --test simulation -- $test 2>&1 | tee "$output"
 [ "$(grep --count '^test result: ok. 1 passed' "$output")" = 2 ] || { echo "error: two tests must have the name $test" >&2; exit 1; }

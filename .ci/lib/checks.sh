@@ -3,7 +3,7 @@
 # A failed check does not stop the others. Its output is printed in one piece when it has ended.
 
 # A check that hangs must not take the report with it.
-CHECK_SECONDS_MAX=1800
+CHECK_SECONDS_MAX=3600
 declare -A commands=() needs=() chosen=()
 scratch=$(mktemp --directory)
 records="$scratch/records"
@@ -21,18 +21,23 @@ clean_up() {
 }
 trap clean_up EXIT
 
-# Changes to a clean clone of the last commit, so that a file that is not committed cannot help.
-enter_clone() {
+# Call it in the root of the repository.
+prepare_environment() {
   export CI_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}"
   export PATH="$CI_TOOLS/bin:$PATH"
-  git clone --quiet . "$scratch/clone"
-  cd "$scratch/clone" || exit
-  # With CI=true, a check that cannot run fails. All builds share the other options, so that none compiles again what another has.
-  export CI=true CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=0 CARGO_TERM_COLOR=never
+  # With CI=true, a check that cannot run fails.
+  export CI=true CARGO_TERM_COLOR=never
   unset CARGO_TARGET_DIR CONFORMANCE_COMMAND_LINE CONFORMANCE_SERVER CONFORMANCE_RUST_DRIVER CROSS PROGRAMS
   unset TICKETING_TEST_SERVER XTASK_SETTINGS
   # Some images set it, and every start of Python would compile its modules again.
   unset PYTHONDONTWRITEBYTECODE
+}
+
+# Changes to a clean clone of the last commit, so that a file that is not committed cannot help.
+enter_clone() {
+  git clone --quiet . "$scratch/clone"
+  cd "$scratch/clone" || exit
+  export CARGO_INCREMENTAL=0
 }
 
 # define NAME COMMAND [NEEDED...]: the needed checks build something for this one, and are chosen with it.
@@ -54,6 +59,8 @@ choose() {
     for needed in ${needs[$name]}; do choose "$needed"; done
   done
 }
+
+is_chosen() { [ -n "${chosen[$1]:-}" ]; }
 
 # in_series NAME...: runs those of these checks that are chosen and have not run, one after the other.
 in_series() {

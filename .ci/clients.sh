@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# Tests every client with the mock server. Then all run together against real servers, whose leaders are killed and which restart.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+export MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
+previous=$(.ci/lib/xtask chaos --print-released 37c7201 | tail -n 1)
+
+# `cargo xtask test --tools` has the scenarios of the Rust client.
+.ci/lib/xtask conformance --require-all --skip-group readme --skip-language rust
+# This builds the one driver that is left.
+.ci/lib/xtask conformance --language rust --group events
+.ci/lib/xtask conformance --no-build --names
+.ci/lib/xtask conformance --no-build --live
+.ci/lib/xtask conformance --no-build --line --holds 18 --previous "$previous"
