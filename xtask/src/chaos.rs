@@ -8,7 +8,7 @@ use crate::process::{package, read, run_package};
 pub(crate) struct Arguments {
     /// Options of `ticketing-chaos`; `--help` lists them.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-    pub(crate) words: Vec<String>,
+    words: Vec<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {

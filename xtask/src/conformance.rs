@@ -4,7 +4,7 @@ use crate::TaskResult;
 use crate::chaos::released_servers;
 use crate::process::run_package;
 
-#[derive(clap::Args, Default)]
+#[derive(clap::Args)]
 #[command(disable_help_flag = true)]
 pub(crate) struct Arguments {
     /// Build the servers of all releases, and pass each as `--previous`. It must come first.
@@ -12,26 +12,7 @@ pub(crate) struct Arguments {
     released: bool,
     /// Options such as `--language NAME`, `--group NAME` and `--require-all`; see `--help`.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-    pub(crate) options: Vec<String>,
-}
-
-/// Compiles and runs the examples in the README of every client. Fails if a toolchain is missing.
-pub(crate) fn run_examples() -> TaskResult {
-    // Both clients for Python have the same README.
-    run_with(&["--require-all", "--group", "readme", "--skip-language", "python-blocking"])
-}
-
-/// Tests every client, then all of them at the same time against real servers, also while leaders
-/// are killed and servers restarted. Fails if a toolchain is missing.
-pub(crate) fn run_all() -> TaskResult {
-    let previous = released_servers()?.remove(0);
-    let line = ["--line", "--holds", "18", "--previous", &previous];
-    // `cargo xtask test --tools` has the scenarios of the Rust client.
-    run_with(&["--require-all", "--skip-group", "readme", "--skip-language", "rust"])?;
-    // This builds the one driver that is left.
-    run_with(&["--language", "rust", "--group", "events"])?;
-    let together: [&[&str]; 3] = [&["--names"], &["--live"], &line];
-    together.iter().try_for_each(|options| run_with(&[*options, &["--no-build"]].concat()))
+    options: Vec<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {

@@ -3,7 +3,6 @@
 mod bench;
 mod chaos;
 mod ci;
-mod clock;
 mod conformance;
 mod demo;
 mod dist;

@@ -64,7 +64,3 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     }
     Ok(())
 }
-
-pub(crate) fn run_all() -> TaskResult {
-    run(&Arguments { seed: None, count: SEED_COUNT })
-}

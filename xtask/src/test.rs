@@ -18,9 +18,9 @@ const TOOLS: [&str; 7] = [
 pub(crate) struct Arguments {
     /// Test the tools instead of the product. That includes the Rust client's conformance tests.
     #[arg(long)]
-    pub(crate) tools: bool,
+    tools: bool,
     /// Run only the tests whose names contain this text.
-    pub(crate) name: Option<String>,
+    name: Option<String>,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
