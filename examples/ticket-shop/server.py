@@ -17,7 +17,7 @@ def find_program():
         return installed
     target = REPOSITORY / os.environ.get("CARGO_TARGET_DIR", "target")
     program = target / "release" / "ticketing-server"
-    build = ["cargo", "build", "--release", "--package", "ticketing-server"]
+    build = ["cargo", "build", "--release", "--bin", "ticketing-server"]
     if program.exists():
         build.append("--quiet")  # Usually nothing has changed.
     else:
