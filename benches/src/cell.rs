@@ -146,13 +146,11 @@ impl Cell {
             }
             System::Etcd => setup == Setup::Plain || self.is_durable(),
             System::Plain => setup != Setup::Plain,
-            System::Glibc => self.has_close_goals() && !self.is_clustered(),
-            System::Released => self.has_close_goals() || self == Self::HandOff,
         }
     }
 
-    /// Whether a few percent decide its goals, so that it needs more runs.
-    pub(crate) const fn has_close_goals(self) -> bool {
+    /// Whether builds differ in it by only a few percent, so that a ratio needs more runs.
+    pub(crate) const fn has_close_ratios(self) -> bool {
         matches!(self, Self::Shallow | Self::Pipelined | Self::Deep)
             || (self.is_clustered() && !self.is_durable())
     }

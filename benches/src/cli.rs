@@ -50,7 +50,7 @@ const QUICK: Sizes =
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench")]
 struct Arguments {
-    /// Measure everything, with the published server, and judge every goal.
+    /// Measure everything, with the published server.
     #[arg(long, conflicts_with_all = ["cells", "only", "cluster"])]
     all: bool,
     /// Make one short run, with fewer keys and connections. Measures everything, unless other
@@ -84,12 +84,6 @@ struct Arguments {
     /// published, and otherwise for this machine's C library.
     #[arg(long, value_name = "PATH")]
     server: Option<PathBuf>,
-    /// The same commit, linked with glibc. With --all and without --server, it is built.
-    #[arg(long, value_name = "PATH")]
-    glibc: Option<PathBuf>,
-    /// The server of the release 672a9c0. Without it, the goals that name it are not measured.
-    #[arg(long, value_name = "PATH")]
-    released: Option<PathBuf>,
     /// Cargo profile of those given programs that are not in Cargo's folder for their profile.
     #[arg(long, value_name = "NAME")]
     profile: Option<String>,
@@ -208,7 +202,6 @@ fn bench(arguments: &Arguments) -> io::Result<()> {
         scheduling: Scheduling::current()?,
         runs: plan.runs,
         seconds: plan.nanos as f64 / NANOS_PER_SECOND as f64,
-        is_complete: arguments.is_complete(),
         systems,
         missing,
         results: plan.run()?,
@@ -264,8 +257,6 @@ fn systems(arguments: &Arguments, root: &Path) -> io::Result<Vec<(System, PathBu
     let mut systems = Vec::new();
     for (system, option, path) in [
         (System::Ticketing, "--server", &arguments.server),
-        (System::Glibc, "--glibc", &arguments.glibc),
-        (System::Released, "--released", &arguments.released),
         (System::Baseline, "--against", &arguments.against),
     ] {
         if let Some(path) = path {
@@ -277,9 +268,6 @@ fn systems(arguments: &Arguments, root: &Path) -> io::Result<Vec<(System, PathBu
         systems.clear();
     } else if arguments.server.is_none() && arguments.all {
         systems.push((System::Ticketing, program::build_published(root)?));
-        if arguments.glibc.is_none() {
-            systems.push((System::Glibc, program::build_native(root)?));
-        }
     } else if arguments.server.is_none() {
         systems.push((System::Ticketing, program::build_native(root)?));
     }

@@ -122,12 +122,12 @@ impl Plan {
     }
 
     fn run_count(&self, cell: Cell) -> usize {
-        self.runs * if cell.has_close_goals() { CLOSE_RUN_FACTOR } else { 1 }
+        self.runs * if cell.has_close_ratios() { CLOSE_RUN_FACTOR } else { 1 }
     }
 
     /// Returns the systems that take part in a run. Each run begins with another one.
     fn contenders(&self, cell: Cell, run: usize) -> Vec<(System, &Path)> {
-        let is_extra = cell.has_close_goals() && !run.is_multiple_of(CLOSE_RUN_FACTOR);
+        let is_extra = cell.has_close_ratios() && !run.is_multiple_of(CLOSE_RUN_FACTOR);
         let systems = self.systems.iter().map(|(system, program)| (*system, program.as_path()));
         let mut systems: Vec<_> = systems
             .filter(|(system, _)| cell.is_for(*system) && (system.is_ticketing() || !is_extra))
@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     fn plan() -> Plan {
-        let systems = [System::Echo, System::Ticketing, System::Etcd, System::Released];
+        let systems = [System::Echo, System::Ticketing, System::Etcd, System::Baseline];
         Plan {
             systems: systems.map(|system| (system, PathBuf::new())).into(),
             cells: vec![Cell::Shallow, Cell::HandOff],
@@ -240,7 +240,7 @@ mod tests {
             plan.contenders(cell, run).into_iter().map(|(system, _)| system).collect()
         };
         assert_eq!(systems(Cell::Shallow, 0).len(), 4);
-        assert_eq!(systems(Cell::Shallow, 1), [System::Released, System::Ticketing]);
-        assert_eq!(systems(Cell::HandOff, 1), [System::Etcd, System::Released, System::Ticketing]);
+        assert_eq!(systems(Cell::Shallow, 1), [System::Baseline, System::Ticketing]);
+        assert_eq!(systems(Cell::HandOff, 1), [System::Etcd, System::Baseline, System::Ticketing]);
     }
 }

@@ -35,13 +35,7 @@ pub(crate) enum System {
     /// without held keys. It shows what each of them costs.
     #[value(skip)]
     Plain,
-    /// The same commit as Ticketing, linked with glibc.
-    #[value(skip)]
-    Glibc,
-    /// The last release.
-    #[value(skip)]
-    Released,
-    /// Any other build of Ticketing.
+    /// Another build of Ticketing.
     #[value(skip)]
     Baseline,
 }
@@ -76,8 +70,6 @@ impl System {
             Self::Valkey => "Valkey",
             Self::Etcd => "etcd",
             Self::Plain => "a plain server",
-            Self::Glibc => "the glibc build",
-            Self::Released => "672a9c0",
             Self::Baseline => "the baseline",
         }
     }

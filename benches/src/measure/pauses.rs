@@ -23,19 +23,12 @@ const SURVIVOR_STEP: usize = 100;
 /// Time between two pairs of requests to a server that has no other load.
 const PROBE_GAP: Duration = Duration::from_micros(200);
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub(crate) struct Pause {
-    pub(crate) micros: f64,
-    /// Number of keys that were held then.
-    pub(crate) keys: usize,
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Pauses {
     pub(crate) keys: usize,
-    pub(crate) growing: Pause,
+    pub(crate) growing_micros: f64,
     /// Includes the seconds after the releases.
-    pub(crate) shrinking: Pause,
+    pub(crate) shrinking_micros: f64,
     pub(crate) peak_bytes: u64,
     /// Resident memory at the end of the settling time, after 99 % of the keys were released.
     pub(crate) settled_bytes: u64,
@@ -68,37 +61,36 @@ fn run_with<D: Receipts>(
     let (mut most, mut survivors) = (Vec::with_capacity(keys), Vec::new());
     let mut watch = Watch::start(clock)?;
     for numbers in batches(keys, BATCH_KEYS) {
-        for grant in holder.take(numbers.clone())? {
+        for grant in holder.take(numbers)? {
             let survives = grant.number.is_multiple_of(SURVIVOR_STEP);
             if survives { &mut survivors } else { &mut most }.push(grant);
         }
-        watch.lap(numbers.end)?;
+        watch.lap()?;
     }
-    let growing = watch.finish()?;
+    let growing_micros = watch.finish()?;
 
     let mut watch = Watch::start(clock)?;
-    let mut shrink = |grants: &[Grant], mut held: usize, settle_nanos: u64| {
+    let mut shrink = |grants: &[Grant], settle_nanos: u64| {
         for batch in grants.chunks(BATCH_KEYS) {
             holder.release(batch)?;
-            held -= batch.len();
-            watch.lap(held)?;
+            watch.lap()?;
         }
         let end = now_nanos() + settle_nanos;
         while now_nanos() < end {
             sleep(PROBE_GAP);
             let probe: Vec<Grant> = holder.take(keys..keys + 1)?.collect();
-            watch.lap(held)?;
+            watch.lap()?;
             holder.release(&probe)?;
-            watch.lap(held)?;
+            watch.lap()?;
         }
         server.memory()
     };
-    let settled = shrink(&most, keys, settle_nanos)?;
-    shrink(&survivors, survivors.len(), settle_nanos / 2)?;
+    let settled = shrink(&most, settle_nanos)?;
+    shrink(&survivors, settle_nanos / 2)?;
     Ok(Pauses {
         keys,
-        growing,
-        shrinking: watch.finish()?,
+        growing_micros,
+        shrinking_micros: watch.finish()?,
         peak_bytes: settled.peak_bytes,
         settled_bytes: settled.resident_bytes,
         settle_seconds: settle_nanos as f64 / 1e9,
@@ -113,20 +105,21 @@ struct Watch {
 
 impl Watch {
     fn start(clock: ProcessClock) -> io::Result<Self> {
-        let start = Mark { wall_nanos: now_nanos(), cpu_nanos: clock.nanos()?, keys: 0 };
+        let start = Mark { wall_nanos: now_nanos(), cpu_nanos: clock.nanos()? };
         Ok(Self { clock, laps: Laps::new(start) })
     }
 
-    fn lap(&mut self, keys: usize) -> io::Result<()> {
-        self.laps.add(Mark { wall_nanos: now_nanos(), cpu_nanos: self.clock.nanos()?, keys });
+    fn lap(&mut self) -> io::Result<()> {
+        self.laps.add(Mark { wall_nanos: now_nanos(), cpu_nanos: self.clock.nanos()? });
         Ok(())
     }
 
-    fn finish(mut self) -> io::Result<Pause> {
+    /// Returns the longest pause, in microseconds.
+    fn finish(mut self) -> io::Result<f64> {
         // A lap is judged at the end of the next one.
         sleep(PROBE_GAP);
-        self.lap(0)?;
-        Ok(self.laps.longest)
+        self.lap()?;
+        Ok(self.laps.longest_micros)
     }
 }
 
@@ -134,18 +127,17 @@ impl Watch {
 struct Mark {
     wall_nanos: u64,
     cpu_nanos: u64,
-    keys: usize,
 }
 
 /// The longest pause so far, and the start and the end of the last lap.
 struct Laps {
-    longest: Pause,
+    longest_micros: f64,
     last: [Mark; 2],
 }
 
 impl Laps {
     fn new(start: Mark) -> Self {
-        Self { longest: Pause::default(), last: [start; 2] }
+        Self { longest_micros: 0.0, last: [start; 2] }
     }
 
     /// The clock of a server that is still running lags, so a part of a pause may show only in the
@@ -153,10 +145,7 @@ impl Laps {
     fn add(&mut self, next: Mark) {
         let [start, end] = self.last;
         let nanos = (next.cpu_nanos - start.cpu_nanos).min(end.wall_nanos - start.wall_nanos);
-        let micros = nanos as f64 / 1e3;
-        if micros > self.longest.micros {
-            self.longest = Pause { micros, keys: end.keys };
-        }
+        self.longest_micros = self.longest_micros.max(nanos as f64 / 1e3);
         self.last = [end, next];
     }
 }
@@ -166,31 +155,30 @@ mod tests {
     use super::*;
 
     /// Takes the real time and the processor time of each lap, in microseconds.
-    fn longest(times: &[(u64, u64)]) -> Pause {
-        let mut mark = Mark { wall_nanos: 0, cpu_nanos: 0, keys: 0 };
+    fn longest(times: &[(u64, u64)]) -> f64 {
+        let mut mark = Mark { wall_nanos: 0, cpu_nanos: 0 };
         let mut laps = Laps::new(mark);
         for (wall, cpu) in times {
             mark.wall_nanos += wall * 1_000;
             mark.cpu_nanos += cpu * 1_000;
-            mark.keys += 1;
             laps.add(mark);
         }
-        laps.longest
+        laps.longest_micros
     }
 
     #[test]
     fn time_without_the_processor_is_no_pause() {
-        assert_eq!(longest(&[(100, 50), (90_000, 50), (100, 50), (100, 50)]).micros, 100.0);
+        assert_eq!(longest(&[(100, 50), (90_000, 50), (100, 50), (100, 50)]), 100.0);
     }
 
     #[test]
     fn a_pause_is_whole_although_the_clock_lags() {
         let pause = longest(&[(100, 50), (5_000, 2_000), (100, 3_050), (100, 50)]);
-        assert_eq!(pause, Pause { micros: 5_000.0, keys: 2 });
+        assert_eq!(pause, 5_000.0);
     }
 
     #[test]
     fn a_tick_of_the_clock_of_a_busy_server_is_no_pause() {
-        assert_eq!(longest(&[(500, 0), (500, 0), (500, 4_000), (500, 0)]).micros, 500.0);
+        assert_eq!(longest(&[(500, 0), (500, 0), (500, 4_000), (500, 0)]), 500.0);
     }
 }

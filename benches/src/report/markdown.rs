@@ -1,9 +1,9 @@
 //! The report as Markdown.
 
-use super::goals::verdicts;
 use super::table::{Table, markdown};
 use super::text::{count, megabytes, micros, significant};
 use super::{BySystem, Figure, Outcome, Report, Results};
+use crate::cell::Cell;
 use crate::measure::lost::LEASE_SECONDS;
 use crate::measure::throughput::{Percentiles, Sample};
 use crate::measure::turns::{CONTENDED_TURN_NANOS, TURN_NANOS};
@@ -25,9 +25,9 @@ pub(crate) fn full(report: &Report) -> String {
         latency(report),
         ratios(report, System::Plain),
         memory(report),
+        small_and_fast(&report.results),
         lost(report),
         others(&report.results),
-        goals(report),
         remarks(report),
     ])
 }
@@ -172,9 +172,19 @@ fn memory(report: &Report) -> String {
     table.part(
         &results.pauses,
         |_| "longest pause while that table grows / shrinks".into(),
-        |pauses| format!("{} / {}", micros(pauses.growing.micros), micros(pauses.shrinking.micros)),
+        |pauses| format!("{} / {}", micros(pauses.growing_micros), micros(pauses.shrinking_micros)),
     );
     table.text("**Resident memory and pauses:**")
+}
+
+fn small_and_fast(results: &Results) -> String {
+    let Some((requests, peak)) = results.small_and_fast() else { return String::new() };
+    format!(
+        "With {}, a single server answers {} requests per second within {}.\n",
+        Cell::Deep.title(usize::MAX),
+        count(requests as usize),
+        megabytes(peak)
+    )
 }
 
 fn lost(report: &Report) -> String {
@@ -217,19 +227,6 @@ fn others(results: &Results) -> String {
         ));
     }
     markdown("**Restarts, deadlines and replacements:**", &["", "Ticketing"], rows.into_iter())
-}
-
-fn goals(report: &Report) -> String {
-    let rows = verdicts(&report.results).into_iter().filter_map(|verdict| {
-        let (figure, status) = match verdict.result {
-            Some((figure, status)) => (figure, status.text()),
-            None if report.is_complete => ("–".into(), "**not measured**"),
-            None => return None,
-        };
-        Some(format!("{} | {} | {figure} | {status}", verdict.what, verdict.goal))
-    });
-    let caption = "**Goals.** Confidence intervals of 95 % are in brackets:";
-    markdown(caption, &["", "goal", "measured", ""], rows)
 }
 
 /// Returns the remarks that qualify the results.

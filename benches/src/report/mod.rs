@@ -1,7 +1,6 @@
 //! The results, and their presentation.
 
 pub(crate) mod document;
-mod goals;
 pub(crate) mod markdown;
 pub(crate) mod plot;
 pub(crate) mod progress;
@@ -27,11 +26,6 @@ use crate::ratio::Ratio;
 use crate::scheduling::Scheduling;
 use crate::system::System;
 
-/// Guarantee `small-and-fast`: a single server answers more requests per second than this, within
-/// [`PEAK_BYTES_GOAL`] of resident memory.
-const REQUESTS_PER_SECOND_GOAL: f64 = 1_000_000.0;
-const PEAK_BYTES_GOAL: u64 = 10_000_000;
-
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     pub(crate) unix_seconds: u64,
@@ -44,8 +38,6 @@ pub(crate) struct Report {
     /// Least number of runs per workload and system.
     pub(crate) runs: usize,
     pub(crate) seconds: f64,
-    /// Whether everything was to be measured. Then goals without a result are listed too.
-    pub(crate) is_complete: bool,
     pub(crate) systems: Vec<Measured>,
     /// The requested systems that are not installed.
     pub(crate) missing: Vec<System>,
@@ -80,8 +72,11 @@ pub(crate) struct Results {
 }
 
 impl Results {
-    fn cell(&self, cell: Cell) -> Option<&CellResult> {
-        self.cells.iter().find(|result| result.cell == cell)
+    /// Returns the figures of the guarantee `small-and-fast`: requests per second, and the peak of
+    /// resident memory.
+    fn small_and_fast(&self) -> Option<(f64, u64)> {
+        let deep = self.cells.iter().find(|result| result.cell == Cell::Deep)?;
+        Some((deep.sample(System::Ticketing)?.ops_per_second, self.peak_bytes(System::Ticketing)?))
     }
 
     /// Returns the highest resident memory of a single server in the plain workloads.

@@ -28,7 +28,7 @@ pub(crate) fn table(report: &Report) -> String {
         |pauses| {
             format!("longest pause in processor time, to {} keys and back", count(pauses.keys))
         },
-        |pauses| micros(pauses.growing.micros.max(pauses.shrinking.micros)),
+        |pauses| micros(pauses.growing_micros.max(pauses.shrinking_micros)),
     );
     let peers = report.systems.iter().filter(|measured| !measured.system.is_ticketing());
     let versions: String = peers

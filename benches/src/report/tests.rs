@@ -1,8 +1,6 @@
 //! Tests of the report, with made-up results.
 
-use super::goals::{Status, verdicts};
 use super::*;
-use crate::measure::pauses::Pause;
 
 fn sample(pairs_per_second: f64, cost: f64) -> Sample {
     Sample {
@@ -32,9 +30,9 @@ fn report(results: Results) -> Report {
     let measured = |system: System| Measured {
         system,
         version: Some("1.2".into()),
-        build: system.is_ticketing().then(|| "profile dist, a target".into()),
+        build: system.is_ticketing().then(|| "profile release, a target".into()),
     };
-    let systems = [System::Ticketing, System::Redis, System::Valkey, System::Released];
+    let systems = [System::Ticketing, System::Redis, System::Valkey];
     Report {
         unix_seconds: 0,
         commit: "abc1234".into(),
@@ -42,7 +40,6 @@ fn report(results: Results) -> Report {
         scheduling: Scheduling::DEFAULT,
         runs: 5,
         seconds: 0.5,
-        is_complete: true,
         systems: systems.map(measured).into(),
         missing: vec![System::Etcd],
         results,
@@ -52,20 +49,12 @@ fn report(results: Results) -> Report {
 fn busy_key() -> Report {
     let mut result = cell(
         Cell::HandOff,
-        &[
-            (System::Ticketing, sample(26_000.0, 9.0)),
-            (System::Redis, sample(20_000.0, 19.0)),
-            (System::Released, sample(13_000.0, 18.0)),
-        ],
+        &[(System::Ticketing, sample(26_000.0, 9.0)), (System::Redis, sample(20_000.0, 19.0))],
     );
     result.record(0, System::Valkey, Ok(sample(1.0, 1.0)));
     result.record(1, System::Valkey, Err(io::Error::other("it ended")));
     result.record(2, System::Valkey, Ok(sample(1.0, 1.0)));
     report(Results { cells: vec![result], ..Results::default() })
-}
-
-fn statuses(results: &Results) -> Vec<Status> {
-    verdicts(results).into_iter().filter_map(|verdict| Some(verdict.result?.1)).collect()
 }
 
 fn assert_contains(text: &str, parts: &[&str]) {
@@ -75,28 +64,21 @@ fn assert_contains(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn tables_show_goals_failures_and_what_was_not_measured() {
-    let mut report = busy_key();
+fn tables_show_figures_failures_and_missing_systems() {
     assert_contains(
-        &markdown::full(&report),
+        &markdown::full(&busy_key()),
         &[
-            "- Ticketing: profile dist, a target\n- Redis: 1.2\n",
+            "- Ticketing: profile release, a target\n- Redis: 1.2\n",
             "| 64 workers on 1 key | 26,000 · 9.0 | 20,000 · 19 | failed |",
-            "| at least 1.3 × 672a9c0 | 2.00 (2.00 to 2.00) | holds |",
-            "| at least 1.6 × Redis | 1.300 (1.300 to 1.300) | **missed** |",
-            "| at least 25 × etcd | – | **not measured** |",
             "- 64 workers on 1 key, Valkey: failed: it ended",
             "- etcd: not found on this machine",
         ],
     );
-    report.is_complete = false;
-    assert!(!markdown::full(&report).contains("not measured"));
 }
 
 #[test]
-fn the_readme_begins_with_the_busy_key_and_has_no_goals() {
+fn the_readme_begins_with_the_busy_key() {
     let text = readme::table(&busy_key());
-    assert!(!text.contains("goal") && !text.contains("missed"), "{text}");
     let table = "| Ticketing | Redis | Valkey |\n|---|---|---|---|\n\
                  | 64 workers on 1 key: hand-offs/s | 26,000 | 20,000 | failed |\n\
                  | their wait: median / 99th percentile / longest | 1.0 ms / 4.0 ms / 6.0 ms |";
@@ -119,52 +101,17 @@ fn ratios_are_taken_within_runs_so_that_a_drift_cancels_out() {
 }
 
 #[test]
-fn a_limit_inside_the_interval_is_within_the_noise() {
-    for (costs, expected) in [
-        ([0.90, 0.91, 0.90, 0.91, 0.90], Status::Holds),
-        ([0.90, 1.05, 0.90, 1.05, 0.95], Status::ProbablyHolds),
-        ([1.10, 0.95, 1.10, 0.95, 1.05], Status::ProbablyMissed),
-        ([1.10, 1.11, 1.10, 1.11, 1.10], Status::Missed),
-    ] {
-        let mut result = cell(Cell::Shallow, &[(System::Released, sample(1.0, 1.0))]);
-        for (run, cost) in costs.into_iter().enumerate() {
-            result.record(run, System::Ticketing, Ok(sample(1.0, cost)));
-        }
-        assert_eq!(statuses(&Results { cells: vec![result], ..Results::default() }), [expected]);
-    }
-}
-
-#[test]
-fn limits_of_memory_pauses_and_the_start_are_exact() {
-    for (excess, expected) in [(0_u8, Status::Holds), (1, Status::Missed)] {
-        let (more, bytes) = (f64::from(excess), u64::from(excess));
-        let held = |bytes_per_key| Outcome::Measured(Held { keys: 1_000, bytes_per_key });
-        let pause = Pause { micros: 3_000.0 + more, keys: 7 };
-        let pauses = Pauses {
-            keys: 1_000,
-            growing: pause,
-            shrinking: pause,
-            peak_bytes: 1_000,
-            settled_bytes: 100 + bytes,
-            settle_seconds: 10.0,
-        };
-        let start = |keys, seconds| Start { keys, seconds, stop_seconds: 1.0 };
-        let ours = |peak: u64| {
-            let sample = Sample { server_peak_bytes: peak + bytes, ..sample(500_001.0, 1.0) };
-            [(System::Ticketing, sample)]
-        };
-        let results = Results {
-            cells: vec![
-                cell(Cell::Deep, &ours(9_999_999)),
-                cell(Cell::DurableShallow, &ours(29_999_999)),
-            ],
-            held: vec![(System::Ticketing, held(123.0 + more)), (System::Valkey, held(124.0))],
-            pauses: vec![(System::Ticketing, Outcome::Measured(pauses))],
-            starts: Some(Outcome::Measured([start(1, 1.0), start(10, 12.0 + more)])),
-            ..Results::default()
-        };
-        assert_eq!(statuses(&results), [expected; 7]);
-    }
+fn the_rate_of_deep_pipelines_is_stated_with_the_highest_peak_of_a_plain_server() {
+    let ours = |workload, pairs, server_peak_bytes| {
+        cell(workload, &[(System::Ticketing, Sample { server_peak_bytes, ..sample(pairs, 1.0) })])
+    };
+    let cells = vec![
+        ours(Cell::Pipelined, 1.0, 6_000_000),
+        ours(Cell::Deep, 700_000.0, 5_000_000),
+        ours(Cell::HeldMany, 1.0, 120_000_000),
+    ];
+    let text = markdown::full(&report(Results { cells, ..Results::default() }));
+    assert_contains(&text, &["answers 1,400,000 requests per second within 6.0 MB.\n"]);
 }
 
 #[test]
