@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the handbook with mdBook, and follows every link and anchor within it.
+# Follows every link and anchor of all Markdown files, and of the handbook as mdBook builds it.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -7,6 +7,9 @@ cd "$(dirname "$0")/.."
 PATH="${CI_TOOLS:-$PWD/target/ci-tools}/book/bin:$PATH"
 work=$(mktemp --directory)
 trap 'rm -r "$work"' EXIT
+
+git ls-files --cached --others --exclude-standard '*.md' |
+  lychee --offline --include-fragments --no-progress --files-from -
 
 # mdBook only warns of faults such as a tag that is not closed.
 MDBOOK_LOG=warn mdbook build docs --dest-dir "$work/book" 2>&1 | tee "$work/log"

@@ -1,8 +1,6 @@
-//! Checks Markdown documents: one title, and valid relative links, including anchors.
+//! Checks Markdown documents: one title, and a short README. `.ci/book.sh` checks their links.
 
 use super::{Source, at};
-use crate::root::repository;
-use std::path::{Component, Path, PathBuf};
 
 /// The README must be short enough to be read completely.
 const README_LINE_COUNT_MAX: usize = 150;
@@ -18,13 +16,6 @@ pub(super) fn check(sources: &[Source]) -> Vec<String> {
     }
     for source in sources.iter().filter(|source| is_document(&source.path)) {
         errors.extend(check_title(source));
-        for (index, line) in prose(&source.text) {
-            for target in link_targets(line) {
-                if let Err(error) = check_link(source, target, sources) {
-                    errors.push(at(source, index, &error));
-                }
-            }
-        }
     }
     errors
 }
@@ -62,50 +53,6 @@ fn prose(text: &str) -> impl Iterator<Item = (usize, &str)> {
     })
 }
 
-/// Returns the targets of `[text](target)`.
-fn link_targets(line: &str) -> impl Iterator<Item = &str> {
-    line.match_indices("](").filter_map(|(at, _)| {
-        let target = &line[at + 2..];
-        target.find(')').map(|end| &target[..end])
-    })
-}
-
-fn check_link(source: &Source, target: &str, sources: &[Source]) -> Result<(), String> {
-    if target.contains("://") || target.starts_with("mailto:") {
-        return Ok(());
-    }
-    let (file, anchor) = match target.split_once('#') {
-        Some((file, anchor)) => (file, Some(anchor)),
-        None => (target, None),
-    };
-    let path = if file.is_empty() { source.path.clone() } else { resolve(&source.path, file)? };
-    if !repository().join(&path).exists() {
-        return Err(format!("link to {target}: {path} does not exist"));
-    }
-    let (Some(anchor), Some(document)) = (anchor, sources.iter().find(|s| s.path == path)) else {
-        return Ok(());
-    };
-    if path.ends_with(".md") && !anchors(&document.text).any(|name| name == anchor) {
-        return Err(format!("link to {target}: {path} has no heading #{anchor}"));
-    }
-    Ok(())
-}
-
-/// Resolves a link in the document `from`. Both paths are relative to the root.
-pub(super) fn resolve(from: &str, link: &str) -> Result<String, String> {
-    let directory = Path::new(from).parent().unwrap_or(Path::new(""));
-    let mut path = PathBuf::new();
-    for part in directory.join(link).components() {
-        match part {
-            Component::ParentDir if path.pop() => {}
-            Component::Normal(name) => path.push(name),
-            Component::CurDir => {}
-            _ => return Err(format!("link to {link} leaves the repository")),
-        }
-    }
-    Ok(path.to_string_lossy().into_owned())
-}
-
 /// Returns the anchors of a document's headings, as mdBook and code hosts create them.
 pub(crate) fn anchors(text: &str) -> impl Iterator<Item = String> {
     prose(text).filter(|(_, line)| line.starts_with('#')).map(|(_, line)| {
@@ -137,13 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn links_to_missing_files_and_headings_are_reported() {
-        let sources = [document("README.md", "# Title\n## What is *new*?\n")];
-        let from = document("docs/a.md", "");
-        assert_eq!(check_link(&from, "../README.md#what-is-new", &sources), Ok(()));
-        assert!(check_link(&from, "../README.md#what-is-old", &sources).is_err());
-        assert!(check_link(&from, "../NO-SUCH-FILE.md", &sources).is_err());
-        assert!(check_link(&from, "../../README.md", &sources).is_err());
-        assert_eq!(check_link(&from, "https://example.org/#x", &sources), Ok(()));
+    fn anchors_have_no_punctuation() {
+        assert!(anchors("# Title\n## What is *new*?\n").eq(["title", "what-is-new"]));
     }
 }

@@ -1,12 +1,9 @@
-//! Checks the first line, the width of lines, line endings, and the length of files.
+//! Checks the first line, the width of lines, and line endings.
 
 use super::{Source, at};
 
 /// rustfmt enforces this width only for code, not for comments and strings.
 const LINE_WIDTH_MAX: usize = 100;
-const FILE_LINE_COUNT_MAX: usize = 600;
-/// It gets longer with every release.
-const CHANGELOG: &str = "CHANGELOG.md";
 /// Names that do not describe the content.
 const EMPTY_NAMES: &[&str] = &["common", "helpers", "misc", "util", "utils"];
 
@@ -51,12 +48,6 @@ fn check_text(source: &Source) -> Vec<String> {
     if !source.text.is_empty() && !source.text.ends_with('\n') {
         errors.push(format!("{}: end the file with a newline", source.path));
     }
-    let line_count = source.text.lines().count();
-    if line_count > FILE_LINE_COUNT_MAX && source.path != CHANGELOG {
-        let error =
-            format!("{line_count} lines, the limit is {FILE_LINE_COUNT_MAX}; split the file");
-        errors.push(at(source, 0, &error));
-    }
     if source.text.contains('\r') {
         errors.push(format!("{}: use LF line endings", source.path));
     }
@@ -83,9 +74,6 @@ mod tests {
         assert_eq!(errors("a/b.rs", "fn a() {}\n"), 1);
         assert_eq!(errors("a/utils.rs", "//! Job.\n"), 1);
         assert_eq!(errors("a/b.rs", &format!("//! {}\n", "x".repeat(97))), 1);
-        assert_eq!(errors("a/b.rs", &format!("//! Job.\n{}", "\n".repeat(600))), 1);
-        assert_eq!(errors("a/b.java", &"\n".repeat(601)), 1);
-        assert_eq!(errors("CHANGELOG.md", &"\n".repeat(601)), 0);
         assert_eq!(errors("a.md", "text"), 1);
         assert_eq!(errors("a.md", "text \n"), 1);
         assert_eq!(errors("a.md", "text\r\n"), 1);

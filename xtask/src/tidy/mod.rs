@@ -1,5 +1,4 @@
-//! `cargo xtask tidy`: checks rules of this repository that other tools do not know. Each rule also
-//! has a test.
+//! `cargo xtask tidy`: checks rules of this repository that other tools do not know.
 
 pub(crate) mod documents;
 mod edges;
@@ -28,8 +27,8 @@ type Rule = fn(&[Source]) -> Vec<String>;
 
 const RULES: &[(&str, Rule)] = &[
     ("dependencies between crates are listed", edges::check),
-    ("documents have one title and valid links", documents::check),
-    ("files begin with a description and are not too long", files::check),
+    ("documents have one title, and the README is short", documents::check),
+    ("files begin with a description and are formatted", files::check),
     ("guarantees exist and have tests", guarantees::check),
     ("imports run in one direction", layers::check),
     ("every Rust file belongs to a crate", modules::check),
@@ -69,54 +68,4 @@ pub(crate) fn sources() -> Result<Vec<Source>, String> {
 /// Formats a message about a line, so that editors can open it.
 fn at(source: &Source, index: usize, error: &str) -> String {
     format!("{}:{}: {error}", source.path, index + 1)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn check(rule: Rule) {
-        let errors = rule(&sources().expect("a git work tree"));
-        assert!(errors.is_empty(), "\n{}", errors.join("\n"));
-    }
-
-    #[test]
-    fn dependencies_between_crates_are_listed() {
-        check(edges::check);
-    }
-
-    #[test]
-    fn documents_have_one_title_and_valid_links() {
-        check(documents::check);
-    }
-
-    #[test]
-    fn files_begin_with_a_description_and_are_not_too_long() {
-        check(files::check);
-    }
-
-    #[test]
-    fn guarantees_exist_and_have_tests() {
-        check(guarantees::check);
-    }
-
-    #[test]
-    fn imports_run_in_one_direction() {
-        check(layers::check);
-    }
-
-    #[test]
-    fn every_rust_file_belongs_to_a_crate() {
-        check(modules::check);
-    }
-
-    #[test]
-    fn documents_match_the_manifests() {
-        check(manifests::check);
-    }
-
-    #[test]
-    fn no_leftovers_banned_words_or_machine_paths() {
-        check(words::check);
-    }
 }

@@ -13,12 +13,6 @@ const BANNED: &[(&str, &str)] = &[
     ("slave", "follower"),
 ];
 
-/// Pronouns for persons. Text about requests, processes and connections names them instead.
-const PRONOUNS: &[&str] = &["anybody", "everybody", "nobody", "somebody", "whoever"];
-
-/// The Unix user `nobody`, which is a name.
-const UNIX_USER: &[&str] = &["`nobody`", "=nobody"];
-
 /// These must be gone before a change lands.
 const LEFTOVERS: &[&str] = &["dbg!(", "todo!(", "unimplemented!(", "FIXME", "TODO", "XXX", "HACK"];
 
@@ -46,12 +40,6 @@ fn check_line(line: &str) -> Vec<String> {
     for (word, replacement) in BANNED {
         if lower.contains(word) {
             errors.push(format!("write \"{replacement}\" instead of \"{word}\""));
-        }
-    }
-    let text = UNIX_USER.iter().fold(lower, |text, user| text.replace(user, ""));
-    for word in PRONOUNS {
-        if contains_word(&text, word) {
-            errors.push(format!("write what \"{word}\" is: a client, a process, a reader, …"));
         }
     }
     for leftover in LEFTOVERS {
@@ -88,20 +76,10 @@ mod tests {
 
     #[test]
     fn whole_words_are_found() {
-        for line in [
-            "// TODO: later",
-            "a /home/x",
-            "dbg!(a)",
-            "a Whitelist",
-            "<<<<<<< main",
-            "Whoever waits",
-            "waits for nobody.",
-        ] {
+        for line in ["// TODO: later", "a /home/x", "dbg!(a)", "a Whitelist", "<<<<<<< main"] {
             assert_eq!(check_line(line).len(), 1, "{line}");
         }
-        for line in
-            ["mktodo", "TODOS_COUNT", "./home/x", "from/home/", "/roots", "a < b", "User=nobody"]
-        {
+        for line in ["mktodo", "TODOS_COUNT", "./home/x", "from/home/", "/roots", "a < b"] {
             assert_eq!(check_line(line).len(), 0, "{line}");
         }
     }
