@@ -8,6 +8,7 @@ mod imports;
 mod layers;
 mod manifests;
 mod modules;
+mod types;
 mod words;
 
 use crate::TaskResult;
@@ -33,6 +34,7 @@ const RULES: &[(&str, Rule)] = &[
     ("imports run in one direction", layers::check),
     ("every Rust file belongs to a crate", modules::check),
     ("documents match the manifests", manifests::check),
+    ("a type's methods lie in a handful of files", types::check),
     ("no leftovers, banned words or machine paths", words::check),
 ];
 
