@@ -5,7 +5,8 @@ use super::Source;
 use super::imports::Modules;
 use std::collections::{BTreeMap, BTreeSet};
 
-const FILE_COUNT_MAX: usize = 5;
+/// `Engine` has this many, two of them for clusters and for former names.
+const FILE_COUNT_MAX: usize = 7;
 
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
     let mut files = BTreeMap::<_, BTreeSet<_>>::new();
@@ -42,15 +43,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sixth_file_is_reported_unless_it_has_only_traits_or_tests() {
-        let errors = |declaration: &str, sixth: &str| {
+    fn one_more_file_is_reported_unless_it_has_only_traits_or_tests() {
+        let errors = |declaration: &str, last: &str| {
             let source = |file: &str, text: &str| Source {
                 path: format!("crates/c/src/{file}.rs"),
                 text: text.into(),
             };
-            let five = ["a", "b", "c", "d", "e"].map(|file| source(file, "impl T<u8> {"));
-            let others = [source("lib", declaration), source("f", sixth)];
-            check(&five.into_iter().chain(others).collect::<Vec<_>>()).len()
+            let allowed = (0..FILE_COUNT_MAX).map(|n| source(&format!("a{n}"), "impl T<u8> {"));
+            let others = [source("lib", declaration), source("f", last)];
+            check(&allowed.chain(others).collect::<Vec<_>>()).len()
         };
         assert_eq!(errors("mod f;", "impl<L: Into<u8>> T<L> {"), 1);
         assert_eq!(errors("mod f;", "impl U {"), 0);
