@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
+import select
 import subprocess
 import sys
 import sysconfig
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +17,7 @@ from unittest.mock import create_autospec
 
 import pytest
 
+from support import PATIENCE, SOURCES
 from ticketing import AsyncBroker, Broker, ClosedError, HoldRefusedError, testing
 from ticketing.testing import DevServer, DevServerError
 
@@ -99,9 +103,105 @@ def test_the_fixture_restores_the_variables(
             assert os.environ["TICKETING_TLS"] == "system"
         """
     )
+    run_tests(pytester, monkeypatch).assert_outcomes(passed=2)
+
+
+def run_tests(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.RunResult:
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     monkeypatch.setenv("PYTHONPATH", str(Path(testing.__file__).parents[1]))
-    pytester.runpytest_subprocess("-p", "ticketing.pytest_plugin").assert_outcomes(passed=2)
+    return pytester.runpytest_subprocess("-p", "ticketing.pytest_plugin", "-W", "error")
+
+
+def test_the_cached_broker_of_the_readme_follows_the_fixture(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    readme = (Path(__file__).parents[1] / "README.md").read_text()
+    advice = textwrap.dedent(re.findall(r"^ +@functools[^`]*", readme, re.M)[0])
+    pytester.makepyfile(
+        shop=f"import functools, os\nfrom ticketing import Broker\n{advice}",
+        test_shop="""
+        import pytest
+        from shop import broker
+        from ticketing import Broker, ClosedError, TimeoutError
+        from ticketing.testing import DevServer
+
+        kept = {}
+        other = DevServer()
+
+        def test_first(ticketing_server):
+            kept["ticket"] = broker().acquire("seat", wait=0, lease=250)
+            with Broker.from_env() as kept["closed"]:
+                pass
+            kept["elsewhere"] = Broker.from_env({"TICKETING_URL": other.url})
+
+        @pytest.mark.parametrize(
+            "_", [1, pytest.param(3, marks=pytest.mark.ticketing(nodes=3, tls=True)), 1]
+        )
+        def test_later(ticketing_broker, _):
+            with broker().acquire("seat", wait=0, lease=30) as ticket:
+                assert ticket.domain == ticketing_broker.domain
+                assert not kept["ticket"].release()
+                with pytest.raises(TimeoutError):
+                    ticketing_broker.acquire("seat", wait=0, lease=30)
+                assert kept["elsewhere"].acquire("seat", wait=0, lease=30).release()
+            with pytest.raises(ClosedError):
+                kept["closed"].ready(0)
+
+        def teardown_module():
+            for one in (broker(), kept["elsewhere"], other):
+                one.close()
+        """,
+    )
+    run_tests(pytester, monkeypatch).assert_outcomes(passed=4)
+
+
+def run_python(code: str, *arguments: Path) -> subprocess.Popen[bytes]:
+    command = [sys.executable, "-c", textwrap.dedent(code), *map(str, arguments)]
+    environment = {**os.environ, "PYTHONPATH": str(SOURCES)}
+    return subprocess.Popen(command, env=environment, stdin=subprocess.PIPE)
+
+
+def test_a_server_outlives_its_object_its_thread_and_a_fork() -> None:
+    code = """
+        import gc, os, sys
+        from concurrent.futures import ThreadPoolExecutor
+        from ticketing import Broker
+        from ticketing.testing import DevServer
+
+        def start():
+            server = DevServer()
+            server.cycle = server
+            return server.url
+
+        with ThreadPoolExecutor() as pool:
+            url = pool.submit(start).result()
+        gc.collect()
+        with DevServer() as second:
+            if os.fork() == 0:
+                sys.exit()
+            os.wait()
+            for one in (url, second.url):
+                with Broker.from_url(one) as broker, broker.acquire("a", wait=0, lease=30):
+                    pass
+        """
+    with run_python(code) as python:
+        assert python.wait(4 * PATIENCE) == 0
+
+
+def test_the_input_ends_with_a_killed_process_while_its_fork_lives(tmp_path: Path) -> None:
+    code = """
+        import os, signal, sys
+        from ticketing.testing import DevServer
+
+        server = DevServer(program=sys.argv[1])
+        if os.fork() == 0:
+            sys.stdin.read()
+        os.kill(os.getpid(), signal.SIGKILL)
+        """
+    os.mkfifo(ended := tmp_path / "ended")
+    path = program(tmp_path, f'{READY}; read _; echo 1<>"{ended}"')
+    with open(ended, "r+b", buffering=0) as news, run_python(code, path):
+        assert select.select([news], [], [], PATIENCE)[0]
 
 
 def test_the_package_comes_before_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

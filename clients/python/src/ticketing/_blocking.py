@@ -15,7 +15,8 @@ from ._grant import Grant
 from ._keys import check_key, check_keys
 from ._listener import run_in_thread
 from ._readiness import ReadyCall
-from ._settings import Terms, check_terms
+from ._settings import Settings, Terms, check_terms
+from ._target import Target
 from ._ticket import BaseTicket
 from ._waiter import Waiter
 from ._worker import Worker
@@ -94,6 +95,22 @@ class Broker(BaseBroker):
     def _start(self) -> None:
         self._worker = Worker(self._settings, self._timing, self._owner)
         self._engine = self._worker.engine
+
+    def _move_to(self, target: Target) -> None:
+        """Go on with other servers, unless it is closed. For tests: no call may be pending."""
+        if self._worker.stopping or not self._owner.is_current():
+            return
+        self._worker.close()
+        self._settings = Settings.check(
+            [str(address) for address in target.addresses],
+            fingerprint=target.fingerprint,
+            token=target.read_token(),
+            ssl=target.trust(),
+            server_hostname=target.server_name,
+            pending_limit=self._settings.pending_limit,
+            listener=self._settings.listener,
+        )
+        self._start()
 
     def _post(self, work: Callable[[], None]) -> None:
         self._worker.post(work)

@@ -129,7 +129,12 @@ class BaseBroker:
 
         """
         target = read_environment(os.environ if environment is None else environment)
-        return cls._of(target, pending_limit, listener)
+        broker = cls._of(target, pending_limit, listener)
+        broker._made_from_env(target)
+        return broker
+
+    def _made_from_env(self, target: Target) -> None:
+        """The fixture ticketing_server replaces this, to learn of the brokers of a test."""
 
     @classmethod
     def _of(cls: type[B], target: Target, pending_limit: int, listener: Listener | None) -> B:

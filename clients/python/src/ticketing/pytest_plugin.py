@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
+from weakref import WeakSet
 
 import pytest
 
 from ._blocking import Broker
 from ._environment import URL, VARIABLES
+from ._target import Target
+from ._url import parse_url
 from .testing import DevServer
 
 __all__ = ["ticketing_broker", "ticketing_server"]
+
+#: The brokers that from_env() has made for the server of a test, as long as the program keeps them.
+_KEPT: Final[WeakSet[Broker]] = WeakSet()
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -26,12 +33,24 @@ def pytest_configure(config: pytest.Config) -> None:
 def ticketing_server(
     request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[DevServer]:
-    """A server of this test's own. Until the test ends, from_env() connects to it."""
+    """A server of this test's own. Until the test ends, from_env() connects to it.
+
+    So does a Broker that from_env() has made for an earlier test's server, if it is still open.
+    """
     mark = request.node.get_closest_marker("ticketing")
     with DevServer(*mark.args, **mark.kwargs) if mark else DevServer() as server:
         for name in VARIABLES:
             monkeypatch.delenv(name, raising=False)
         monkeypatch.setenv(URL, server.url)
+        own = parse_url(server.url)
+        for kept in list(_KEPT):
+            kept._move_to(own)
+
+        def note(broker: Broker, target: Target) -> None:
+            if target.addresses == own.addresses:
+                _KEPT.add(broker)
+
+        monkeypatch.setattr(Broker, "_made_from_env", note)
         yield server
 
 

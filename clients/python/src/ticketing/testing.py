@@ -43,7 +43,10 @@ class DevServerError(RuntimeError):
 
 
 class DevServer:
-    """Runs `ticketing-server dev` on free loopback ports until it is closed or Python ends."""
+    """Runs `ticketing-server dev` on free loopback ports until it is closed or Python ends.
+
+    The server runs on if this object is dropped. A fork neither stops it nor keeps it running.
+    """
 
     def __init__(
         self,
@@ -84,6 +87,7 @@ class DevServer:
                 )
             except OSError as error:
                 raise DevServerError(f"cannot run {path}: {error.strerror}; {_REMEDY}") from error
+            _RUNNING.add(self)
             try:
                 line = self._first_line()
             except BaseException:
@@ -163,6 +167,7 @@ class DevServer:
         process = self._process
         assert process.stdin is not None
         process.stdin.close()
+        _RUNNING.discard(self)
         if sys.platform != "win32":  # There, it would kill the server before it has tidied up.
             process.terminate()
         try:
@@ -171,6 +176,20 @@ class DevServer:
             process.kill()
             process.wait()
 
+
+#: The garbage collector would close a server's input, and so stop it while its URL is in use.
+_RUNNING: Final[set[DevServer]] = set()
+
+
+def _close_copies_of_inputs() -> None:
+    """A fork's copy would keep the server running after its parent was killed."""
+    for server in _RUNNING:
+        assert server._process.stdin is not None
+        server._process.stdin.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_close_copies_of_inputs)
 
 _REMEDY: Final = f"run `pip install {_PROGRAM}`, put it on the PATH, or name it with program="
 
