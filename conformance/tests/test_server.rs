@@ -1,10 +1,11 @@
 //! The Rust client's helper for tests, and its constructor for the environment, with real servers.
 #![cfg(unix)]
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::net::TcpStream;
 use std::os::unix::fs::symlink;
-use std::path::PathBuf;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_client::testing::TestServer;
 use ticketing_client::{AcquireOptions, Broker, Error};
@@ -45,11 +46,44 @@ async fn three_lines() -> Result<(), Error> {
     Ok(())
 }
 
-#[tokio::test]
-async fn the_example_of_the_handbook_finds_the_server_on_the_path() {
+#[test]
+#[ignore = "another test runs it alone, with the server on the PATH"]
+fn forks() -> std::io::Result<()> {
+    unsafe extern "C" {
+        fn fork() -> i32;
+        safe fn _exit(status: i32) -> !;
+    }
+    let (first, second) = (TestServer::builder().tls().start()?, TestServer::start()?);
+    let (line, mut end_of_fork) = UnixStream::pair()?;
+    // SAFETY: the other threads wait for input and have no lock that the fork takes.
+    if unsafe { fork() } == 0 {
+        drop((line, second));
+        let _ = end_of_fork.shutdown(std::net::Shutdown::Write);
+        let _ = end_of_fork.read(&mut [0]);
+        _exit(0);
+    }
+    assert_eq!((&line).read(&mut [0])?, 0, "the fork has dropped the second server");
+    let ca = Path::new(first.url().split_once("ca=").expect("an authority").1).to_owned();
+    assert!(ca.exists(), "{ca:?}");
+    drop(first);
+    assert!(!ca.exists(), "the server was killed, and has left its files");
+    TcpStream::connect(second.url().rsplit(['@', '/']).next().expect("a host")).map(drop)
+}
+
+async fn run_with_the_server_on_the_path(test: &str) {
     let folder = tempfile::tempdir().expect("a directory");
     symlink(server_program().await, folder.path().join("ticketing-server")).expect("a link");
-    run_with("a_held_order_is_not_granted_again", "PATH", folder.path()).await;
+    run_with(test, "PATH", folder.path()).await;
+}
+
+#[tokio::test]
+async fn the_example_of_the_handbook_finds_the_server_on_the_path() {
+    run_with_the_server_on_the_path("a_held_order_is_not_granted_again").await;
+}
+
+#[tokio::test]
+async fn a_fork_neither_stops_a_server_nor_delays_its_stop() {
+    run_with_the_server_on_the_path("forks").await;
 }
 
 #[tokio::test]

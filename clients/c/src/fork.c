@@ -3,7 +3,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The library's only global state. */
+/* The only global state of brokers. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static ticketing_broker *brokers;
 /* Differs in a parent and its child. A process id would cost a system call for each call of the API. */

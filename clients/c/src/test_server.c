@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -30,7 +31,7 @@ extern char **environ;
 struct ticketing_test_server {
     /* 0 unless it runs. */
     pid_t process;
-    /* The end of its standard input that is written to, or -1. */
+    /* The end of its standard input that is written to. It is open while the server is among `servers`. */
     int input;
     /* Files without a name. Unlike pipes, they never block the server. */
     FILE *output;
@@ -38,9 +39,55 @@ struct ticketing_test_server {
     char line[OUTPUT_SIZE_BYTES_MAX];
     ticketing_broker **brokers;
     size_t broker_count;
+    ticketing_test_server *next;
 };
 
+/* The servers whose input is open. A fork's copy of it would keep a server running after this process was killed. */
+static ticketing_test_server *servers;
+static pthread_mutex_t servers_lock = PTHREAD_MUTEX_INITIALIZER;
+static pthread_once_t is_prepared = PTHREAD_ONCE_INIT;
+
+static void lock_servers(void) { pthread_mutex_lock(&servers_lock); }
+
+static void unlock_servers(void) { pthread_mutex_unlock(&servers_lock); }
+
+static void begin_child(void) {
+    for (; servers != NULL; servers = servers->next) {
+        close(servers->input);
+    }
+    unlock_servers();
+}
+
+static void prepare(void) { pthread_atfork(lock_servers, unlock_servers, begin_child); }
+
 static void keep_from_children(int fd) { fcntl(fd, F_SETFD, FD_CLOEXEC); }
+
+/* Returns the end that the server reads, or -1 with errno. */
+static int open_input(ticketing_test_server *server) {
+    int ends[2] = {-1, -1};
+    pthread_once(&is_prepared, prepare);
+    lock_servers();
+    if (pipe(ends) == 0) {
+        server->input = ends[1];
+        keep_from_children(server->input);
+        server->next = servers;
+        servers = server;
+    }
+    unlock_servers();
+    return ends[0];
+}
+
+static void close_input(ticketing_test_server *server) {
+    lock_servers();
+    for (ticketing_test_server **link = &servers; *link != NULL; link = &(*link)->next) {
+        if (*link == server) {
+            *link = server->next;
+            close(server->input);
+            break;
+        }
+    }
+    unlock_servers();
+}
 
 /* Returns 0, or the number of the error. */
 static int spawn(ticketing_test_server *server, char *const *arguments, int input) {
@@ -79,17 +126,15 @@ static int run(ticketing_test_server *server, const char *program, unsigned node
     if (flags & TICKETING_TEST_LONG_HOLDS) {
         arguments[count++] = "--long-holds";
     }
-    int ends[2];
     server->output = tmpfile();
     server->log = tmpfile();
-    if (server->output == NULL || server->log == NULL || pipe(ends) != 0) {
+    int input = server->output != NULL && server->log != NULL ? open_input(server) : -1;
+    if (input < 0) {
         int error = errno;
         return error != 0 ? error : EIO;
     }
-    server->input = ends[1];
-    keep_from_children(server->input);
-    int error = spawn(server, arguments, ends[0]);
-    close(ends[0]);
+    int error = spawn(server, arguments, input);
+    close(input);
     return error;
 }
 
@@ -124,9 +169,7 @@ static const char *wait_for_url(ticketing_test_server *server) {
 }
 
 static void end_process(ticketing_test_server *server) {
-    if (server->input >= 0) {
-        close(server->input);
-    }
+    close_input(server);
     if (!has_ended(server)) {
         kill(server->process, SIGTERM);
     }
@@ -147,7 +190,6 @@ ticketing_test_server *ticketing_test_server_start(const char *program, unsigned
         snprintf(error, size, "%s", ticketing_strerror(TICKETING_ERROR_RESOURCES));
         return NULL;
     }
-    server->input = -1;
     int number = run(server, program, node_count, flags);
     if (number != 0) {
         snprintf(error, size,

@@ -1,11 +1,15 @@
 /* Tests the helper for users' tests, and the constructors for a URL and the environment. ticketing-server is on the
  * PATH. */
 #include <errno.h>
+#include <poll.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,6 +17,7 @@
 #include <ticketing/testing.h>
 
 #define TOKEN "s3cr3t-0123456789"
+#define PATIENCE_MS 30000
 
 static const ticketing_acquire_options TIMES = {.wait_ms = 5000, .lease_seconds = 30};
 
@@ -102,6 +107,51 @@ static void a_missing_or_failing_program_is_explained(void **state) {
     assert_no_child_is_left();
 }
 
+static void a_fork_that_stops_its_copy_leaves_the_server_running(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, 0, NULL, 0);
+    assert_non_null(server);
+    pid_t child = fork();
+    if (child == 0) {
+        ticketing_test_server_stop(server);
+        _exit(0);
+    }
+    int status = -1;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_int_equal(status, 0);
+    assert_int_equal(ticketing_broker_wait_ready(ticketing_test_server_broker(server), PATIENCE_MS), TICKETING_OK);
+    ticketing_test_server_stop(server);
+    assert_no_child_is_left();
+}
+
+static void the_input_ends_with_a_killed_process_while_its_fork_lives(void **state) {
+    (void)state;
+    /* A stand-in for the server writes to this line at the end of its input. The fork lives as long as the line. */
+    int line[2];
+    assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, line), 0);
+    char program[] = "./server-XXXXXX";
+    int fd = mkstemp(program);
+    dprintf(fd, "#!/bin/sh\necho TICKETING_URL=ticketing://127.0.0.1:1; read _; echo >&9\n");
+    assert_int_equal(fchmod(fd, S_IRWXU), 0);
+    close(fd);
+    pid_t owner = fork();
+    if (owner == 0) {
+        char byte = 0;
+        close(line[0]);
+        if (dup2(line[1], 9) == 9 && ticketing_test_server_start(program, 1, 0, NULL, 0) != NULL && fork() == 0) {
+            _exit(read(line[1], &byte, 1) != 0);
+        }
+        raise(SIGKILL);
+    }
+    struct pollfd news = {.fd = line[0], .events = POLLIN};
+    int count = poll(&news, 1, PATIENCE_MS);
+    close(line[0]);
+    close(line[1]);
+    unlink(program);
+    assert_int_equal(waitpid(owner, NULL, 0), owner);
+    assert_int_equal(count, 1);
+}
+
 static void assert_refused(ticketing_options *options, ticketing_status status, const char *text) {
     assert_int_equal(status, TICKETING_ERROR_INVALID_INPUT);
     assert_non_null(strstr(ticketing_options_error(options), text));
@@ -133,6 +183,8 @@ int main(void) {
         cmocka_unit_test(the_same_program_works_with_one_server_and_with_a_tls_cluster),
         cmocka_unit_test(a_token_file_of_a_url_is_read_for_each_broker),
         cmocka_unit_test(a_missing_or_failing_program_is_explained),
+        cmocka_unit_test(a_fork_that_stops_its_copy_leaves_the_server_running),
+        cmocka_unit_test(the_input_ends_with_a_killed_process_while_its_fork_lives),
         cmocka_unit_test(a_url_in_the_wrong_place_and_a_setting_against_it_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

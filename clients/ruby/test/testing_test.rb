@@ -10,6 +10,8 @@ class TestingTest < Minitest::Test
   include Ticketing::TestHelper
 
   READY = "echo TICKETING_URL=ticketing://s3cr3t-0123456789-abcdef@127.0.0.1:1"
+  RUBY_WITH_HELPER = [RbConfig.ruby, "-I", File.expand_path("../lib", __dir__), "-rticketing/testing",
+                      "-e"].freeze
 
   # Notes the events of connections.
   class Events < Ticketing::Listener
@@ -124,6 +126,28 @@ class TestingTest < Minitest::Test
     server = ticketing_server(program: program("trap '' TERM; #{READY}; exec sleep 60"))
     with_limit(:STOP_SECONDS_MAX, 0.1) { server.close }
     assert_equal Signal.list["KILL"], status_of(server).termsig
+  end
+
+  def test_the_input_ends_with_a_killed_process_while_its_fork_lives
+    File.mkfifo(ended = File.join(@directory, "ended"))
+    code = "Ticketing::DevServer.start(program: ARGV[0]); fork { $stdin.read }; Process.kill(:KILL, $$)"
+    path = program("#{READY}; read _; echo 1<>'#{ended}'")
+    File.open(ended, "r+") do |news|
+      IO.popen([*RUBY_WITH_HELPER, code, path], "w") { assert news.wait_readable(Server::TIMEOUT) }
+    end
+  end
+
+  def test_a_server_outlives_its_object_its_thread_and_a_fork
+    assert system(*RUBY_WITH_HELPER, <<~RUBY)
+      url = Thread.new { Ticketing::DevServer.start.url }.value
+      GC.start
+      Ticketing::DevServer.start do |second|
+        Process.wait(fork || exit)
+        [url, second.url].each do |one|
+          Ticketing.from_url(one) { |broker| broker.acquire("a", wait: 0, lease: 30).release }
+        end
+      end
+    RUBY
   end
 
   private

@@ -15,6 +15,8 @@ use crate::shared::Shared;
 use crate::{Broker, Error};
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read};
+#[cfg(unix)]
+use std::os::{fd::OwnedFd, unix::net::UnixStream};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -52,7 +54,12 @@ pub struct TestServerBuilder {
 }
 
 /// A process that is stopped when it is dropped.
-struct Process(Child);
+struct Process {
+    child: Child,
+    /// Its standard input. Unlike a pipe, a socket can be ended while a fork has a copy of it.
+    #[cfg(unix)]
+    input: UnixStream,
+}
 
 impl TestServer {
     /// Starts a single server, and blocks until it grants locks.
@@ -118,14 +125,14 @@ impl TestServerBuilder {
     /// message has its standard error.
     pub fn start(&self) -> io::Result<TestServer> {
         let name = visible_path(&self.program);
-        let mut process = Process(self.command().spawn().map_err(|error| {
+        let mut process = Process::start(self.command()).map_err(|error| {
             let remedy = "install the server with `pip install ticketing-server`, `npm install -g \
                           ticketing-server` or from a release, or give its path to `program`";
             io::Error::new(error.kind(), format!("cannot run {name}: {error}; {remedy}"))
-        })?);
-        let line = read_beginning(process.0.stdout.take().expect("piped"), b'\n')?;
+        })?;
+        let line = read_beginning(process.child.stdout.take().expect("piped"), b'\n')?;
         // A log has no zero, so it is read to its end.
-        let log = read_beginning(process.0.stderr.take().expect("piped"), 0)?;
+        let log = read_beginning(process.child.stderr.take().expect("piped"), 0)?;
         let problem = match line.recv_timeout(START_LIMIT) {
             Ok(line) => match line.trim_end().strip_prefix("TICKETING_URL=") {
                 Some(url) => {
@@ -150,7 +157,7 @@ impl TestServerBuilder {
         }
         command.args(self.has_tls.then_some("--tls"));
         command.args(self.has_long_holds.then_some("--long-holds"));
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
         command
     }
 }
@@ -177,24 +184,53 @@ impl Drop for TestServer {
     }
 }
 
+impl Process {
+    #[cfg(unix)]
+    fn start(mut command: Command) -> io::Result<Self> {
+        let (input, other_end) = UnixStream::pair()?;
+        Ok(Self { child: command.stdin(OwnedFd::from(other_end)).spawn()?, input })
+    }
+
+    #[cfg(not(unix))]
+    fn start(mut command: Command) -> io::Result<Self> {
+        Ok(Self { child: command.stdin(Stdio::piped()).spawn()? })
+    }
+
+    #[cfg(unix)]
+    fn end_input(&mut self) {
+        // A fork cannot wait for its parent's server, and so leaves it alone.
+        if matches!(self.child.try_wait(), Ok(None)) {
+            // It fails only if the process has ended meanwhile.
+            let _ = self.input.shutdown(std::net::Shutdown::Write);
+        }
+    }
+
+    #[cfg(not(unix))]
+    fn end_input(&mut self) {
+        drop(self.child.stdin.take());
+    }
+}
+
 impl Drop for Process {
     fn drop(&mut self) {
-        drop(self.0.stdin.take());
+        self.end_input();
         for _ in 0..STOP_LIMIT.as_millis() / STOP_POLL_INTERVAL.as_millis() {
-            if !matches!(self.0.try_wait(), Ok(None)) {
+            if !matches!(self.child.try_wait(), Ok(None)) {
                 return;
             }
             thread::sleep(STOP_POLL_INTERVAL);
         }
         // Both fail only if the process has ended meanwhile.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
 impl fmt::Debug for TestServer {
     /// Leaves out the URL, which may have a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("TestServer").field("process", &self.process.0.id()).finish_non_exhaustive()
+        f.debug_struct("TestServer")
+            .field("process", &self.process.child.id())
+            .finish_non_exhaustive()
     }
 }

@@ -18,7 +18,7 @@ typedef struct ticketing_test_server ticketing_test_server;
 /*
  * Starts `ticketing-server dev` on free loopback ports, and waits until it grants locks. `program` is its path, or NULL
  * for the one on the PATH. `node_count` is 1 for a single server, or 3 or 5. `flags` is 0, or TICKETING_TEST_* joined
- * with |. The server also ends with this process.
+ * with |. The server also ends with this process. A fork neither stops it nor keeps it running.
  *
  * Returns NULL if the program cannot be run, ends, or is not ready within 30 s. Then it writes the reason and the
  * program's standard error to `error`, unless that is NULL: at most `size` bytes, including the terminating zero.

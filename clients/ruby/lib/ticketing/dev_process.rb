@@ -14,6 +14,7 @@ module Ticketing
     # @raise [SystemCallError] the program cannot be run
     def initialize(program, arguments)
       @input, output, errors, @waiter = Open3.popen3([program, program], *arguments)
+      Fork::SOCKETS[@input] = true # A copy would keep the server running after this process was killed.
       @log = "".b
       @first = Thread.new { output.binmode.gets(TEXT_SIZE_BYTES_MAX) || "" }
       Thread.new { @first.join && drain(output) { nil } }

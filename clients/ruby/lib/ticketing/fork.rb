@@ -5,7 +5,7 @@ module Ticketing
   # of the parent while the child lives.
   # @api private
   module Fork
-    # The keys are the sockets of all connections.
+    # The keys are the sockets of all connections, and the inputs of test servers.
     SOCKETS = ObjectSpace::WeakMap.new
 
     # Sends nothing, not even under TLS.
