@@ -3,7 +3,8 @@
 
 The marks before the examples are those of the clients' READMEs. Each command runs in an empty
 directory, with the client's directory in $CLIENT and its server in $TICKETING_URL.
-$CONFORMANCE_SERVER is the server program.
+$CONFORMANCE_SERVER is the server program. An example of a README.md must read the environment. On
+other pages, such as those of the releases, its addresses are replaced.
 """
 
 from __future__ import annotations
@@ -163,6 +164,8 @@ def run(example: Example, service: Service, client: Path, directory: Path) -> st
     """Run an example. Returns why it has failed, or None."""
     text = example.text
     for shown, real in service.addresses.items():
+        if shown in text and example.page.name == "README.md":
+            return f"it has the fixed address {shown}; read the environment instead"
         if shown not in text and "env" not in text.lower():
             return f"it neither connects to {shown} nor reads the environment"
         text = text.replace(shown, real)

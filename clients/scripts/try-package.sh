@@ -7,14 +7,14 @@ client="$(cd "$(dirname "$0")/.." && pwd)"
 packages="$(cd "${1:?usage: try-package.sh DIR}" && pwd)"
 version="$(sed -n 's/^version = "\(.*\)"$/\1/p' "$root/packaging/project.toml")"
 : "${TICKETING_PORT:?must be the port of a running server on 127.0.0.1}"
+export TICKETING_URL="ticketing://127.0.0.1:$TICKETING_PORT"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
 cd "$work"
 
-# program FILE [FOLDER]: writes the program FILE of the client's README into FOLDER, with the server's port.
+# program FILE [FOLDER]: writes the program FILE of the client's README into FOLDER.
 program() {
   local file="${2:-.}/$1"
   mkdir -p "$(dirname "$file")"
-  "${CONFORMANCE_PROGRAM:-$root/target/debug/ticketing-conformance}" --program "$client/README.md" "$1" |
-    sed "s/:5225/:$TICKETING_PORT/" >"$file"
+  "${CONFORMANCE_PROGRAM:-$root/target/debug/ticketing-conformance}" --program "$client/README.md" "$1" >"$file"
 }

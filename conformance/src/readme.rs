@@ -1,11 +1,11 @@
 //! Runs the examples in the clients' READMEs against a real server, or a real cluster with a token
-//! and TLS. Each example finds its server in `TICKETING_URL`.
+//! and TLS. Each example runs as it is written, and finds its server only in the environment.
 
 use crate::clock;
 use crate::cluster_process::ClusterProcess;
 use crate::documents::page::{self, Kind, Place, Program};
 use crate::failure::{Check, Failure, fail, hex};
-use crate::limits::EXAMPLE_LIMIT;
+use crate::limits::{DEFAULT_PORT, EXAMPLE_LIMIT};
 use crate::registry::Language;
 use crate::runner::Verdict;
 use crate::scenario::Group;
@@ -14,11 +14,6 @@ use crate::shell;
 use crate::tls::Authority;
 use std::path::Path;
 use std::time::Duration;
-
-/// Address of a single server in the examples.
-const ADDRESS: &str = ":5225";
-/// Addresses of a cluster in the examples, in slot order.
-const NODES: [&str; 3] = ["a.example:5225", "b.example:5225", "c.example:5225"];
 
 /// Runs every example in a language's README.
 pub(crate) async fn judge(language: &Language) -> Vec<Verdict> {
@@ -41,6 +36,10 @@ pub(crate) async fn judge(language: &Language) -> Vec<Verdict> {
     for program in programs {
         let start = clock::now();
         let check = match program.place {
+            // A server on this machine's default port would let it pass.
+            _ if program.text.contains(&format!(":{DEFAULT_PORT}")) => {
+                fail("an example that reads the environment", "a fixed address")
+            }
             Place::Single => run_beside_server(language, &program).await,
             Place::Cluster => run_beside_cluster(language, &program).await,
         };
@@ -75,10 +74,9 @@ fn verdict(name: &str, check: Check, time: Duration) -> Verdict {
 
 async fn run_beside_server(language: &Language, program: &Program) -> Check {
     let server = ServerProcess::start(&["--long-holds=true"]).await.map_err(server_failure)?;
-    let text = program.text.replace(ADDRESS, &format!(":{}", server.address.port()));
     let directory = tempfile::tempdir()?;
     let url = format!("ticketing://{}", server.address);
-    let check = run(language, program, &text, directory.path(), &[("TICKETING_URL", &url)]).await;
+    let check = run(language, program, directory.path(), &[("TICKETING_URL", &url)]).await;
     server.stop().await.map_err(server_failure)?;
     check
 }
@@ -88,15 +86,7 @@ async fn run_beside_server(language: &Language, program: &Program) -> Check {
 async fn run_beside_cluster(language: &Language, program: &Program) -> Check {
     let authority = Authority::new()?;
     let cluster = ClusterProcess::start_with_tls(&authority).await.map_err(server_failure)?;
-    let mut text = program.text.clone();
     let hosts = cluster.addresses().replace("127.0.0.1", "localhost");
-    let reads_environment = text.to_lowercase().contains("env");
-    for (node, address) in NODES.iter().zip(hosts.split(',')) {
-        if !text.contains(node) && !reads_environment {
-            return fail(format!("an example for {}", NODES.join(", ")), format!("no {node}"));
-        }
-        text = text.replace(node, address);
-    }
     let directory = tempfile::tempdir()?;
     std::fs::copy(authority.ca_file(), directory.path().join("ca.pem"))?;
     let token = String::from_utf8_lossy(&cluster.identity.token);
@@ -109,7 +99,7 @@ async fn run_beside_cluster(language: &Language, program: &Program) -> Check {
         ("TICKETING_TOKEN", &*token),
         ("TICKETING_FINGERPRINT", &*fingerprint),
     ];
-    run(language, program, &text, directory.path(), &variables).await
+    run(language, program, directory.path(), &variables).await
 }
 
 /// Writes `text` as a part of a URL.
@@ -123,7 +113,6 @@ fn escape(text: &str) -> String {
 async fn run(
     language: &Language,
     program: &Program,
-    text: &str,
     directory: &Path,
     variables: &[(&str, &str)],
 ) -> Check {
@@ -131,7 +120,7 @@ async fn run(
     if let Some(parent) = file.parent() {
         std::fs::create_dir_all(parent)?;
     }
-    std::fs::write(&file, text)?;
+    std::fs::write(&file, &program.text)?;
     let client = std::path::absolute(&language.directory)?;
     let client = client.to_string_lossy();
     let variables = [variables, &[("CLIENT", &*client)]].concat();

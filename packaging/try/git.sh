@@ -2,7 +2,8 @@
 # Installs clients from a git URL with the commands of their READMEs, and takes a lock with each README's program. The URL is that
 # of a local repository with the files of this work tree. FOLDER has the program ticketing-server: git.sh FOLDER [TRIAL...]
 . "$(dirname "$0")/empty-place.sh"
-all=(npm pnpm pip bundler cargo go c cpp java csharp)
+tools="$(realpath --canonicalize-missing "${CI_TOOLS:-$checkout/target/ci-tools}")"
+all=(npm pnpm pnpm10 pip bundler cargo go c cpp java csharp)
 trials=("${@:2}")
 [ $# -gt 1 ] || trials=("${all[@]}")
 published="$(project repository)"
@@ -31,8 +32,8 @@ follow() {
   bash -e -c "$commands"
 }
 
-# program CLIENT FILE: writes the README's program, with the server's address.
-program() { block "$1" "run: $2:" | sed "s/127.0.0.1:5225/$address/" >"$2"; }
+# program CLIENT FILE: writes the README's program.
+program() { block "$1" "run: $2:" >"$2"; }
 
 # locks COMMAND...: runs the program, which must get a lock.
 locks() {
@@ -62,6 +63,11 @@ JS
 }
 try_npm() { javascript npm; }
 try_pnpm() { javascript pnpm; }
+try_pnpm10() {
+  PATH="$tools/pnpm10/bin:$PATH"
+  [[ "$(pnpm --version)" == 10.* ]] || fail "pnpm 10 is missing; run .ci/install/packages.sh"
+  javascript pnpm10
+}
 
 try_pip() {
   enter_python_environment
@@ -126,12 +132,15 @@ try_java() {
   export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -Dmaven.repo.local=$repository"
   follow clients/java maven
   program clients/java Example.java
+  echo 'class Helper { ticketing.junit.TestServer server; }' >Helper.java
   dependency="$(shown clients/java gradle)"
   touch settings.gradle
   cat >build.gradle <<GRADLE
 plugins { id("application") }
 repositories { mavenLocal() }
 dependencies { $dependency }
+// The helper for tests must have been installed too.
+dependencies { ${dependency/ticketing-client/ticketing-junit} }
 sourceSets.main.java.srcDir(".")
 application { mainClass = "Example" }
 GRADLE
@@ -164,4 +173,5 @@ git -C "$checkout" --git-dir="$work/ticketing.git" --work-tree=. add --all
 git -C "$checkout" --git-dir="$work/ticketing.git" --work-tree=. commit --quiet --message "The work tree"
 
 start "$packages/ticketing-server" --listen 127.0.0.1:0 --log error
+export TICKETING_URL="ticketing://$address"
 run_trials "${trials[@]}"

@@ -48,7 +48,7 @@ run java Example
 # ReadmeTest.kt compares this file with the README.
 kotlin="$(sed -n 's/.*<kotlin.version>\(.*\)<.*/\1/p' "$client/kotlin/pom.xml")"
 mkdir kotlin
-sed "s/:5225/:$TICKETING_PORT/" "$client/kotlin/src/test/kotlin/Example.kt" >kotlin/Example.kt
+cp "$client/kotlin/src/test/kotlin/Example.kt" kotlin
 project ticketing-client-kotlin "
     <sourceDirectory>.</sourceDirectory>
     <plugins>

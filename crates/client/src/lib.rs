@@ -6,7 +6,7 @@
 //!
 //! #[tokio::main]
 //! async fn main() -> Result<(), ticketing_client::Error> {
-//!     let broker = Broker::builder().address("127.0.0.1:5225").build()?;
+//!     let broker = Broker::from_env()?; // TICKETING_URL, by default 127.0.0.1:5225
 //!     let options = AcquireOptions::new().lease(Duration::from_secs(60));
 //!     let ticket = broker.acquire("order-1234", options).await?;
 //!     println!("held until {:?} under token {}", ticket.remaining(), ticket.token());
