@@ -113,7 +113,14 @@ const PLACES: &[(&str, &[&str])] = &[
     ("clients/java/spring-boot/pom.xml", PARENT),
     ("clients/java/spring-integration/README.md", DEPENDENCY),
     ("clients/java/spring-integration/pom.xml", PARENT),
-    ("clients/javascript/README.md", &[" git+{{repository}}.git\n", "@git+{{repository}}.git "]),
+    (
+        "clients/javascript/README.md",
+        &[
+            " git+{{repository}}.git\n",
+            "@git+{{repository}}.git ",
+            "\nrepository=\"{{repository}}.git\"",
+        ],
+    ),
     (
         "clients/javascript/node-cron/package.json",
         &[
