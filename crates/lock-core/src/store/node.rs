@@ -6,19 +6,19 @@
 //! precedes it.
 //!
 //! Proxies and links have no timer. They use those fields for the waiter's since and for their
-//! place in a [search tree](crate::search_tree).
+//! place in a [search tree](crate::store::search_tree).
 
 use crate::command::Owner;
-use crate::pool::{Compacted, Neighbours as Ring, Pool, Slot};
+use crate::store::pool::{Compacted, Neighbours as Ring, Pool, Slot};
 use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
-pub(crate) use crate::pool::NIL;
+pub(crate) use crate::store::pool::NIL;
 
 /// A key's queue: the holder, then the waiters.
 pub(crate) const QUEUE: usize = 0;
 /// All plain grants or all long holds with the same lease, or all waiters with the same wait.
 pub(crate) const TIMER: usize = 1;
-/// A session's waiters, or the members of one bucket of [`Owners`](crate::owners::Owners).
+/// A session's waiters, or the members of one bucket of [`Owners`](crate::store::owners::Owners).
 pub(crate) const OWNER: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

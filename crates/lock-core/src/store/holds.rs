@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
-use crate::growth::make_room;
-use crate::node::Nodes;
+use crate::store::growth::make_room;
+use crate::store::node::Nodes;
 use crate::time::Instant;
 
 const MILLISECOND_NANOSECONDS: u64 = 1_000_000;

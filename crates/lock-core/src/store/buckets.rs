@@ -8,8 +8,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::hint::select_unpredictable;
 
-use crate::growth::make_room;
-use crate::pool::NIL;
+use crate::store::growth::make_room;
+use crate::store::pool::NIL;
 
 const BUCKET_COUNT_MIN: usize = 16;
 /// A small table has so many buckets for each member. Searches are then short, and the buckets

@@ -1,17 +1,17 @@
 //! The keys that are held or waited for: their bytes, their queues and the lookup by key.
 //!
-//! There is one pool for each number of [cells](crate::key_cells) that a key needs. The index of a
+//! There is one pool for each number of [cells](crate::store::key_cells) that a key needs. The index of a
 //! key names its pool and its slot, so nothing has to point from an entry to its bytes.
 
 use alloc::vec::Vec;
 
 use siphasher::sip::SipHasher13;
 
-use crate::buckets::Buckets;
-use crate::growth::make_room;
-use crate::key_cells::{self, CELL_SIZE_BYTES, Cell, cell_count};
 use crate::limits::{KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX};
-use crate::pool::{Compacted, NIL, Neighbours, Pool, Slot};
+use crate::store::buckets::Buckets;
+use crate::store::growth::make_room;
+use crate::store::key_cells::{self, CELL_SIZE_BYTES, Cell, cell_count};
+use crate::store::pool::{Compacted, NIL, Neighbours, Pool, Slot};
 
 pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
 /// The bits of an index that are its slot. The others are its size class.

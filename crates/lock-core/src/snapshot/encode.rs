@@ -19,10 +19,10 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use crate::command::{Owner, SessionId};
-use crate::export::Export;
-use crate::format::Format;
 use crate::limits::SET_KEY_COUNT_MAX;
-use crate::node::{NIL, State, TIMER};
+use crate::snapshot::Format;
+use crate::snapshot::export::Export;
+use crate::store::node::{NIL, State, TIMER};
 use crate::table::{LockTable, Request};
 use crate::time::Instant;
 

@@ -1,10 +1,10 @@
 //! How grants and waits end, and how keys go to the next waiter.
 
 use crate::command::{Event, EventSink, Owner, RefusedReason, SessionId};
-use crate::history::Change;
-use crate::holds::Hold;
 use crate::limits::SET_KEY_COUNT_MAX;
-use crate::node::{NIL, Node, QUEUE, State};
+use crate::store::holds::Hold;
+use crate::store::node::{NIL, Node, QUEUE, State};
+use crate::table::history::Change;
 use crate::table::{LockTable, are_well_formed};
 use crate::time::Instant;
 

@@ -1,23 +1,34 @@
 //! The lock table: its state, and how requests enter it.
 
-use crate::arrivals::Arrivals;
+pub(crate) mod budget;
+pub(crate) mod due;
+pub(crate) mod hand_off;
+pub(crate) mod history;
+pub(crate) mod inspect;
+pub(crate) mod load;
+pub(crate) mod restart;
+pub(crate) mod restore;
+pub(crate) mod shrink;
+pub(crate) mod shrinking;
+
 use crate::command::{Command, Event, EventSink, Owner, RefusedReason, TableLimits};
-use crate::export::Export;
-use crate::history::{Change, History};
-use crate::holds::Holds;
-use crate::keys::Keys;
 use crate::limits::{
     KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX,
     WAITERS_PER_KEY_MAX,
 };
-use crate::node::{NIL, Node, Nodes, QUEUE, State};
-use crate::owners::Owners;
-use crate::recent::RecentGrants;
-use crate::search_tree::SearchTrees;
-use crate::sessions::Sessions;
-use crate::shrinking::Shrinking;
+use crate::snapshot::export::Export;
+use crate::store::arrivals::Arrivals;
+use crate::store::holds::Holds;
+use crate::store::keys::Keys;
+use crate::store::node::{NIL, Node, Nodes, QUEUE, State};
+use crate::store::owners::Owners;
+use crate::store::recent::RecentGrants;
+use crate::store::search_tree::SearchTrees;
+use crate::store::sessions::Sessions;
+use crate::store::timers::Timers;
+use crate::table::history::{Change, History};
+use crate::table::shrinking::Shrinking;
 use crate::time::Instant;
-use crate::timers::Timers;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
 ///

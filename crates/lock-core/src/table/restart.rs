@@ -1,8 +1,8 @@
 //! Restarts of leases. A grant is a long hold from its first restart on.
 
 use crate::command::{Event, EventSink, Owner};
-use crate::holds::Hold;
-use crate::node::NIL;
+use crate::store::holds::Hold;
+use crate::store::node::NIL;
 use crate::table::LockTable;
 use crate::time::Instant;
 

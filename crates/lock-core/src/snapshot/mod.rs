@@ -1,4 +1,7 @@
-//! The formats of snapshots. [`crate::snapshot`] describes them.
+//! The formats of snapshots. [`crate::snapshot::encode`] describes them.
+
+pub(crate) mod encode;
+pub(crate) mod export;
 
 /// The first number of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

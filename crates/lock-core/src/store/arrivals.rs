@@ -1,7 +1,7 @@
 //! Finds the proxy of a waiter by its arrival number.
 
-use crate::buckets::Buckets;
-use crate::node::{NIL, Nodes};
+use crate::store::buckets::Buckets;
+use crate::store::node::{NIL, Nodes};
 
 #[derive(Debug)]
 pub(crate) struct Arrivals {

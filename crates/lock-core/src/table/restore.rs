@@ -5,12 +5,12 @@ use core::fmt;
 use core::time::Duration;
 
 use crate::command::{Event, RefusedReason, TableLimits};
-use crate::format::Format;
-use crate::history::History;
-use crate::holds::Hold;
-use crate::keys::WARMED_KEY_COUNT;
-use crate::node::State;
-use crate::snapshot::{HEADER_SIZE_BYTES, RECORD_SIZE_BYTES_MIN, Reader, Record, Times};
+use crate::snapshot::Format;
+use crate::snapshot::encode::{HEADER_SIZE_BYTES, RECORD_SIZE_BYTES_MIN, Reader, Record, Times};
+use crate::store::holds::Hold;
+use crate::store::keys::WARMED_KEY_COUNT;
+use crate::store::node::State;
+use crate::table::history::History;
 use crate::table::{AdmitError, Admitted, LockTable};
 use crate::time::Instant;
 

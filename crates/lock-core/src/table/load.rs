@@ -6,13 +6,13 @@
 
 use alloc::vec::Vec;
 
-use crate::holds::Hold;
-use crate::keys::WARMED_KEY_COUNT;
 use crate::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
-use crate::node::State;
-use crate::restore::{Header, Restoration, SnapshotFault};
-use crate::snapshot::{HEADER_SIZE_BYTES, RECORD_HEAD_SIZE_BYTES, Reader};
+use crate::snapshot::encode::{HEADER_SIZE_BYTES, RECORD_HEAD_SIZE_BYTES, Reader};
+use crate::store::holds::Hold;
+use crate::store::keys::WARMED_KEY_COUNT;
+use crate::store::node::State;
 use crate::table::LockTable;
+use crate::table::restore::{Header, Restoration, SnapshotFault};
 use crate::time::Instant;
 
 /// About the size of the pieces in which a table is written.

@@ -6,8 +6,8 @@
 
 use alloc::vec::Vec;
 
-use crate::format::Format;
-use crate::node::{Node, State};
+use crate::snapshot::Format;
+use crate::store::node::{Node, State};
 use crate::time::Instant;
 
 /// A snapshot in progress.

@@ -2,12 +2,12 @@
 //! never wait for each other.
 //!
 //! Nearly every request has the latest since, and stays at the end of its queues. Any other finds
-//! its place through a [search tree](crate::search_tree). A queue's tree has only its first
+//! its place through a [search tree](crate::store::search_tree). A queue's tree has only its first
 //! waiters, as many as searches have needed. So each waiter is added at most once, and a queue that
 //! only grows at its end pays nothing.
 
-use crate::node::{NIL, QUEUE, State};
-use crate::search_tree::{Gap, SearchTrees};
+use crate::store::node::{NIL, QUEUE, State};
+use crate::store::search_tree::{Gap, SearchTrees};
 use crate::table::LockTable;
 
 impl LockTable {

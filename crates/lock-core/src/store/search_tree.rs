@@ -5,7 +5,7 @@
 //! waiters. The tree lies in the unused fields of proxies and links, and nothing points to its
 //! root: that is found from any of its nodes.
 
-use crate::node::{NIL, Nodes, Side};
+use crate::store::node::{NIL, Nodes, Side};
 
 /// The fractional part of the golden ratio: odd, with evenly spread bits.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -166,7 +166,7 @@ fn rotate_up(nodes: &mut Nodes, index: u32) {
 mod tests {
     use super::*;
     use crate::command::{Owner, SessionId};
-    use crate::node::Node;
+    use crate::store::node::Node;
 
     const NODE_COUNT: u64 = 1 << 14;
 

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use crate::command::{Owner, SessionId};
 use crate::limits::LEASE_SECONDS_MAX;
-use crate::node::{NIL, Node, QUEUE, State, TIMER};
+use crate::store::node::{NIL, Node, QUEUE, State, TIMER};
 use crate::table::LockTable;
 use crate::time::Instant;
 

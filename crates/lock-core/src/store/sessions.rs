@@ -6,7 +6,7 @@
 use alloc::vec::Vec;
 
 use crate::command::SessionId;
-use crate::node::{NIL, Nodes, OWNER, State};
+use crate::store::node::{NIL, Nodes, OWNER, State};
 
 #[derive(Debug)]
 pub(crate) struct Sessions {

@@ -4,12 +4,12 @@
 //! cuts off the rest, in steps between which it serves requests. The state and the deadlines stay
 //! the same, so each replica decides for itself.
 
-use crate::keys::SIZE_CLASS_COUNT;
-use crate::node::{Node, QUEUE, State};
-use crate::pool::Compacted;
-use crate::search_tree::SearchTrees;
-use crate::shrinking::Shrinking;
+use crate::store::keys::SIZE_CLASS_COUNT;
+use crate::store::node::{Node, QUEUE, State};
+use crate::store::pool::Compacted;
+use crate::store::search_tree::SearchTrees;
 use crate::table::LockTable;
+use crate::table::shrinking::Shrinking;
 use crate::time::Instant;
 
 /// Less memory is not worth the work.

@@ -1,7 +1,7 @@
 //! Expired leases and waits: applied directly, or returned to be replicated first.
 
 use crate::command::EventSink;
-use crate::node::{Node, State};
+use crate::store::node::{Node, State};
 use crate::table::{Due, LockTable};
 use crate::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Consistency checks for tests and simulation.
 
-use crate::node::{NIL, QUEUE, State};
+use crate::store::node::{NIL, QUEUE, State};
 use crate::table::LockTable;
 
 impl LockTable {
