@@ -1,43 +1,9 @@
 //! Simulates whole clusters with clients in virtual time, under random faults from a seed. `SEED=n`
 //! replays one seed, `COUNT=n` runs many; `cargo xtask sim` does both.
 
-mod admission;
-mod ambushes;
-mod call;
-mod caller;
-mod capacity;
-mod client;
-mod conditions;
-mod dead_machines;
-mod directories;
-mod divergence;
-mod endings;
-mod epochs;
-mod event;
-mod exports;
-mod far;
+mod checks;
 mod faults;
-mod flood;
-mod frozen;
-mod holds;
-mod impostors;
-mod invariants;
-mod line;
-mod orphans;
-mod pipelining;
-mod places;
-mod power_cuts;
-mod probes;
-mod promises;
-mod recovery;
-mod requests;
-mod rights;
-mod sessions;
-mod severed;
-mod slow_disks;
-mod start;
-mod stops;
-mod withdrawals;
+mod scenarios;
 mod world;
 
 use ticketing_test_models::seeds;

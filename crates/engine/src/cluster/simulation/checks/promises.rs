@@ -1,0 +1,118 @@
+//! What members have told each other, and have to stand by. A broken promise does harm only after
+//! further faults, so the promise itself is checked.
+
+use crate::cluster::log::versions::VERSION_WITHDRAWALS;
+use crate::cluster::node::view::{View, view, view_mut};
+use crate::cluster::node::{Exit, Node};
+use crate::cluster::simulation::world::Simulation;
+use crate::peer::message::PeerMessage;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use ticketing_lock_core::SessionId;
+use ticketing_raft_log::{Body, Message, NodeId, VoteKind, Write};
+
+/// The keys of votes and admissions begin with a group and a member.
+#[derive(Default)]
+pub(crate) struct Promises {
+    /// The candidate that a member has voted for, by term.
+    votes: BTreeMap<(u64, NodeId, u64), NodeId>,
+    /// The latest term in which a member has acknowledged entries, and the last of them.
+    acknowledged: BTreeMap<(u64, NodeId), (u64, u64)>,
+    /// The process for which a leader has reserved a node id.
+    admitted: BTreeMap<(u64, NodeId), u64>,
+    /// The clients that have connected since their cluster records addresses.
+    clients: BTreeMap<SessionId, SocketAddr>,
+}
+
+impl Promises {
+    pub(crate) fn note_admissions(&mut self, locks: &View<'_>) {
+        for (incarnation, node) in
+            locks.leadership.iter().flat_map(|own| own.admissions().admitted())
+        {
+            self.admitted.insert((locks.group, node), incarnation);
+        }
+    }
+
+    /// Checks a message that arrives at the process `receiver`.
+    pub(crate) fn check_message(&mut self, message: &PeerMessage, receiver: u64) {
+        match *message {
+            PeerMessage::Admitted { group, node, .. } => {
+                let meant = *self.admitted.entry((group, node)).or_insert(receiver);
+                assert_eq!(meant, receiver, "a process is told the id of another one");
+            }
+            PeerMessage::Raft { group, message: Message { from, to, term, ref body } }
+                if matches!(body, Body::VoteReply { kind: VoteKind::Real, granted: true, .. }) =>
+            {
+                let first = *self.votes.entry((group, from, term)).or_insert(to);
+                assert_eq!(first, to, "{from} votes twice in term {term}");
+            }
+            PeerMessage::Raft {
+                group,
+                message: Message { from, term, body: Body::Appended { index, .. }, .. },
+            } => {
+                let last = self.acknowledged.entry((group, from)).or_default();
+                *last = (term, index).max(*last);
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn note_client(&mut self, locks: &View<'_>, session: SessionId, at: SocketAddr) {
+        if locks.replica.version() >= VERSION_WITHDRAWALS {
+            self.clients.insert(session, at);
+        }
+    }
+
+    /// Checks that a replica knows the clients of its locks. Floods fill only later places.
+    pub(crate) fn check_clients(&self, locks: &View<'_>) {
+        locks.replica.table().visit_sessions(0, 100, |session| {
+            if let Some(address) = self.clients.get(&session) {
+                let known = locks.replica.clients().get(session).map(|client| client.address());
+                assert_eq!(known, Some(*address), "the client of a lock is not known");
+            }
+        });
+    }
+
+    /// Checks a member that a new process resumes.
+    pub(crate) fn check_resumed(&self, locks: &mut Node) {
+        let group = view(locks).group;
+        let Some(log) = view_mut(locks).log else { return };
+        let (member, last) = ((group, log.id()), log.status().last);
+        let Write { term, vote, .. } = log.take_write();
+        let mut votes =
+            self.votes.range((member.0, member.1, term)..(member.0, member.1, u64::MAX));
+        let remembers = votes.all(|((.., of), given)| (*of, Some(*given)) == (term, vote));
+        assert!(remembers, "{} has forgotten its vote", log.id());
+        let has_all = self.acknowledged.get(&member).is_none_or(|it| *it <= (term, last));
+        assert!(has_all, "{} has forgotten entries that it has acknowledged", log.id());
+    }
+}
+
+impl Simulation {
+    /// Checks that the slot's process has a reason to exit.
+    pub(crate) fn check_exit(&self, slot: u8, exit: Exit) {
+        match exit {
+            Exit::Diverged(_) => {
+                assert!(self.is_corrupted(slot), "slot {slot} has the right state: {exit:?}");
+            }
+            Exit::Over => assert!(
+                !self.has_living_majority(slot),
+                "slot {slot} gives up, although a majority has the locks\n{}",
+                self.describe()
+            ),
+            Exit::Removed => {}
+        }
+    }
+
+    /// Whether most of the voters that the slot's process knows still run.
+    fn has_living_majority(&self, slot: u8) -> bool {
+        let locks = self.slots[usize::from(slot)].as_ref().expect("lives").view();
+        let members = locks.log.expect("is a member").membership();
+        let lives = |id: &&NodeId| {
+            let process = self.slots[usize::from(id.slot())].as_ref();
+            process.is_some_and(|process| process.engine.member() == Some((locks.group, **id)))
+        };
+        let has_majority = |list: &[NodeId]| 2 * list.iter().filter(lives).count() > list.len();
+        has_majority(&members.voters) && (!members.is_joint() || has_majority(&members.outgoing))
+    }
+}

@@ -1,0 +1,240 @@
+//! Long holds: restarts beside expiries, on deposed leaders, over faults, and during an upgrade.
+
+use crate::cluster::disk::simulated::Directory;
+use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::simulation::world::Simulation;
+use crate::cluster::simulation::world::client::Client;
+use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use crate::requests::tests::{acquire, acquire_set, id, restart, restarted};
+use crate::requests::{Outgoing, Turn};
+use ticketing_lock_core::{Holder, SessionId};
+use ticketing_wire_codec::{ErrorCode, Reply, ReplyRules, Step, Token, decode_reply};
+
+/// Longer than any entry takes to reach all nodes.
+const SETTLE_MICROSECONDS: u64 = 200_000;
+const SECOND_MICROSECONDS: u64 = 1_000_000;
+
+fn not_allowed(request: u64) -> Reply {
+    Reply::Refused { request_id: id(request), code: ErrorCode::BadKey }
+}
+
+/// A cluster without other clients, and a grant of the key `k`.
+struct Fixture {
+    simulation: Simulation,
+    token: Token,
+}
+
+impl Fixture {
+    fn new(mut simulation: Simulation, lease_seconds: u8) -> Self {
+        simulation.finish_clients();
+        let mut fixture = Self { simulation, token: Token::new(1).expect("not 0") };
+        let replies = fixture.ask(&acquire(1, 0, lease_seconds, "k"));
+        let [Reply::Granted { token, .. }] = replies[..] else { panic!("{replies:?}") };
+        Self { token, ..fixture }
+    }
+
+    fn leader(&self) -> u8 {
+        self.simulation.leader().expect("a leader")
+    }
+
+    /// Runs one turn, and returns the replies other than `L`.
+    fn turn(&mut self, slot: u8, session: SessionId, input: &[u8]) -> Vec<Reply> {
+        let (turn, bytes) = self.simulation.turn_of(slot, session, input);
+        assert_eq!(turn, Turn::Serve);
+        let (mut rest, mut replies) = (&bytes[..], Vec::new());
+        let rules = ReplyRules::Cluster { voter_count: 3 };
+        while let Ok(Step::Complete { value, size }) = decode_reply(rest, rules) {
+            replies.extend(value.request_id().and(Some(value)));
+            rest = &rest[size..];
+        }
+        replies
+    }
+
+    /// Sends frames to the leader over a new connection, and returns all replies.
+    fn ask(&mut self, frames: &[u8]) -> Vec<Reply> {
+        let leader = self.leader();
+        let session = self.simulation.connect_to(leader);
+        let at_once = self.turn(leader, session, frames);
+        self.simulation.run(SETTLE_MICROSECONDS);
+        let replies = [at_once, self.turn(leader, session, &[])].concat();
+        let incarnation = self.simulation.running(leader).expect("runs").incarnation;
+        self.simulation.with(leader, incarnation, |process, now| {
+            process.engine.close(session, &Outgoing::default(), now);
+        });
+        replies
+    }
+
+    fn restart(&mut self) {
+        assert_eq!(self.ask(&restart(2, self.token, "k")), [restarted(2)], "a hold is lost");
+    }
+
+    fn holder(&self, slot: u8) -> Option<Holder> {
+        let process = self.simulation.running(slot).expect("runs");
+        process.engine.table().key_state(b"k", process.local(self.simulation.world.now))?.holder
+    }
+
+    fn allow(&mut self, is_allowed: bool) {
+        let processes = self.simulation.slots.iter_mut().flatten();
+        processes.for_each(|process| process.engine.allow_long_holds(is_allowed));
+    }
+
+    fn expect_equal_replicas(&self) {
+        let processes = self.simulation.all_slots().filter_map(|it| self.simulation.running(it));
+        let digests: Vec<_> = processes.map(|process| process.engine.table().digest()).collect();
+        assert!(digests.iter().all(|digest| *digest == digests[0]), "replicas differ");
+    }
+
+    /// Checks that the key is held for so long from now on, and free after the margin.
+    fn expect_end_after(&mut self, seconds: u64) {
+        self.simulation.run(seconds * SECOND_MICROSECONDS - 2 * SETTLE_MICROSECONDS);
+        assert!(self.holder(self.leader()).is_some(), "a confirmed lease has ended early");
+        self.simulation.run(seconds * SECOND_MICROSECONDS / 4 + 3 * SETTLE_MICROSECONDS);
+        assert_eq!(self.holder(self.leader()), None, "a hold does not end");
+    }
+}
+
+#[test]
+fn an_expiry_behind_a_restart_in_the_log_has_no_effect() {
+    let mut fixture = Fixture::new(Simulation::with_directories(1, 3), 2);
+    let (leader, token) = (fixture.leader(), fixture.token);
+    let session = fixture.simulation.connect_to(leader);
+    // The first restart meets operation 6, and the second one operation 17.
+    for request in [2, 3] {
+        while fixture.holder(leader).expect("held").lease_left.as_micros() > 30 {
+            fixture.simulation.run(20);
+        }
+        assert_eq!(fixture.turn(leader, session, &restart(request, token, "k")), []);
+        fixture.simulation.run(SETTLE_MICROSECONDS);
+        assert_eq!(fixture.turn(leader, session, &[]), [restarted(request)]);
+        assert!(fixture.holder(leader).is_some(), "a confirmed lease has ended early");
+    }
+    fixture.expect_end_after(2);
+    assert_eq!(fixture.ask(&restart(4, token, "k")), [Reply::NotHeld { request_id: id(4) }]);
+}
+
+#[test]
+fn a_deposed_leader_confirms_no_restart_and_redirects_those_that_it_has_not_proposed() {
+    let mut fixture = Fixture::new(Simulation::with_directories(2, 3), 60);
+    let (leader, token) = (fixture.leader(), fixture.token);
+    let session = fixture.simulation.connect_to(leader);
+    fixture.simulation.set_isolated(leader, true);
+    for request in 2..6 {
+        let replies = fixture.turn(leader, session, &restart(request, token, "k"));
+        assert_eq!(replies, [], "a restart is answered before a majority has it");
+        fixture.simulation.run(20_000);
+    }
+    fixture.simulation.run(START_MICROSECONDS / 2);
+    let replies = fixture.turn(leader, session, &[]);
+    let moved = |request| Reply::Moved { request_id: id(request), leader: None };
+    let unknown = |request| Reply::Indeterminate { request_id: id(request) };
+    assert_eq!(replies, [moved(4), moved(5), unknown(2), unknown(3)]);
+}
+
+#[test]
+fn the_answer_to_a_restart_overtakes_no_grant() {
+    let mut fixture = Fixture::new(Simulation::with_directories(3, 3), 60);
+    let token = fixture.token;
+    let frames = [acquire(2, 0, 9, "l"), restart(3, token, "k"), restart(4, token, "l")];
+    let replies = fixture.ask(&frames.concat());
+    assert!(matches!(replies[0], Reply::Granted { .. }), "{replies:?}");
+    assert_eq!(replies[1..], [restarted(3), Reply::NotHeld { request_id: id(4) }]);
+}
+
+#[test]
+fn a_hold_survives_every_change_of_the_leader_with_the_setting_turned_off() {
+    let faults: [fn(&mut Simulation, u8); 4] = [
+        |simulation, leader| _ = simulation.begin_hand_over(leader),
+        Simulation::crash,
+        |simulation, leader| simulation.pause_for(leader, 60_000_000),
+        |simulation, _| simulation.cut_power(0..3),
+    ];
+    for (seed, fault) in (4..).zip(faults) {
+        let mut fixture = Fixture::new(Simulation::with_directories(seed, 3), 10);
+        fixture.simulation.run(8 * SECOND_MICROSECONDS);
+        fixture.restart();
+        let leader = fixture.leader();
+        fault(&mut fixture.simulation, leader);
+        // The first lease is over by then.
+        fixture.simulation.run(8 * SECOND_MICROSECONDS);
+        fixture.allow(false);
+        fixture.restart();
+        fixture.expect_equal_replicas();
+        fixture.expect_end_after(10);
+    }
+}
+
+#[test]
+fn a_follower_has_the_count_of_a_hold_from_its_log_its_snapshot_and_that_of_the_leader() {
+    let mut fixture = Fixture::new(Simulation::with_log_size(8, 1 << 16), 20);
+    let slot = fixture.simulation.a_follower();
+    let set = acquire_set(1, 0, 1, &["k", &"x".repeat(128)]);
+    for round in 0..3 {
+        // Together these take more than the log file has.
+        for _ in 0..25 {
+            fixture.ask(&set.repeat(40));
+            fixture.restart();
+        }
+        match round {
+            0 => fixture.simulation.crash(slot),
+            1 => fixture.simulation.cut_power([slot]),
+            _ => _ = fixture.simulation.restart_with(slot, Directory::default()),
+        }
+        fixture.simulation.run(START_MICROSECONDS / 2);
+        fixture.restart();
+        fixture.expect_equal_replicas();
+    }
+    fixture.expect_end_after(20);
+    fixture.expect_equal_replicas();
+}
+
+#[test]
+fn a_node_with_the_setting_off_refuses_a_new_hold_at_once_whatever_its_role() {
+    let mut fixture = Fixture::new(Simulation::with_directories(9, 3), 60);
+    fixture.allow(false);
+    let (frame, last) =
+        (restart(2, fixture.token, "k"), fixture.simulation.log_of(0).status().last);
+    for slot in 0..3 {
+        let session = fixture.simulation.connect_to(slot);
+        assert_eq!(fixture.turn(slot, session, &frame), [not_allowed(2)], "the setting is ignored");
+    }
+    fixture.simulation.run(SETTLE_MICROSECONDS);
+    assert_eq!(fixture.simulation.log_of(0).status().last, last);
+}
+
+#[test]
+fn restarts_are_refused_until_all_nodes_know_them() {
+    let mut fixture = Fixture::new(Simulation::during_an_upgrade(7), 60);
+    fixture.allow(true);
+    assert_eq!(fixture.ask(&restart(2, fixture.token, "k")), [not_allowed(2)]);
+    fixture.simulation.conditions.old_slot = None;
+    fixture.simulation.crash(2);
+    fixture.simulation.run(START_MICROSECONDS / 2);
+    fixture.restart();
+}
+
+#[test]
+fn a_new_cluster_refuses_no_restart_for_good_while_its_members_agree_on_their_version() {
+    let mut simulation = Simulation::new(1, 3);
+    simulation.is_closing = true;
+    let serves = |it: &mut Simulation| {
+        let leader = it.leader().and_then(|slot| it.running(slot));
+        leader.and_then(|own| own.view().leadership).is_some_and(Leadership::has_applied_own_entry)
+    };
+    assert!(simulation.run_until(serves));
+    let mut fixture = Fixture { simulation, token: Token::new(1).expect("not 0") };
+    let frame = restart(1, fixture.token, "k");
+    let not_yet = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };
+    assert_eq!(fixture.ask(&frame), [not_yet], "the client gives its hold up");
+    assert_eq!(fixture.ask(&frame), [Reply::NotHeld { request_id: id(1) }]);
+}
+
+/// Otherwise the invariants of the seeds would have nothing to check.
+#[test]
+fn the_clients_of_the_seeds_restart_leases_during_faults() {
+    let mut simulation = Simulation::with_directories(10, 3);
+    simulation.clients.iter_mut().for_each(Client::make_long_holds);
+    simulation.run_with_faults(100_000, 10_000_000);
+    let count: u64 = simulation.clients.iter().map(|client| client.restarted_count).sum();
+    assert!(count > 5, "{count}");
+    simulation.heal_and_check();
+}

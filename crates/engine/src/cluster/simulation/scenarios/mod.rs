@@ -1,0 +1,20 @@
+//! Directed tests. Each brings about a situation that random faults would rarely reach.
+
+pub(super) mod admission;
+mod capacity;
+mod dead_machines;
+mod divergence;
+mod epochs;
+mod exports;
+mod far;
+mod frozen;
+mod holds;
+mod line;
+mod orphans;
+mod pipelining;
+mod power_cuts;
+mod requests;
+mod rights;
+mod slow_disks;
+mod stops;
+mod withdrawals;

@@ -1,0 +1,145 @@
+//! What a seed chooses for its whole run: distance, memory, load, versions and broken memory.
+
+use super::Simulation;
+use super::client::Client;
+use crate::cluster::log::versions::{VERSION_FIRST, VERSION_WITHDRAWALS};
+use crate::peer::hello::PEER_VERSION;
+use crate::peer::message::PeerMessage;
+
+/// Longest time that a message takes in addition to the usual. Round trips take twice as long.
+const DISTANCE_MICROSECONDS_MAX: u64 = 75_000;
+/// A node with little memory has room for at least this many keys, and at most twice as many.
+const SMALL_KEY_COUNT: u64 = 500;
+
+#[derive(Debug)]
+pub(crate) struct Conditions {
+    /// For how many keys each node has memory, by slot. `None` if there is plenty.
+    pub(crate) key_counts_max: Option<Vec<usize>>,
+    /// How often a client may still flood the leader with requests.
+    flood_count: u8,
+    /// How many faults may still wait for a rare moment.
+    pub(crate) ambush_count: u8,
+    /// Whether leadership moves with every fault, so that it often returns to the same process.
+    pub(crate) is_restless: bool,
+    /// Whether the memory of a leader may change by itself.
+    has_broken_memory: bool,
+    /// Whether a new process may have any version.
+    mixes_versions: bool,
+    /// Whether a new process may have long holds turned off.
+    pub(crate) mixes_settings: bool,
+    /// The version of the latest process in each slot.
+    versions: Vec<u16>,
+    /// A slot whose processes all have version 4.
+    pub(crate) old_slot: Option<u8>,
+    /// Whether the disks of such processes never record the leases.
+    pub(crate) drops_lease_demands: bool,
+    pub(crate) has_exact_clocks: bool,
+    /// How far all wall clocks were set back.
+    pub(crate) clock_lag_milliseconds: u64,
+}
+
+impl Conditions {
+    pub(crate) fn plain(slot_count: u8) -> Self {
+        Self {
+            key_counts_max: None,
+            flood_count: 0,
+            ambush_count: 0,
+            is_restless: false,
+            has_broken_memory: false,
+            mixes_versions: false,
+            mixes_settings: false,
+            versions: vec![PEER_VERSION; usize::from(slot_count)],
+            old_slot: None,
+            drops_lease_demands: false,
+            has_exact_clocks: false,
+            clock_lag_milliseconds: 0,
+        }
+    }
+
+    pub(crate) const fn has_floods(&self) -> bool {
+        self.flood_count > 0
+    }
+
+    pub(crate) const fn drops(&self, message: &PeerMessage) -> bool {
+        self.drops_lease_demands
+            && matches!(message, PeerMessage::Report(report) if report.lease_demand.is_some())
+    }
+
+    pub(crate) fn old_version_count(&self) -> usize {
+        self.versions.iter().filter(|version| **version < PEER_VERSION).count()
+    }
+}
+
+impl Simulation {
+    /// Chooses each condition by itself, so that all combinations occur. This has to come before
+    /// the bootstrap.
+    pub(crate) fn choose_conditions(&mut self) {
+        let (random, conditions) = (&mut self.world.random, &mut self.conditions);
+        if random.one_in(5) {
+            self.world.distance = random.below(DISTANCE_MICROSECONDS_MAX);
+        }
+        if random.one_in(10) {
+            let choose = |_| (SMALL_KEY_COUNT + random.below(SMALL_KEY_COUNT)) as usize;
+            conditions.key_counts_max = Some(self.slots.iter().map(choose).collect());
+            conditions.flood_count = 3;
+        } else if random.one_in(12) {
+            conditions.flood_count = 1;
+        }
+        // After a flood a follower may need a snapshot, which would copy the wrong value.
+        conditions.has_broken_memory = random.one_in(5) && conditions.flood_count == 0;
+        conditions.mixes_versions = random.one_in(5);
+        conditions.is_restless = random.one_in(5);
+        if random.one_in(2) && !conditions.has_broken_memory {
+            conditions.ambush_count = 3;
+        }
+        conditions.mixes_settings = random.one_in(4);
+        if !random.one_in(3) {
+            self.clients.iter_mut().for_each(Client::make_long_holds);
+        }
+        self.crash_together(0..self.slots.len() as u8);
+    }
+
+    /// Injects the faults that only some seeds have.
+    pub(crate) fn strain(&mut self) {
+        let Some(leader) = self.leader().filter(|slot| self.running(*slot).is_some()) else {
+            return;
+        };
+        let is_whole = (0..self.slots.len() as u8).all(|slot| self.is_active_voter(slot));
+        if self.conditions.has_broken_memory && is_whole && self.world.random.one_in(2) {
+            self.conditions.has_broken_memory = false;
+            self.corrupt(leader, 1);
+        } else if self.conditions.flood_count > 0 {
+            self.conditions.flood_count -= 1;
+            if self.world.random.one_in(2) {
+                self.refuse_proposals(leader);
+            }
+            self.flood(leader);
+        } else if self.conditions.is_restless {
+            self.transfer_leadership(leader);
+        }
+    }
+
+    /// The version of a slot's next process. No older one can resume a member.
+    pub(crate) fn next_version(&mut self, slot: u8, goes_on: bool) -> u16 {
+        let version = &mut self.conditions.versions[usize::from(slot)];
+        let oldest = if goes_on { *version } else { VERSION_FIRST };
+        let released = [PEER_VERSION, VERSION_WITHDRAWALS, VERSION_FIRST];
+        let count = released.iter().filter(|released| **released >= oldest).count();
+        let count = if self.conditions.mixes_versions { count } else { 1 };
+        *version = released[self.world.random.below(count as u64) as usize];
+        if self.conditions.old_slot == Some(slot) {
+            *version = VERSION_WITHDRAWALS;
+        }
+        *version
+    }
+
+    /// Replaces the old processes that the cluster can do without at the moment.
+    pub(crate) fn continue_upgrade(&mut self) {
+        self.conditions.mixes_versions = false;
+        for slot in 0..self.slots.len() as u8 {
+            if self.conditions.versions[usize::from(slot)] < PEER_VERSION && self.may_end(slot) {
+                self.crash(slot);
+            }
+        }
+    }
+}
