@@ -6,11 +6,6 @@ mod flood;
 mod impostors;
 pub(super) mod severed;
 
-use crate::cluster::leader::hand_over::Stage;
-use crate::cluster::membership::outlook::Outlook;
-use crate::cluster::membership::waiting::WaitReason;
-use crate::cluster::simulation::scenarios::admission::MISCONFIGURED;
-use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
 use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
@@ -18,9 +13,11 @@ use ticketing_raft_log::{Membership, SnapshotOutcome};
 use ticketing_test_models::network::LinkState;
 
 /// Interval at which a stopping process checks whether leadership has been handed over.
-const STOP_POLL_MICROSECONDS: u64 = 250_000;
+pub(crate) const STOP_POLL_MICROSECONDS: u64 = 250_000;
 /// Longest time until a crashed node is started again.
 const DOWN_MICROSECONDS_MAX: u64 = 3_000_000;
+/// The incarnation of a process that was started with the wrong slot.
+pub(crate) const MISCONFIGURED: u64 = u64::MAX;
 
 impl Simulation {
     /// Runs with random faults. The first one comes after `first` microseconds.
@@ -314,152 +311,5 @@ impl Simulation {
             self.clients[client].disconnected(slot, self.world.now);
             self.record(client);
         }
-    }
-
-    /// Stops the leader and this many other nodes at the same time. No request becomes
-    /// indeterminate, and the remaining nodes serve at once.
-    pub(crate) fn stop_leader_and(&mut self, other_count: u8) {
-        self.run(4_000_000);
-        let count = self.slots.len() as u8;
-        let leader = self.leader().expect("a leader");
-        // The leader stops last, so it does not know that the others are stopping.
-        let stopping: Vec<_> =
-            (0..=other_count).rev().map(|distance| (leader + distance) % count).collect();
-        let indeterminate = |simulation: &Self| -> u64 {
-            simulation.clients.iter().map(|client| client.indeterminate_count).sum()
-        };
-        let before = indeterminate(self);
-        let (began, term_before) = (self.world.now, self.term());
-        for slot in stopping.iter().copied() {
-            self.begin_hand_over(slot);
-        }
-        let is_done = |simulation: &Self| {
-            let stays = simulation.leader().is_some_and(|leader| !stopping.contains(&leader));
-            stays
-                && stopping.iter().all(|slot| {
-                    let process = simulation.slots[usize::from(*slot)].as_ref().expect("lives");
-                    process.engine.is_handed_over(process.local(simulation.world.now))
-                })
-        };
-        while !is_done(self) {
-            self.run(1_000);
-            assert!(self.world.now < began + 250_000, "the hand-over takes too long");
-        }
-        // No stopping node has led twice.
-        assert!(self.term() <= term_before + stopping.len() as u64);
-        // Let the last replies arrive before the processes end.
-        self.run(50_000);
-        let waits_there =
-            |client: &&Client| client.waits_for().is_some_and(|slot| stopping.contains(&slot));
-        assert_eq!(self.clients.iter().filter(waits_there).count(), 0, "a request is unanswered");
-        let granted = self.granted_count();
-        for slot in stopping {
-            self.crash(slot);
-        }
-        self.run(8_000_000);
-        assert_eq!(indeterminate(self), before, "a request became indeterminate");
-        assert!(self.granted_count() > granted, "no grants after the stop");
-        self.check_records();
-    }
-
-    /// Bootstraps the cluster without the last slot's process, then restarts all others.
-    pub(crate) fn lose_founders(&mut self) {
-        while self.slots[0].as_ref().is_some_and(|process| process.view().log.is_none()) {
-            self.run(10);
-        }
-        let last = self.slots.len() as u8 - 1;
-        for slot in 0..last {
-            self.world.set_link(slot, last, LinkState::Silent);
-            self.world.set_link(last, slot, LinkState::Silent);
-        }
-        self.run(4_000_000);
-        let before = self.granted_count();
-        assert!(before > 0);
-        assert!(self.slots[usize::from(last)].as_ref().expect("lives").view().log.is_none());
-        (0..last).for_each(|slot| self.crash(slot));
-        (0..last).for_each(|slot| self.heal_link(slot, last));
-        (0..last).for_each(|slot| self.heal_link(last, slot));
-        self.run(30_000_000);
-        self.check_records();
-        assert_eq!(self.granted_count(), before, "a lock was granted");
-        let process = self.slots[usize::from(last)].as_ref().expect("lives");
-        let local = process.local(self.world.now);
-        assert_eq!(
-            process.engine.status(local).waiting.expect("no member"),
-            WaitReason::MaybeBootstrapped
-        );
-    }
-
-    /// Stops all nodes at the same time. None waits for a successor that does not exist.
-    pub(crate) fn stop_all(&mut self) {
-        self.run(4_000_000);
-        let (leader, term_before) = (self.leader().expect("a leader"), self.term());
-        let count = self.slots.len() as u8;
-        for distance in 0..count {
-            self.begin_hand_over((leader + distance) % count);
-        }
-        self.run(STOP_POLL_MICROSECONDS);
-        for process in self.slots.iter().flatten() {
-            assert!(process.engine.is_handed_over(process.local(self.world.now)));
-        }
-        // Each node has led at most once more.
-        assert!(self.term() <= term_before + u64::from(count));
-    }
-
-    /// Stops the leader and injects a fault into the node `distance` slots further during the
-    /// hand-over. Returns the time until another node leads.
-    pub(crate) fn hand_over_time(&mut self, distance: u8, fault: impl Fn(&mut Self, u8)) -> u64 {
-        self.run(4_000_000);
-        let leader = self.leader().expect("a leader");
-        let began = self.world.now;
-        let incarnation = self.begin_hand_over(leader);
-        let is_on_its_way = |simulation: &mut Self| {
-            let process = simulation.process(leader, incarnation).expect("lives");
-            process.view().hand_over.stage() == Stage::Transferring
-        };
-        while !is_on_its_way(self) {
-            self.run(1);
-        }
-        let count = self.slots.len() as u8;
-        fault(self, (leader + distance) % count);
-        while self.leader() == Some(leader) {
-            self.run(1_000);
-        }
-        self.world.now - began
-    }
-
-    /// Restarts two of three nodes at the same time.
-    pub(crate) fn lose_majority(&mut self) {
-        self.run(4_000_000);
-        assert!(self.granted_count() > 0);
-        self.crash(0);
-        self.crash(1);
-        self.run(2_000_000);
-        let before = self.granted_count();
-        self.run(30_000_000);
-        assert_eq!(self.granted_count(), before, "a lock was granted");
-        self.check_records();
-        let process = self.slots[0].as_ref().expect("lives");
-        let local = process.local(self.world.now);
-        let over = WaitReason::NoLeader(Outlook::Over { lost: vec![0, 1] });
-        assert_eq!(process.engine.status(local).waiting.expect("no member"), over);
-    }
-
-    /// Restarts all nodes after the bootstrap window.
-    pub(crate) fn restart_all_late(&mut self) {
-        self.run(4_000_000);
-        for slot in 0..self.slots.len() as u8 {
-            self.crash(slot);
-        }
-        let before = self.granted_count();
-        self.run(10_000_000);
-        assert_eq!(self.granted_count(), before, "a lock was granted");
-        self.check_records();
-        let process = self.slots[0].as_ref().expect("lives");
-        let local = process.local(self.world.now);
-        assert_eq!(
-            process.engine.status(local).waiting.expect("no member"),
-            WaitReason::CannotBootstrap
-        );
     }
 }

@@ -1,6 +1,7 @@
 //! Two processes that claim the same slot.
 
 use crate::cluster::node::view::send_admitted;
+use crate::cluster::simulation::faults::MISCONFIGURED;
 use crate::cluster::simulation::world::Simulation;
 use crate::peer::hello::{PEER_VERSION, PeerProcess};
 use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
@@ -13,8 +14,6 @@ const START_MICROSECONDS: u64 = 4_000_000;
 const JOIN_MICROSECONDS: u64 = 3_000_000;
 /// Time until all nodes follow a leader that serves.
 const SETTLING_MICROSECONDS: u64 = 1_000_000;
-/// The incarnation of a process that was started with the wrong slot.
-pub(crate) const MISCONFIGURED: u64 = u64::MAX;
 
 impl Simulation {
     /// The node id of the process in a slot, if it is a member.

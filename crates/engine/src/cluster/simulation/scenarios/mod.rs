@@ -1,6 +1,6 @@
 //! Directed tests. Each brings about a situation that random faults would rarely reach.
 
-pub(super) mod admission;
+mod admission;
 mod capacity;
 mod dead_machines;
 mod divergence;
@@ -8,8 +8,10 @@ mod epochs;
 mod exports;
 mod far;
 mod frozen;
+mod hand_over;
 mod holds;
 mod line;
+mod lost_majority;
 mod orphans;
 mod pipelining;
 mod power_cuts;
