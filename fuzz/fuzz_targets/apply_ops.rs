@@ -17,12 +17,12 @@ enum Op {
     Close { session: u8 },
     Configure { key_count_max: u8, waiters_per_key_max: u8 },
     Expire { grant: u8, key: u8 },
-    ExpireHold { grant: u8, restart_count: u8 },
+    ExpireHold { grant: u8, renewal_count: u8 },
     Advance { milliseconds: u16, count_max: u8 },
     RaiseFloor { by: u64 },
     Reclaim { grant: u8 },
     Release { grant: u8, token_offset: u8, keys: Option<u8> },
-    Restart { grant: u8, key: u8 },
+    Renew { grant: u8, key: u8 },
     Restore,
     TimeOut { waiter: u8 },
     Withdraw { request: u8 },
@@ -73,10 +73,10 @@ impl Run {
                 let (token, _, _) = self.grant(grant);
                 self.both(Command::Expire { token, key: KEYS[usize::from(key) % KEYS.len()] });
             }
-            Op::ExpireHold { grant, restart_count } => {
+            Op::ExpireHold { grant, renewal_count } => {
                 let (token, _, keys) = self.grant(grant);
                 let key = keys.first().map_or(KEYS[0], Vec::as_slice);
-                self.both(Command::ExpireHold { token, key, restart_count: restart_count.into() });
+                self.both(Command::ExpireHold { token, key, renewal_count: renewal_count.into() });
             }
             Op::Advance { milliseconds, count_max } => self.advance(milliseconds, count_max),
             Op::RaiseFloor { by } => {
@@ -88,10 +88,10 @@ impl Run {
                 self.both(Command::Reclaim { owner, token });
             }
             Op::Release { grant, token_offset, keys } => self.release(grant, token_offset, keys),
-            Op::Restart { grant, key } => {
+            Op::Renew { grant, key } => {
                 let (token, owner, _) = self.grant(grant);
                 let key = KEYS[usize::from(key) % KEYS.len()];
-                self.both(Command::Restart { owner, token, key });
+                self.both(Command::Renew { owner, token, key });
             }
             Op::Restore => self.restore(),
             Op::TimeOut { waiter } => {

@@ -10,7 +10,7 @@ use crate::keys::Keys;
 use crate::lease::Lease;
 use crate::limits::SEARCH_WINDOW;
 use crate::options::Terms;
-use crate::restart::Restarts;
+use crate::renewal::Renewals;
 use crate::shared::Shared;
 use crate::span::Span;
 use crate::sync::Permit;
@@ -71,10 +71,10 @@ impl Waiter<'_> {
             None => Lease::Plain(Span::new(decided_after, length)),
             Some(hold_max) => {
                 self.permit = self.shared.unfinished.try_take();
-                let restarts =
-                    Restarts { shared: Arc::clone(self.shared), keys: keys.clone(), token };
+                let renewals =
+                    Renewals { shared: Arc::clone(self.shared), keys: keys.clone(), token };
                 // The box keeps the future of a plain acquire small.
-                Lease::Long(Box::pin(restarts.begin(length, hold_max)).await?)
+                Lease::Long(Box::pin(renewals.begin(length, hold_max)).await?)
             }
         };
         let remaining = lease.remaining();

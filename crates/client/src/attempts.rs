@@ -1,4 +1,4 @@
-//! Sends a request until it has a definite answer. Releases, withdrawals and restarts are safe to
+//! Sends a request until it has a definite answer. Releases, withdrawals and renewals are safe to
 //! repeat, because they name their grant.
 
 use crate::backoff::Backoff;
@@ -38,7 +38,7 @@ pub(crate) struct Attempts {
 
 /// How the attempts ended.
 pub(crate) enum End {
-    /// A restart gets the same answers as a release.
+    /// A renewal gets the same answers as a release.
     Answered(Result<ReleaseOutcome, Error>),
     /// The broker has closed.
     Closed { was_tried: bool },

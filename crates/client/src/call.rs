@@ -26,7 +26,7 @@ pub(crate) enum Operation {
         token: Token,
     },
     /// Begins the lease of a long hold again.
-    Restart {
+    Renew {
         token: Token,
         /// Whether it asks for the hold. Only then is a refusal final.
         is_first: bool,
@@ -37,7 +37,7 @@ impl Operation {
     /// Whether another node, or this one later, may accept what was refused with this code.
     pub(crate) fn goes_elsewhere(self, code: ErrorCode) -> bool {
         matches!(code, ErrorCode::NoLeader | ErrorCode::NotActive)
-            || matches!(self, Self::Restart { is_first: false, .. })
+            || matches!(self, Self::Renew { is_first: false, .. })
     }
 }
 
@@ -145,7 +145,7 @@ impl Call {
             (Operation::Acquire { .. }, Keys::One(_)) => RequestKind::Acquire,
             (Operation::Acquire { .. }, Keys::Set(_)) => RequestKind::AcquireSet,
             (Operation::Release { .. }, Keys::One(_)) => RequestKind::Release,
-            (Operation::Release { .. }, Keys::Set(_)) | (Operation::Restart { .. }, _) => {
+            (Operation::Release { .. }, Keys::Set(_)) | (Operation::Renew { .. }, _) => {
                 RequestKind::ReleaseSet
             }
         }

@@ -31,7 +31,7 @@ pub(crate) fn encode<'a>(
         (Operation::Release { token }, Keys::Set(_)) => {
             encode_release_set(buffer, request_id, *token, keys.bytes())
         }
-        (Operation::Restart { token, .. }, _) => {
+        (Operation::Renew { token, .. }, _) => {
             let key = keys.bytes().next().expect("a grant has a key");
             Restart { request_id, token: *token, key }.encode(buffer)
         }

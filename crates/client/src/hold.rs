@@ -19,18 +19,18 @@ pub(crate) struct Hold {
 }
 
 struct State {
-    /// The lease from the beginning of the last confirmed restart.
+    /// The lease from the beginning of the last confirmed renewal.
     confirmed: Span,
-    /// `hold_max` from the beginning of the first restart.
+    /// `hold_max` from the beginning of the first renewal.
     bound: Span,
     /// When a server said that the token holds nothing.
     lost_at: Option<Instant>,
-    /// Whether restarts have ended for good. Later answers do not count.
+    /// Whether renewals have ended for good. Later answers do not count.
     is_stopped: bool,
 }
 
 impl Hold {
-    /// A hold whose first restart began at this moment and is confirmed.
+    /// A hold whose first renewal began at this moment and is confirmed.
     pub(crate) fn new(begin: Moment, lease: Duration, hold_max: Duration) -> Self {
         let (confirmed, bound) = (Span::new(begin, lease), Span::new(begin, hold_max));
         let state = State { confirmed, bound, lost_at: None, is_stopped: hold_max <= lease };
@@ -45,10 +45,10 @@ impl Hold {
         lock(&self.state).remaining()
     }
 
-    /// Handles `G` for the restart that began at this moment. Returns whether another is needed.
+    /// Handles `G` for the renewal that began at this moment. Returns whether another is needed.
     pub(crate) fn confirm(&self, begin: Moment) -> bool {
         let mut state = lock(&self.state);
-        if state.time_to_restart().is_some() {
+        if state.time_to_renew().is_some() {
             state.confirmed = Span::new(begin, self.lease);
             state.is_stopped = state.confirmed.end() >= state.bound.end();
         }
@@ -70,13 +70,13 @@ impl Hold {
         self.stopping.notify_waiters();
     }
 
-    /// Waits until restarts have ended for good, which is at `valid_before` at the latest.
+    /// Waits until renewals have ended for good, which is at `valid_before` at the latest.
     pub(crate) async fn stopped(&self) {
         loop {
             let mut stopping = std::pin::pin!(self.stopping.notified());
             // Register first, so that no notification is missed.
             stopping.as_mut().enable();
-            let Some(time) = lock(&self.state).time_to_restart() else { return };
+            let Some(time) = lock(&self.state).time_to_renew() else { return };
             // Either way, look again.
             let _ = timeout(time.min(SUSPENSION_PERIOD), stopping).await;
         }
@@ -93,8 +93,8 @@ impl State {
         self.valid_before().saturating_duration_since(clock::now())
     }
 
-    /// Returns for how long a confirmed restart still counts, or `None` if none ever will.
-    fn time_to_restart(&mut self) -> Option<Duration> {
+    /// Returns for how long a confirmed renewal still counts, or `None` if none ever will.
+    fn time_to_renew(&mut self) -> Option<Duration> {
         let remaining = self.remaining();
         self.is_stopped |= remaining.is_zero();
         (!self.is_stopped).then_some(remaining)

@@ -30,7 +30,7 @@ impl Lease {
         }
     }
 
-    /// Ends the restarts of a long hold.
+    /// Ends the renewals of a long hold.
     pub(crate) fn stop(&self) {
         if let Self::Long(hold) = self {
             hold.stop();

@@ -54,7 +54,7 @@ mod options;
 mod output;
 mod pool;
 mod release;
-mod restart;
+mod renewal;
 mod session;
 mod settings;
 mod shared;

@@ -10,8 +10,8 @@ pub const PENDING_COUNT_MAX: usize = 16_384;
 /// Longest bound of a long hold: 30 days.
 pub const HOLD_MAX_LONGEST: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// Restarts of a long hold within one lease.
-pub(crate) const RESTART_COUNT_PER_LEASE: u32 = 3;
+/// Renewals of a long hold within one lease.
+pub(crate) const RENEWAL_COUNT_PER_LEASE: u32 = 3;
 /// Port of an address that names none.
 pub(crate) const PORT_DEFAULT: u16 = 5225;
 /// Time to look up a name. A resolver asks its next name server after 5 s.

@@ -77,18 +77,18 @@ pub enum Command<'a> {
         limits: TableLimits,
     },
     /// Ends a grant whose lease has run out. No effect if the token does not hold the key, or if
-    /// the grant was restarted.
+    /// the grant was renewed.
     Expire {
         token: u64,
         /// Any key of the grant, to find it by.
         key: &'a [u8],
     },
-    /// The same for a long hold. No effect if it was restarted since its lease was seen to end.
+    /// The same for a long hold. No effect if it was renewed since its lease was seen to end.
     ExpireHold {
         token: u64,
         key: &'a [u8],
         /// The number from [`Due::Hold`](crate::Due::Hold).
-        restart_count: u16,
+        renewal_count: u16,
     },
     /// Makes all later tokens greater than `floor`.
     RaiseTokenFloor { floor: u64 },
@@ -102,7 +102,7 @@ pub enum Command<'a> {
     /// Releases a grant. The keys must be exactly those that it was granted for.
     Release { owner: Owner, token: u64, keys: &'a [&'a [u8]] },
     /// Begins a grant's lease again, which makes it a long hold. The key is any of the grant's.
-    Restart { owner: Owner, token: u64, key: &'a [u8] },
+    Renew { owner: Owner, token: u64, key: &'a [u8] },
     /// Ends a wait. No effect if the request no longer waits.
     TimeOut {
         /// The number from [`Event::Queued`]. It is never reused, so a late command cannot end
@@ -151,8 +151,8 @@ pub enum Event {
     GroupMismatch { owner: Owner },
     /// The token does not hold the key.
     NotHeld { owner: Owner },
-    /// The token of a restart does not hold the key.
-    NotRestarted { owner: Owner },
+    /// The token of a renewal does not hold the key.
+    NotRenewed { owner: Owner },
     /// The request waits in the queue of each key.
     Queued {
         owner: Owner,
@@ -164,7 +164,7 @@ pub enum Event {
     /// The grant was released.
     Released { owner: Owner },
     /// The grant's lease has begun again.
-    Restarted { owner: Owner, token: u64 },
+    Renewed { owner: Owner, token: u64 },
     /// The wait ended first. The request is gone and will never be granted.
     TimedOut {
         owner: Owner,

@@ -34,7 +34,7 @@ mod time;
 pub use command::{Command, Event, EventSink, Owner, RefusedReason, SessionId, TableLimits};
 pub use table::inspect::{Holder, KeyState, QueuePlace, Waiter};
 pub use table::load::Loader;
-pub use table::restart::Lease;
+pub use table::renew::Lease;
 pub use table::restore::{SnapshotFault, Stored};
 pub use table::{Due, LockTable};
 pub use time::{Instant, lease_time};

@@ -253,7 +253,7 @@ fn record(
         Event::NotHeld { .. } => counts.not_held += 1,
         Event::Refused { .. } => counts.refused += 1,
         Event::Withdrawn { .. } => counts.withdrawn += 1,
-        Event::GroupMismatch { .. } | Event::NotRestarted { .. } | Event::Restarted { .. } => {}
+        Event::GroupMismatch { .. } | Event::NotRenewed { .. } | Event::Renewed { .. } => {}
     }
 }
 

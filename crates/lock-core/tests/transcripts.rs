@@ -161,8 +161,8 @@ fn write_event(text: &mut String, event: Event) {
         }
         Event::GroupMismatch { owner } => format!("{} group mismatch", name(owner)),
         Event::NotHeld { owner } => format!("{} not held", name(owner)),
-        Event::NotRestarted { owner } => format!("{} not restarted", name(owner)),
-        Event::Restarted { owner, token } => format!("{} restarted #{token}", name(owner)),
+        Event::NotRenewed { owner } => format!("{} not renewed", name(owner)),
+        Event::Renewed { owner, token } => format!("{} renewed #{token}", name(owner)),
         Event::Queued { owner, arrival } => format!("{} queued as ^{arrival}", name(owner)),
         Event::Refused { owner, reason: RefusedReason::Capacity | RefusedReason::Memory } => {
             format!("{} refused: capacity", name(owner))

@@ -17,10 +17,10 @@ pub struct Request {
     pub token: u64,
     pub deadline: Instant,
     pub is_polled: bool,
-    /// `None` until the first restart.
-    pub restart_count: Option<u16>,
-    /// Orders long holds with the same deadline: the number of the last restart among all.
-    pub restart_number: u64,
+    /// `None` until the first renewal.
+    pub renewal_count: Option<u16>,
+    /// Orders long holds with the same deadline: the number of the last renewal among all.
+    pub renewal_number: u64,
     is_dropping: bool,
 }
 
@@ -31,7 +31,7 @@ impl Request {
     }
 
     fn timer_class(&self) -> u16 {
-        match (self.token, self.restart_count) {
+        match (self.token, self.renewal_count) {
             (0, _) => 256 + u16::from(self.wait_seconds),
             (_, None) => self.lease_seconds.into(),
             (_, Some(_)) => 512 + u16::from(self.lease_seconds),
@@ -41,10 +41,10 @@ impl Request {
     /// The command that ends it, if its time is up now.
     pub fn end_command(&self) -> Command<'_> {
         let key = &self.keys[0];
-        match (self.token, self.restart_count) {
+        match (self.token, self.renewal_count) {
             (0, _) => Command::TimeOut { arrival: self.arrival },
             (token, None) => Command::Expire { token, key },
-            (token, Some(restart_count)) => Command::ExpireHold { token, key, restart_count },
+            (token, Some(renewal_count)) => Command::ExpireHold { token, key, renewal_count },
         }
     }
 
@@ -65,7 +65,7 @@ pub struct Model {
     pub clock: Instant,
     pub requests: Vec<Request>,
     pub events: Vec<Event>,
-    restart_last: u64,
+    renewal_last: u64,
 }
 
 impl Model {
@@ -77,7 +77,7 @@ impl Model {
             clock: Instant::from_nanos(0),
             requests: Vec::new(),
             events: Vec::new(),
-            restart_last: 0,
+            renewal_last: 0,
         }
     }
 
@@ -101,8 +101,8 @@ impl Model {
             }
             Command::Configure { limits } => self.limits = limits,
             Command::Expire { token, key } => self.expire_at_count(token, key, None),
-            Command::ExpireHold { token, key, restart_count } => {
-                self.expire_at_count(token, key, Some(restart_count));
+            Command::ExpireHold { token, key, renewal_count } => {
+                self.expire_at_count(token, key, Some(renewal_count));
             }
             Command::RaiseTokenFloor { floor } => self.token_last = self.token_last.max(floor),
             Command::Reclaim { owner, token } => {
@@ -118,7 +118,7 @@ impl Model {
                 }
             }
             Command::Release { owner, token, keys } => self.release(owner, token, keys),
-            Command::Restart { owner, token, key } => self.restart(owner, token, key),
+            Command::Renew { owner, token, key } => self.renew(owner, token, key),
             Command::TimeOut { arrival } => {
                 if let Some(at) = self.position(arrival) {
                     self.time_out(at);
@@ -135,23 +135,23 @@ impl Model {
         self.holder(key).filter(|grant| self.requests[*grant].token == token)
     }
 
-    fn expire_at_count(&mut self, token: u64, key: &[u8], restart_count: Option<u16>) {
+    fn expire_at_count(&mut self, token: u64, key: &[u8], renewal_count: Option<u16>) {
         let grant = self.grant_of(token, key);
-        if grant.is_some_and(|grant| self.requests[grant].restart_count == restart_count) {
+        if grant.is_some_and(|grant| self.requests[grant].renewal_count == renewal_count) {
             self.expire(token);
         }
     }
 
-    fn restart(&mut self, owner: Owner, token: u64, key: &[u8]) {
+    fn renew(&mut self, owner: Owner, token: u64, key: &[u8]) {
         let Some(at) = self.grant_of(token, key) else {
-            return self.events.push(Event::NotRestarted { owner });
+            return self.events.push(Event::NotRenewed { owner });
         };
-        self.restart_last += 1;
+        self.renewal_last += 1;
         let grant = &mut self.requests[at];
-        grant.restart_count = Some(grant.restart_count.unwrap_or(0).wrapping_add(1));
-        grant.restart_number = self.restart_last;
+        grant.renewal_count = Some(grant.renewal_count.unwrap_or(0).wrapping_add(1));
+        grant.renewal_number = self.renewal_last;
         grant.begin_lease(self.clock);
-        self.events.push(Event::Restarted { owner, token });
+        self.events.push(Event::Renewed { owner, token });
     }
 
     /// Ends waits in order of arrival, then grants in order of their tokens.
@@ -215,8 +215,8 @@ impl Model {
             token: 0,
             deadline: self.clock.after_seconds(wait_seconds),
             is_polled: false,
-            restart_count: None,
-            restart_number: 0,
+            renewal_count: None,
+            renewal_number: 0,
             is_dropping: false,
         });
         let at = self.requests.len() - 1;
@@ -260,7 +260,7 @@ impl Model {
         (0..self.requests.len()).filter(is_due).min_by_key(|at| {
             let request = &self.requests[*at];
             let number = if request.token > 0 { request.token } else { request.arrival };
-            (request.deadline, request.timer_class(), request.restart_number, number)
+            (request.deadline, request.timer_class(), request.renewal_number, number)
         })
     }
 

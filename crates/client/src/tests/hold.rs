@@ -16,18 +16,18 @@ fn not_held(request: &servers::Request) -> Reply {
     Reply::NotHeld { request_id: request.id }
 }
 
-async fn restart(peer: &mut MemoryPeer) -> servers::Request {
+async fn renew(peer: &mut MemoryPeer) -> servers::Request {
     let request = peer.request().await;
-    assert!(request.is_restart() && request.keys[1] == "k", "{request:?}");
+    assert!(request.is_renewal() && request.keys[1] == "k", "{request:?}");
     assert_eq!(request.token, Some(7));
     request
 }
 
-/// Grants a call, and returns its first restart.
+/// Grants a call, and returns its first renewal.
 async fn grant(peer: &mut MemoryPeer) -> servers::Request {
     let acquire = peer.request().await;
     peer.reply(acquire.granted(7)).await;
-    restart(peer).await
+    renew(peer).await
 }
 
 /// A confirmed hold with a lease of 30 s, on the only connection.
@@ -51,11 +51,11 @@ async fn assert_quiet(peer: &mut MemoryPeer) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_lease_is_restarted_after_each_third_until_the_bound() {
+async fn the_lease_is_renewed_after_each_third_until_the_bound() {
     let (_broker, mut peer, ticket) = held(65).await;
     let (begin, end) = (Instant::now(), tokio::spawn(ticket.lease_end()));
     for (at, valid_before) in [(10, 40), (20, 50), (30, 60), (40, 65)] {
-        let request = restart(&mut peer).await;
+        let request = renew(&mut peer).await;
         assert_eq!(begin.elapsed(), seconds(at));
         sleep(seconds(1)).await;
         peer.reply(request.released()).await;
@@ -85,7 +85,7 @@ async fn a_grant_whose_hold_is_not_confirmed_is_released() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cancelling_or_closing_during_the_first_restart_releases_the_grant() {
+async fn cancelling_or_closing_during_the_first_renewal_releases_the_grant() {
     for is_closed in [false, true] {
         let (broker, mut network) = single();
         let mut peer = network.accept().await;
@@ -110,7 +110,7 @@ async fn a_later_refusal_is_repeated_and_a_loss_is_told_at_once() {
     let (_broker, mut peer, ticket) = held(600).await;
     let end = tokio::spawn(ticket.lease_end());
     for answer in [refused, servers::Request::released, not_held] {
-        let request = restart(&mut peer).await;
+        let request = renew(&mut peer).await;
         assert!(!end.is_finished() && ticket.remaining() > seconds(19));
         peer.reply(answer(&request)).await;
     }
@@ -122,7 +122,7 @@ async fn a_later_refusal_is_repeated_and_a_loss_is_told_at_once() {
 #[tokio::test(start_paused = true)]
 async fn a_late_answer_does_not_bring_an_ended_hold_back() {
     let (_broker, mut peer, ticket) = held(600).await;
-    let request = restart(&mut peer).await;
+    let request = renew(&mut peer).await;
     WALL_LEAD.set(seconds(21));
     assert!(ticket.remaining().is_zero());
     WALL_LEAD.set(Duration::ZERO);
@@ -138,7 +138,7 @@ async fn a_suspension_counts_against_the_bound_but_not_against_the_next_lease() 
     WALL_LEAD.set(seconds(7));
     assert_eq!(ticket.remaining(), seconds(23));
     for remaining in [30, 28] {
-        let request = restart(&mut peer).await;
+        let request = renew(&mut peer).await;
         peer.reply(request.released()).await;
         settle().await;
         assert_eq!(ticket.remaining(), seconds(remaining));
@@ -147,9 +147,9 @@ async fn a_suspension_counts_against_the_bound_but_not_against_the_next_lease() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn release_drop_and_close_stop_the_restarts() {
+async fn release_drop_and_close_stop_the_renewals() {
     let (_broker, mut peer, ticket) = held(600).await;
-    let request = restart(&mut peer).await;
+    let request = renew(&mut peer).await;
     let release = tokio::spawn(ticket.release());
     confirm_release(&mut peer).await;
     peer.reply(request.released()).await;
@@ -163,7 +163,7 @@ async fn release_drop_and_close_stop_the_restarts() {
     assert_quiet(&mut peer).await;
 
     let (broker, mut peer, ticket) = held(600).await;
-    restart(&mut peer).await;
+    renew(&mut peer).await;
     broker.close().await;
     assert_eq!(ticket.remaining(), seconds(20));
     assert_quiet(&mut peer).await;

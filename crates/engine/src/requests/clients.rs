@@ -77,7 +77,7 @@ impl Clients {
             }
         }
         self.sought = std::mem::take(&mut self.kept);
-        self.restart_search();
+        self.reset_search();
     }
 
     /// Forgets the last session that had the index of this one, even if it still holds a lock.
@@ -86,7 +86,7 @@ impl Clients {
     }
 
     /// Must be called when the requests of the table have changed their places.
-    pub(crate) const fn restart_search(&mut self) {
+    pub(crate) const fn reset_search(&mut self) {
         self.place = 0;
     }
 
@@ -202,7 +202,7 @@ mod tests {
             rig.connect([10_000 + rig.clients.place].into_iter());
         }
         rig.table.shrink();
-        rig.clients.restart_search();
+        rig.clients.reset_search();
         rig.connect(30_000..30_010);
         assert!(rig.knows(9_999));
     }

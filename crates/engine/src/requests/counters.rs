@@ -37,18 +37,18 @@ pub struct Counters {
     /// Requests that were answered `GroupMismatch`.
     #[doc(hidden)]
     pub group_mismatch: u64,
-    /// Grants that were restarted and have not ended. In a cluster, every node has all of them.
+    /// Grants that were renewed and have not ended. In a cluster, every node has all of them.
     #[doc(hidden)]
     pub long_holds: usize,
-    /// Restarts that began a lease again.
+    /// Renewals that began a lease again.
     #[doc(hidden)]
-    pub restarted: u64,
-    /// Restarts that found no such grant.
+    pub renewed: u64,
+    /// Renewals that found no such grant.
     #[doc(hidden)]
-    pub not_restarted: u64,
-    /// Restarts that the setting or the version of the cluster did not allow.
+    pub not_renewed: u64,
+    /// Renewals that the setting or the version of the cluster did not allow.
     #[doc(hidden)]
-    pub restarts_refused: u64,
+    pub renewals_refused: u64,
     /// Requests that this server could not serve, by reason.
     #[doc(hidden)]
     pub unavailable: Unavailable,
@@ -65,7 +65,7 @@ pub struct Counters {
 pub struct Unavailable {
     pub acquires: u64,
     pub releases: u64,
-    pub restarts: u64,
+    pub renewals: u64,
 }
 
 /// Counts events on their way to another sink.
@@ -99,8 +99,8 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
             Event::GroupMismatch { .. } => counters.group_mismatch += 1,
             Event::NotHeld { .. } => counters.not_held += 1,
             Event::Released { .. } => counters.released += 1,
-            Event::NotRestarted { .. } => counters.not_restarted += 1,
-            Event::Restarted { .. } => counters.restarted += 1,
+            Event::NotRenewed { .. } => counters.not_renewed += 1,
+            Event::Renewed { .. } => counters.renewed += 1,
             Event::TimedOut { .. } => counters.timed_out += 1,
             Event::WaiterDropped { .. } => counters.dropped += 1,
             // Most refusals happen before the lock table, so `BusyCounts` has all of them.

@@ -141,8 +141,8 @@ impl<L: Locks> Engine<L> {
         match operation {
             Ok(operation) => self.execute_request(current, request_id, operation, rights, now),
             Err(code) => {
-                if let Some(restart) = self.read_marked(current.session, frame, now) {
-                    return self.execute_restart(current, restart, rights, now);
+                if let Some(renewal) = self.read_marked(current.session, frame, now) {
+                    return self.execute_renewal(current, renewal, rights, now);
                 }
                 if kind.is_acquire() {
                     self.sessions.get(current.session).notes.take(request_id);
@@ -153,7 +153,7 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Reads a frame with an invalid key, which may be a mark. Returns it if it is a restart, and
+    /// Reads a frame with an invalid key, which may be a mark. Returns it if it is a renewal, and
     /// keeps it if it is a note. A note's answer stays `E` 1, whatever the role: any other would
     /// overtake replies that wait for the log, and clients would take it as proof of time.
     #[cold]

@@ -38,7 +38,7 @@ pub struct Local {
     active_from: Instant,
     promise: Promise,
     is_stopped: bool,
-    has_restarted: bool,
+    has_renewed: bool,
 }
 
 impl Local {
@@ -60,7 +60,7 @@ impl Local {
             active_from: settings.active_from,
             promise: Promise::new(settings.persisted, settings.active_from),
             is_stopped: false,
-            has_restarted: false,
+            has_renewed: false,
         }
     }
 
@@ -183,7 +183,7 @@ impl Locks for Local {
 
     /// Like a grant of that lease. Until this run's record is on the disk, a power cut may bring
     /// back the saved locks of the run before, with the time that they had left then.
-    fn admit_restart(&mut self, lease: Option<Lease>) -> Admission {
+    fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission {
         let Some(Lease { seconds, .. }) = lease else { return Admission::Now };
         if !self.promise.covers(seconds, self.token_last) {
             return self.promise.want(seconds);
@@ -192,8 +192,8 @@ impl Locks for Local {
             return Admission::Busy;
         }
         // The last token tells the saved locks of one run from those of the run before. So a run
-        // that only restarts leases uses one too.
-        if !std::mem::replace(&mut self.has_restarted, true) {
+        // that only renews leases uses one too.
+        if !std::mem::replace(&mut self.has_renewed, true) {
             self.token_last += 1;
             let command = Command::RaiseTokenFloor { floor: self.token_last };
             self.table.apply(command, Instant::from_nanos(0), &mut |_| {});
@@ -201,7 +201,7 @@ impl Locks for Local {
         Admission::Now
     }
 
-    fn restart(
+    fn renew(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,

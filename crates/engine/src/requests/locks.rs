@@ -56,10 +56,10 @@ pub(crate) trait Locks: Inspect {
     );
 
     /// `lease` is that of the grant, if the table has it.
-    fn admit_restart(&mut self, lease: Option<Lease>) -> Admission;
+    fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission;
 
-    /// Executes the restart of `owner`. The reply comes like that of a release.
-    fn restart(
+    /// Executes the renewal of `owner`. The reply comes like that of a release.
+    fn renew(
         &mut self,
         sessions: &mut Sessions,
         current: &mut Current<'_>,

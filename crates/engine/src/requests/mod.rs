@@ -20,8 +20,8 @@ mod operator;
 mod outgoing;
 pub(crate) mod promise;
 mod relief;
+mod renewals;
 pub(crate) mod replies;
-mod restarts;
 pub mod rights;
 pub(crate) mod sessions;
 #[cfg(test)]
@@ -161,7 +161,7 @@ pub struct Engine<L = Local> {
     in_flight_count_max: u32,
     line_clock: LineClock,
     allows_long_holds: bool,
-    refused_restart_count: u64,
+    refused_renewal_count: u64,
     /// When sessions may be ended again to free memory.
     relieved_until: Instant,
 }
@@ -225,7 +225,7 @@ impl<L: Locks> Engine<L> {
             in_flight_count_max,
             line_clock: LineClock::default(),
             allows_long_holds: false,
-            refused_restart_count: 0,
+            refused_renewal_count: 0,
             relieved_until: Instant::from_nanos(0),
         }
     }
@@ -403,7 +403,7 @@ impl<L: Locks> Engine<L> {
             sessions: self.sessions.open_count(),
             busy: self.sessions.busy,
             unavailable: self.sessions.unavailable,
-            restarts_refused: self.refused_restart_count,
+            renewals_refused: self.refused_renewal_count,
             long_holds: self.locks.table().long_hold_count(),
             ..self.locks.counters()
         }

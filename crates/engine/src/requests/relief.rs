@@ -26,7 +26,7 @@ impl<L: Locks> Engine<L> {
     pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.locks.shrink(bytes_left, now);
         if has_moved {
-            self.sessions.clients.restart_search();
+            self.sessions.clients.reset_search();
         }
         has_moved
     }

@@ -117,10 +117,10 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
             }
         }
         Event::GroupMismatch { owner } => (owner, refused(owner, ErrorCode::GroupMismatch)),
-        Event::NotHeld { owner } | Event::NotRestarted { owner } => {
+        Event::NotHeld { owner } | Event::NotRenewed { owner } => {
             (owner, Reply::NotHeld { request_id: request_id(owner) })
         }
-        Event::Restarted { owner, .. } => {
+        Event::Renewed { owner, .. } => {
             (owner, Reply::ReleasedSet { request_id: request_id(owner) })
         }
         Event::Refused {

@@ -11,7 +11,7 @@
 //! The format is 1 if the since of every waiter is 0 and no grant is a long hold, so programs that
 //! know neither can read every state that they can share. Otherwise it is 2. There each waiter's
 //! record ends with its since u64. A long hold's has 128 added to its key count, and ends with the
-//! count of its restarts u16.
+//! count of its renewals u16.
 
 use alloc::collections::BinaryHeap;
 use alloc::collections::binary_heap::PeekMut;
@@ -99,7 +99,7 @@ impl LockTable {
             out.extend_from_slice(&self.since_of(index).to_be_bytes());
         }
         if let Some(hold) = self.hold(index) {
-            out.extend_from_slice(&hold.restart_count().to_be_bytes());
+            out.extend_from_slice(&hold.renewal_count().to_be_bytes());
         }
     }
 
@@ -189,7 +189,7 @@ impl LockTable {
             format: self.format(),
             timed_at,
             pending,
-            restarted: Vec::new(),
+            renewed: Vec::new(),
         });
     }
 
@@ -235,12 +235,12 @@ impl LockTable {
         }
     }
 
-    /// Must be called before a grant is restarted.
-    pub(crate) fn export_before_restart(&mut self, grant: u32) {
+    /// Must be called before a grant is renewed.
+    pub(crate) fn export_before_renewal(&mut self, grant: u32) {
         if self.encode_early(grant)
             && let Some(export) = &mut self.export
         {
-            export.mark_restarted(grant);
+            export.mark_renewed(grant);
         }
     }
 
@@ -273,7 +273,7 @@ pub(crate) struct Record<'a> {
     pub(crate) number: u64,
     pub(crate) request: Request,
     /// `None` unless it is a long hold.
-    pub(crate) restart_count: Option<u16>,
+    pub(crate) renewal_count: Option<u16>,
     key_count: usize,
     keys: [&'a [u8]; SET_KEY_COUNT_MAX],
 }
@@ -302,8 +302,8 @@ impl<'a> Record<'a> {
         let has_since = format == Format::Extended && wait_seconds > 0;
         let since = if has_since { reader.u64()? } else { 0 };
         let request = Request { owner, wait_seconds, lease_seconds, since };
-        let restart_count = if is_long_hold { Some(reader.u16()?) } else { None };
-        Some(Self { number, request, restart_count, key_count, keys })
+        let renewal_count = if is_long_hold { Some(reader.u16()?) } else { None };
+        Some(Self { number, request, renewal_count, key_count, keys })
     }
 
     /// Returns the first key of the record with which `bytes` begin.
@@ -321,7 +321,7 @@ impl<'a> Record<'a> {
     /// Reads the times after this record.
     pub(crate) fn read_times(&self, reader: &mut Reader<'_>) -> Option<Times> {
         let left = reader.u64()?;
-        Some(Times { left, held: if self.restart_count.is_some() { reader.u64()? } else { 0 } })
+        Some(Times { left, held: if self.renewal_count.is_some() { reader.u64()? } else { 0 } })
     }
 }
 

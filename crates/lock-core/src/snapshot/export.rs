@@ -1,6 +1,6 @@
 //! A snapshot taken in slices while commands are being applied.
 //!
-//! Each slice encodes the next nodes, a record that is about to end or to be restarted is encoded
+//! Each slice encodes the next nodes, a record that is about to end or to be renewed is encoded
 //! early, and requests that began after the start are left out. The result is the state at the
 //! start, with records in no particular order.
 
@@ -27,8 +27,8 @@ pub(crate) struct Export {
     pub(crate) timed_at: Option<Instant>,
     /// The header, and records encoded early.
     pub(crate) pending: Vec<u8>,
-    /// One bit for each node: the grants that were encoded before a restart. Empty until the first.
-    pub(crate) restarted: Vec<u64>,
+    /// One bit for each node: the grants that were encoded before a renewal. Empty until the first.
+    pub(crate) renewed: Vec<u64>,
 }
 
 impl Export {
@@ -39,17 +39,17 @@ impl Export {
             State::Waiting | State::Dropping => node.number <= self.arrival_last,
             State::Holding => node.number <= self.token_last,
         };
-        is_old && index >= self.visited && index < self.end && !self.is_restarted(index)
+        is_old && index >= self.visited && index < self.end && !self.is_renewed(index)
     }
 
     /// Notes that a grant below `end` is encoded, although it goes on.
-    pub(crate) fn mark_restarted(&mut self, index: u32) {
-        self.restarted.resize(self.end.div_ceil(u64::BITS) as usize, 0);
-        self.restarted[(index / u64::BITS) as usize] |= 1 << (index % u64::BITS);
+    pub(crate) fn mark_renewed(&mut self, index: u32) {
+        self.renewed.resize(self.end.div_ceil(u64::BITS) as usize, 0);
+        self.renewed[(index / u64::BITS) as usize] |= 1 << (index % u64::BITS);
     }
 
-    fn is_restarted(&self, index: u32) -> bool {
-        let word = self.restarted.get((index / u64::BITS) as usize);
+    fn is_renewed(&self, index: u32) -> bool {
+        let word = self.renewed.get((index / u64::BITS) as usize);
         word.is_some_and(|word| word >> (index % u64::BITS) & 1 == 1)
     }
 }

@@ -1,4 +1,4 @@
-//! What a long hold has beyond a plain grant: the count of its restarts, and the time of its grant.
+//! What a long hold has beyond a plain grant: the count of its renewals, and the time of its grant.
 //!
 //! A node has no room for them. So they are in an array beside the nodes. A table that has
 //! never had a long hold has no such array.
@@ -18,18 +18,18 @@ pub(crate) struct Hold(u64);
 
 impl Hold {
     /// A hold whose grant was `held_nanoseconds` before `now`.
-    pub(crate) const fn new(restart_count: u16, held_nanoseconds: u64, now: Instant) -> Self {
+    pub(crate) const fn new(renewal_count: u16, held_nanoseconds: u64, now: Instant) -> Self {
         let held = held_nanoseconds / MILLISECOND_NANOSECONDS;
-        Self(milliseconds(now).wrapping_sub(held) << u16::BITS | restart_count as u64)
+        Self(milliseconds(now).wrapping_sub(held) << u16::BITS | renewal_count as u64)
     }
 
-    pub(crate) const fn restart_count(self) -> u16 {
+    pub(crate) const fn renewal_count(self) -> u16 {
         self.0 as u16
     }
 
-    /// The same hold with one more restart.
-    pub(crate) const fn restarted(self) -> Self {
-        Self(self.0 >> u16::BITS << u16::BITS | self.restart_count().wrapping_add(1) as u64)
+    /// The same hold with one more renewal.
+    pub(crate) const fn renewed(self) -> Self {
+        Self(self.0 >> u16::BITS << u16::BITS | self.renewal_count().wrapping_add(1) as u64)
     }
 
     /// The time since the grant. `now` must not be before the table's clock.

@@ -101,7 +101,7 @@ impl Node {
         }
     }
 
-    /// Whether it is a grant that was restarted.
+    /// Whether it is a grant that was renewed.
     pub(crate) const fn is_long_hold(&self) -> bool {
         matches!(self.state, State::Holding) && self.wait_seconds > 0
     }

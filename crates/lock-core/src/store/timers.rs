@@ -4,7 +4,7 @@
 //! ring is therefore sorted by deadline, and starting, stopping and expiring a timer take constant
 //! time. A ring's cursor separates the members that were already polled from those that were not.
 //!
-//! The rings of plain grants and of waiters are sorted by token or arrival too. A restart breaks
+//! The rings of plain grants and of waiters are sorted by token or arrival too. A renewal breaks
 //! that order, so long holds have rings of their own.
 
 use alloc::boxed::Box;
@@ -47,7 +47,7 @@ impl Timers {
         }
     }
 
-    /// Starts the timer of a request that has just been queued, granted or restarted.
+    /// Starts the timer of a request that has just been queued, granted or renewed.
     #[inline(always)]
     pub(crate) fn start(&mut self, nodes: &mut Nodes, index: u32, now: Instant) {
         let class = class_of(nodes, index);

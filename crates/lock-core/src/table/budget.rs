@@ -1,6 +1,6 @@
 //! Room for requests that are still to come.
 //!
-//! The pools of the table grow only from here, and only for an acquire or the first restart. So a
+//! The pools of the table grow only from here, and only for an acquire or the first renewal. So a
 //! request is refused before it needs more memory than there is, and releases need none.
 
 use crate::command::RefusedReason;

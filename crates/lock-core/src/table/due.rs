@@ -45,7 +45,7 @@ impl LockTable {
         Some(if self.nodes.get(request).state == State::Holding {
             let key = self.keys.bytes(self.first_key(request));
             match self.hold(request) {
-                Some(hold) => Due::Hold { token: number, key, restart_count: hold.restart_count() },
+                Some(hold) => Due::Hold { token: number, key, renewal_count: hold.renewal_count() },
                 None => Due::Lease { token: number, key },
             }
         } else {

@@ -63,16 +63,16 @@ impl LockTable {
         }
     }
 
-    /// `restart_count` is what the timer has seen. A restart since then has confirmed a new lease.
+    /// `renewal_count` is what the timer has seen. A renewal since then has confirmed a new lease.
     pub(crate) fn expire(
         &mut self,
         token: u64,
         key: &[u8],
-        restart_count: Option<u16>,
+        renewal_count: Option<u16>,
         events: &mut impl EventSink,
     ) {
         if let Some(grant) = self.find_holder(token, key)
-            && self.hold(grant).map(Hold::restart_count) == restart_count
+            && self.hold(grant).map(Hold::renewal_count) == renewal_count
         {
             self.expire_grant(grant, events);
         }

@@ -60,8 +60,8 @@ impl History {
             }
             Event::WaiterDropped { owner } => self.answer(10, owner),
             Event::Withdrawn { owner } => self.answer(11, owner),
-            Event::NotRestarted { owner } => self.answer(12, owner),
-            Event::Restarted { owner, token } => {
+            Event::NotRenewed { owner } => self.answer(12, owner),
+            Event::Renewed { owner, token } => {
                 self.answer(13, owner);
                 self.fold(0, token);
             }
@@ -112,9 +112,9 @@ mod tests {
                 Event::Refused { owner, reason: capacity },
                 Event::Refused { owner, reason: malformed },
                 Event::Released { owner },
-                Event::NotRestarted { owner },
-                Event::Restarted { owner, token: 1 },
-                Event::Restarted { owner, token: 2 },
+                Event::NotRenewed { owner },
+                Event::Renewed { owner, token: 1 },
+                Event::Renewed { owner, token: 2 },
                 Event::TimedOut { owner, key_count: 1 },
                 Event::TimedOut { owner, key_count: 2 },
                 Event::WaiterDropped { owner },

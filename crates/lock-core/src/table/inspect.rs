@@ -40,7 +40,7 @@ pub struct Holder {
     pub held: Duration,
     /// Time until the lease ends.
     pub lease_left: Duration,
-    /// Whether its lease was restarted.
+    /// Whether its lease was renewed.
     pub is_long_hold: bool,
 }
 

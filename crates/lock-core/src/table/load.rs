@@ -57,7 +57,7 @@ impl LockTable {
         let from = from.max(self.clock);
         for index in 0..self.nodes.slot_count() {
             if let Some(hold) = self.hold(index) {
-                let moved = Hold::new(hold.restart_count(), hold.held_nanoseconds(from), to);
+                let moved = Hold::new(hold.renewal_count(), hold.held_nanoseconds(from), to);
                 self.holds.set(index, moved);
             }
             let node = self.nodes.get_mut(index);

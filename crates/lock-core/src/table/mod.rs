@@ -6,7 +6,7 @@ pub(crate) mod hand_off;
 pub(crate) mod history;
 pub(crate) mod inspect;
 pub(crate) mod load;
-pub(crate) mod restart;
+pub(crate) mod renew;
 pub(crate) mod restore;
 pub(crate) mod shrink;
 pub(crate) mod shrinking;
@@ -76,9 +76,9 @@ pub enum Due<'a> {
     Hold {
         token: u64,
         key: &'a [u8],
-        /// How often the grant was restarted. It wraps, so the command has to be applied before
-        /// 2^16 further restarts.
-        restart_count: u16,
+        /// How often the grant was renewed. It wraps, so the command has to be applied before
+        /// 2^16 further renewals.
+        renewal_count: u16,
     },
     /// Apply [`Command::Expire`].
     Lease {
@@ -161,8 +161,8 @@ impl LockTable {
                 self.history.change(Change::Configured, detail);
             }
             Command::Expire { token, key } => self.expire(token, key, None, events),
-            Command::ExpireHold { token, key, restart_count } => {
-                self.expire(token, key, Some(restart_count), events);
+            Command::ExpireHold { token, key, renewal_count } => {
+                self.expire(token, key, Some(renewal_count), events);
             }
             Command::RaiseTokenFloor { floor } => {
                 if floor > self.token_last {
@@ -172,7 +172,7 @@ impl LockTable {
             }
             Command::Reclaim { owner, token } => self.reclaim(owner, token, events),
             Command::Release { owner, token, keys } => self.release(owner, token, keys, events),
-            Command::Restart { owner, token, key } => self.restart(owner, token, key, events),
+            Command::Renew { owner, token, key } => self.renew(owner, token, key, events),
             Command::TimeOut { arrival } => self.time_out(arrival, events),
             Command::Withdraw { owner, target } => self.withdraw(owner, target, events),
         }

@@ -217,11 +217,11 @@ impl Restoration {
             }
             table.token_last = record.number - 1;
             table.grant(index, &mut ignore);
-            if let Some(restart_count) = record.restart_count {
+            if let Some(renewal_count) = record.renewal_count {
                 if !table.reserve_long_holds() {
                     return Err(SnapshotFault::Memory);
                 }
-                table.begin_hold(index, Hold::new(restart_count, 0, table.clock));
+                table.begin_hold(index, Hold::new(renewal_count, 0, table.clock));
             }
             return Ok(index);
         }
@@ -241,7 +241,7 @@ impl Restoration {
     pub(crate) fn set_times(&mut self, index: u32, times: Times) -> Result<(), SnapshotFault> {
         let clock = self.table.clock;
         if let Some(hold) = self.table.hold(index) {
-            self.table.holds.set(index, Hold::new(hold.restart_count(), times.held, clock));
+            self.table.holds.set(index, Hold::new(hold.renewal_count(), times.held, clock));
         }
         let deadline = clock.after(Duration::from_nanos(times.left));
         let LockTable { timers, nodes, .. } = &mut self.table;

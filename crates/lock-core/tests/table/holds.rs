@@ -1,4 +1,4 @@
-//! Long holds: restarts and expiries, copies of the table, and memory.
+//! Long holds: renewals and expiries, copies of the table, and memory.
 
 use crate::{collect, events_of};
 use std::time::Duration;
@@ -33,15 +33,15 @@ fn table_with(grant_count: u64) -> LockTable {
     table
 }
 
-fn restart(table: &mut LockTable, token: u64, seconds: u64) {
-    let command = Command::Restart { owner: OWNER, token, key: &token.to_be_bytes() };
-    assert_eq!(apply(table, command, seconds), [Event::Restarted { owner: OWNER, token }]);
+fn renew(table: &mut LockTable, token: u64, seconds: u64) {
+    let command = Command::Renew { owner: OWNER, token, key: &token.to_be_bytes() };
+    assert_eq!(apply(table, command, seconds), [Event::Renewed { owner: OWNER, token }]);
 }
 
-/// Tokens 9, 7, 5, 3 and 1 are restarted in this order, one each second.
+/// Tokens 9, 7, 5, 3 and 1 are renewed in this order, one each second.
 fn table_with_holds() -> LockTable {
     let mut table = table_with(10);
-    (1..).zip([9, 7, 5, 3, 1]).for_each(|(seconds, token)| restart(&mut table, token, seconds));
+    (1..).zip([9, 7, 5, 3, 1]).for_each(|(seconds, token)| renew(&mut table, token, seconds));
     table
 }
 
@@ -58,20 +58,20 @@ fn expiries(mut table: LockTable) -> Vec<Event> {
 }
 
 #[test]
-fn an_expiry_has_no_effect_after_a_restart_that_its_timer_has_not_seen() {
+fn an_expiry_has_no_effect_after_a_renewal_that_its_timer_has_not_seen() {
     let (mut table, key) = (table_with(1), &1_u64.to_be_bytes());
     assert_eq!(table.poll_due(at(90)), Some(Due::Lease { token: 1, key }));
-    restart(&mut table, 1, 90);
+    renew(&mut table, 1, 90);
     assert_eq!(apply(&mut table, Command::Expire { token: 1, key }, 90), []);
     assert_eq!(table.poll_due(at(179)), None);
-    assert_eq!(table.poll_due(at(180)), Some(Due::Hold { token: 1, key, restart_count: 1 }));
-    restart(&mut table, 1, 180);
-    let expire = |restart_count| Command::ExpireHold { token: 1, key, restart_count };
+    assert_eq!(table.poll_due(at(180)), Some(Due::Hold { token: 1, key, renewal_count: 1 }));
+    renew(&mut table, 1, 180);
+    let expire = |renewal_count| Command::ExpireHold { token: 1, key, renewal_count };
     assert_eq!(apply(&mut table, expire(1), 180), []);
-    assert_eq!(table.poll_due(at(270)), Some(Due::Hold { token: 1, key, restart_count: 2 }));
+    assert_eq!(table.poll_due(at(270)), Some(Due::Hold { token: 1, key, renewal_count: 2 }));
     assert_eq!(apply(&mut table, expire(2), 270), [Event::Expired { token: 1 }]);
-    let late = Command::Restart { owner: OWNER, token: 1, key };
-    assert_eq!(apply(&mut table, late, 270), [Event::NotRestarted { owner: OWNER }]);
+    let late = Command::Renew { owner: OWNER, token: 1, key };
+    assert_eq!(apply(&mut table, late, 270), [Event::NotRenewed { owner: OWNER }]);
 }
 
 #[test]
@@ -85,18 +85,18 @@ fn a_hold_whose_count_has_wrapped_is_still_a_hold_and_as_old_as_its_grant() {
         }
     }
     let (mut table, key, end) = (table_with(1), &1_u64.to_be_bytes(), 1 << 16);
-    (1..=end).for_each(|seconds| restart(&mut table, 1, seconds));
+    (1..=end).for_each(|seconds| renew(&mut table, 1, seconds));
     let age = Duration::from_secs(end);
     assert_eq!(times(&table, at(end)), [(1, age, lease_time(LEASE_SECONDS))]);
     assert_eq!(apply(&mut table, Command::Expire { token: 1, key }, end), []);
-    assert_eq!(table.poll_due(at(end + 90)), Some(Due::Hold { token: 1, key, restart_count: 0 }));
+    assert_eq!(table.poll_due(at(end + 90)), Some(Due::Hold { token: 1, key, renewal_count: 0 }));
     let mut held = Held(0);
-    table.apply(Command::ExpireHold { token: 1, key, restart_count: 0 }, at(end + 90), &mut held);
+    table.apply(Command::ExpireHold { token: 1, key, renewal_count: 0 }, at(end + 90), &mut held);
     assert_eq!((held.0, table.long_hold_count()), (at(end + 90).as_nanos(), 0));
 }
 
 #[test]
-fn holds_that_were_restarted_in_falling_order_keep_their_times_in_every_copy() {
+fn holds_that_were_renewed_in_falling_order_keep_their_times_in_every_copy() {
     let original = table_with_holds();
     let mut loader = Loader::new([2; 16], at(0));
     let mut size = 0;
@@ -122,16 +122,16 @@ fn holds_that_were_restarted_in_falling_order_keep_their_times_in_every_copy() {
 }
 
 #[test]
-fn a_snapshot_has_the_state_before_the_restarts_between_its_slices() {
+fn a_snapshot_has_the_state_before_the_renewals_between_its_slices() {
     let mut table = table_with_holds();
     // The marks of a snapshot that was given up mean nothing to the next one.
     table.begin_snapshot();
-    restart(&mut table, 9, 6);
+    renew(&mut table, 9, 6);
     table.abandon_snapshot();
     let (digest, mut bytes) = (table.digest(), Vec::new());
     table.begin_snapshot();
     assert!(table.continue_snapshot(2, &mut bytes));
-    [1, 2, 6, 6, 7, 7, 8].into_iter().for_each(|token| restart(&mut table, token, 7));
+    [1, 2, 6, 6, 7, 7, 8].into_iter().for_each(|token| renew(&mut table, token, 7));
     apply(&mut table, Command::Reclaim { owner: OWNER, token: 8 }, 7);
     while table.continue_snapshot(2, &mut bytes) {}
     let copy = LockTable::decode_snapshot(&bytes, [2; 16], at(0)).expect("valid");
@@ -147,7 +147,7 @@ fn only_a_table_with_a_long_hold_has_the_second_format() {
     };
     let mut table = table_with(1);
     assert_eq!(encoded(&table)[..4], [0, 0, 0, 1]);
-    restart(&mut table, 1, 0);
+    renew(&mut table, 1, 0);
     let mut bytes = encoded(&table);
     assert_eq!(bytes[..4], [0, 0, 0, 2]);
     assert!(bytes.ends_with(&[0, LEASE_SECONDS, 129, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1]));
@@ -172,6 +172,6 @@ fn long_holds_take_8_bytes_for_each_key_from_the_first_one_on_and_keep_to_the_li
     table.set_memory_left(1 << 20);
     let last = (COUNT as u64 + 1..).take_while(|token| acquire(&mut table, *token)).last();
     let full_bytes = table.size_bytes();
-    (1..=last.expect("there is room")).for_each(|token| restart(&mut table, token, 1));
+    (1..=last.expect("there is room")).for_each(|token| renew(&mut table, token, 1));
     assert_eq!(table.size_bytes(), full_bytes);
 }

@@ -30,8 +30,8 @@ enum Op {
     /// Polls what is due, then applies it everywhere or loses the commands.
     Due {
         is_lost: bool,
-        /// A restart that is in the log before the commands.
-        restart: Option<usize>,
+        /// A renewal that is in the log before the commands.
+        renewal: Option<usize>,
     },
     /// Advances the clock and applies what is due.
     Advance {
@@ -60,7 +60,7 @@ enum Op {
         keys: Option<Vec<u8>>,
     },
     /// `None` means the grant's last key.
-    Restart {
+    Renew {
         grant: usize,
         key: Option<u8>,
     },
@@ -126,9 +126,9 @@ fn any_op() -> impl Strategy<Value = Op> {
         16 => release,
         8 => (nanos, 0..4_usize).prop_map(|(nanos, count_max)| Op::Advance { nanos, count_max }),
         6 => any::<(bool, Option<usize>)>()
-            .prop_map(|(is_lost, restart)| Op::Due { is_lost, restart }),
+            .prop_map(|(is_lost, renewal)| Op::Due { is_lost, renewal }),
         16 => (any::<usize>(), prop::option::weighted(0.1, 0..KEY_COUNT))
-            .prop_map(|(grant, key)| Op::Restart { grant, key }),
+            .prop_map(|(grant, key)| Op::Renew { grant, key }),
         2 => Just(Op::Rearm),
         4 => any_session().prop_map(|session| Op::Close { session }),
         4 => (prop::option::weighted(0.2, any_session()), any::<bool>(), any::<usize>())
@@ -208,7 +208,7 @@ impl Harness {
             Op::Clear => self.apply_to_all(Command::ClearWaiters),
             Op::Close { session } => self.apply_to_all(Command::CloseSession { session: *session }),
             Op::Configure { limits } => self.apply_to_all(Command::Configure { limits: *limits }),
-            Op::Due { is_lost, restart } => self.due(*is_lost, *restart),
+            Op::Due { is_lost, renewal } => self.due(*is_lost, *renewal),
             Op::Advance { nanos, count_max } => self.advance(*nanos, *count_max),
             Op::Rearm => {
                 self.single.rearm_due();
@@ -230,7 +230,7 @@ impl Harness {
             }
             Op::Release { grant, token_offset, keys } => self.release(*grant, *token_offset, keys),
             Op::Reload { piece_size } => self.reload(*piece_size),
-            Op::Restart { grant, key } => self.restart(*grant, *key),
+            Op::Renew { grant, key } => self.renew(*grant, *key),
             Op::Restore => self.restore(),
             Op::Shrink { step_count, slot_count } => {
                 for _ in 0..*step_count {
@@ -279,17 +279,17 @@ impl Harness {
         self.apply_to_all(Command::Release { owner, token, keys: &keys });
     }
 
-    fn restart(&mut self, grant: usize, other_key: Option<u8>) {
+    fn renew(&mut self, grant: usize, other_key: Option<u8>) {
         let owner = self.owner(SessionId::new(9, 9));
         let (token, _, mut keys) = self.pick_grant(grant).unwrap_or((1, owner, vec![key(1)]));
         let key = other_key.map(key).or(keys.pop()).expect("a grant has a key");
-        self.apply_to_all(Command::Restart { owner, token, key: &key });
+        self.apply_to_all(Command::Renew { owner, token, key: &key });
     }
 
     /// In a copy, everything is due again, and long holds with one deadline are in token order.
     fn note_copy(&mut self) {
         for request in &mut self.model.requests {
-            (request.is_polled, request.restart_number) = (false, 0);
+            (request.is_polled, request.renewal_number) = (false, 0);
         }
     }
 
@@ -327,7 +327,7 @@ impl Harness {
         assert_eq!(replicas_events, [events.clone(), events]);
     }
 
-    fn due(&mut self, is_lost: bool, restart: Option<usize>) {
+    fn due(&mut self, is_lost: bool, renewal: Option<usize>) {
         let now = self.now();
         self.model.clock = self.model.clock.max(now);
         let mut polled = Vec::new();
@@ -336,18 +336,18 @@ impl Harness {
             let request = &mut self.model.requests[at];
             request.is_polled = true;
             let key = &request.keys[0];
-            let expected = match (request.token, request.restart_count) {
+            let expected = match (request.token, request.renewal_count) {
                 (0, _) => Due::Wait { arrival: request.arrival },
                 (token, None) => Due::Lease { token, key },
-                (token, Some(restart_count)) => Due::Hold { token, key, restart_count },
+                (token, Some(renewal_count)) => Due::Hold { token, key, renewal_count },
             };
             assert_eq!(self.single.poll_due(now), Some(expected));
             self.single.check_invariants();
             polled.push(request.clone());
         }
         assert_eq!(self.single.poll_due(now), None);
-        if let Some(grant) = restart {
-            self.restart(grant, None);
+        if let Some(grant) = renewal {
+            self.renew(grant, None);
         }
         if !is_lost {
             polled.iter().for_each(|request| self.apply_to_all(request.end_command()));
@@ -402,7 +402,7 @@ impl Harness {
             assert_eq!(table.key_count(), self.model.key_count());
             assert_eq!(table.waiter_count(), self.model.waiters().count());
             assert_eq!(table.grant_count() + table.waiter_count(), self.model.requests.len());
-            let holds = self.model.requests.iter().filter_map(|request| request.restart_count);
+            let holds = self.model.requests.iter().filter_map(|request| request.renewal_count);
             assert_eq!(table.long_hold_count(), holds.count());
             assert_eq!(table.history(), self.single.history());
             assert_eq!(table.digest(), self.single.digest());

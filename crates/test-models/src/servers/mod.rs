@@ -41,14 +41,14 @@ pub struct Note {
 }
 
 impl Request {
-    /// A restart looks like the release of a set whose first key is a space.
-    fn of_restart(restart: Restart<'_>) -> Self {
-        let keys = vec![" ".to_owned(), String::from_utf8_lossy(restart.key).into_owned()];
-        let (id, token) = (restart.request_id, Some(restart.token.get()));
+    /// A renewal looks like the release of a set whose first key is a space.
+    fn of_renewal(renewal: Restart<'_>) -> Self {
+        let keys = vec![" ".to_owned(), String::from_utf8_lossy(renewal.key).into_owned()];
+        let (id, token) = (renewal.request_id, Some(renewal.token.get()));
         Self { id, kind: RequestKind::ReleaseSet, keys, terms: None, token, note: None }
     }
 
-    pub fn is_restart(&self) -> bool {
+    pub fn is_renewal(&self) -> bool {
         self.keys[0] == " "
     }
 
@@ -150,8 +150,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
                         self.reply((self.note_answer)(note.request_id)).await;
                         continue;
                     }
-                    if let Some(restart) = Restart::decode(&self.input[..size]) {
-                        let request = Request::of_restart(restart);
+                    if let Some(renewal) = Restart::decode(&self.input[..size]) {
+                        let request = Request::of_renewal(renewal);
                         self.input.drain(..size);
                         return Some(request);
                     }

@@ -75,7 +75,7 @@ pub(super) struct Recovery<'a> {
 
 impl Recovery<'_> {
     /// Reads the snapshot, and applies the committed entries after it. Each entry is applied at the
-    /// running time of its record, so a restart renews no lease. Changes no file.
+    /// running time of its record, so a restart extends no lease. Changes no file.
     pub(super) fn run(
         mut self,
         files: &mut impl Files,

@@ -150,7 +150,7 @@ fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, Kind)) {
             Operation::Command(Command::Acquire { owner, .. }) => visit(owner, Kind::Acquire),
             Operation::Command(
                 Command::Release { owner, .. }
-                | Command::Restart { owner, .. }
+                | Command::Renew { owner, .. }
                 | Command::Withdraw { owner, .. },
             ) => {
                 visit(owner, Kind::Release);

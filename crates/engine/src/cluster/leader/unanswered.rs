@@ -22,7 +22,7 @@ pub(crate) struct Unanswered {
     queued: Tally,
 }
 
-/// Restarts and withdrawals count as releases.
+/// Renewals and withdrawals count as releases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Acquire,

@@ -14,14 +14,14 @@ use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 const VERSION: u8 = 1;
 /// Keys are copied in pieces of this size, which needs no call of the C library.
 const KEY_PIECE_SIZE_BYTES: usize = 16;
-/// A restart with a key of one byte.
-const RESTART_SIZE_BYTES_MIN: usize = 28;
+/// A renewal with a key of one byte.
+const RENEWAL_SIZE_BYTES_MIN: usize = 28;
 
-// The count of a long hold's restarts wraps. It must not come round between the end of its lease
+// The count of a long hold's renewals wraps. It must not come round between the end of its lease
 // and the operation that says so. The third batch stands for what each may have beyond its size.
 const _: () = {
     let undecided_bytes = PENDING_SIZE_BYTES_MAX + (ENTRIES_IN_FLIGHT_MAX + 1) * BATCH_SIZE_BYTES;
-    assert!(undecided_bytes / RESTART_SIZE_BYTES_MIN <= 1 << u16::BITS);
+    assert!(undecided_bytes / RENEWAL_SIZE_BYTES_MIN <= 1 << u16::BITS);
 };
 
 mod kind {
@@ -44,7 +44,7 @@ mod kind {
     pub(crate) const CLIENT: u8 = 14;
     /// Since version 5, as are the next ones.
     pub(crate) const ACQUIRE_SINCE: u8 = 15;
-    pub(crate) const RESTART: u8 = 16;
+    pub(crate) const RENEW: u8 = 16;
     pub(crate) const EXPIRE_HOLD: u8 = 17;
 }
 
@@ -112,11 +112,11 @@ impl Batch {
                 self.u64(token);
                 self.keys(&[key]);
             }
-            Command::ExpireHold { token, key, restart_count } => {
+            Command::ExpireHold { token, key, renewal_count } => {
                 self.array([kind::EXPIRE_HOLD]);
                 self.u64(token);
                 self.keys(&[key]);
-                self.bytes.extend_from_slice(&restart_count.to_be_bytes());
+                self.bytes.extend_from_slice(&renewal_count.to_be_bytes());
             }
             Command::RaiseTokenFloor { floor } => {
                 self.array([kind::RAISE_TOKEN_FLOOR]);
@@ -135,9 +135,9 @@ impl Batch {
             Command::Release { owner, token, keys } => {
                 self.request(kind::RELEASE, owner, token.to_be_bytes(), keys);
             }
-            Command::Restart { owner, token, key } => {
+            Command::Renew { owner, token, key } => {
                 assert!(version >= VERSION_LONG_HOLDS, "not understood by all replicas");
-                self.request(kind::RESTART, owner, token.to_be_bytes(), &[key]);
+                self.request(kind::RENEW, owner, token.to_be_bytes(), &[key]);
             }
             Command::TimeOut { arrival } => {
                 self.array([kind::TIME_OUT]);
@@ -292,7 +292,7 @@ impl<'a> Operations<'a> {
             }
             kind::EXPIRE_HOLD => {
                 let (token, key) = (self.u64()?, *self.keys()?.first()?);
-                Command::ExpireHold { token, key, restart_count: u16::from_be_bytes(self.array()?) }
+                Command::ExpireHold { token, key, renewal_count: u16::from_be_bytes(self.array()?) }
             }
             kind::RAISE_TOKEN_FLOOR => Command::RaiseTokenFloor { floor: self.u64()? },
             kind::RECLAIM => {
@@ -306,9 +306,9 @@ impl<'a> Operations<'a> {
                 let token = self.u64()?;
                 Command::Release { owner, token, keys: self.keys()? }
             }
-            kind::RESTART => {
+            kind::RENEW => {
                 let (owner, token) = (self.owner()?, self.u64()?);
-                Command::Restart { owner, token, key: self.keys()?.first()? }
+                Command::Renew { owner, token, key: self.keys()?.first()? }
             }
             kind::TIME_OUT => Command::TimeOut { arrival: self.u64()? },
             kind::USE_VERSION => {
@@ -369,9 +369,9 @@ mod tests {
             Command::CloseSession { session: owner.session },
             Command::Configure { limits },
             Command::Expire { token: 5, key: b"key" },
-            Command::ExpireHold { token: 5, key: b"key", restart_count: 258 },
+            Command::ExpireHold { token: 5, key: b"key", renewal_count: 258 },
             Command::RaiseTokenFloor { floor: u64::MAX },
-            Command::Restart { owner, token: 5, key: b"key" },
+            Command::Renew { owner, token: 5, key: b"key" },
             Command::Reclaim { owner, token: 9 },
             Command::Release { owner, token: 1, keys: &[b"a"] },
             Command::TimeOut { arrival: 12 },
@@ -443,8 +443,8 @@ mod tests {
     fn the_operations_of_long_holds_have_the_bytes_of_their_vectors() {
         let owner = Owner { session: SessionId::from_u64(9), request_id: 300 };
         let commands = [
-            Command::Restart { owner, token: 258, key: b"a" },
-            Command::ExpireHold { token: 258, key: b"a", restart_count: 772 },
+            Command::Renew { owner, token: 258, key: b"a" },
+            Command::ExpireHold { token: 258, key: b"a", renewal_count: 772 },
         ];
         let entries = commands.map(|command| {
             let mut batch = Batch::default();
@@ -452,7 +452,7 @@ mod tests {
             batch.bytes.to_vec()
         });
         assert_eq!(entries[..], vectors(include_str!("../../../../../vectors/peer/holds.json")));
-        assert_eq!(entries[0].len(), size_of_val(&VERSION) + RESTART_SIZE_BYTES_MIN);
+        assert_eq!(entries[0].len(), size_of_val(&VERSION) + RENEWAL_SIZE_BYTES_MIN);
     }
 
     #[test]

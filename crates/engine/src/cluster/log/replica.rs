@@ -159,7 +159,7 @@ impl Replica {
     pub(crate) fn shrink_if_sparse(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.table.shrink_if_sparse(bytes_left, now);
         if has_moved {
-            self.clients.restart_search();
+            self.clients.reset_search();
         }
         has_moved
     }

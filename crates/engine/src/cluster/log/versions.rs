@@ -17,7 +17,7 @@ pub(crate) const VERSION_WITHDRAWALS: u16 = 4;
 pub(crate) const VERSION_DURABLE: u16 = 5;
 /// From this version on, an acquire has a since. Until then notes have no effect.
 pub(crate) const VERSION_SINCE: u16 = 5;
-/// From this version on, leases can be restarted.
+/// From this version on, leases can be renewed.
 pub(crate) const VERSION_LONG_HOLDS: u16 = 5;
 
 /// What this node knows about the versions of others.

@@ -108,7 +108,7 @@ impl Locks for Node {
         }
     }
 
-    fn admit_restart(&mut self, _: Option<Lease>) -> Admission {
+    fn admit_renewal(&mut self, _: Option<Lease>) -> Admission {
         if self.stalls() {
             return Admission::Later;
         }
@@ -122,7 +122,7 @@ impl Locks for Node {
 
     /// Only the applied entry answers it: this node may have been deposed, and an earlier answer
     /// would overtake grants.
-    fn restart(
+    fn renew(
         &mut self,
         _: &mut Sessions,
         _current: &mut Current<'_>,
@@ -248,9 +248,9 @@ impl Node {
                 return;
             }
             match self.replica.table_mut().poll_due(now) {
-                Some(Due::Hold { token, key, restart_count }) => {
+                Some(Due::Hold { token, key, renewal_count }) => {
                     let key = Box::<[u8]>::from(key);
-                    self.enqueue(Command::ExpireHold { token, key: &key, restart_count });
+                    self.enqueue(Command::ExpireHold { token, key: &key, renewal_count });
                 }
                 Some(Due::Lease { token, key }) => {
                     let key = Box::<[u8]>::from(key);
@@ -351,7 +351,7 @@ impl Node {
         }
         let is_release = matches!(
             event,
-            Event::NotRestarted { .. } | Event::Restarted { .. } | Event::Withdrawn { .. }
+            Event::NotRenewed { .. } | Event::Renewed { .. } | Event::Withdrawn { .. }
         ) || !matches!(event, Event::Granted { .. })
             && matches!(cause, Cause::Release | Cause::ReleaseSet);
         let has_waited = !is_release && cause != Cause::Acquire;

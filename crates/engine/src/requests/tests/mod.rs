@@ -125,9 +125,9 @@ pub(super) fn release(request: u64, held: Token, key: &str) -> Vec<u8> {
     encode_release(&mut buffer, id(request), held, key.as_bytes()).expect("valid").to_vec()
 }
 
-pub(crate) fn restart(request: u64, held: Token, key: &str) -> Vec<u8> {
-    let restart = Restart { request_id: id(request), token: held, key: key.as_bytes() };
-    restart.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
+pub(crate) fn renew(request: u64, held: Token, key: &str) -> Vec<u8> {
+    let renewal = Restart { request_id: id(request), token: held, key: key.as_bytes() };
+    renewal.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
 }
 
 pub(crate) fn acquire_set(request: u64, wait: u8, lease: u8, keys: &[&str]) -> Vec<u8> {
@@ -158,7 +158,7 @@ pub(super) fn released(request: u64) -> Reply {
     Reply::Released { request_id: id(request) }
 }
 
-pub(crate) fn restarted(request: u64) -> Reply {
+pub(crate) fn renewed(request: u64) -> Reply {
     Reply::ReleasedSet { request_id: id(request) }
 }
 

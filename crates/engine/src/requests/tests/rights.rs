@@ -29,7 +29,7 @@ fn login(number: u8, name: &str, prefixes: &[&str], connection_count_max: Option
     Login { token: [number; 32], rights: Some(Arc::new(rights)) }
 }
 
-/// A holder, its token, and whether its lease was restarted.
+/// A holder, its token, and whether its lease was renewed.
 type Grant = (Owner, u64, bool);
 
 /// The grant of each key, and its waiters in order.
@@ -64,7 +64,7 @@ fn hostile_frame(random: &mut Random, request: u64, holders: &[Grant]) -> Vec<u8
             let key = Withdrawal::key(&nonce(guess, 0));
             release(request, token(owner.request_id), str::from_utf8(&key).expect("ASCII"))
         }
-        5 | 6 => restart(request, held, key),
+        5 | 6 => renew(request, held, key),
         _ => acquire(request, wait, 250, key),
     };
     if random.one_in(8) {
@@ -176,13 +176,13 @@ fn only_the_exact_shape_of_a_withdrawal_is_exempt() {
 }
 
 #[test]
-fn a_restart_needs_the_rights_to_all_keys_of_its_grant() {
+fn a_renewal_needs_the_rights_to_all_keys_of_its_grant() {
     let mut rig = Rig::with_long_holds(&settings());
     let (all, shop) = (rig.open(), rig.log_in(login(1, "shop", &["shop/"], None)));
     let own = granted(&rig.send(shop, &acquire(1, 0, 9, "shop/a")), 1);
     let mixed = granted(&rig.send(all, &acquire_set(1, 0, 9, &["shop/b", "zoo"])), 1);
-    let input = [restart(2, own, "shop/a"), restart(3, mixed, "shop/b"), restart(4, own, "bank")];
-    assert_eq!(rig.send(shop, &input.concat()), [restarted(2), refused(3), refused(4)]);
+    let input = [renew(2, own, "shop/a"), renew(3, mixed, "shop/b"), renew(4, own, "bank")];
+    assert_eq!(rig.send(shop, &input.concat()), [renewed(2), refused(3), refused(4)]);
     assert_eq!((rig.engine.foreign_keys().count, rig.engine.counters().long_holds), (2, 1));
 }
 

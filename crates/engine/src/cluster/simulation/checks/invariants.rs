@@ -21,7 +21,7 @@ pub(crate) struct Held {
     pub(crate) lease: u64,
     pub(crate) from: u64,
     /// When the client stopped relying on it. Equal to `from` if the grant arrived too late.
-    /// Each confirmed restart moves it.
+    /// Each confirmed renewal moves it.
     pub(crate) until: u64,
 }
 

@@ -1,11 +1,11 @@
-//! Long holds: restarts beside expiries, on deposed leaders, over faults, and during an upgrade.
+//! Long holds: renewals beside expiries, on deposed leaders, over faults, and during an upgrade.
 
 use crate::cluster::disk::simulated::Directory;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
-use crate::requests::tests::{acquire, acquire_set, id, restart, restarted};
+use crate::requests::tests::{acquire, acquire_set, id, renew, renewed};
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Holder, SessionId};
 use ticketing_wire_codec::{ErrorCode, Reply, ReplyRules, Step, Token, decode_reply};
@@ -64,8 +64,8 @@ impl Fixture {
         replies
     }
 
-    fn restart(&mut self) {
-        assert_eq!(self.ask(&restart(2, self.token, "k")), [restarted(2)], "a hold is lost");
+    fn renew(&mut self) {
+        assert_eq!(self.ask(&renew(2, self.token, "k")), [renewed(2)], "a hold is lost");
     }
 
     fn holder(&self, slot: u8) -> Option<Holder> {
@@ -94,33 +94,33 @@ impl Fixture {
 }
 
 #[test]
-fn an_expiry_behind_a_restart_in_the_log_has_no_effect() {
+fn an_expiry_behind_a_renewal_in_the_log_has_no_effect() {
     let mut fixture = Fixture::new(Simulation::with_directories(1, 3), 2);
     let (leader, token) = (fixture.leader(), fixture.token);
     let session = fixture.simulation.connect_to(leader);
-    // The first restart meets operation 6, and the second one operation 17.
+    // The first renewal meets operation 6, and the second one operation 17.
     for request in [2, 3] {
         while fixture.holder(leader).expect("held").lease_left.as_micros() > 30 {
             fixture.simulation.run(20);
         }
-        assert_eq!(fixture.turn(leader, session, &restart(request, token, "k")), []);
+        assert_eq!(fixture.turn(leader, session, &renew(request, token, "k")), []);
         fixture.simulation.run(SETTLE_MICROSECONDS);
-        assert_eq!(fixture.turn(leader, session, &[]), [restarted(request)]);
+        assert_eq!(fixture.turn(leader, session, &[]), [renewed(request)]);
         assert!(fixture.holder(leader).is_some(), "a confirmed lease has ended early");
     }
     fixture.expect_end_after(2);
-    assert_eq!(fixture.ask(&restart(4, token, "k")), [Reply::NotHeld { request_id: id(4) }]);
+    assert_eq!(fixture.ask(&renew(4, token, "k")), [Reply::NotHeld { request_id: id(4) }]);
 }
 
 #[test]
-fn a_deposed_leader_confirms_no_restart_and_redirects_those_that_it_has_not_proposed() {
+fn a_deposed_leader_confirms_no_renewal_and_redirects_those_that_it_has_not_proposed() {
     let mut fixture = Fixture::new(Simulation::with_directories(2, 3), 60);
     let (leader, token) = (fixture.leader(), fixture.token);
     let session = fixture.simulation.connect_to(leader);
     fixture.simulation.set_isolated(leader, true);
     for request in 2..6 {
-        let replies = fixture.turn(leader, session, &restart(request, token, "k"));
-        assert_eq!(replies, [], "a restart is answered before a majority has it");
+        let replies = fixture.turn(leader, session, &renew(request, token, "k"));
+        assert_eq!(replies, [], "a renewal is answered before a majority has it");
         fixture.simulation.run(20_000);
     }
     fixture.simulation.run(START_MICROSECONDS / 2);
@@ -131,13 +131,13 @@ fn a_deposed_leader_confirms_no_restart_and_redirects_those_that_it_has_not_prop
 }
 
 #[test]
-fn the_answer_to_a_restart_overtakes_no_grant() {
+fn the_answer_to_a_renewal_overtakes_no_grant() {
     let mut fixture = Fixture::new(Simulation::with_directories(3, 3), 60);
     let token = fixture.token;
-    let frames = [acquire(2, 0, 9, "l"), restart(3, token, "k"), restart(4, token, "l")];
+    let frames = [acquire(2, 0, 9, "l"), renew(3, token, "k"), renew(4, token, "l")];
     let replies = fixture.ask(&frames.concat());
     assert!(matches!(replies[0], Reply::Granted { .. }), "{replies:?}");
-    assert_eq!(replies[1..], [restarted(3), Reply::NotHeld { request_id: id(4) }]);
+    assert_eq!(replies[1..], [renewed(3), Reply::NotHeld { request_id: id(4) }]);
 }
 
 #[test]
@@ -151,13 +151,13 @@ fn a_hold_survives_every_change_of_the_leader_with_the_setting_turned_off() {
     for (seed, fault) in (4..).zip(faults) {
         let mut fixture = Fixture::new(Simulation::with_directories(seed, 3), 10);
         fixture.simulation.run(8 * SECOND_MICROSECONDS);
-        fixture.restart();
+        fixture.renew();
         let leader = fixture.leader();
         fault(&mut fixture.simulation, leader);
         // The first lease is over by then.
         fixture.simulation.run(8 * SECOND_MICROSECONDS);
         fixture.allow(false);
-        fixture.restart();
+        fixture.renew();
         fixture.expect_equal_replicas();
         fixture.expect_end_after(10);
     }
@@ -172,7 +172,7 @@ fn a_follower_has_the_count_of_a_hold_from_its_log_its_snapshot_and_that_of_the_
         // Together these take more than the log file has.
         for _ in 0..25 {
             fixture.ask(&set.repeat(40));
-            fixture.restart();
+            fixture.renew();
         }
         match round {
             0 => fixture.simulation.crash(slot),
@@ -180,7 +180,7 @@ fn a_follower_has_the_count_of_a_hold_from_its_log_its_snapshot_and_that_of_the_
             _ => _ = fixture.simulation.restart_with(slot, Directory::default()),
         }
         fixture.simulation.run(START_MICROSECONDS / 2);
-        fixture.restart();
+        fixture.renew();
         fixture.expect_equal_replicas();
     }
     fixture.expect_end_after(20);
@@ -191,8 +191,7 @@ fn a_follower_has_the_count_of_a_hold_from_its_log_its_snapshot_and_that_of_the_
 fn a_node_with_the_setting_off_refuses_a_new_hold_at_once_whatever_its_role() {
     let mut fixture = Fixture::new(Simulation::with_directories(9, 3), 60);
     fixture.allow(false);
-    let (frame, last) =
-        (restart(2, fixture.token, "k"), fixture.simulation.log_of(0).status().last);
+    let (frame, last) = (renew(2, fixture.token, "k"), fixture.simulation.log_of(0).status().last);
     for slot in 0..3 {
         let session = fixture.simulation.connect_to(slot);
         assert_eq!(fixture.turn(slot, session, &frame), [not_allowed(2)], "the setting is ignored");
@@ -202,18 +201,18 @@ fn a_node_with_the_setting_off_refuses_a_new_hold_at_once_whatever_its_role() {
 }
 
 #[test]
-fn restarts_are_refused_until_all_nodes_know_them() {
+fn renewals_are_refused_until_all_nodes_know_them() {
     let mut fixture = Fixture::new(Simulation::during_an_upgrade(7), 60);
     fixture.allow(true);
-    assert_eq!(fixture.ask(&restart(2, fixture.token, "k")), [not_allowed(2)]);
+    assert_eq!(fixture.ask(&renew(2, fixture.token, "k")), [not_allowed(2)]);
     fixture.simulation.conditions.old_slot = None;
     fixture.simulation.crash(2);
     fixture.simulation.run(START_MICROSECONDS / 2);
-    fixture.restart();
+    fixture.renew();
 }
 
 #[test]
-fn a_new_cluster_refuses_no_restart_for_good_while_its_members_agree_on_their_version() {
+fn a_new_cluster_refuses_no_renewal_for_good_while_its_members_agree_on_their_version() {
     let mut simulation = Simulation::new(1, 3);
     simulation.is_closing = true;
     let serves = |it: &mut Simulation| {
@@ -222,7 +221,7 @@ fn a_new_cluster_refuses_no_restart_for_good_while_its_members_agree_on_their_ve
     };
     assert!(simulation.run_until(serves));
     let mut fixture = Fixture { simulation, token: Token::new(1).expect("not 0") };
-    let frame = restart(1, fixture.token, "k");
+    let frame = renew(1, fixture.token, "k");
     let not_yet = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };
     assert_eq!(fixture.ask(&frame), [not_yet], "the client gives its hold up");
     assert_eq!(fixture.ask(&frame), [Reply::NotHeld { request_id: id(1) }]);
@@ -230,11 +229,11 @@ fn a_new_cluster_refuses_no_restart_for_good_while_its_members_agree_on_their_ve
 
 /// Otherwise the invariants of the seeds would have nothing to check.
 #[test]
-fn the_clients_of_the_seeds_restart_leases_during_faults() {
+fn the_clients_of_the_seeds_renew_leases_during_faults() {
     let mut simulation = Simulation::with_directories(10, 3);
     simulation.clients.iter_mut().for_each(Client::make_long_holds);
     simulation.run_with_faults(100_000, 10_000_000);
-    let count: u64 = simulation.clients.iter().map(|client| client.restarted_count).sum();
+    let count: u64 = simulation.clients.iter().map(|client| client.renewed_count).sum();
     assert!(count > 5, "{count}");
     simulation.heal_and_check();
 }

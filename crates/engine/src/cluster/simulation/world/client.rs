@@ -1,6 +1,6 @@
 //! A simulated client with a connection to every slot and one lock at a time. Checks all replies.
 
-mod restarts;
+mod renewals;
 
 use super::call::{Call, names, note, withdrawal_frame};
 use super::probes::Probes;
@@ -51,7 +51,7 @@ enum Activity {
         sent: u64,
         held: Held,
     },
-    Restarting {
+    Renewing {
         slot: u8,
         id: u64,
         sent: u64,
@@ -95,7 +95,7 @@ pub(crate) struct Client {
     /// The last call, unless it was granted, timed out, refused for good or cancelled.
     call: Option<Call>,
     /// `None` if the client makes no long holds.
-    plan: Option<restarts::Plan>,
+    plan: Option<renewals::Plan>,
     pub(crate) leader: Option<u8>,
     slot_count: u8,
     next_slot: u8,
@@ -113,7 +113,7 @@ pub(crate) struct Client {
     /// The probes of each connection, by slot.
     probes: Vec<Probes>,
     pub(crate) granted_count: u64,
-    pub(crate) restarted_count: u64,
+    pub(crate) renewed_count: u64,
     pub(crate) moved_count: u64,
     pub(crate) indeterminate_count: u64,
     pub(crate) withdrawn_count: u64,
@@ -140,7 +140,7 @@ impl Client {
             replies_until: vec![0; usize::from(slot_count)],
             probes: (0..slot_count).map(|_| Probes::default()).collect(),
             granted_count: 0,
-            restarted_count: 0,
+            renewed_count: 0,
             moved_count: 0,
             indeterminate_count: 0,
             withdrawn_count: 0,
@@ -201,7 +201,7 @@ impl Client {
             Activity::Cancelling(Cancelling { since: sent, .. })
             | Activity::Lost { since: sent, .. }
             | Activity::Releasing { sent, .. }
-            | Activity::Restarting { sent, .. } => {
+            | Activity::Renewing { sent, .. } => {
                 let end = sent + lateness_max(sent);
                 assert!(now < end, "no answer to {:?} at {now}", self.activity);
                 ClientAction::Wait
@@ -349,7 +349,7 @@ impl Client {
             Activity::Lost { request, since, asked: Some((of, _)) } if of == slot => {
                 self.activity = Activity::Lost { request, since, asked: None };
             }
-            Activity::Restarting { slot: of, held, .. } if of == slot => {
+            Activity::Renewing { slot: of, held, .. } if of == slot => {
                 self.activity = Activity::Holding { held };
             }
             Activity::Releasing { slot: of, held, .. } if of == slot => {
@@ -415,7 +415,7 @@ impl Client {
         };
         let before = self.answered.insert((slot, request_id.get()), reply);
         assert_eq!(before, None, "answered twice: {before:?}, then {reply:?}");
-        if self.restart_answered(slot, reply, now) {
+        if self.renewal_answered(slot, reply, now) {
             return;
         }
         // Any other answer to a note finds no open request.
@@ -571,7 +571,7 @@ impl Client {
         match self.activity {
             Activity::Acquiring(Acquiring { slot, .. })
             | Activity::Releasing { slot, .. }
-            | Activity::Restarting { slot, .. } => Some(slot),
+            | Activity::Renewing { slot, .. } => Some(slot),
             Activity::Cancelling(Cancelling { acquiring: Acquiring { slot, .. }, .. })
             | Activity::Lost { asked: Some((slot, _)), .. } => Some(slot),
             Activity::Idle
@@ -584,7 +584,7 @@ impl Client {
     /// The lock that the client relies on.
     pub(crate) fn holding(&self) -> Option<&Held> {
         match &self.activity {
-            Activity::Holding { held } | Activity::Restarting { held, .. } => Some(held),
+            Activity::Holding { held } | Activity::Renewing { held, .. } => Some(held),
             _ => None,
         }
     }

@@ -1,5 +1,5 @@
-//! Executes the restarts of long holds. The checks follow the order in the protocol: setting,
-//! rights, role, and whether the restart can be recorded.
+//! Executes the renewals of long holds. The checks follow the order in the protocol: setting,
+//! rights, role, and whether the renewal can be recorded.
 
 use super::Engine;
 use super::locks::{Admission, Locks};
@@ -17,19 +17,19 @@ impl<L: Locks> Engine<L> {
         self.allows_long_holds = is_allowed;
     }
 
-    /// Returns `false` if the restart has to wait.
-    pub(super) fn execute_restart(
+    /// Returns `false` if the renewal has to wait.
+    pub(super) fn execute_renewal(
         &mut self,
         current: &mut Current<'_>,
-        restart: Restart<'_>,
+        renewal: Restart<'_>,
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
-        let Restart { request_id, token, key } = restart;
+        let Restart { request_id, token, key } = renewal;
         let refused = |code| Reply::Refused { request_id, code };
         let lease = self.locks.table().lease(token.get(), key);
         if !self.allows_long_holds && !lease.is_some_and(|lease| lease.is_long_hold) {
-            self.refused_restart_count += 1;
+            self.refused_renewal_count += 1;
             current.reply(refused(ErrorCode::BadKey));
             return true;
         }
@@ -44,23 +44,23 @@ impl<L: Locks> Engine<L> {
         }
         let refusal = match self.locks.refusal(request_id, now) {
             Some(reply) => reply,
-            None => match self.locks.admit_restart(lease) {
-                // A restart has no `B`.
+            None => match self.locks.admit_renewal(lease) {
+                // A renewal has no `B`.
                 Admission::Busy => refused(ErrorCode::NotActive),
                 Admission::Later => return false,
                 Admission::Never(code) => refused(code),
                 Admission::Now => {
                     let owner = Owner { session: current.session, request_id: request_id.get() };
-                    let command = Command::Restart { owner, token: token.get(), key };
-                    self.locks.restart(&mut self.sessions, current, owner, command, now);
+                    let command = Command::Renew { owner, token: token.get(), key };
+                    self.locks.renew(&mut self.sessions, current, owner, command, now);
                     return true;
                 }
             },
         };
         if refusal == refused(ErrorCode::BadKey) {
-            self.refused_restart_count += 1;
+            self.refused_renewal_count += 1;
         } else {
-            self.sessions.unavailable.restarts += 1;
+            self.sessions.unavailable.renewals += 1;
         }
         current.reply(refusal);
         true

@@ -1,4 +1,4 @@
-//! Sends the restarts of a long hold. BEHAVIOUR.md, "Long holds".
+//! Sends the renewals of a long hold. BEHAVIOUR.md, "Long holds".
 
 use crate::attempts::{Attempts, End};
 use crate::call::Operation;
@@ -7,22 +7,22 @@ use crate::error::Error;
 use crate::event::ReleaseOutcome;
 use crate::hold::Hold;
 use crate::keys::Keys;
-use crate::limits::{RELEASE_WINDOW, RESTART_COUNT_PER_LEASE};
+use crate::limits::{RELEASE_WINDOW, RENEWAL_COUNT_PER_LEASE};
 use crate::shared::Shared;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_wire_codec::Token;
 use tokio::time::sleep_until;
 
-/// The grant whose lease is restarted. It keeps neither its ticket nor the broker alive.
-pub(crate) struct Restarts {
+/// The grant whose lease is renewed. It keeps neither its ticket nor the broker alive.
+pub(crate) struct Renewals {
     pub(crate) shared: Arc<Shared>,
     pub(crate) keys: Keys,
     pub(crate) token: Token,
 }
 
-impl Restarts {
-    /// Asks for the hold with a first restart. If it is confirmed, the others follow in the
+impl Renewals {
+    /// Asks for the hold with a first renewal. If it is confirmed, the others follow in the
     /// background until the hold stops.
     pub(crate) async fn begin(
         self,
@@ -30,7 +30,7 @@ impl Restarts {
         hold_max: Duration,
     ) -> Result<Arc<Hold>, Error> {
         let (shared, begin) = (Arc::clone(&self.shared), Moment::now());
-        let operation = Operation::Restart { token: self.token, is_first: true };
+        let operation = Operation::Renew { token: self.token, is_first: true };
         let deadline = begin.at + RELEASE_WINDOW;
         let mut attempts = Attempts::new(&shared, self.keys.clone(), operation, begin.at, deadline);
         let end = tokio::select! {
@@ -59,11 +59,11 @@ impl Restarts {
         Ok(hold)
     }
 
-    /// Restarts the lease until a restart fails.
+    /// Renews the lease until a renewal fails.
     async fn keep(&self, hold: &Hold, mut begin: Moment) {
-        let operation = Operation::Restart { token: self.token, is_first: false };
+        let operation = Operation::Renew { token: self.token, is_first: false };
         loop {
-            sleep_until(begin.at + hold.lease / RESTART_COUNT_PER_LEASE).await;
+            sleep_until(begin.at + hold.lease / RENEWAL_COUNT_PER_LEASE).await;
             begin = Moment::now();
             let (keys, deadline) = (self.keys.clone(), hold.valid_before());
             match Attempts::new(&self.shared, keys, operation, begin.at, deadline).run().await {

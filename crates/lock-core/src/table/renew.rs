@@ -1,4 +1,4 @@
-//! Restarts of leases. A grant is a long hold from its first restart on.
+//! Renewals of leases. A grant is a long hold from its first renewal on.
 
 use crate::command::{Event, EventSink, Owner};
 use crate::store::holds::Hold;
@@ -6,17 +6,17 @@ use crate::store::node::NIL;
 use crate::table::LockTable;
 use crate::time::Instant;
 
-/// A grant as a restart finds it.
+/// A grant as a renewal finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease {
     /// The length of the lease.
     pub seconds: u8,
-    /// Whether it was restarted before.
+    /// Whether it was renewed before.
     pub is_long_hold: bool,
 }
 
 impl LockTable {
-    /// Returns the number of grants that were restarted.
+    /// Returns the number of grants that were renewed.
     pub fn long_hold_count(&self) -> usize {
         self.holds.count()
     }
@@ -34,7 +34,7 @@ impl LockTable {
         core::iter::successors(first, next).map(|link| self.keys.bytes(self.nodes.get(link).key))
     }
 
-    pub(crate) fn restart(
+    pub(crate) fn renew(
         &mut self,
         owner: Owner,
         token: u64,
@@ -42,11 +42,11 @@ impl LockTable {
         events: &mut impl EventSink,
     ) {
         let Some(grant) = self.find_holder(token, key) else {
-            return self.emit(Event::NotRestarted { owner }, events);
+            return self.emit(Event::NotRenewed { owner }, events);
         };
-        self.export_before_restart(grant);
+        self.export_before_renewal(grant);
         if let Some(hold) = self.hold(grant) {
-            self.holds.set(grant, hold.restarted());
+            self.holds.set(grant, hold.renewed());
             self.timers.stop(&mut self.nodes, grant);
             self.timers.start(&mut self.nodes, grant, self.clock);
         } else {
@@ -55,7 +55,7 @@ impl LockTable {
             let held_nanoseconds = self.held_nanoseconds(grant, self.clock);
             self.begin_hold(grant, Hold::new(1, held_nanoseconds, self.clock));
         }
-        self.emit(Event::Restarted { owner, token }, events);
+        self.emit(Event::Renewed { owner, token }, events);
     }
 
     /// Turns a plain grant into a long hold, whose lease begins now.
