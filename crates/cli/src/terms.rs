@@ -67,7 +67,7 @@ impl Terms {
         } else if hold_max < self.lease {
             Err(format!("--hold-max {given}: it must be at least as long as --lease {lease}"))
         } else if self.grace > self.lease / 3 {
-            // A healthy hold can be down to two thirds of its lease, and a restart takes time.
+            // A healthy hold can be down to two thirds of its lease, and a renewal takes time.
             Err(format!(
                 "--grace {}: with --hold-max it must be at most a third of --lease {lease}",
                 write(self.grace)
@@ -86,7 +86,7 @@ impl Terms {
         self.hold_max.is_some()
     }
 
-    /// Notes when a long hold must end. Its lease must not have been restarted yet.
+    /// Notes when a long hold must end. Its lease must not have been renewed yet.
     pub(crate) fn granted(&mut self, ticket: &TicketSet) {
         self.bound = self.hold_max.map(|hold_max| unix_end(ticket) + (hold_max - self.lease));
     }

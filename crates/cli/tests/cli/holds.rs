@@ -47,7 +47,7 @@ async fn the_bound_ends_the_command() {
 #[tokio::test]
 async fn a_refused_hold_runs_nothing_and_frees_the_key() {
     let script =
-        |request: &Request| if request.is_restart() { refuse(request) } else { grant(request) };
+        |request: &Request| if request.is_renewal() { refuse(request) } else { grant(request) };
     let server = Server::start(script).await;
     let output = run(&server, "1h", "echo ran").await;
     assert_eq!((code(&output), stdout(&output)), (78, ""), "{output:?}");
@@ -59,7 +59,7 @@ async fn a_refused_hold_runs_nothing_and_frees_the_key() {
 async fn a_lost_hold_kills_the_command() {
     static IS_HELD: AtomicBool = AtomicBool::new(false);
     let server = Server::start(|request| {
-        if !IS_HELD.fetch_or(request.is_restart(), Ordering::Relaxed) {
+        if !IS_HELD.fetch_or(request.is_renewal(), Ordering::Relaxed) {
             grant(request)
         } else {
             Act::Reply(Reply::NotHeld { request_id: request.id })
@@ -76,7 +76,7 @@ async fn a_lost_hold_kills_the_command() {
 async fn an_unconfirmed_hold_ends_the_command_in_time() {
     static IS_HELD: AtomicBool = AtomicBool::new(false);
     let server = Server::start(|request| {
-        let is_ignored = request.is_restart() && IS_HELD.swap(true, Ordering::Relaxed);
+        let is_ignored = request.is_renewal() && IS_HELD.swap(true, Ordering::Relaxed);
         if is_ignored { Act::Nothing } else { grant(request) }
     })
     .await;

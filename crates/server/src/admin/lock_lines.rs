@@ -24,7 +24,7 @@ pub(crate) struct HolderLine {
     pub(crate) application: Option<String>,
     pub(crate) held_ms: u64,
     pub(crate) lease_left_ms: u64,
-    /// Whether its lease was restarted.
+    /// Whether its lease was renewed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) long_hold: bool,
     /// Number of keys that the grant holds.

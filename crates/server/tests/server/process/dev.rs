@@ -194,8 +194,8 @@ fn a_new_cluster_restarts_leases_at_once_and_only_with_the_flag() {
         let (mut client, token) = dev.url.take("k");
         client.send(&restart(2, token, "k"));
         let reply = client.receive();
-        let is_restarted = reply == Reply::ReleasedSet { request_id: id(2) };
-        assert_eq!(is_restarted, flags.contains(&"--long-holds"), "{reply:?}");
+        let is_renewed = reply == Reply::ReleasedSet { request_id: id(2) };
+        assert_eq!(is_renewed, flags.contains(&"--long-holds"), "{reply:?}");
     }
 }
 

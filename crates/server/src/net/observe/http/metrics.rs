@@ -80,16 +80,16 @@ impl Metrics {
             ("released", counters.released),
             ("unavailable", counters.unavailable.releases),
         ];
-        let restarts = [
-            ("not_allowed", counters.restarts_refused),
-            ("not_held", counters.not_restarted),
-            ("restarted", counters.restarted),
-            ("unavailable", counters.unavailable.restarts),
+        let renewals = [
+            ("not_allowed", counters.renewals_refused),
+            ("not_held", counters.not_renewed),
+            ("restarted", counters.renewed),
+            ("unavailable", counters.unavailable.renewals),
         ];
         self.counter("acquires_total", "Acquires that have ended.").by("outcome", acquires);
         self.counter("releases_total", "Releases that were answered.").by("outcome", releases);
         self.counter("lease_restarts_total", "Restarts of leases that were answered.")
-            .by("outcome", restarts);
+            .by("outcome", renewals);
         self.counter("leases_expired_total", "Grants that ended with their lease.")
             .set(counters.expired);
         self.counter("grants_reclaimed_total", "Grants that were undeliverable or freed by force.")
