@@ -65,7 +65,7 @@ fn the_holder_of_a_lock_is_still_named_after_restarts() {
 }
 
 #[test]
-fn a_lease_ends_neither_early_nor_much_later_after_restarts() {
+fn a_lease_does_not_end_early_after_restarts() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().to_str().expect("text");
     let mut server = Server::start(&["--state-dir", path]);
