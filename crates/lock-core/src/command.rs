@@ -119,6 +119,15 @@ pub enum Command<'a> {
     },
 }
 
+/// An acquire without its keys.
+#[derive(Clone, Copy)]
+pub(crate) struct Request {
+    pub(crate) owner: Owner,
+    pub(crate) wait_seconds: u8,
+    pub(crate) lease_seconds: u8,
+    pub(crate) since: u64,
+}
+
 /// Why a request was refused. The state did not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusedReason {

@@ -32,9 +32,7 @@ mod table;
 mod time;
 
 pub use command::{Command, Event, EventSink, Owner, RefusedReason, SessionId, TableLimits};
-pub use table::inspect::{Holder, KeyState, QueuePlace, Waiter};
-pub use table::load::Loader;
-pub use table::renew::Lease;
-pub use table::restore::{SnapshotFault, Stored};
-pub use table::{Due, LockTable};
+pub use snapshot::Stored;
+pub use snapshot::decode::SnapshotFault;
+pub use table::{Due, Holder, KeyState, Lease, Loader, LockTable, QueuePlace, Waiter};
 pub use time::{Instant, lease_time};

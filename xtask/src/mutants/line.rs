@@ -72,7 +72,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "waiter-not-sorted-in",
         package: TABLE,
         file: "store/order.rs",
-        right: "self.sort_in(waiter, since)",
+        right: "self.sort_in(nodes, keys, waiter, since)",
         wrong: "()",
     },
     Mutant {
@@ -80,7 +80,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         package: TABLE,
         file: "store/order.rs",
         right: "if «before != NIL» &&",
-        wrong: "before != NIL && link == self.nodes.first_link(waiter)",
+        wrong: "before != NIL && link == nodes.first_link(waiter)",
     },
     Mutant {
         name: "search-gives-up-halfway",
@@ -92,22 +92,22 @@ pub(super) const OF_LINE: &[Mutant] = &[
     Mutant {
         name: "first-waiter-not-granted",
         package: TABLE,
-        file: "table/mod.rs",
-        right: "self.go_first(index, request.since)",
+        file: "table/acquire.rs",
+        right: "self.store.go_first(index, request.since)",
         wrong: "false",
     },
     Mutant {
         name: "snapshot-loses-the-since",
         package: TABLE,
-        file: "snapshot/encode.rs",
-        right: "self.dated_count > 0",
+        file: "snapshot/mod.rs",
+        right: "store.has_dated_waiters()",
         wrong: "false",
     },
     Mutant {
         name: "snapshot-has-a-since-for-old-nodes",
         package: TABLE,
-        file: "snapshot/encode.rs",
-        right: "Format::Plain",
-        wrong: "Format::Extended",
+        file: "snapshot/mod.rs",
+        right: "Self::Plain",
+        wrong: "Self::Extended",
     },
 ];

@@ -6,7 +6,8 @@
 
 use alloc::vec::Vec;
 
-use crate::snapshot::Format;
+use super::{Header, encode};
+use crate::store::Store;
 use crate::store::node::{Node, State};
 use crate::time::Instant;
 
@@ -14,38 +15,86 @@ use crate::time::Instant;
 #[derive(Debug)]
 pub(crate) struct Export {
     /// Nodes below this index are done.
-    pub(crate) visited: u32,
+    visited: u32,
     /// Nodes from this index on were added after the start.
-    pub(crate) end: u32,
-    pub(crate) token_last: u64,
-    pub(crate) arrival_last: u64,
+    end: u32,
+    header: Header,
     /// The records that the header announces and that are not encoded yet.
-    pub(crate) missing_count: usize,
-    /// The format that the header announces.
-    pub(crate) format: Format,
+    missing_count: usize,
     /// If set, each record is followed by the time that it had left then.
-    pub(crate) timed_at: Option<Instant>,
+    timed_at: Option<Instant>,
     /// The header, and records encoded early.
-    pub(crate) pending: Vec<u8>,
+    pending: Vec<u8>,
     /// One bit for each node: the grants that were encoded before a renewal. Empty until the first.
-    pub(crate) renewed: Vec<u64>,
+    renewed: Vec<u64>,
 }
 
 impl Export {
-    /// Whether the node has a record that still has to be encoded.
-    pub(crate) fn needs_record(&self, index: u32, node: &Node) -> bool {
-        let is_old = match node.state {
-            State::Free | State::Link | State::Proxy => false,
-            State::Waiting | State::Dropping => node.number <= self.arrival_last,
-            State::Holding => node.number <= self.token_last,
-        };
-        is_old && index >= self.visited && index < self.end && !self.is_renewed(index)
+    /// Begins with the state that `header` describes.
+    pub(crate) fn new(header: Header, store: &Store, timed_at: Option<Instant>) -> Self {
+        let mut pending = Vec::new();
+        header.write(&mut pending);
+        let (end, missing_count) =
+            (store.nodes().slot_count(), header.grant_count + header.waiter_count);
+        Self { visited: 0, end, header, missing_count, timed_at, pending, renewed: Vec::new() }
     }
 
-    /// Notes that a grant below `end` is encoded, although it goes on.
-    pub(crate) fn mark_renewed(&mut self, index: u32) {
-        self.renewed.resize(self.end.div_ceil(u64::BITS) as usize, 0);
-        self.renewed[(index / u64::BITS) as usize] |= 1 << (index % u64::BITS);
+    /// Appends the records that were encoded early, and those of the next `node_count_max` nodes.
+    /// Returns whether more slices follow.
+    pub(crate) fn next_slice(
+        &mut self,
+        store: &Store,
+        node_count_max: u32,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        out.append(&mut self.pending);
+        let end = self.visited.saturating_add(node_count_max).min(self.end);
+        for index in self.visited..end {
+            if self.needs_record(index, store.nodes().get(index)) {
+                self.missing_count -= 1;
+                encode::timed_record(store, index, self.header.format, self.timed_at, out);
+            }
+        }
+        self.visited = end;
+        let has_more = end < self.end;
+        assert!(has_more || self.missing_count == 0, "a snapshot has what its header says");
+        has_more
+    }
+
+    /// Must be called before a waiter or a grant ends or changes state. Returns whether the
+    /// snapshot still needed its record.
+    #[cold]
+    pub(crate) fn before_change(&mut self, store: &Store, index: u32) -> bool {
+        let is_needed = self.needs_record(index, store.nodes().get(index));
+        if is_needed {
+            self.missing_count -= 1;
+            encode::timed_record(
+                store,
+                index,
+                self.header.format,
+                self.timed_at,
+                &mut self.pending,
+            );
+        }
+        is_needed
+    }
+
+    /// The same before a renewal, after which the grant goes on.
+    pub(crate) fn before_renewal(&mut self, store: &Store, grant: u32) {
+        if self.before_change(store, grant) {
+            self.renewed.resize(self.end.div_ceil(u64::BITS) as usize, 0);
+            self.renewed[(grant / u64::BITS) as usize] |= 1 << (grant % u64::BITS);
+        }
+    }
+
+    /// Whether the node has a record that still has to be encoded.
+    fn needs_record(&self, index: u32, node: &Node) -> bool {
+        let is_old = match node.state {
+            State::Free | State::Link | State::Proxy => false,
+            State::Waiting | State::Dropping => node.number <= self.header.arrival_last,
+            State::Holding => node.number <= self.header.token_last,
+        };
+        is_old && index >= self.visited && index < self.end && !self.is_renewed(index)
     }
 
     fn is_renewed(&self, index: u32) -> bool {

@@ -1,7 +1,7 @@
 //! Finds the proxy of a waiter by its arrival number.
 
-use crate::store::buckets::Buckets;
-use crate::store::node::{NIL, Nodes};
+use super::buckets::Buckets;
+use super::node::{NIL, Nodes};
 
 #[derive(Debug)]
 pub(crate) struct Arrivals {

@@ -8,8 +8,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::hint::select_unpredictable;
 
-use crate::store::growth::make_room;
-use crate::store::pool::NIL;
+use super::growth::make_room;
+use super::pool::NIL;
 
 const BUCKET_COUNT_MIN: usize = 16;
 /// A small table has so many buckets for each member. Searches are then short, and the buckets

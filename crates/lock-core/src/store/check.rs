@@ -1,12 +1,11 @@
 //! Consistency checks for tests and simulation.
 
-use crate::store::node::{NIL, QUEUE, State};
-use crate::table::LockTable;
+use super::Store;
+use super::node::{NIL, QUEUE, State};
 
-impl LockTable {
-    /// Checks the whole state and panics if it is inconsistent. Takes time linear in the number of
-    /// requests, so only tests, simulation and fuzzing call it.
-    pub fn check_invariants(&self) {
+impl Store {
+    /// Panics unless nodes, keys and indexes agree with each other.
+    pub(crate) fn check_invariants(&self) {
         let queue_sizes = self.keys.indices().map(|entry| self.check_queue_invariants(entry));
         let link_count: u32 = queue_sizes.sum();
         let (single_count, set_count) = self.check_requests();
@@ -14,11 +13,11 @@ impl LockTable {
         assert!(self.timers.check_invariants(&self.nodes) == request_count);
         assert!(self.timers.holds(&self.nodes).count() == self.holds.count());
         assert!(self.owners.check_invariants(&self.nodes) + self.check_recent() == request_count);
-        assert!(self.sessions.check_invariants(&self.nodes) == self.waiters.count() as u32);
-        assert!(self.holding_count + self.waiters.count() as u32 == request_count);
+        assert!(self.sessions.check_invariants(&self.nodes) == self.waiter_count() as u32);
+        assert!(self.grant_count + self.waiter_count() as u32 == request_count);
         // A request for one key is itself in the queue; a set is represented by its links.
-        assert!(self.nodes.count() == link_count + set_count + self.waiters.count() as u32);
-        self.check_order();
+        assert!(self.nodes.count() == link_count + set_count + self.waiter_count() as u32);
+        self.order.check_invariants(&self.nodes, &self.keys);
         self.nodes.check_invariants();
         self.keys.check_invariants();
     }
@@ -65,13 +64,8 @@ impl LockTable {
             match node.state {
                 State::Free | State::Link | State::Proxy => continue,
                 State::Dropping => panic!("a waiter marked for removal was not removed"),
-                State::Holding => assert!(node.number <= self.token_last),
-                State::Waiting => {
-                    assert!(node.number <= self.arrival_last);
-                    assert!(!self.is_grantable(index));
-                    let proxy = self.find_proxy(node.number).map(|proxy| self.nodes.get(proxy));
-                    assert!(proxy.is_some_and(|proxy| proxy.key == index));
-                }
+                State::Holding => {}
+                State::Waiting => assert!(self.find_waiter(node.number) == Some(index)),
             }
             assert!(node.key_count > 0);
             if node.key_count == 1 {

@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
-use crate::store::growth::make_room;
-use crate::store::node::Nodes;
+use super::growth::make_room;
+use super::node::Nodes;
 use crate::time::Instant;
 
 const MILLISECOND_NANOSECONDS: u64 = 1_000_000;

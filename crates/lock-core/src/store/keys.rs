@@ -1,17 +1,17 @@
 //! The keys that are held or waited for: their bytes, their queues and the lookup by key.
 //!
-//! There is one pool for each number of [cells](crate::store::key_cells) that a key needs. The index of a
+//! There is one pool for each number of [cells](super::key_cells) that a key needs. The index of a
 //! key names its pool and its slot, so nothing has to point from an entry to its bytes.
 
 use alloc::vec::Vec;
 
 use siphasher::sip::SipHasher13;
 
+use super::buckets::Buckets;
+use super::growth::make_room;
+use super::key_cells::{self, CELL_SIZE_BYTES, Cell, cell_count};
+use super::pool::{Compacted, NIL, Neighbours, Pool, Slot};
 use crate::limits::{KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX};
-use crate::store::buckets::Buckets;
-use crate::store::growth::make_room;
-use crate::store::key_cells::{self, CELL_SIZE_BYTES, Cell, cell_count};
-use crate::store::pool::{Compacted, NIL, Neighbours, Pool, Slot};
 
 pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
 /// The bits of an index that are its slot. The others are its size class.
@@ -227,6 +227,12 @@ impl Keys {
         None
     }
 
+    /// The same for a caller that needs no hash.
+    #[inline(always)]
+    pub(crate) fn lookup(&self, key: &[u8]) -> Option<u32> {
+        self.find(self.hash(key), key)
+    }
+
     /// Reads what looking up the first of these keys will read. These reads do not depend on each
     /// other, so the processor waits for the memory once instead of once for each key.
     pub(crate) fn warm<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
@@ -349,7 +355,7 @@ impl Keys {
     pub(crate) fn check_invariants(&self) {
         for index in self.indices() {
             let key = self.bytes(index);
-            assert!(self.find(self.hash(key), key) == Some(index));
+            assert!(self.lookup(key) == Some(index));
         }
         assert!(self.indices().count() == self.count);
         for (SizeClass { entries, cells }, cell_count) in self.entries.classes() {

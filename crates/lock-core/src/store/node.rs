@@ -6,19 +6,19 @@
 //! precedes it.
 //!
 //! Proxies and links have no timer. They use those fields for the waiter's since and for their
-//! place in a [search tree](crate::store::search_tree).
+//! place in a [search tree](super::search_tree).
 
+use super::pool::{Neighbours as Ring, Pool, Slot};
 use crate::command::Owner;
-use crate::store::pool::{Compacted, Neighbours as Ring, Pool, Slot};
 use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
-pub(crate) use crate::store::pool::NIL;
+pub(crate) use super::pool::NIL;
 
 /// A key's queue: the holder, then the waiters.
 pub(crate) const QUEUE: usize = 0;
 /// All plain grants or all long holds with the same lease, or all waiters with the same wait.
 pub(crate) const TIMER: usize = 1;
-/// A session's waiters, or the members of one bucket of [`Owners`](crate::store::owners::Owners).
+/// A session's waiters, or the members of one bucket of [`Owners`](super::owners::Owners).
 pub(crate) const OWNER: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -187,73 +187,9 @@ impl Node {
 }
 
 /// The pool of nodes, and the rings that they form.
-#[derive(Debug)]
-pub(crate) struct Nodes(Pool<Node>);
+pub(crate) type Nodes = Pool<Node>;
 
 impl Nodes {
-    pub(crate) const fn new() -> Self {
-        Self(Pool::new())
-    }
-
-    /// Returns the number of nodes in use.
-    pub(crate) const fn count(&self) -> u32 {
-        self.0.count()
-    }
-
-    /// Indices are below it.
-    pub(crate) const fn slot_count(&self) -> u32 {
-        self.0.slot_count()
-    }
-
-    pub(crate) const fn size_bytes(&self) -> usize {
-        self.0.size_bytes()
-    }
-
-    /// Returns the memory of nodes that have ended.
-    pub(crate) const fn free_size_bytes(&self) -> usize {
-        self.0.free_count() * size_of::<Node>()
-    }
-
-    /// See [`Pool::make_room`].
-    pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
-        self.0.make_room(count, bytes_left)
-    }
-
-    /// Frees the room for all but `count` further slots.
-    pub(crate) fn keep_room(&mut self, count: usize) {
-        self.0.keep_room(count);
-    }
-
-    /// See [`Pool::compact`].
-    pub(crate) fn compact(&mut self) -> Compacted {
-        self.0.compact()
-    }
-
-    pub(crate) fn get(&self, index: u32) -> &Node {
-        self.0.get(index)
-    }
-
-    pub(crate) fn get_mut(&mut self, index: u32) -> &mut Node {
-        self.0.get_mut(index)
-    }
-
-    /// Returns the node, used or not, if there is one with this index.
-    pub(crate) fn try_get(&self, index: u32) -> Option<&Node> {
-        self.0.try_get(index)
-    }
-
-    /// Stores a node. The caller has checked `NODE_COUNT_MAX`.
-    #[inline(always)]
-    pub(crate) fn insert(&mut self, node: Node) -> u32 {
-        self.0.insert(node)
-    }
-
-    /// Frees a node that is in no ring, or alone in it.
-    #[inline(always)]
-    pub(crate) fn remove(&mut self, index: u32) {
-        self.0.remove(index);
-    }
-
     /// Adds a link to `set`, for the queue of `key`. `previous` is the set's previous link, or
     /// [`NIL`] for the first.
     pub(crate) fn insert_link(&mut self, set: u32, previous: u32, key: u32) -> u32 {
@@ -301,10 +237,22 @@ impl Nodes {
         if node.state == State::Link { node.rings[OWNER].next } else { NIL }
     }
 
+    /// Returns the request's queue members in key order.
+    pub(crate) fn links(&self, request: u32) -> impl Iterator<Item = u32> {
+        let next = |link: &u32| Some(self.next_link(*link)).filter(|next| *next != NIL);
+        core::iter::successors(Some(self.first_link(request)), next)
+    }
+
     /// Returns the request that a queue member belongs to.
     pub(crate) fn request_of(&self, link: u32) -> u32 {
         let node = self.get(link);
         if node.state == State::Link { node.rings[OWNER].prev } else { link }
+    }
+
+    /// Returns the request that a queue member belongs to, if that is a grant.
+    pub(crate) fn as_grant(&self, link: u32) -> Option<u32> {
+        let request = self.request_of(link);
+        (self.get(request).state == State::Holding).then_some(request)
     }
 
     /// Appends a node to the ring that starts at `*first`.
@@ -399,11 +347,6 @@ impl Nodes {
     /// Returns the member before `index`, or [`NIL`] at the start.
     pub(crate) fn previous<const RING: usize>(&self, first: u32, index: u32) -> u32 {
         if index == first { NIL } else { self.get(index).rings[RING].prev }
-    }
-
-    /// Panics unless every node is either in use or in the free list.
-    pub(crate) fn check_invariants(&self) {
-        self.0.check_invariants();
     }
 
     /// Returns the last member, or [`NIL`] if the ring is empty.

@@ -2,188 +2,263 @@
 //! never wait for each other.
 //!
 //! Nearly every request has the latest since, and stays at the end of its queues. Any other finds
-//! its place through a [search tree](crate::store::search_tree). A queue's tree has only its first
+//! its place through a [search tree](super::search_tree). A queue's tree has only its first
 //! waiters, as many as searches have needed. So each waiter is added at most once, and a queue that
 //! only grows at its end pays nothing.
 
-use crate::store::node::{NIL, QUEUE, State};
-use crate::store::search_tree::{Gap, SearchTrees};
-use crate::table::LockTable;
+use super::arrivals::Arrivals;
+use super::keys::Keys;
+use super::node::{NIL, Nodes, QUEUE, State};
+use super::search_tree::{Gap, SearchTrees};
 
-impl LockTable {
-    pub(crate) fn since_of(&self, waiter: u32) -> u64 {
-        self.nodes.get(self.tree_node(self.nodes.first_link(waiter))).since()
+/// The place of every waiter. Its proxy has its arrival number and its since.
+#[derive(Debug)]
+pub(super) struct Order {
+    arrivals: Arrivals,
+    trees: SearchTrees,
+    /// No waiter has a later since. It only saves work, and may differ between replicas.
+    since_max: u64,
+    /// The waiters whose since is not 0.
+    dated_count: u32,
+}
+
+impl Order {
+    pub(crate) fn new(hash_seed: &[u8; 16]) -> Self {
+        let trees = SearchTrees::new(hash_seed);
+        Self { arrivals: Arrivals::new(), trees, since_max: 0, dated_count: 0 }
+    }
+
+    pub(crate) const fn arrivals(&self) -> &Arrivals {
+        &self.arrivals
+    }
+
+    /// Whether the since of any waiter is not 0.
+    pub(crate) const fn is_dated(&self) -> bool {
+        self.dated_count > 0
+    }
+
+    /// Only if all waiters leave. The next ones may take their since from a clock that is behind.
+    pub(crate) const fn forget_latest_since(&mut self) {
+        self.since_max = 0;
+    }
+
+    /// See [`Arrivals::grow_buckets`].
+    pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
+        self.arrivals.grow_buckets(nodes, count, bytes_left);
+    }
+
+    /// See [`Arrivals::shrink_buckets`].
+    pub(crate) fn shrink_buckets(&mut self, nodes: &mut Nodes, count_max: usize) -> bool {
+        self.arrivals.shrink_buckets(nodes, count_max)
+    }
+
+    pub(crate) fn proxy_moved(&mut self, nodes: &mut Nodes, from: u32, to: u32) {
+        self.arrivals.replace(nodes, nodes.get(to).number, from, to);
+        SearchTrees::node_moved(nodes, from, to);
+    }
+
+    /// Returns the proxy of a request that waits.
+    #[inline(always)]
+    pub(crate) fn proxy(&self, nodes: &Nodes, arrival: u64) -> u32 {
+        self.arrivals.find(nodes, arrival).expect("every waiter has one")
+    }
+
+    pub(crate) fn since_of(&self, nodes: &Nodes, waiter: u32) -> u64 {
+        nodes.get(self.tree_node(nodes, nodes.first_link(waiter))).since()
     }
 
     /// Moves a request that was just admitted to the head of all its queues, if it belongs there
     /// and none of its keys is held. Returns whether it did.
     #[inline]
-    pub(crate) fn go_first(&mut self, request: u32, since: u64) -> bool {
-        since < self.since_max && self.overtake_all(request, since)
+    pub(crate) fn go_first(
+        &self,
+        nodes: &mut Nodes,
+        keys: &mut Keys,
+        request: u32,
+        since: u64,
+    ) -> bool {
+        since < self.since_max && self.overtake_all(nodes, keys, request, since)
     }
 
     #[cold]
-    fn overtake_all(&mut self, request: u32, since: u64) -> bool {
-        let mut link = self.nodes.first_link(request);
+    fn overtake_all(&self, nodes: &mut Nodes, keys: &mut Keys, request: u32, since: u64) -> bool {
+        let mut link = nodes.first_link(request);
         while link != NIL {
-            let first = self.keys.first(self.nodes.get(link).key);
-            if first != link && !self.yields_to(first, since) {
+            let first = keys.first(nodes.get(link).key);
+            if first != link && !self.yields_to(nodes, first, since) {
                 return false;
             }
-            link = self.nodes.next_link(link);
+            link = nodes.next_link(link);
         }
-        link = self.nodes.first_link(request);
+        link = nodes.first_link(request);
         while link != NIL {
-            self.move_before(link, self.keys.first(self.nodes.get(link).key));
-            link = self.nodes.next_link(link);
+            let first = keys.first(nodes.get(link).key);
+            move_before(nodes, keys, link, first);
+            link = nodes.next_link(link);
         }
         true
     }
 
-    /// Moves the newest waiter from the end of its queues to its place in each.
+    /// Adds the newest waiter, and moves it from the end of its queues to its place in each.
     #[inline]
-    pub(crate) fn take_place(&mut self, waiter: u32, since: u64) {
+    pub(crate) fn add(
+        &mut self,
+        nodes: &mut Nodes,
+        keys: &mut Keys,
+        waiter: u32,
+        proxy: u32,
+        since: u64,
+    ) {
+        self.arrivals.insert(nodes, proxy);
         self.dated_count += u32::from(since > 0);
-        if self.nodes.get(waiter).key_count > 1 {
-            self.nodes.set_since_of_links(waiter, since);
+        if nodes.get(waiter).key_count > 1 {
+            nodes.set_since_of_links(waiter, since);
         }
         if since >= self.since_max {
             self.since_max = since;
         } else {
-            self.sort_in(waiter, since);
+            self.sort_in(nodes, keys, waiter, since);
         }
     }
 
     /// Must be called before a waiter is granted or leaves its queues.
     #[inline]
-    pub(crate) fn give_up_place(&mut self, waiter: u32, proxy: u32) {
-        let node = self.nodes.get(proxy);
+    pub(crate) fn remove(&mut self, nodes: &mut Nodes, waiter: u32, proxy: u32) {
+        let node = nodes.get(proxy);
         self.dated_count -= u32::from(node.since() > 0);
-        if node.is_in_tree() || self.nodes.get(waiter).key_count > 1 {
-            self.leave_trees(waiter);
+        if node.is_in_tree() || nodes.get(waiter).key_count > 1 {
+            self.leave_trees(nodes, waiter);
         }
+        self.arrivals.remove(nodes, proxy);
     }
 
     #[inline(never)]
-    fn leave_trees(&mut self, waiter: u32) {
-        let mut link = self.nodes.first_link(waiter);
+    fn leave_trees(&self, nodes: &mut Nodes, waiter: u32) {
+        let mut link = nodes.first_link(waiter);
         while link != NIL {
-            let index = self.tree_node(link);
-            if self.nodes.get(index).is_in_tree() {
-                self.trees.remove(&mut self.nodes, index);
+            let index = self.tree_node(nodes, link);
+            if nodes.get(index).is_in_tree() {
+                self.trees.remove(nodes, index);
             }
-            link = self.nodes.next_link(link);
+            link = nodes.next_link(link);
         }
     }
 
     #[cold]
-    fn sort_in(&mut self, waiter: u32, since: u64) {
-        let mut link = self.nodes.first_link(waiter);
+    fn sort_in(&self, nodes: &mut Nodes, keys: &mut Keys, waiter: u32, since: u64) {
+        let mut link = nodes.first_link(waiter);
         while link != NIL {
-            let entry = self.nodes.get(link).key;
-            let before = self.nodes.previous::<QUEUE>(self.keys.first(entry), link);
-            if before != NIL && self.yields_to(before, since) {
-                self.sort_into_queue(entry, link, since);
+            let entry = nodes.get(link).key;
+            let before = nodes.previous::<QUEUE>(keys.first(entry), link);
+            if before != NIL && self.yields_to(nodes, before, since) {
+                self.sort_into_queue(nodes, keys, entry, link, since);
             }
-            link = self.nodes.next_link(link);
+            link = nodes.next_link(link);
         }
     }
 
     /// Sorts in the last member of a queue, which belongs before another waiter.
-    fn sort_into_queue(&mut self, entry: u32, member: u32, since: u64) {
-        let first = self.keys.first(entry);
-        let first_waiter = self.first_waiter(entry);
-        let any = self.tree_node(first_waiter);
-        let mut gap = SearchTrees::find_gap(&mut self.nodes, any, since);
+    fn sort_into_queue(
+        &self,
+        nodes: &mut Nodes,
+        keys: &mut Keys,
+        entry: u32,
+        member: u32,
+        since: u64,
+    ) {
+        let first = keys.first(entry);
+        let first_waiter = first_waiter(nodes, first);
+        let any = self.tree_node(nodes, first_waiter);
+        let mut gap = SearchTrees::find_gap(nodes, any, since);
         let mut behind = match gap.before {
             NIL => first_waiter,
-            before => self.nodes.next::<QUEUE>(first, self.member_of(before)),
+            before => nodes.next::<QUEUE>(first, member_of(nodes, before)),
         };
         // The waiters between the end of the tree and the place join the tree.
-        while gap.is_at_end && !self.yields_to(behind, since) {
-            let index = self.tree_node(behind);
-            self.trees.insert(&mut self.nodes, gap, index);
+        while gap.is_at_end && !self.yields_to(nodes, behind, since) {
+            let index = self.tree_node(nodes, behind);
+            self.trees.insert(nodes, gap, index);
             gap = Gap::behind_last(index);
-            behind = self.nodes.next::<QUEUE>(first, behind);
+            behind = nodes.next::<QUEUE>(first, behind);
         }
-        let index = self.tree_node(member);
-        self.trees.insert(&mut self.nodes, gap, index);
-        self.move_before(member, behind);
+        let index = self.tree_node(nodes, member);
+        self.trees.insert(nodes, gap, index);
+        move_before(nodes, keys, member, behind);
     }
 
     /// Whether a new request with this since belongs before a member of a queue.
-    fn yields_to(&self, member: u32, since: u64) -> bool {
-        let is_holder = self.nodes.get(self.nodes.request_of(member)).state == State::Holding;
-        !is_holder && since < self.nodes.get(self.tree_node(member)).since()
-    }
-
-    fn move_before(&mut self, member: u32, behind: u32) {
-        if member != behind {
-            let first = self.keys.first_mut(self.nodes.get(member).key);
-            self.nodes.unlink::<QUEUE>(first, member);
-            self.nodes.insert_before::<QUEUE>(first, behind, member);
-        }
-    }
-
-    /// Returns the first member of a queue that is not its holder, or [`NIL`].
-    fn first_waiter(&self, entry: u32) -> u32 {
-        let first = self.keys.first(entry);
-        if self.holder(entry).is_some() { self.nodes.next::<QUEUE>(first, first) } else { first }
+    fn yields_to(&self, nodes: &Nodes, member: u32, since: u64) -> bool {
+        nodes.as_grant(member).is_none() && since < nodes.get(self.tree_node(nodes, member)).since()
     }
 
     /// Returns the node that stands for a waiting member in the tree of its queue: the link itself,
     /// or the proxy of a request for one key.
-    fn tree_node(&self, member: u32) -> u32 {
-        let node = self.nodes.get(member);
+    fn tree_node(&self, nodes: &Nodes, member: u32) -> u32 {
+        let node = nodes.get(member);
         if node.state == State::Link {
             return member;
         }
-        self.find_proxy(node.number).expect("every waiter has one")
-    }
-
-    fn member_of(&self, tree_node: u32) -> u32 {
-        let node = self.nodes.get(tree_node);
-        if node.state == State::Link { tree_node } else { node.key }
+        self.proxy(nodes, node.number)
     }
 
     /// Panics unless the waiters of every queue are in order, and its tree has the first of them.
-    pub(crate) fn check_order(&self) {
+    pub(crate) fn check_invariants(&self, nodes: &Nodes, keys: &Keys) {
         let mut dated_count = 0;
-        for entry in self.keys.indices() {
-            let (first, mut member) = (self.keys.first(entry), self.first_waiter(entry));
-            self.check_tree(first, member);
+        for entry in keys.indices() {
+            let first = keys.first(entry);
+            let mut member = first_waiter(nodes, first);
+            self.check_tree(nodes, first, member);
             let mut before = (0, 0);
             while member != NIL {
-                let waiter = self.nodes.request_of(member);
-                let arrival = self.nodes.get(waiter).number;
-                let since = self.nodes.get(self.find_proxy(arrival).expect("has one")).since();
-                assert!(since == self.nodes.get(self.tree_node(member)).since());
+                let waiter = nodes.request_of(member);
+                let arrival = nodes.get(waiter).number;
+                let since = nodes.get(self.proxy(nodes, arrival)).since();
+                assert!(since == nodes.get(self.tree_node(nodes, member)).since());
                 assert!(since <= self.since_max);
                 assert!((since, arrival) > before, "a queue is out of order");
                 before = (since, arrival);
-                dated_count += u32::from(since > 0 && member == self.nodes.first_link(waiter));
-                member = self.nodes.next::<QUEUE>(first, member);
+                dated_count += u32::from(since > 0 && member == nodes.first_link(waiter));
+                member = nodes.next::<QUEUE>(first, member);
             }
         }
         assert!(dated_count == self.dated_count);
     }
 
-    fn check_tree(&self, first: u32, mut member: u32) {
-        if member != NIL && self.nodes.get(self.tree_node(member)).is_in_tree() {
-            self.trees.check_invariants(&self.nodes, self.tree_node(member), &mut |index| {
-                assert!(self.member_of(index) == member);
-                member = self.nodes.next::<QUEUE>(first, member);
+    fn check_tree(&self, nodes: &Nodes, first: u32, mut member: u32) {
+        if member != NIL && nodes.get(self.tree_node(nodes, member)).is_in_tree() {
+            self.trees.check_invariants(nodes, self.tree_node(nodes, member), &mut |index| {
+                assert!(member_of(nodes, index) == member);
+                member = nodes.next::<QUEUE>(first, member);
             });
         }
         while member != NIL {
-            assert!(!self.nodes.get(self.tree_node(member)).is_in_tree());
-            member = self.nodes.next::<QUEUE>(first, member);
+            assert!(!nodes.get(self.tree_node(nodes, member)).is_in_tree());
+            member = nodes.next::<QUEUE>(first, member);
         }
     }
 }
 
+fn move_before(nodes: &mut Nodes, keys: &mut Keys, member: u32, behind: u32) {
+    if member != behind {
+        let first = keys.first_mut(nodes.get(member).key);
+        nodes.unlink::<QUEUE>(first, member);
+        nodes.insert_before::<QUEUE>(first, behind, member);
+    }
+}
+
+fn member_of(nodes: &Nodes, tree_node: u32) -> u32 {
+    let node = nodes.get(tree_node);
+    if node.state == State::Link { tree_node } else { node.key }
+}
+
+/// Returns the first member of a queue that is not its holder, or [`NIL`].
+fn first_waiter(nodes: &Nodes, first: u32) -> u32 {
+    if nodes.as_grant(first).is_some() { nodes.next::<QUEUE>(first, first) } else { first }
+}
+
 #[cfg(test)]
 mod tests {
+    use crate::store::Store;
     use crate::{Command, Instant, LockTable, Owner, SessionId, TableLimits};
 
     fn tree_size_after(table: &mut LockTable, sinces: impl IntoIterator<Item = u64>) -> usize {
@@ -195,8 +270,9 @@ mod tests {
             table.apply(acquire, Instant::from_nanos(0), &mut drop);
         }
         table.check_invariants();
-        let proxies = (1..=table.arrival_last).filter_map(|arrival| table.find_proxy(arrival));
-        proxies.filter(|proxy| table.nodes.get(*proxy).is_in_tree()).count()
+        let Store { nodes, order, .. } = table.store();
+        let proxies = (1..=table.waiter_count() as u64).map(|arrival| order.proxy(nodes, arrival));
+        proxies.filter(|proxy| nodes.get(*proxy).is_in_tree()).count()
     }
 
     #[test]
@@ -208,6 +284,7 @@ mod tests {
         assert_eq!(tree_size_after(&mut table, [35]), 4);
         assert_eq!(tree_size_after(&mut table, [5, 2_000]), 5);
         table.apply(Command::ClearWaiters, Instant::from_nanos(0), &mut drop);
-        assert_eq!(table.since_max, 0, "or every waiter of the next term is sorted in");
+        let since_max = table.store().order.since_max;
+        assert_eq!(since_max, 0, "or every waiter of the next term is sorted in");
     }
 }

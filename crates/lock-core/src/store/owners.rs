@@ -4,10 +4,10 @@
 //! choose their request ids, and may use one again. So the hash has a secret key, and no operation
 //! searches among requests with equal ids for longer than it has to.
 
+use super::buckets::Buckets;
+use super::keys::WARMED_KEY_COUNT;
+use super::node::{NIL, Nodes, OWNER, State};
 use crate::command::Owner;
-use crate::store::buckets::Buckets;
-use crate::store::keys::WARMED_KEY_COUNT;
-use crate::store::node::{NIL, Nodes, OWNER, State};
 
 /// Request ids that differ only in so many low bits get neighbouring buckets. Clients count their
 /// ids up, so a large table has fewer misses of the cache.
@@ -41,7 +41,7 @@ impl Hasher {
 #[derive(Debug)]
 pub(crate) struct Owners {
     hasher: Hasher,
-    /// The members are the proxies of waiters, and all grants but the [newest](crate::store::recent).
+    /// The members are the proxies of waiters, and all grants but the [newest](super::recent).
     buckets: Buckets,
     count: usize,
 }
@@ -83,7 +83,7 @@ impl Owners {
 
     /// Reads what adding members with these owners will read, as [`Keys::warm`] does for keys.
     ///
-    /// [`Keys::warm`]: crate::store::keys::Keys::warm
+    /// [`Keys::warm`]: super::keys::Keys::warm
     pub(crate) fn warm(&self, nodes: &Nodes, owners: impl Iterator<Item = Owner>) {
         let mut batch = [NIL; WARMED_KEY_COUNT];
         let hashes = batch.iter_mut().zip(owners).map(|(at, owner)| *at = self.hasher.hash(owner));

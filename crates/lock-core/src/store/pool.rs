@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-use crate::store::growth::make_room;
+use super::growth::make_room;
 
 /// No slot.
 pub(crate) const NIL: u32 = u32::MAX;

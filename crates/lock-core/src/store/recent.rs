@@ -1,9 +1,9 @@
 //! Where the newest grants are, by their tokens. Most locks are released soon. Such a release needs
-//! no hash of its key, and such a grant never enters the index of [owners](crate::store::owners).
+//! no hash of its key, and such a grant never enters the index of [owners](super::owners).
 
 use alloc::boxed::Box;
 
-use crate::store::node::{NIL, Nodes, State};
+use super::node::{NIL, Nodes, State};
 
 /// Tokens are consecutive, so this many of the newest have a place each.
 const GRANT_COUNT: u64 = 4_096;

@@ -5,7 +5,7 @@
 //! waiters. The tree lies in the unused fields of proxies and links, and nothing points to its
 //! root: that is found from any of its nodes.
 
-use crate::store::node::{NIL, Nodes, Side};
+use super::node::{NIL, Nodes, Side};
 
 /// The fractional part of the golden ratio: odd, with evenly spread bits.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
+use super::node::{NIL, Nodes, OWNER, State};
 use crate::command::SessionId;
-use crate::store::node::{NIL, Nodes, OWNER, State};
 
 #[derive(Debug)]
 pub(crate) struct Sessions {

@@ -10,7 +10,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::store::node::{NIL, Nodes, State, TIMER};
+use super::node::{NIL, Nodes, State, TIMER};
 use crate::time::Instant;
 
 /// Classes 0–255 are leases, 256–511 are waits, 512–767 are the leases of long holds.

@@ -1,14 +1,14 @@
-//! Who holds each key and who waits, for operators.
+//! Reading a table: its counts, who holds each key, and who waits.
 //!
 //! A table may have millions of keys, and one key millions of waiters. So a reader takes a bounded
 //! number of steps at a time, and the table may change between two calls.
 
 use core::time::Duration;
 
+use super::LockTable;
 use crate::command::{Owner, SessionId};
 use crate::limits::LEASE_SECONDS_MAX;
 use crate::store::node::{NIL, Node, QUEUE, State, TIMER};
-use crate::table::LockTable;
 use crate::time::Instant;
 
 /// Looking at a key takes this many times as long as passing over another one.
@@ -57,6 +57,15 @@ pub struct Waiter {
     pub wait_left: Duration,
 }
 
+/// A grant as a renewal finds it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lease {
+    /// The length of the lease.
+    pub seconds: u8,
+    /// Whether it was renewed before.
+    pub is_long_hold: bool,
+}
+
 /// How far a queue has been read.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct QueuePlace {
@@ -68,9 +77,50 @@ pub struct QueuePlace {
 }
 
 impl LockTable {
+    /// Returns the number of keys that are held or waited for.
+    pub fn key_count(&self) -> usize {
+        self.store.keys().count()
+    }
+
+    /// Returns the number of grants; a set counts as one.
+    pub fn grant_count(&self) -> usize {
+        self.store.grant_count()
+    }
+
+    /// Returns the number of waiters; a set counts as one.
+    pub fn waiter_count(&self) -> usize {
+        self.store.waiter_count()
+    }
+
+    /// Returns the longest lease of all grants, or 0 without any.
+    pub fn longest_lease(&self) -> u8 {
+        self.store.timers().longest_lease()
+    }
+
+    /// Returns the number of nodes that grants and waiters take: one or more for each key.
+    pub fn node_count(&self) -> usize {
+        self.store.nodes().count() as usize
+    }
+
+    /// Returns the number of grants that were renewed.
+    pub fn long_hold_count(&self) -> usize {
+        self.store.hold_count()
+    }
+
+    /// Returns the lease with which this token holds the key, if it does.
+    pub fn lease(&self, token: u64, key: &[u8]) -> Option<Lease> {
+        let grant = self.store.nodes().get(self.store.find_holder(token, key)?);
+        Some(Lease { seconds: grant.lease_seconds, is_long_hold: grant.is_long_hold() })
+    }
+
+    /// Returns all keys of the grant that holds this key with this token.
+    pub fn keys_of_grant(&self, token: u64, key: &[u8]) -> impl Iterator<Item = &[u8]> + use<'_> {
+        self.store.find_holder(token, key).into_iter().flat_map(|grant| self.store.keys_of(grant))
+    }
+
     /// Returns the state of a key, or `None` if it is free.
     pub fn key_state(&self, key: &[u8], now: Instant) -> Option<KeyState<'_>> {
-        let entry = self.keys.find(self.keys.hash(key), key)?;
+        let entry = self.store.keys().lookup(key)?;
         Some(self.state_of(entry, now))
     }
 
@@ -83,10 +133,10 @@ impl LockTable {
         count: u32,
         mut visit: impl FnMut(SessionId),
     ) -> Option<u32> {
-        let end = place.saturating_add(count).min(self.nodes.slot_count());
-        let nodes = (place..end).map(|index| self.nodes.get(index));
+        let end = place.saturating_add(count).min(self.store.nodes().slot_count());
+        let nodes = (place..end).map(|index| self.store.nodes().get(index));
         nodes.filter(|node| node.state != State::Free).for_each(|node| visit(node.owner.session));
-        (end < self.nodes.slot_count()).then_some(end)
+        (end < self.store.nodes().slot_count()).then_some(end)
     }
 
     /// Returns the first key of each grant, oldest first. The time for one does not depend on the
@@ -94,20 +144,21 @@ impl LockTable {
     pub fn oldest_grants(&self, now: Instant) -> impl Iterator<Item = KeyState<'_>> {
         // The grants of each length of lease are in order already.
         let mut heads: [u32; LEASE_SECONDS_MAX as usize + 1] =
-            core::array::from_fn(|lease| self.timers.first_holding(lease as u8));
+            core::array::from_fn(|lease| self.store.timers().first_holding(lease as u8));
         let plain = core::iter::from_fn(move || {
             let grants = heads.iter_mut().filter(|grant| **grant != NIL);
-            let head = grants.min_by_key(|grant| self.nodes.get(**grant).number)?;
-            let first = self.timers.first_holding(self.nodes.get(*head).lease_seconds);
-            Some(core::mem::replace(head, self.nodes.next::<TIMER>(first, *head)))
+            let head = grants.min_by_key(|grant| self.store.nodes().get(**grant).number)?;
+            let first =
+                self.store.timers().first_holding(self.store.nodes().get(*head).lease_seconds);
+            Some(core::mem::replace(head, self.store.nodes().next::<TIMER>(first, *head)))
         });
         let mut plain = plain.peekable();
-        let mut holds = self.holds_by_token(SORTED_HOLD_COUNT_MAX).into_iter().peekable();
+        let mut holds = self.store.holds_by_token(SORTED_HOLD_COUNT_MAX).into_iter().peekable();
         core::iter::from_fn(move || {
-            let token_of = |grant: &u32| self.nodes.get(*grant).number;
+            let token_of = |grant: &u32| self.store.nodes().get(*grant).number;
             let next = plain.peek().map(token_of);
             let older = holds.next_if(|hold| next.is_none_or(|next| token_of(hold) < next));
-            Some(self.state_of(self.first_key(older.or_else(|| plain.next())?), now))
+            Some(self.state_of(self.store.first_key(older.or_else(|| plain.next())?), now))
         })
     }
 
@@ -123,7 +174,7 @@ impl LockTable {
         now: Instant,
         visit: impl FnMut(KeyState<'_>),
     ) -> Option<u32> {
-        let has_prefix = |entry| self.keys.bytes(entry).starts_with(prefix);
+        let has_prefix = |entry| self.store.keys().bytes(entry).starts_with(prefix);
         self.visit_chosen(has_prefix, place, count_max, now, visit)
     }
 
@@ -138,7 +189,13 @@ impl LockTable {
         if self.waiter_count() == 0 {
             return None;
         }
-        self.visit_chosen(|entry| self.keys.member_count(entry) > 1, place, count_max, now, visit)
+        self.visit_chosen(
+            |entry| self.store.keys().member_count(entry) > 1,
+            place,
+            count_max,
+            now,
+            visit,
+        )
     }
 
     fn visit_chosen(
@@ -150,11 +207,11 @@ impl LockTable {
         mut visit: impl FnMut(KeyState<'_>),
     ) -> Option<u32> {
         let mut steps_left = count_max.saturating_mul(STEPS_PER_KEY);
-        for entry in self.keys.places(place) {
+        for entry in self.store.keys().places(place) {
             if steps_left == 0 {
                 return Some(entry);
             }
-            if self.keys.is_used(entry) && is_chosen(entry) {
+            if self.store.keys().is_used(entry) && is_chosen(entry) {
                 visit(self.state_of(entry, now));
                 steps_left = steps_left.saturating_sub(STEPS_PER_KEY);
             } else {
@@ -175,26 +232,29 @@ impl LockTable {
         now: Instant,
         mut visit: impl FnMut(Waiter),
     ) -> Option<QueuePlace> {
-        let entry = self.keys.find(self.keys.hash(key), key)?;
-        let first = self.keys.first(entry);
+        let entry = self.store.keys().lookup(key)?;
+        let first = self.store.keys().first(entry);
         // If the last member has left, its place is found again from the start of the queue.
-        let mut member =
-            if self.is_at(place) { self.nodes.next::<QUEUE>(first, place.member) } else { first };
+        let mut member = if self.is_at(place) {
+            self.store.nodes().next::<QUEUE>(first, place.member)
+        } else {
+            first
+        };
         for _ in 0..count_max {
             if member == NIL {
                 return None;
             }
-            let index = self.nodes.request_of(member);
-            let request = self.nodes.get(index);
+            let index = self.store.nodes().request_of(member);
+            let request = self.store.nodes().get(index);
             if request.state == State::Waiting {
-                let rank = (self.since_of(index), request.number);
+                let rank = (self.store.since_of(index), request.number);
                 if rank > place.visited {
                     place.visited = rank;
                     visit(waiter(request, now.max(self.clock)));
                 }
             }
             (place.member, place.number) = (member, request.number);
-            member = self.nodes.next::<QUEUE>(first, member);
+            member = self.store.nodes().next::<QUEUE>(first, member);
         }
         (member != NIL).then_some(place)
     }
@@ -202,24 +262,25 @@ impl LockTable {
     /// Whether the last member that was read is still in its queue. Its node may belong to another
     /// request by now, or to another table.
     fn is_at(&self, QueuePlace { member, number, .. }: QueuePlace) -> bool {
-        member < self.nodes.slot_count() && {
-            let request = self.nodes.get(self.nodes.request_of(member));
+        member < self.store.nodes().slot_count() && {
+            let request = self.store.nodes().get(self.store.nodes().request_of(member));
             matches!(request.state, State::Holding | State::Waiting) && request.number == number
         }
     }
 
     fn state_of(&self, entry: u32, now: Instant) -> KeyState<'_> {
-        let holder = self.holder(entry);
+        let holder = self.store.holder(entry);
         KeyState {
-            key: self.keys.bytes(entry),
-            waiter_count: self.keys.member_count(entry) - u32::from(holder.is_some()),
+            key: self.store.keys().bytes(entry),
+            waiter_count: self.store.keys().member_count(entry) - u32::from(holder.is_some()),
             holder: holder.map(|grant| self.holder_of(grant, now.max(self.clock))),
         }
     }
 
     fn holder_of(&self, grant: u32, now: Instant) -> Holder {
-        let node @ Node { owner, number: token, key_count, deadline, .. } = *self.nodes.get(grant);
-        let held = Duration::from_nanos(self.held_nanoseconds(grant, now));
+        let node @ Node { owner, number: token, key_count, deadline, .. } =
+            *self.store.nodes().get(grant);
+        let held = Duration::from_nanos(self.store.held_nanoseconds(grant, now));
         let is_long_hold = node.is_long_hold();
         Holder { owner, token, key_count, held, lease_left: now.until(deadline), is_long_hold }
     }

@@ -1,34 +1,31 @@
-//! The lock table: its state, and how requests enter it.
+//! The lock table: its state, its commands, its time and its memory.
+//!
+//! The table decides, numbers and reports. Its requests are in a [`Store`], whose memory grows and
+//! shrinks as the [`Budget`] says.
 
-pub(crate) mod budget;
-pub(crate) mod due;
-pub(crate) mod hand_off;
-pub(crate) mod history;
-pub(crate) mod inspect;
-pub(crate) mod load;
-pub(crate) mod renew;
-pub(crate) mod restore;
-pub(crate) mod shrink;
-pub(crate) mod shrinking;
+mod acquire;
+mod budget;
+mod hand_off;
+mod history;
+mod inspect;
+mod load;
+mod restore;
+mod shrink;
+mod snapshots;
 
-use crate::command::{Command, Event, EventSink, Owner, RefusedReason, TableLimits};
-use crate::limits::{
-    KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX,
-    WAITERS_PER_KEY_MAX,
-};
+pub use inspect::{Holder, KeyState, Lease, QueuePlace, Waiter};
+pub use load::Loader;
+
+use crate::command::{Command, Event, EventSink, Request, TableLimits};
 use crate::snapshot::export::Export;
-use crate::store::arrivals::Arrivals;
-use crate::store::holds::Holds;
-use crate::store::keys::Keys;
-use crate::store::node::{NIL, Node, Nodes, QUEUE, State};
-use crate::store::owners::Owners;
-use crate::store::recent::RecentGrants;
-use crate::store::search_tree::SearchTrees;
-use crate::store::sessions::Sessions;
-use crate::store::timers::Timers;
-use crate::table::history::{Change, History};
-use crate::table::shrinking::Shrinking;
+use crate::store::Store;
+use crate::store::node::{Node, State};
 use crate::time::Instant;
+use budget::Budget;
+use history::{Change, History};
+
+/// The slots that one step of shrinking looks at. It bounds the time in which no request is served.
+const SLOT_COUNT_PER_STEP: usize = 2_048;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
 ///
@@ -36,36 +33,17 @@ use crate::time::Instant;
 /// [`LockTable::set_memory_left`] limits it, and [`LockTable::shrink_if_sparse`] gives it back.
 #[derive(Debug)]
 pub struct LockTable {
-    pub(crate) limits: TableLimits,
+    limits: TableLimits,
     /// The newest token, or the floor if that is higher.
-    pub(crate) token_last: u64,
+    token_last: u64,
     /// The newest arrival number.
-    pub(crate) arrival_last: u64,
-    pub(crate) history: History,
+    arrival_last: u64,
+    history: History,
     /// The latest time passed in. It never goes back.
-    pub(crate) clock: Instant,
-    pub(crate) holding_count: u32,
-    /// The number of keys in further requests that certainly fit into the memory of all pools.
-    pub(crate) room: usize,
-    /// The most requests that are still to come. It is known only while the table is restored.
-    pub(crate) expected_count: usize,
-    /// How much more memory may be allocated. `None` if the table is replicated.
-    pub(crate) memory_left: Option<usize>,
-    pub(crate) shrinking: Shrinking,
-    pub(crate) nodes: Nodes,
-    pub(crate) keys: Keys,
-    pub(crate) holds: Holds,
-    pub(crate) recent: RecentGrants,
-    pub(crate) waiters: Arrivals,
-    /// No waiter has a later since. It only saves work, and may differ between replicas.
-    pub(crate) since_max: u64,
-    /// The waiters whose since is not 0.
-    pub(crate) dated_count: u32,
-    pub(crate) trees: SearchTrees,
-    pub(crate) owners: Owners,
-    pub(crate) sessions: Sessions,
-    pub(crate) timers: Timers,
-    pub(crate) export: Option<Export>,
+    clock: Instant,
+    store: Store,
+    budget: Budget,
+    export: Option<Export>,
 }
 
 /// A lease or a wait that has ended. The caller applies the matching command.
@@ -99,22 +77,8 @@ impl LockTable {
             arrival_last: 0,
             history: History::new(),
             clock: Instant::from_nanos(0),
-            holding_count: 0,
-            room: 0,
-            expected_count: usize::MAX,
-            memory_left: None,
-            shrinking: Shrinking::No,
-            nodes: Nodes::new(),
-            keys: Keys::new(&hash_seed),
-            holds: Holds::default(),
-            recent: RecentGrants::new(),
-            waiters: Arrivals::new(),
-            since_max: 0,
-            dated_count: 0,
-            trees: SearchTrees::new(&hash_seed),
-            owners: Owners::new(&hash_seed),
-            sessions: Sessions::new(),
-            timers: Timers::new(),
+            store: Store::new(&hash_seed),
+            budget: Budget::new(),
             export: None,
         }
     }
@@ -178,46 +142,6 @@ impl LockTable {
         }
     }
 
-    /// Returns the number of keys that are held or waited for.
-    pub fn key_count(&self) -> usize {
-        self.keys.count()
-    }
-
-    /// Returns the number of grants; a set counts as one.
-    pub fn grant_count(&self) -> usize {
-        self.holding_count as usize
-    }
-
-    /// Returns the number of waiters; a set counts as one.
-    pub fn waiter_count(&self) -> usize {
-        self.waiters.count()
-    }
-
-    /// Returns the longest lease of all grants, or 0 without any.
-    pub fn longest_lease(&self) -> u8 {
-        self.timers.longest_lease()
-    }
-
-    /// Returns the number of nodes that grants and waiters take: one or more for each key.
-    pub fn node_count(&self) -> usize {
-        self.nodes.count() as usize
-    }
-
-    /// Whether an acquire would be refused or time out at once.
-    pub fn refuses(&self, wait_seconds: u8, keys: &[&[u8]]) -> bool {
-        let mut found_count = 0;
-        for key in keys {
-            if let Some(entry) = self.keys.find(self.keys.hash(key), key) {
-                found_count += 1;
-                if wait_seconds == 0 || self.check_queue(entry).is_err() {
-                    return true;
-                }
-            }
-        }
-        let node_count = if keys.len() == 1 { 1 } else { keys.len() + 1 };
-        self.check_capacity(keys.len() - found_count, node_count).is_err()
-    }
-
     /// Returns the newest token, or the floor if that is higher.
     pub fn token_last(&self) -> u64 {
         self.token_last
@@ -234,249 +158,158 @@ impl LockTable {
         self.history.get()
     }
 
-    pub(crate) fn advance_clock(&mut self, now: Instant) {
+    fn advance_clock(&mut self, now: Instant) {
         self.clock = self.clock.max(now);
     }
 
     #[inline(always)]
-    pub(crate) fn emit(&mut self, event: Event, events: &mut impl EventSink) {
+    fn emit(&mut self, event: Event, events: &mut impl EventSink) {
         self.history.event(&event);
         events.event(event);
     }
 
-    /// Grants a free key and returns the token. Otherwise returns the result of admitting the
-    /// request.
-    fn take_free_key(
-        &mut self,
-        request: Request,
-        key: &[u8],
-    ) -> Result<u64, Result<Admitted, AdmitError>> {
-        if !request.is_well_formed() || !is_well_formed(key) {
-            return Err(Err(AdmitError::Refused(RefusedReason::Malformed)));
-        }
-        match self.admit_one(request, key) {
-            Ok(Admitted { index, is_free: true }) => Ok(self.begin_holding(index)),
-            admitted => Err(admitted),
+    /// Checks the whole state and panics if it is inconsistent. Takes time linear in the number of
+    /// requests, so only tests, simulation and fuzzing call it.
+    pub fn check_invariants(&self) {
+        self.store.check_invariants();
+        for index in 0..self.store.nodes().slot_count() {
+            let Node { state, number, .. } = *self.store.nodes().get(index);
+            assert!(state != State::Holding || number <= self.token_last);
+            assert!(
+                state != State::Waiting || number <= self.arrival_last && !self.is_grantable(index)
+            );
         }
     }
 
-    #[inline(never)]
-    fn finish_acquire(
+    #[cfg(test)]
+    pub(crate) const fn store(&self) -> &Store {
+        &self.store
+    }
+}
+
+/// Time.
+impl LockTable {
+    /// Returns when to call [`LockTable::apply_due`] or [`LockTable::poll_due`] next, or `None` if
+    /// nothing is pending. May be earlier than the first deadline, never later; that call then
+    /// makes it exact.
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.store.timers().next_deadline()
+    }
+
+    /// Ends at most `count_max` requests whose time is up, in order of
+    /// their deadlines, and returns how many it ended. For a table that is not replicated.
+    pub fn apply_due(
         &mut self,
-        request: Request,
-        key_count: u8,
-        admitted: Result<Admitted, AdmitError>,
+        now: Instant,
+        count_max: usize,
         events: &mut impl EventSink,
-    ) {
-        match admitted {
-            Ok(Admitted { index, is_free }) => {
-                if is_free || self.go_first(index, request.since) {
-                    self.grant(index, events);
-                } else {
-                    self.enqueue(index, request.since, events);
-                }
-            }
-            Err(AdmitError::Refused(reason)) => {
-                self.emit(Event::Refused { owner: request.owner, reason }, events);
-            }
-            Err(AdmitError::Busy) => {
-                self.emit(Event::TimedOut { owner: request.owner, key_count }, events);
+    ) -> usize {
+        self.advance_clock(now);
+        for count in 0..count_max {
+            let Some(request) = self.store.due(self.clock) else {
+                return count;
+            };
+            if self.store.nodes().get(request).state == State::Holding {
+                self.expire_grant(request, events);
+            } else {
+                self.time_out_waiter(request, events);
             }
         }
+        count_max
     }
 
-    /// Adds a request to the ends of the queues of its keys, or changes nothing.
-    pub(crate) fn admit(
-        &mut self,
-        request: Request,
-        keys: &[&[u8]],
-    ) -> Result<Admitted, AdmitError> {
-        if !request.is_well_formed() || !are_well_formed(keys) {
-            Err(AdmitError::Refused(RefusedReason::Malformed))
-        } else if let [key] = keys {
-            self.admit_one(request, key)
+    /// Returns the next request whose time is up, for a caller that has to replicate the command
+    /// first. Returns each request once; [`LockTable::rearm_due`] makes it due again.
+    pub fn poll_due(&mut self, now: Instant) -> Option<Due<'_>> {
+        self.advance_clock(now);
+        let request = self.store.poll_due(self.clock)?;
+        let Node { state, number, .. } = *self.store.nodes().get(request);
+        Some(if state == State::Holding {
+            let key = self.store.keys().bytes(self.store.first_key(request));
+            match self.store.hold(request) {
+                Some(hold) => Due::Hold { token: number, key, renewal_count: hold.renewal_count() },
+                None => Due::Lease { token: number, key },
+            }
         } else {
-            self.admit_set(request, keys)
-        }
+            Due::Wait { arrival: number }
+        })
     }
 
-    #[inline(always)]
-    fn admit_one(&mut self, request: Request, key: &[u8]) -> Result<Admitted, AdmitError> {
-        let hash = self.keys.hash(key);
-        if let Some(entry) = self.keys.find(hash, key) {
-            return self.admit_behind(request, entry);
-        }
-        self.check_capacity(1, 1)?;
-        self.take_room(1)?;
-        let entry = self.keys.insert(hash, key);
-        Ok(Admitted { index: self.join_queue(request, entry), is_free: true })
+    /// Makes every request due again that [`LockTable::poll_due`] returned and no command has
+    /// ended, because the proposal may have been lost.
+    pub fn rearm_due(&mut self) {
+        self.store.rearm();
     }
 
-    fn admit_behind(&mut self, request: Request, entry: u32) -> Result<Admitted, AdmitError> {
-        if request.wait_seconds == 0 {
-            return Err(AdmitError::Busy);
-        }
-        self.check_queue(entry)?;
-        self.check_capacity(0, 1)?;
-        self.take_room(1)?;
-        Ok(Admitted { index: self.join_queue(request, entry), is_free: false })
-    }
-
-    #[inline(always)]
-    fn join_queue(&mut self, request: Request, entry: u32) -> u32 {
-        let index = self.nodes.insert(request.node(1, entry));
-        self.nodes.push_back::<QUEUE>(self.keys.grow_queue(entry), index);
-        index
-    }
-
-    fn admit_set(&mut self, request: Request, keys: &[&[u8]]) -> Result<Admitted, AdmitError> {
-        let mut hashes = [0; SET_KEY_COUNT_MAX];
-        let mut entries = [None; SET_KEY_COUNT_MAX];
-        for (at, key) in keys.iter().enumerate() {
-            hashes[at] = self.keys.hash(key);
-            entries[at] = self.keys.find(hashes[at], key);
-        }
-        let entries = &entries[..keys.len()];
-        let found_count = entries.iter().flatten().count();
-        if found_count > 0 && request.wait_seconds == 0 {
-            return Err(AdmitError::Busy);
-        }
-        for entry in entries.iter().flatten() {
-            self.check_queue(*entry)?;
-        }
-        self.check_capacity(keys.len() - found_count, keys.len() + 1)?;
-        self.take_room(keys.len())?;
-        let index = self.nodes.insert(request.node(keys.len() as u8, NIL));
-        let mut link = NIL;
-        for (at, key) in keys.iter().enumerate() {
-            let entry = entries[at].unwrap_or_else(|| self.keys.insert(hashes[at], key));
-            link = self.nodes.insert_link(index, link, entry);
-            self.nodes.push_back::<QUEUE>(self.keys.grow_queue(entry), link);
-        }
-        Ok(Admitted { index, is_free: found_count == 0 })
-    }
-
-    /// Checks that the key may have one more waiter.
-    fn check_queue(&self, entry: u32) -> Result<(), AdmitError> {
-        let waiter_count_max = self.limits.waiters_per_key_max.min(WAITERS_PER_KEY_MAX);
-        let is_held = self.holder(entry).is_some();
-        if self.keys.member_count(entry) - u32::from(is_held) < waiter_count_max {
-            Ok(())
-        } else {
-            Err(AdmitError::Refused(RefusedReason::Waiters))
-        }
-    }
-
-    /// Checks the limits of keys and nodes, and that a token and an arrival number are left. These
-    /// numbers last for centuries unless a command raises them; at the end they stop rather than
-    /// wrap.
-    fn check_capacity(&self, key_count: usize, node_count: usize) -> Result<(), AdmitError> {
-        let key_count_max = self.limits.key_count_max.min(KEY_COUNT_MAX);
-        let keys_fit = self.keys.count() + key_count <= key_count_max as usize;
-        let used_count = self.nodes.count() as usize - self.waiters.count();
-        let nodes_fit = used_count + node_count <= NODE_COUNT_MAX as usize;
-        let has_numbers = self.token_last < u64::MAX && self.arrival_last < u64::MAX;
-        if (keys_fit || key_count == 0) && nodes_fit && has_numbers {
-            Ok(())
-        } else {
-            Err(AdmitError::Refused(RefusedReason::Capacity))
-        }
-    }
-
-    /// Returns the grant that holds a key.
-    pub(crate) fn holder(&self, entry: u32) -> Option<u32> {
-        let request = self.nodes.request_of(self.keys.first(entry));
-        (self.nodes.get(request).state == State::Holding).then_some(request)
-    }
-
-    /// Grants a request that is in the queues of its keys.
-    pub(crate) fn grant(&mut self, index: u32, events: &mut impl EventSink) {
-        let token = self.begin_holding(index);
-        let Node { owner, key_count, .. } = *self.nodes.get(index);
-        self.emit(Event::Granted { owner, token, key_count }, events);
-    }
-
-    /// Returns the token.
-    #[inline(always)]
-    fn begin_holding(&mut self, index: u32) -> u64 {
-        assert!(self.token_last < u64::MAX);
-        self.token_last += 1;
-        let token = self.token_last;
-        self.nodes.get_mut(index).set_long_hold(false);
-        self.start(index, State::Holding, token);
-        self.recent.add(token, index, |older| self.owners.add(&mut self.nodes, older));
-        self.holding_count += 1;
-        token
-    }
-
-    /// Must be called before grants are sought by their owners, or moved.
-    pub(crate) fn index_all_grants(&mut self) {
-        self.recent.drain(|grant| self.owners.add(&mut self.nodes, grant));
-    }
-
-    pub(crate) fn enqueue(&mut self, index: u32, since: u64, events: &mut impl EventSink) {
-        assert!(self.arrival_last < u64::MAX);
-        self.arrival_last += 1;
-        let arrival = self.arrival_last;
-        let owner = self.start(index, State::Waiting, arrival).owner;
-        self.sessions.add_waiter(&mut self.nodes, index);
-        let proxy = self.nodes.insert_proxy(index, since);
-        self.owners.add(&mut self.nodes, proxy);
-        self.waiters.insert(&mut self.nodes, proxy);
-        self.take_place(index, since);
-        self.history.queued(owner, arrival, since);
-        events.event(Event::Queued { owner, arrival });
-    }
-
-    /// Puts the request into its new state and starts its timer.
-    #[inline(always)]
-    pub(crate) fn start(&mut self, index: u32, state: State, number: u64) -> &Node {
-        let node = self.nodes.get_mut(index);
-        node.state = state;
-        node.number = number;
-        self.timers.start(&mut self.nodes, index, self.clock);
-        self.nodes.get(index)
+    /// Moves the table to another clock, on which `to` is what `from` was on the last one. Every
+    /// lease and wait keeps the time that it has left. Includes [`LockTable::rearm_due`].
+    pub fn change_clock(&mut self, from: Instant, to: Instant) {
+        self.store.change_clock(from.max(self.clock), to);
+        self.clock = to;
     }
 }
 
-/// An acquire without its keys.
-#[derive(Clone, Copy)]
-pub(crate) struct Request {
-    pub(crate) owner: Owner,
-    pub(crate) wait_seconds: u8,
-    pub(crate) lease_seconds: u8,
-    pub(crate) since: u64,
-}
-
-impl Request {
-    const fn is_well_formed(&self) -> bool {
-        self.lease_seconds >= 1 && self.lease_seconds <= LEASE_SECONDS_MAX
+/// Memory.
+impl LockTable {
+    /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
+    ///
+    /// Replicas must all refuse the same requests, so a replicated table has no such limit. There,
+    /// the leader checks the memory of all nodes before it proposes a request.
+    #[inline]
+    pub fn set_memory_left(&mut self, bytes: usize) {
+        self.budget.set_memory_left(Some(bytes));
     }
 
-    const fn node(self, key_count: u8, key: u32) -> Node {
-        Node::request(self.owner, self.wait_seconds, self.lease_seconds, key_count, key)
+    /// Returns whether requests for `key_count` more keys fit into the table's memory. If they do
+    /// not, allocates more, but at most `bytes_left`, which it reduces by what it has allocated.
+    ///
+    /// The requests may be of any kind, and need not follow at once.
+    #[inline]
+    pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
+        self.budget.reserve(&mut self.store, key_count, bytes_left)
     }
-}
 
-/// A request that is in its queues, and whether all of its keys were free.
-pub(crate) struct Admitted {
-    pub(crate) index: u32,
-    pub(crate) is_free: bool,
-}
+    /// Returns whether the table has memory for long holds: 8 bytes for each node, from the first
+    /// one on. If not, allocates it within the limit of [`LockTable::set_memory_left`].
+    pub fn reserve_long_holds(&mut self) -> bool {
+        self.budget.reserve_long_holds(&mut self.store)
+    }
 
-/// Why a request was not added to its queues.
-pub(crate) enum AdmitError {
-    Refused(RefusedReason),
-    Busy,
-}
+    /// Frees the room at the end of each pool, except that for a few requests.
+    pub fn give_back_room(&mut self) {
+        self.budget.give_back_room(&mut self.store);
+    }
 
-/// Whether the keys are one key or a set in strictly ascending order, each of a valid size.
-pub(crate) fn are_well_formed(keys: &[&[u8]]) -> bool {
-    (1..=SET_KEY_COUNT_MAX).contains(&keys.len())
-        && keys.iter().all(|key| is_well_formed(key))
-        && keys.is_sorted_by(|left, right| left < right)
-}
+    /// Takes a step of giving back memory, if that is due: when half of it has been unused for a
+    /// few seconds, and at once if the table is larger than `bytes_left`, which it could still
+    /// allocate. Does nothing during a snapshot.
+    ///
+    /// Returns whether it took a step. Then the places of [`LockTable::visit_keys`] and
+    /// [`LockTable::visit_sessions`] may have changed, and the next step should follow soon.
+    pub fn shrink_if_sparse(&mut self, bytes_left: usize, now: Instant) -> bool {
+        self.budget.review(&self.store, bytes_left, now);
+        self.shrink_step(SLOT_COUNT_PER_STEP)
+    }
 
-pub(crate) fn is_well_formed(key: &[u8]) -> bool {
-    (1..=KEY_SIZE_BYTES_MAX).contains(&key.len())
+    /// Takes a step of about `slot_count` slots, whether that is due or not. Returns whether more
+    /// steps follow.
+    pub fn shrink_by(&mut self, slot_count: usize) -> bool {
+        self.budget.begin_shrinking();
+        self.shrink_step(slot_count) && self.budget.is_shrinking()
+    }
+
+    /// Gives back all unused memory at once. Does nothing during a snapshot.
+    pub fn shrink(&mut self) {
+        while self.shrink_by(usize::MAX) {}
+    }
+
+    /// A snapshot in progress knows requests by their places, so none may move.
+    fn shrink_step(&mut self, slot_count: usize) -> bool {
+        self.export.is_none() && self.budget.shrink(&mut self.store, slot_count)
+    }
+
+    /// Returns the memory of all pools, used or not.
+    pub fn size_bytes(&self) -> usize {
+        self.store.size_bytes()
+    }
 }

@@ -1,0 +1,150 @@
+//! How the pools and buckets of a store grow, become dense and shrink. Its caller decides when.
+
+use super::Store;
+use super::node::{Node, QUEUE, State};
+use super::pool::Compacted;
+use super::search_tree::SearchTrees;
+use crate::command::Owner;
+
+/// A waiter takes two nodes, a set of n keys at most n + 2.
+const NODE_COUNT_PER_KEY: usize = 2;
+/// Moving a slot takes as long as looking at so many.
+const SLOT_COUNT_PER_MOVE: usize = 4;
+
+impl Store {
+    /// Returns the memory of all pools, used or not.
+    pub(crate) fn size_bytes(&self) -> usize {
+        let indices = self.order.arrivals().size_bytes() + self.owners.size_bytes();
+        self.nodes.size_bytes() + self.keys.size_bytes() + self.holds.size_bytes() + indices
+    }
+
+    /// Returns the memory of requests and keys that have ended.
+    pub(crate) fn free_size_bytes(&self) -> usize {
+        self.nodes.free_count() * size_of::<Node>() + self.keys.free_size_bytes()
+    }
+
+    /// Returns for how many more keys requests of any kind fit into every pool. Allocates at most
+    /// `bytes_left` if those are fewer than `key_count`.
+    pub(crate) fn make_room(&mut self, key_count: usize, bytes_left: &mut usize) -> usize {
+        let node_count = NODE_COUNT_PER_KEY * key_count;
+        let mut node_room = self.nodes.make_room(node_count, bytes_left);
+        if self.holds.is_used() {
+            node_room = node_room.min(self.holds.make_room(&self.nodes, node_count, bytes_left));
+        }
+        self.keys.make_room(key_count, bytes_left).min(node_room / NODE_COUNT_PER_KEY)
+    }
+
+    pub(crate) const fn has_room_for_holds(&self) -> bool {
+        self.holds.is_used()
+    }
+
+    /// Adds the pool of long holds, and returns its room in keys.
+    pub(crate) fn make_room_for_holds(&mut self, bytes_left: &mut usize) -> usize {
+        self.holds.make_room(&self.nodes, 0, bytes_left) / NODE_COUNT_PER_KEY
+    }
+
+    /// Frees the room at the end of each pool, except that for `key_count` keys.
+    pub(crate) fn keep_room(&mut self, key_count: usize) {
+        self.nodes.keep_room(NODE_COUNT_PER_KEY * key_count);
+        self.keys.keep_room(key_count);
+        self.holds.keep_room(&self.nodes, NODE_COUNT_PER_KEY * key_count);
+    }
+
+    /// Adds the buckets for `key_count` further keys and their requests.
+    pub(crate) fn grow_buckets(&mut self, key_count: usize, bytes_left: &mut usize) {
+        self.keys.grow_buckets(key_count, bytes_left);
+        self.owners.grow_buckets(&mut self.nodes, key_count, bytes_left);
+        self.order.grow_buckets(&mut self.nodes, key_count, bytes_left);
+    }
+
+    /// Makes the buckets of an empty store at once, which saves sorting them again and again.
+    pub(crate) fn expect(&mut self, key_count: usize, request_count: usize, mut bytes_left: usize) {
+        self.keys.expect(key_count, &mut bytes_left);
+        self.owners.expect(request_count, &mut bytes_left);
+    }
+
+    /// Prepares the cache for adding requests with these keys and owners.
+    pub(crate) fn warm<'a>(
+        &mut self,
+        keys: impl Iterator<Item = &'a [u8]>,
+        owners: impl Iterator<Item = Owner>,
+    ) {
+        // Otherwise they would enter the index much later, when the cache has lost their buckets.
+        self.index_all_grants();
+        self.keys.warm(keys);
+        self.owners.warm(&self.nodes, owners);
+    }
+
+    /// Returns whether it is done.
+    pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
+        !(self.keys.shrink_buckets(count_max)
+            | self.owners.shrink_buckets(&mut self.nodes, count_max)
+            | self.order.shrink_buckets(&mut self.nodes, count_max))
+    }
+
+    /// Returns whether it is done.
+    pub(crate) fn compact_nodes(&mut self, mut slot_count: usize) -> bool {
+        self.index_all_grants();
+        while slot_count > 0 {
+            slot_count = slot_count.saturating_sub(match self.nodes.compact() {
+                Compacted::Done => return true,
+                Compacted::Moved { from, to } => {
+                    self.node_moved(from, to);
+                    SLOT_COUNT_PER_MOVE
+                }
+                Compacted::Passed => 1,
+            });
+        }
+        false
+    }
+
+    /// Returns whether it is done. A key moves with its whole queue, however long that is.
+    pub(crate) fn compact_keys(&mut self, class: usize, mut slot_count: usize) -> bool {
+        while slot_count > 0 {
+            slot_count = slot_count.saturating_sub(match self.keys.compact(class) {
+                Compacted::Done => return true,
+                Compacted::Moved { to, .. } => {
+                    self.nodes.set_key_of_queue(self.keys.first(to), to);
+                    SLOT_COUNT_PER_MOVE + self.keys.member_count(to) as usize
+                }
+                Compacted::Passed => 1,
+            });
+        }
+        false
+    }
+
+    /// Corrects all that points to a node.
+    fn node_moved(&mut self, from: u32, to: u32) {
+        let Node { state, key, key_count, number, .. } = *self.nodes.get(to);
+        if state == State::Link || key_count == 1 {
+            self.nodes.relink::<QUEUE>(self.keys.first_mut(key), from, to);
+        } else if key_count > 1 {
+            self.nodes.set_moved(to);
+        }
+        match state {
+            State::Free => unreachable!("only nodes in use move"),
+            State::Link => {
+                self.nodes.link_moved(from, to);
+                SearchTrees::node_moved(&mut self.nodes, from, to);
+            }
+            State::Proxy => {
+                self.owners.member_moved(&mut self.nodes, from, to);
+                self.order.proxy_moved(&mut self.nodes, from, to);
+            }
+            State::Waiting | State::Dropping => {
+                self.sessions.waiter_moved(&mut self.nodes, from, to);
+                let proxy = self.order.proxy(&self.nodes, number);
+                self.nodes.get_mut(proxy).key = to;
+            }
+            State::Holding => {
+                self.owners.member_moved(&mut self.nodes, from, to);
+                if self.nodes.get(to).is_long_hold() {
+                    self.holds.set(to, self.holds.get(from));
+                }
+            }
+        }
+        if !matches!(state, State::Link | State::Proxy) {
+            self.timers.request_moved(&mut self.nodes, from, to);
+        }
+    }
+}

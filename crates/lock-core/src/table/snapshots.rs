@@ -1,0 +1,151 @@
+//! Snapshots of a table: at once, as a digest, in slices, and for a later process.
+
+use alloc::vec::Vec;
+
+use super::{LockTable, restore};
+use crate::snapshot::decode::SnapshotFault;
+use crate::snapshot::export::Export;
+use crate::snapshot::{
+    Format, HEADER_SIZE_BYTES, HOLD_SIZE_BYTES, Header, RECORD_SIZE_BYTES_MAX,
+    RECORD_SIZE_BYTES_WITHOUT_KEYS, Stored, encode,
+};
+use crate::time::Instant;
+
+/// The digest is computed over chunks of about this size.
+const DIGEST_CHUNK_SIZE_BYTES: usize = 64 * 1024;
+/// About the size of the pieces in which a table is written.
+const PIECE_SIZE_BYTES: usize = 64 * 1024;
+
+impl LockTable {
+    fn header(&self) -> Header {
+        Header {
+            format: Format::of(&self.store),
+            limits: self.limits,
+            token_last: self.token_last,
+            arrival_last: self.arrival_last,
+            history: self.history.get(),
+            grant_count: self.grant_count(),
+            waiter_count: self.waiter_count(),
+        }
+    }
+
+    /// Appends the canonical encoding of the state. Equal states have equal encodings.
+    pub fn encode_snapshot(&self, out: &mut Vec<u8>) {
+        self.header().write(out);
+        let format = Format::of(&self.store);
+        encode::visit_in_order(&self.store, |index| {
+            encode::record(&self.store, index, format, out)
+        });
+    }
+
+    /// Returns the BLAKE3 hash of the canonical encoding. Takes time linear in the number of
+    /// requests; [`LockTable::history`] is for frequent comparison.
+    pub fn digest(&self) -> [u8; 32] {
+        let mut hasher = blake3::Hasher::new();
+        let mut chunk = Vec::with_capacity(DIGEST_CHUNK_SIZE_BYTES * 2);
+        self.header().write(&mut chunk);
+        let format = Format::of(&self.store);
+        encode::visit_in_order(&self.store, |index| {
+            encode::record(&self.store, index, format, &mut chunk);
+            if chunk.len() >= DIGEST_CHUNK_SIZE_BYTES {
+                hasher.update(&chunk);
+                chunk.clear();
+            }
+        });
+        hasher.update(&chunk);
+        hasher.finalize().into()
+    }
+
+    /// Passes the encoded state to `write`, piece by piece. Deadlines are relative to `now`.
+    ///
+    /// # Errors
+    /// Returns the first error of `write`.
+    pub fn save<E>(
+        &self,
+        now: Instant,
+        mut write: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let now = now.max(self.clock);
+        let mut piece = Vec::with_capacity(PIECE_SIZE_BYTES + RECORD_SIZE_BYTES_MAX);
+        let mut result = Ok(());
+        self.header().write(&mut piece);
+        let format = Format::of(&self.store);
+        encode::visit_in_order(&self.store, |index| {
+            if piece.len() >= PIECE_SIZE_BYTES && result.is_ok() {
+                result = write(&piece);
+                piece.clear();
+            }
+            if result.is_ok() {
+                encode::timed_record(&self.store, index, format, Some(now), &mut piece);
+            }
+        });
+        result.and_then(|()| write(&piece))
+    }
+
+    /// Returns an upper bound, in bytes, of what [`LockTable::save`] would write if all waiters
+    /// were dropped before. Takes constant time.
+    pub fn saved_size_max(&self) -> usize {
+        let records = self.grant_count() * RECORD_SIZE_BYTES_WITHOUT_KEYS
+            + self.store.hold_count() * HOLD_SIZE_BYTES;
+        HEADER_SIZE_BYTES + records + self.store.keys().encoded_size_max()
+    }
+
+    /// Starts a snapshot of the current state, to be taken in slices. Drops one in progress.
+    pub fn begin_snapshot(&mut self) {
+        self.export = Some(Export::new(self.header(), &self.store, None));
+    }
+
+    /// The same with the time that each lease and wait has left at `now`. The slices are input for
+    /// [`LockTable::decode_stored`], in the form [`crate::Stored::Timed`].
+    pub fn begin_timed_snapshot(&mut self, now: Instant) {
+        self.export = Some(Export::new(self.header(), &self.store, Some(now.max(self.clock))));
+    }
+
+    /// Appends the next slice: records encoded early, and those of the next `node_count_max` nodes.
+    /// Returns whether more slices follow. All slices together are input for
+    /// [`LockTable::decode_snapshot`].
+    pub fn continue_snapshot(&mut self, node_count_max: u32, out: &mut Vec<u8>) -> bool {
+        self.export.take_if(|export| !export.next_slice(&self.store, node_count_max, out));
+        self.export.is_some()
+    }
+
+    /// Whether a snapshot was begun, and is neither complete nor dropped.
+    pub const fn has_snapshot_in_progress(&self) -> bool {
+        self.export.is_some()
+    }
+
+    /// Drops the snapshot in progress.
+    pub fn abandon_snapshot(&mut self) {
+        self.export = None;
+    }
+
+    /// Decodes the output of [`LockTable::encode_snapshot`] or [`LockTable::continue_snapshot`].
+    /// Leases and waits start again at `now`, so none ends early. Accepts untrusted bytes: the
+    /// result satisfies every invariant, and the memory it takes is bounded by the size of the
+    /// input.
+    ///
+    /// # Errors
+    /// Returns a [`SnapshotFault`] if the snapshot is invalid.
+    pub fn decode_snapshot(
+        bytes: &[u8],
+        hash_seed: [u8; 16],
+        now: Instant,
+    ) -> Result<Self, SnapshotFault> {
+        Self::decode_stored(bytes, Stored::Untimed, hash_seed, now, None)
+    }
+
+    /// The same for a snapshot of either form. `memory_left` tells how much more may be allocated;
+    /// the result has no such limit, so it can be a replica.
+    ///
+    /// # Errors
+    /// Returns a [`SnapshotFault`] if the snapshot is invalid or needs more memory.
+    pub fn decode_stored(
+        bytes: &[u8],
+        form: Stored,
+        hash_seed: [u8; 16],
+        now: Instant,
+        memory_left: Option<&dyn Fn() -> usize>,
+    ) -> Result<Self, SnapshotFault> {
+        restore::decode(bytes, form, hash_seed, now, memory_left)
+    }
+}
