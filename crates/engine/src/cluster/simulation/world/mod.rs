@@ -7,30 +7,29 @@ mod conditions;
 pub(super) mod directories;
 pub(super) mod event;
 pub(super) mod probes;
+mod process;
 mod sessions;
 mod start;
 
+pub(crate) use process::Process;
+
 use crate::cluster::log::replica::{Effect, Replica};
-use crate::cluster::node::Node;
-use crate::cluster::node::view::{View, ViewMut, view, view_mut};
 use crate::cluster::simulation::checks::invariants::Records;
 use crate::cluster::simulation::checks::places::Places;
 use crate::cluster::simulation::checks::promises::Promises;
-use crate::cluster::simulation::faults::ambushes::{LateAdmission, Stage};
 use crate::cluster::simulation::faults::severed::NO_CLIENT;
 use crate::peer::convert::{decode, decode_head};
 use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use crate::peer::message::PeerMessage;
-use crate::requests::Engine;
 use bytes::Buf;
 use client::Client;
 use conditions::Conditions;
-use directories::{Disk, Writer};
+use directories::Disk;
 use event::Event;
 use std::collections::BTreeMap;
-use ticketing_lock_core::{Instant, SessionId};
+use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Message, NodeId, RaftLog, Role, SnapshotOutcome};
 use ticketing_test_models::network::{LinkState, World};
 
@@ -43,45 +42,6 @@ pub(crate) const PROPOSE_MICROSECONDS_MAX: u64 = 200;
 const WINDOW_MICROSECONDS: u64 = 900_000_000;
 /// No scenario takes this long, unless it waits for something that never happens.
 const RUN_MICROSECONDS_MAX: u64 = 1_500_000_000;
-
-/// The process in a slot.
-pub(crate) struct Process {
-    pub(crate) incarnation: u64,
-    pub(crate) engine: Engine<Node>,
-    pub(crate) started_at: u64,
-    /// The speed of its clock in percent.
-    pub(crate) rate: u64,
-    pub(crate) paused_until: u64,
-    pub(crate) backlog: Vec<Event>,
-    /// The sessions of its clients.
-    pub(crate) sessions: BTreeMap<usize, SessionId>,
-    /// The clients whose next request has to wait, and what they have sent since.
-    pub(crate) stalled: BTreeMap<usize, Vec<u8>>,
-    /// The sessions whose clients are gone, with the same.
-    pub(crate) severed: BTreeMap<SessionId, Option<Vec<u8>>>,
-    pub(crate) writer: Option<Writer>,
-    /// The applied index and the checksum that were last compared with those of other nodes.
-    pub(crate) compared: (u64, u64),
-    pub(crate) stage: Option<Stage>,
-    pub(crate) late_admission: Option<LateAdmission>,
-    /// Requests that the network holds back until this process leads.
-    pub(crate) late_requests: Vec<Event>,
-}
-
-impl Process {
-    pub(crate) fn view(&self) -> View<'_> {
-        view(&self.engine.locks)
-    }
-
-    pub(crate) fn view_mut(&mut self) -> ViewMut<'_> {
-        view_mut(&mut self.engine.locks)
-    }
-
-    /// The time on the process's own clock.
-    pub(crate) fn local(&self, now: u64) -> Instant {
-        Instant::from_nanos((now - self.started_at) * 10 * self.rate)
-    }
-}
 
 pub(crate) struct Simulation {
     pub(crate) world: World<Event>,
