@@ -121,10 +121,12 @@ class Header:
 
 
 def enumeration(node: Node, name: str) -> Iterator[str]:
-    """Yields an enum and the number of each constant."""
+    """Yields an enum, the number of each constant, and all names: one more breaks a `switch`."""
     yield f"{name}: enum {node.get('scopedEnumTag', '')}".strip()
+    constants = children(node, "EnumConstantDecl")
+    yield f"{name}: exactly {{{', '.join(sorted(one['name'] for one in constants))}}}"
     number = -1
-    for constant in children(node, "EnumConstantDecl"):
+    for constant in constants:
         cast = (children(constant, "ImplicitCastExpr") or [constant])[0]
         explicit = children(cast, "ConstantExpr")
         number = int(explicit[0]["value"]) if explicit else number + 1

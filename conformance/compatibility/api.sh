@@ -1,16 +1,18 @@
 #!/usr/bin/env bash
 # Compares the Rust libraries and both programs with their listings. --add writes new entries into them, and never removes one.
+# Also checks that the listings of all languages have their released entries, and tests these guards.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+
+conformance/compatibility/test-guards.sh
+conformance/compatibility/released-api.sh 8ddc834
 
 libraries=(auth client server wire-codec)
 API_JSON=$(mktemp --directory)
 trap 'rm -rf "$API_JSON"' EXIT
 # The libraries, and the crates whose items they re-export.
 export API_JSON API_CRATES='auth|client|engine|server|wire_codec'
-# The same packages and profile as in `cargo xtask test --tools`, so that nothing is compiled again.
-export CARGO_PROFILE_DEV_INCREMENTAL=false
-RUSTDOC=$PWD/conformance/compatibility/rustdoc-json.sh cargo test --workspace --exclude=ticketing-table-bench --locked --quiet --doc
+RUSTDOC=$PWD/conformance/compatibility/rustdoc-json.sh cargo test --locked --quiet --doc
 . .ci/lib/programs.sh
 
 status=0

@@ -40,6 +40,12 @@ namespace Ticketing.Tests
                     : $"{mark}{Name(field.FieldType)} {field.Name}";
             }
 
+            // A further member breaks the programs that handle them all.
+            if (type.IsEnum)
+            {
+                yield return $"exactly {{{string.Join(", ", type.GetEnumNames().OrderBy(name => name, StringComparer.Ordinal))}}}";
+            }
+
             MethodBase[] methods = type.GetMembers(Declared).OfType<MethodBase>().Where(IsVisible).ToArray();
             foreach (MethodBase method in methods)
             {

@@ -18,6 +18,7 @@ function end_member() {
   type = substr($0, RSTART, RLENGTH)
   sub(/.* /, "", type)
   ordinal = abstract_count = 0
+  constants = ""
   if (!is_public) next
   # Each interface is an entry of its own, so that a class may gain one.
   split($0, parts, / implements /)
@@ -34,7 +35,10 @@ function end_member() {
   if (/ access\$/) next
   member = substr($0, 3, length($0) - 3)
   sub(/^public /, "", member)
-  if (is_enum && $3 == "final" && $4 == type && !/\(/) member = member " = " ordinal++
+  if (is_enum && $3 == "final" && $4 == type && !/\(/) {
+    constants = constants (ordinal ? ", " : "") substr($5, 1, length($5) - 1)
+    member = member " = " ordinal++
+  }
   if (/ abstract /) abstract_count++
   split("", is_named)
   parameter_count = /\(\)/ ? 0 : split(without_generics($0), parts, /,/)
@@ -50,6 +54,8 @@ is_kotlin && NF == 5 && $1 ~ /^[0-9]+$/ && $1 == 0 && !($3 in is_named) && param
   end_member()
   # A further abstract method breaks the programs that implement the type.
   if (is_interface || abstract_count) print type ": " abstract_count " abstract methods"
+  # A further constant breaks the programs that handle them all.
+  if (is_enum) print type ": exactly {" constants "}"
 }
 
 function without_generics(text) {

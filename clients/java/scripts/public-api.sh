@@ -5,7 +5,16 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 [ -n "${IS_BUILT:-}" ] || mvn --quiet --batch-mode --no-transfer-progress --projects junit,kotlin,shedlock,spring-integration --also-make compile
 
-find {client,junit,kotlin,shedlock,spring-integration}/target/classes -name '*.class' -print0 |
-  xargs -0 javap -J-XX:TieredStopAtLevel=1 -protected -constants -l |
-  awk -f scripts/public-api.awk |
-  ../scripts/compare-api.sh public-api.txt clients/java/scripts/public-api.sh "$@"
+folders=({client,junit,kotlin,shedlock,spring-integration}/target/classes)
+javap=(xargs -0 javap -J-XX:TieredStopAtLevel=1)
+entries=$(find "${folders[@]}" -name '*.class' -print0 | "${javap[@]}" -protected -constants -l | awk -f scripts/public-api.awk)
+
+# A further subclass of a sealed type breaks the programs that handle them all. Only `javap -v` names them.
+sealed=$(grep --recursive --files-with-matches --null PermittedSubclasses "${folders[@]}" | "${javap[@]}" -v | awk '
+  /^  flags:/ { is_public = /ACC_PUBLIC/ }
+  /^  this_class:/ { type = $NF }
+  /^[^ ]/ { is_permitted = /^PermittedSubclasses:/; next }
+  is_public && is_permitted { print type, $1 }' | tr / . | LC_ALL=C sort | awk '
+  { subclasses[$1] = subclasses[$1] ", " $2 }
+  END { for (type in subclasses) print type ": exactly {" substr(subclasses[type], 3) "}" }')
+printf '%s\n' "$entries" "$sealed" | ../scripts/compare-api.sh public-api.txt clients/java/scripts/public-api.sh "$@"

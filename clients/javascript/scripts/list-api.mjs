@@ -54,7 +54,9 @@ function declarations(item) {
     return [`${head}(${parameters.slice(0, count).join(", ")})${result}`, ...optional];
   }
   if (item instanceof model.ApiTypeAlias && /^"\w[\w-]*"( \| "[\w-]+")*$/.test(item.typeExcerpt.text)) {
-    return item.typeExcerpt.text.split(" | ").map((literal) => `includes ${literal}`);
+    // A new literal breaks the programs that handle them all.
+    const literals = item.typeExcerpt.text.split(" | ").sort();
+    return [`exactly {${literals.join(", ")}}`, ...literals.map((literal) => `includes ${literal}`)];
   }
   if (item instanceof model.ApiInterface) {
     // A new required member breaks the programs that create such objects.

@@ -43,6 +43,10 @@ def class_entries(name: str, cls: griffe.Class) -> Iterator[str]:
     for base in (base for one in (cls, *ancestors) for base in one.bases):
         if str(base) not in private:
             yield f"{name} extends {base}"
+        if isinstance(base, griffe.Expr) and base.canonical_path.startswith("enum."):
+            # A new member breaks the programs that match them all.
+            members = sorted(key for key, one in cls.attributes.items() if one.value is not None)
+            yield f"{name}: exactly {{{', '.join(members)}}}"
     for member_name, member in cls.all_members.items():
         path = f"{name}.{member_name}"
         if (member.is_special or not member.is_private) and not path.endswith(UNLISTED):
@@ -62,7 +66,7 @@ def entries(name: str, member: griffe.Object | griffe.Alias) -> Iterator[str]:
             yield from class_entries(result.name, result)
     elif isinstance(target, griffe.Attribute):
         annotation = "" if target.annotation is None else f": {target.annotation}"
-        is_constant = target.name.isupper()
+        is_constant = target.name.isupper() or "Literal[" in str(target.value)
         value = f" = {resolved(target.value, target.package)}" if is_constant else ""
         yield f"{name}{annotation}{value}"
     else:

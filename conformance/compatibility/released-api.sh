@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Checks that the API listings below the current folder have every entry that they had in a release: released-api.sh COMMIT
+set -euo pipefail
+export LC_ALL=C
+release=${1:?usage: released-api.sh COMMIT}
+
+if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$'); then
+  echo "error: found no listings in commit $release; use a clone with the whole history (git fetch --unshallow)" >&2
+  exit 1
+fi
+status=0
+for released in $listings; do
+  # 8ddc834 had that folder at the top level.
+  listing=${released/#compatibility/conformance/compatibility}
+  # A closed set cannot become wider.
+  listed=$(sed '/: exactly {/!s/^widened: //' "$listing" | sort --unique)
+  gone=$(git show "$release:$released" | sort --unique | comm -23 - <(printf '%s\n' "$listed"))
+  if [ -n "$gone" ]; then
+    printf '%s\n' "error: $listing lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
+    status=1
+  fi
+done
+[ $status != 0 ] || echo "public API: $(wc -l <<<"$listings") listings have all entries of $release"
+exit $status
