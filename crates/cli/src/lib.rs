@@ -129,4 +129,5 @@ fn run(
 #[cfg(doctest)]
 #[doc = include_str!("../../../conformance/compatibility/examples/37c7201.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/672a9c0.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/8ddc834.md")]
 struct ReleasedExamples;
