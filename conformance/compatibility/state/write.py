@@ -2,12 +2,13 @@
 
     PYTHONPATH=clients/python/src python3 conformance/compatibility/state/write.py COMMIT SERVER
 
-SERVER is that commit's program, linked with glibc. `faketime` has to be installed.
+SERVER is that commit's program, linked with glibc. libfaketime has to be installed.
 """
 
 import json
 import multiprocessing
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -29,6 +30,8 @@ WINDOW_SECONDS = 10
 # After this time a server has also written the files that reserve space or probe the disk.
 SETTLE_SECONDS = 6
 HELD = [["order-1234"], ["größe/ü"], ["account-a", "account-b"]]
+LONG_HOLDS = [["nightly-report"], ["ledger-a", "ledger-b"]]
+HOLD_SECONDS_MAX = 3600
 RELEASED = "released"
 # Tokens follow the clock. Those of this day are above the clock of every test, so only the
 # directory can tell a later server where they ended.
@@ -42,6 +45,8 @@ class Case(NamedTuple):
     clock: str | None = None
     # How the processes of the first slots end and are started again, while the locks are held.
     restarts: tuple[signal.Signals, ...] = ()
+    # Those processes lose their directories. So the next ones get the locks as a snapshot.
+    is_replaced: bool = False
 
 
 CASES = {
@@ -53,6 +58,9 @@ CASES = {
     "cluster-killed": Case(3, signal.SIGKILL, 250),
     "cluster-stopped-after-restarts": Case(
         3, signal.SIGTERM, 250, restarts=(signal.SIGKILL, signal.SIGTERM)
+    ),
+    "cluster-killed-with-snapshots": Case(
+        3, signal.SIGKILL, 250, restarts=(signal.SIGTERM,) * 3, is_replaced=True
     ),
 }
 
@@ -76,9 +84,8 @@ def new_identity(server: str, clients: list[str], peers: list[str]) -> Variables
 
 def fake_clock(clock: str) -> Variables:
     """The variables that `faketime` would set. It would not pass a signal on to the server."""
-    command = ["faketime", "-m", "now", "printenv", "LD_PRELOAD"]
-    library = subprocess.check_output(command, text=True)
-    return {"LD_PRELOAD": library.strip(), "FAKETIME": clock, "DONT_FAKE_MONOTONIC": "1"}
+    [library] = Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    return {"LD_PRELOAD": str(library), "FAKETIME": clock, "DONT_FAKE_MONOTONIC": "1"}
 
 
 @contextmanager
@@ -102,16 +109,17 @@ def hold(addresses: list[str], identity: Variables, lease_seconds: int) -> dict[
     )
     broker.ready(PATIENCE_SECONDS)
     times: dict[str, Any] = {"wait": PATIENCE_SECONDS, "lease": lease_seconds}
-    tickets = [
-        broker.acquire(keys[0], **times) if len(keys) == 1 else broker.acquire_set(keys, **times)
-        for keys in HELD
-    ]
-    kept.extend([broker, tickets])
+    kept.append(broker)
+    held = []
+    for keys in HELD + LONG_HOLDS:
+        is_long = keys in LONG_HOLDS
+        terms = times | {"hold_max": HOLD_SECONDS_MAX if is_long else None}
+        is_set = len(keys) > 1
+        ticket = broker.acquire_set(keys, **terms) if is_set else broker.acquire(keys[0], **terms)
+        kept.append(ticket)
+        held.append({"keys": ticket.keys, "token": str(ticket.token), "is_long": is_long})
     with broker.acquire(RELEASED, **times) as last:
-        return {
-            "held": [{"keys": each.keys, "token": str(each.token)} for each in tickets],
-            "released": {"keys": last.keys, "token": str(last.token)},
-        }
+        return {"held": held, "released": {"keys": last.keys, "token": str(last.token)}}
 
 
 def run(server: str, case: Case, home: Path) -> dict[str, Any]:
@@ -127,6 +135,7 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
             variables |= {"TICKETING_SLOT": str(slot)} if identity else {}
             variables |= {
                 "TICKETING_LISTEN": address,
+                "TICKETING_LONG_HOLDS": "true",
                 "TICKETING_STATE_DIR": str(home / str(slot)),
                 "TICKETING_ADMIN_SOCKET": str(home / f"{slot}.admin"),
             }
@@ -139,6 +148,8 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
                 wait_ready(server, variables)
             nodes[slot].send_signal(end)
             nodes[slot].wait(PATIENCE_SECONDS)
+            if case.is_replaced:
+                shutil.rmtree(home / str(slot))
             nodes[slot] = stack.enter_context(running(server, settings[slot]))
             wait_ready(server, settings[slot])
         if case.lease_seconds > SETTLE_SECONDS:
@@ -148,18 +159,24 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
         for node in nodes:
             if node.wait(PATIENCE_SECONDS) != (-case.end if case.end == signal.SIGKILL else 0):
                 sys.exit(f"a server has ended with code {node.returncode}")
+    if case.is_replaced:
+        for slot in range(case.node_count):
+            snapshots = home.glob(f"{slot}/snapshot-*")
+            if not any(LONG_HOLDS[0][0].encode() in file.read_bytes() for file in snapshots):
+                sys.exit(f"slot {slot} has no snapshot with the locks")
     # The identity is not bound to the addresses.
-    identity.pop("TICKETING_CLUSTER_SLOTS", None)
+    for name in ("TICKETING_CLUSTER_SLOTS", "TICKETING_URL"):
+        identity.pop(name, None)
     return {"identity": identity, "lease_seconds": case.lease_seconds, **locks}
 
 
 def copy(home: Path, target: Path) -> dict[str, int]:
-    """Copies the directories. Files with nothing but zeros become empty; returns their sizes."""
+    """Copies the files without the zeros at their ends. Returns the sizes of those with some."""
     zeros = {}
     for file in sorted(home.glob("*/*")):
         name, content = file.relative_to(home), file.read_bytes()
-        if content and not any(content):
-            zeros[str(name)], content = len(content), b""
+        if content.endswith(b"\0"):
+            zeros[str(name)], content = len(content), content.rstrip(b"\0")
         (target / name).parent.mkdir(exist_ok=True)
         (target / name).write_bytes(content)
     return zeros

@@ -2,7 +2,7 @@
 
 use super::crash::grant_when_active;
 use super::rig::{Server, run};
-use crate::support::{Client, acquire, id, now, release, release_set};
+use crate::support::{Client, acquire, id, now, release, release_set, restart};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use ticketing_lock_core::lease_time;
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
-pub(super) const COMMITS: [&str; 2] = ["37c7201", "672a9c0"];
+pub(super) const COMMITS: [&str; 3] = ["37c7201", "672a9c0", "8ddc834"];
 
 /// The directories of one server or cluster, and what was granted before it ended.
 #[derive(Deserialize)]
@@ -23,7 +23,7 @@ pub(super) struct Fixture {
     held: Vec<Grant>,
     /// The last grant.
     released: Grant,
-    /// The sizes of the files that had nothing but zeros.
+    /// The sizes of the files that are stored without the zeros at their ends.
     zeros: BTreeMap<PathBuf, u64>,
 }
 
@@ -31,6 +31,8 @@ pub(super) struct Fixture {
 struct Grant {
     keys: Vec<String>,
     token: String,
+    #[serde(default)]
+    is_long: bool,
 }
 
 impl Grant {
@@ -57,13 +59,14 @@ impl Fixture {
             let copy = directory.join(&name);
             fs::copy(self.path.join(&slot).join(&name), &copy).expect("copied");
             if let Some(size) = self.zeros.get(&slot.join(name)) {
-                File::create(copy).and_then(|file| file.set_len(*size)).expect("filled");
+                let file = File::options().write(true).open(copy);
+                file.and_then(|file| file.set_len(*size)).expect("filled");
             }
         }
     }
 
     /// Asserts that exactly the recorded locks are held, that their tokens release them, and that
-    /// later tokens are higher.
+    /// later tokens are higher. Without `TICKETING_LONG_HOLDS`, exactly the long holds can restart.
     pub(super) fn expect_locks(&self, client: &mut Client) {
         let mut requests = 1..;
         let mut next = || requests.next().expect("endless");
@@ -76,6 +79,13 @@ impl Fixture {
                 client.send(&acquire(request, 0, 1, key));
                 assert_eq!(client.receive(), Reply::TimedOut { request_id: id(request) }, "{key}");
             }
+            let request = next();
+            let renewal = match grant.is_long {
+                true => Reply::ReleasedSet { request_id: id(request) },
+                false => Reply::Refused { request_id: id(request), code: ErrorCode::BadKey },
+            };
+            client.send(&restart(request, grant.token(), keys[0]));
+            assert_eq!(client.receive(), renewal, "{keys:?}");
             let request = next();
             let request_id = id(request);
             let (frame, reply) = match keys[..] {
@@ -127,8 +137,8 @@ impl Directory {
 
 #[test]
 fn the_locks_of_a_stopped_server_go_on_and_survive_the_next_stop() {
-    let fixture = Fixture::read("672a9c0", "single-stopped");
-    for stop_count in 0..2 {
+    for (commit, stop_count) in [("672a9c0", 0), ("672a9c0", 1), ("8ddc834", 0), ("8ddc834", 1)] {
+        let fixture = Fixture::read(commit, "single-stopped");
         let directory = Directory::new(&fixture);
         (0..stop_count).for_each(|_| directory.start().stop());
         let server = directory.start();

@@ -52,21 +52,34 @@ fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
 
 #[test]
 fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
-    for name in ["cluster-stopped", "cluster-stopped-after-restarts"] {
-        for stop_count in 0..2 {
-            let mut released = Released::new("672a9c0", name);
-            for _ in 0..stop_count {
-                released.start_all();
-                released.wait_ready();
-                for slot in 0..NODE_COUNT {
-                    let end = released.cluster.take(slot).and_then(|node| node.stop(PATIENCE));
-                    assert_eq!(end.expect("it exits").code(), Some(0));
-                }
-            }
+    for commit in ["672a9c0", "8ddc834"] {
+        expect_locks(commit, "cluster-stopped");
+        expect_locks(commit, "cluster-stopped-after-restarts");
+    }
+}
+
+#[test]
+fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
+    expect_locks("8ddc834", "cluster-killed");
+    expect_locks("8ddc834", "cluster-killed-with-snapshots");
+}
+
+fn expect_locks(commit: &str, name: &str) {
+    for stop_count in 0..2 {
+        println!("{commit} {name}, after {stop_count} further stops");
+        let mut released = Released::new(commit, name);
+        for _ in 0..stop_count {
             released.start_all();
             released.wait_ready();
-            released.fixture.expect_locks(&mut released.cluster.leader().1);
+            released.cluster.stop_all();
         }
+        released.start_all();
+        released.wait_ready();
+        // A majority would hide a node that takes its files for damaged, and joins anew.
+        for slot in 0..NODE_COUNT {
+            released.cluster.wait_for_log(slot, &["this member's log", "resuming"]);
+        }
+        released.fixture.expect_locks(&mut released.cluster.leader().1);
     }
 }
 
