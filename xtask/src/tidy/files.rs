@@ -13,7 +13,7 @@ pub(super) fn check(sources: &[Source]) -> Vec<String> {
         if source.path.ends_with(".rs") {
             errors.extend(check_rust(source));
         }
-        if !is_data(&source.path) {
+        if !is_data(&source.path) && !source.text.contains('\0') {
             errors.extend(check_text(source));
         }
     }
