@@ -98,7 +98,7 @@ impl Cluster {
     pub(crate) fn ticketing_driver(&self) -> io::Result<TicketingDriver> {
         let identity = self.plan.identity.as_ref();
         let identity = identity.ok_or_else(|| Error::other("not a cluster of Ticketing"))?;
-        let driver = TicketingDriver::new().with_token(Some(identity.token()))?;
+        let driver = TicketingDriver::new().with_token(Some(identity.token()));
         Ok(driver.in_cluster(identity.fingerprint, NODE_COUNT as u8))
     }
 

@@ -3,14 +3,13 @@
 use std::io::{self, Error, Read, Write};
 use std::net::SocketAddr;
 
-use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
+use ticketing_test_servers::Login;
 use ticketing_wire_codec::limits::{
-    ACQUIRE_FIXED_SIZE_BYTES, FINGERPRINT_SIZE_BYTES, HEAD_SIZE_BYTES, HELLO_SIZE_BYTES,
-    NONCE_SIZE_BYTES, RELEASE_FIXED_SIZE_BYTES, REPLY_SIZE_BYTES_MAX, REQUEST_SIZE_BYTES_MAX,
+    ACQUIRE_FIXED_SIZE_BYTES, FINGERPRINT_SIZE_BYTES, HEAD_SIZE_BYTES, NONCE_SIZE_BYTES,
+    RELEASE_FIXED_SIZE_BYTES, REPLY_SIZE_BYTES_MAX, REQUEST_SIZE_BYTES_MAX,
 };
 use ticketing_wire_codec::{
-    Hello, Reply, ReplyRules, RequestId, Step, Token, VERDICT_ACCEPTED, Withdrawal, decode_reply,
-    encode_acquire, encode_release, proof_message,
+    Reply, RequestId, Step, Token, Withdrawal, decode_reply, encode_acquire, encode_release,
 };
 
 use super::{Driver, Event, Fault, LEASE_SECONDS, Receipts, WAIT_SECONDS};
@@ -21,9 +20,7 @@ const TOKEN_AT: usize = HEAD_SIZE_BYTES + 8;
 /// Driver for a single server or the leader of a cluster.
 #[derive(Debug)]
 pub(crate) struct TicketingDriver {
-    token: ClientToken,
-    fingerprint: [u8; FINGERPRINT_SIZE_BYTES],
-    rules: ReplyRules,
+    login: Login,
     wait_seconds: u8,
     lease_seconds: u8,
 }
@@ -32,9 +29,7 @@ impl TicketingDriver {
     /// Creates a driver without a client token.
     pub(crate) fn new() -> Self {
         Self {
-            token: ClientToken::none(),
-            fingerprint: SINGLE_FINGERPRINT,
-            rules: ReplyRules::Single,
+            login: Login::single(None),
             wait_seconds: WAIT_SECONDS,
             lease_seconds: LEASE_SECONDS,
         }
@@ -50,35 +45,19 @@ impl TicketingDriver {
         fingerprint: [u8; FINGERPRINT_SIZE_BYTES],
         voter_count: u8,
     ) -> Self {
-        Self { fingerprint, rules: ReplyRules::Cluster { voter_count }, ..self }
+        Self { login: self.login.in_cluster(fingerprint, voter_count), ..self }
     }
 
-    pub(crate) fn with_token(self, token: Option<&str>) -> io::Result<Self> {
-        let Some(token) = token else { return Ok(self) };
-        let token = ClientToken::new(token.as_bytes());
-        Ok(Self { token: token.map_err(|fault| Error::other(format!("{fault:?}")))?, ..self })
+    pub(crate) fn with_token(mut self, token: Option<&str>) -> Self {
+        if token.is_some() {
+            self.login.token = Login::single(token).token;
+        }
+        self
     }
 
     fn reply(&self, bytes: &[u8]) -> Result<Step<Reply>, String> {
-        let step = decode_reply(bytes, self.rules);
+        let step = decode_reply(bytes, self.login.rules);
         step.map_err(|fault| format!("invalid reply: {fault:?}"))
-    }
-
-    /// Returns the nonce of the connection.
-    fn handshake(&self, stream: &mut (impl Read + Write)) -> io::Result<[u8; NONCE_SIZE_BYTES]> {
-        let mut hello = [0; HELLO_SIZE_BYTES];
-        stream.read_exact(&mut hello)?;
-        let hello = Hello::decode(&hello);
-        let hello = hello.map_err(|fault| Error::other(format!("invalid hello: {fault:?}")))?;
-        let message = proof_message(&hello, &self.fingerprint);
-        stream.write_all(&self.token.prove(&message))?;
-        let mut verdict = [0];
-        stream.read_exact(&mut verdict)?;
-        if verdict[0] == VERDICT_ACCEPTED {
-            Ok(hello.nonce)
-        } else {
-            Err(Error::other("the server rejected the client's proof"))
-        }
     }
 }
 
@@ -117,7 +96,7 @@ impl Driver for TicketingDriver {
     type Lane = Lane;
 
     fn greet(&self, stream: &mut (impl Read + Write), depth: usize) -> io::Result<Session> {
-        let nonce = self.handshake(stream)?;
+        let nonce = self.login.authenticate(stream)?.nonce;
         let lane_bits = depth.next_power_of_two().trailing_zeros();
         Ok(Session { nonce, lane_bits, last_id: 0 })
     }

@@ -32,7 +32,7 @@ pub(crate) fn run(
 ) -> io::Result<Idle> {
     raise_open_files(count + OTHER_DESCRIPTORS)?;
     let driver = match system.driver(LEASE_SECONDS) {
-        AnyDriver::Ticketing(driver) => AnyDriver::Ticketing(driver.with_token(token)?),
+        AnyDriver::Ticketing(driver) => AnyDriver::Ticketing(driver.with_token(token)),
         other => other,
     };
     with_driver!(&driver, |driver| run_with(driver, server, count))

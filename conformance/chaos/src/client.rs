@@ -1,19 +1,12 @@
-//! A blocking connection to one node.
+//! A connection to one node, which matches replies to requests and records them.
 
 use super::history::{Call, History};
 use crate::clock::now;
-use std::io::{self, Read, Write};
-use std::net::TcpStream;
+use std::io::{self, ErrorKind, Write};
 use std::time::{Duration, Instant};
-use ticketing_auth::ClientToken;
-use ticketing_test_servers::Identity;
-use ticketing_wire_codec::limits::{
-    HELLO_SIZE_BYTES, NONCE_SIZE_BYTES, REQUEST_SIZE_BYTES_MAX, TOKEN_MIN,
-};
-use ticketing_wire_codec::{
-    ErrorCode, Hello, Reply, ReplyRules, RequestId, Step, Token, VERDICT_ACCEPTED, Withdrawal,
-    decode_reply, encode_acquire, encode_release, proof_message,
-};
+use ticketing_test_servers::{Client, Identity, connect, frames};
+use ticketing_wire_codec::limits::{NONCE_SIZE_BYTES, TOKEN_MIN};
+use ticketing_wire_codec::{ErrorCode, Reply, Token, Withdrawal};
 
 /// Time limit for connecting. A node that exceeds it counts as unreachable.
 const CONNECT_TIME_MAX: Duration = Duration::from_millis(300);
@@ -55,11 +48,9 @@ impl Caller {
 }
 
 pub(crate) struct Connection {
-    stream: TcpStream,
+    client: Client,
     nonce: [u8; NONCE_SIZE_BYTES],
     request_id: u64,
-    buffer: Vec<u8>,
-    slot_count: u8,
     /// The leader in the last `L`, until [`Connection::take_leader`] returns it.
     announced_leader: Option<u8>,
     /// Where the calls are recorded, and the number of the client.
@@ -68,36 +59,17 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn open(cluster: &Identity, slot: usize) -> io::Result<Self> {
-        let mut stream =
-            TcpStream::connect_timeout(&cluster.slots[slot].clients, CONNECT_TIME_MAX)?;
-        stream.set_nodelay(true)?;
+        let login = cluster.login();
+        let stream = connect(cluster.slots[slot].clients, CONNECT_TIME_MAX)?;
         stream.set_read_timeout(Some(CONNECT_TIME_MAX * 3))?;
-        let mut hello = [0; HELLO_SIZE_BYTES];
-        stream.read_exact(&mut hello)?;
-        let hello = Hello::decode(&hello).map_err(invalid)?;
-        let token = ClientToken::new(cluster.token().as_bytes()).map_err(invalid)?;
-        stream.write_all(&token.prove(&proof_message(&hello, &cluster.fingerprint)))?;
-        let mut verdict = [0];
-        stream.read_exact(&mut verdict)?;
-        if verdict[0] != VERDICT_ACCEPTED {
-            return Err(io::ErrorKind::PermissionDenied.into());
-        }
+        let nonce = login.authenticate(&stream)?.nonce;
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
-        let slot_count = cluster.slots.len() as u8;
-        let (nonce, buffer) = (hello.nonce, Vec::new());
-        Ok(Self {
-            stream,
-            nonce,
-            request_id: 0,
-            buffer,
-            slot_count,
-            announced_leader: None,
-            history: None,
-        })
+        let client = Client::new(stream, login.rules);
+        Ok(Self { client, nonce, request_id: 0, announced_leader: None, history: None })
     }
 
-    pub(crate) fn into_stream(self) -> TcpStream {
-        self.stream
+    pub(crate) fn into_client(self) -> Client {
+        self.client
     }
 
     /// Closes the connection. Returns the key and the token of the release that withdraws its last
@@ -107,7 +79,7 @@ impl Connection {
     }
 
     pub(crate) fn set_answer_time_max(&self, time_max: Duration) -> io::Result<()> {
-        self.stream.set_read_timeout(Some(time_max))
+        self.client.stream.set_read_timeout(Some(time_max))
     }
 
     pub(crate) fn acquire(&mut self, key: &str, wait: u8, lease: u8) -> io::Result<Answer> {
@@ -130,14 +102,14 @@ impl Connection {
         sent: Instant,
         answers: &mut [Option<Answer>],
     ) -> io::Result<()> {
-        let (first_id, mut frames) = (self.request_id + 1, Vec::new());
+        let (first_id, mut bytes) = (self.request_id + 1, Vec::new());
         for request in requests {
-            self.encode(*request, &mut frames)?;
+            self.encode(*request, &mut bytes)?;
         }
-        self.stream.write_all(&frames)?;
+        self.client.stream.write_all(&bytes)?;
         let mut open_count = requests.len();
         while open_count > 0 {
-            let reply = self.reply()?;
+            let reply = self.client.receive()?;
             let index = reply.request_id().and_then(|id| id.get().checked_sub(first_id));
             match index.map(|index| index as usize) {
                 Some(index) if answers.get(index) == Some(&None) => {
@@ -151,16 +123,13 @@ impl Connection {
         Ok(())
     }
 
-    fn encode(&mut self, request: Request<'_>, frames: &mut Vec<u8>) -> io::Result<()> {
-        let (id, mut buffer) = (self.next_id(), [0; REQUEST_SIZE_BYTES_MAX]);
-        frames.extend_from_slice(match request {
-            Request::Acquire { key, wait, lease } => {
-                encode_acquire(&mut buffer, id, wait, lease, key.as_bytes()).map_err(invalid)?
-            }
-            Request::Release { key, token } => {
-                let token = Token::new(token).ok_or_else(|| invalid("token 0"))?;
-                encode_release(&mut buffer, id, token, key.as_bytes()).map_err(invalid)?
-            }
+    fn encode(&mut self, request: Request<'_>, bytes: &mut Vec<u8>) -> io::Result<()> {
+        self.request_id += 1;
+        let id = self.request_id;
+        let valid = |token| Token::new(token).ok_or_else(|| invalid("token 0"));
+        bytes.extend(match request {
+            Request::Acquire { key, wait, lease } => frames::acquire(id, wait, lease, key),
+            Request::Release { key, token } => frames::release(id, valid(token)?, key),
         });
         Ok(())
     }
@@ -185,14 +154,14 @@ impl Connection {
 
     /// Sends many acquires at once. Returns how many were granted. They are not recorded.
     pub(crate) fn acquire_all(&mut self, keys: &[String], lease: u8) -> io::Result<u64> {
-        let mut frames = Vec::new();
+        let mut bytes = Vec::new();
         for key in keys {
-            self.encode(Request::Acquire { key, wait: 0, lease }, &mut frames)?;
+            self.encode(Request::Acquire { key, wait: 0, lease }, &mut bytes)?;
         }
-        self.stream.write_all(&frames)?;
+        self.client.stream.write_all(&bytes)?;
         let (mut answered_count, mut granted_count) = (0, 0);
         while answered_count < keys.len() {
-            let reply = self.reply()?;
+            let reply = self.client.receive()?;
             answered_count += usize::from(reply.request_id().is_some());
             granted_count += u64::from(matches!(reply, Reply::Granted { .. }));
         }
@@ -215,26 +184,16 @@ impl Connection {
     /// # Errors
     /// The node has closed the connection, as far as is known; nothing was sent on it since.
     pub(crate) fn take_leader(&mut self) -> io::Result<Option<u8>> {
-        self.stream.set_nonblocking(true)?;
+        self.client.stream.set_nonblocking(true)?;
         let end = loop {
-            let mut bytes = [0; 64];
-            match self.stream.read(&mut bytes) {
-                Ok(0) => break Err(io::ErrorKind::UnexpectedEof.into()),
-                Ok(size) => self.buffer.extend_from_slice(&bytes[..size]),
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => break Ok(()),
+            match self.client.receive().and_then(|reply| self.handle_unmatched(reply)) {
+                Ok(()) => {}
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break Ok(()),
                 Err(error) => break Err(error),
             }
         };
-        self.stream.set_nonblocking(false)?;
-        while let Some(reply) = self.decode()? {
-            self.handle_unmatched(reply)?;
-        }
+        self.client.stream.set_nonblocking(false)?;
         end.map(|()| self.announced_leader.take())
-    }
-
-    fn next_id(&mut self) -> RequestId {
-        self.request_id += 1;
-        RequestId::new(self.request_id).expect("counts from 1")
     }
 
     /// Handles a reply that does not match the pending request. Only `L` is allowed.
@@ -245,34 +204,6 @@ impl Connection {
                 Ok(())
             }
             _ => Err(invalid("a reply that matches no request")),
-        }
-    }
-
-    fn reply(&mut self) -> io::Result<Reply> {
-        loop {
-            if let Some(reply) = self.decode()? {
-                return Ok(reply);
-            }
-            let mut bytes = [0; 512];
-            match self.stream.read(&mut bytes) {
-                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
-                Ok(size) => self.buffer.extend_from_slice(&bytes[..size]),
-                // Happens if this process was suspended.
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
-    }
-
-    /// Returns the next complete reply.
-    fn decode(&mut self) -> io::Result<Option<Reply>> {
-        let rules = ReplyRules::Cluster { voter_count: self.slot_count };
-        match decode_reply(&self.buffer, rules).map_err(invalid)? {
-            Step::Complete { value, size } => {
-                self.buffer.drain(..size);
-                Ok(Some(value))
-            }
-            Step::Incomplete => Ok(None),
         }
     }
 }
@@ -293,5 +224,5 @@ fn answer(reply: Reply) -> Answer {
 }
 
 fn invalid(reason: impl ToString) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, reason.to_string())
+    io::Error::new(ErrorKind::InvalidData, reason.to_string())
 }

@@ -1,11 +1,12 @@
 //! Response times of a client that sends little, beside neighbours that send without end.
 
 use super::Plan;
-use super::single::{Requests, acquire};
+use super::single::Requests;
 use crate::clock::now;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
+use ticketing_test_servers::frames::acquire;
 use ticketing_wire_codec::Reply;
 
 /// Pause between two requests.

@@ -1,17 +1,13 @@
 //! A single server without a token, and connections to it that send prepared requests.
 
 use std::io::{self, ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
-use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
-use ticketing_test_servers::Process;
-use ticketing_wire_codec::limits::{HELLO_SIZE_BYTES, REQUEST_SIZE_BYTES_MAX};
-use ticketing_wire_codec::{
-    Hello, Reply, ReplyRules, RequestId, Step, Token, VERDICT_ACCEPTED, decode_reply,
-    encode_acquire, encode_acquire_set, encode_release, proof_message,
-};
+use ticketing_test_servers::frames::acquire;
+use ticketing_test_servers::{Client, Login, Process, connect};
+use ticketing_wire_codec::Reply;
 
 /// Time limit for the handshake and for a reply.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -38,72 +34,43 @@ pub(crate) fn start(
 }
 
 /// An authenticated connection whose calls never wait for the server.
-pub(crate) struct Requests {
-    stream: TcpStream,
-    received: Vec<u8>,
-}
+pub(crate) struct Requests(Client);
 
 impl Requests {
     pub(crate) fn open(address: SocketAddr) -> io::Result<Self> {
-        let mut stream = TcpStream::connect_timeout(&address, PATIENCE)?;
-        stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        let mut hello = [0; HELLO_SIZE_BYTES];
-        stream.read_exact(&mut hello)?;
-        let hello = Hello::decode(&hello).map_err(io::Error::other)?;
-        let proof = ClientToken::none().prove(&proof_message(&hello, &SINGLE_FINGERPRINT));
-        stream.write_all(&proof)?;
-        let mut verdict = [0];
-        stream.read_exact(&mut verdict)?;
-        if verdict[0] != VERDICT_ACCEPTED {
-            return Err(ErrorKind::PermissionDenied.into());
-        }
-        Self::over(stream)
+        let (stream, login) = (connect(address, PATIENCE)?, Login::single(None));
+        login.authenticate(&stream)?;
+        Self::over(Client::new(stream, login.rules))
     }
 
-    /// Uses a connection that is authenticated.
-    pub(crate) fn over(stream: TcpStream) -> io::Result<Self> {
-        stream.set_nonblocking(true)?;
-        Ok(Self { stream, received: Vec::new() })
+    pub(crate) fn over(client: Client) -> io::Result<Self> {
+        client.stream.set_nonblocking(true)?;
+        Ok(Self(client))
     }
 
     /// Sends as much as the socket accepts and returns its size.
     pub(crate) fn send(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        none_if_blocked(self.stream.write(bytes))
+        none_if_blocked(self.0.stream.write(bytes))
     }
 
     /// Reads and discards replies. Returns their size.
     pub(crate) fn discard(&mut self) -> io::Result<usize> {
-        let mut bytes = [0; 32 * 1024];
-        self.read(&mut bytes)
-    }
-
-    /// Returns the next reply if it has arrived.
-    pub(crate) fn receive(&mut self) -> io::Result<Option<Reply>> {
-        let mut bytes = [0; 4 * 1024];
-        let size = self.read(&mut bytes)?;
-        self.received.extend_from_slice(&bytes[..size]);
-        match decode_reply(&self.received, ReplyRules::Single).map_err(io::Error::other)? {
-            Step::Complete { value, size } => {
-                self.received.drain(..size);
-                Ok(Some(value))
-            }
-            Step::Incomplete => Ok(None),
-        }
-    }
-
-    fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        match self.stream.read(bytes) {
+        match self.0.stream.read(&mut [0; 32 * 1024]) {
             Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
             other => none_if_blocked(other),
         }
     }
+
+    /// Returns the next reply if it has arrived.
+    pub(crate) fn receive(&mut self) -> io::Result<Option<Reply>> {
+        none_if_blocked(self.0.receive().map(Some))
+    }
 }
 
-fn none_if_blocked(result: io::Result<usize>) -> io::Result<usize> {
+fn none_if_blocked<T: Default>(result: io::Result<T>) -> io::Result<T> {
     match result {
         Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
-            Ok(0)
+            Ok(T::default())
         }
         other => other,
     }
@@ -135,25 +102,4 @@ pub(crate) fn fill(address: SocketAddr, count_max: u64) -> io::Result<u64> {
         }
     }
     Ok(granted_count)
-}
-
-/// Encodes an acquire with a lease of `lease` seconds.
-pub(crate) fn acquire(id: u64, wait: u8, lease: u8, key: &str) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    encode_acquire(&mut buffer, request(id), wait, lease, key.as_bytes()).expect("valid").to_vec()
-}
-
-pub(crate) fn acquire_set(id: u64, wait: u8, lease: u8, keys: &[String]) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    let keys = keys.iter().map(String::as_bytes);
-    encode_acquire_set(&mut buffer, request(id), wait, lease, keys).expect("valid").to_vec()
-}
-
-pub(crate) fn release(id: u64, token: Token, key: &str) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    encode_release(&mut buffer, request(id), token, key.as_bytes()).expect("valid").to_vec()
-}
-
-fn request(id: u64) -> RequestId {
-    RequestId::new(id).expect("not zero")
 }

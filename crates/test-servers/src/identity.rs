@@ -1,6 +1,6 @@
 //! The identity of a cluster, which `ticketing-server cluster new` creates.
 
-use crate::free_address;
+use crate::{Login, free_address};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -80,6 +80,11 @@ impl Identity {
     /// Returns the token that clients authenticate with.
     pub fn token(&self) -> &str {
         self.variable("TICKETING_TOKEN")
+    }
+
+    /// Returns what a client of the cluster has to know.
+    pub fn login(&self) -> Login {
+        Login::single(Some(self.token())).in_cluster(self.fingerprint, self.slots.len() as u8)
     }
 
     /// Returns the settings of the node in this slot.

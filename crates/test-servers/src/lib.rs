@@ -1,18 +1,27 @@
-//! Real server processes for tests and benchmarks: free addresses, single servers, and clusters.
-//! Everything here blocks and uses none of the code under test.
+//! Real server processes for tests and benchmarks: free addresses, single servers, clusters, and a
+//! client for them. Everything here blocks. Of the product, only the codec and the proofs are used.
 
 mod address;
+mod client;
+#[cfg(unix)]
 mod cluster;
+pub mod frames;
 mod http;
 mod identity;
+mod login;
 mod process;
+#[cfg(unix)]
 mod status;
 mod storage;
 
 pub use address::free_address;
+pub use client::{Client, connect};
+#[cfg(unix)]
 pub use cluster::{Cluster, Settings};
 pub use http::{Http, Response};
 pub use identity::{Identity, Slot, free_slots};
+pub use login::{Login, read_hello};
 pub use process::{Process, wait_until};
+#[cfg(unix)]
 pub use status::Status;
 pub use storage::{Storage, Syncs};

@@ -11,8 +11,8 @@ type Edges = BTreeMap<String, Vec<String>>;
 
 const NORMAL: &[(&str, &[&str])] = &[
     ("auth", &[]),
-    ("benches", &["auth", "test-servers", "wire-codec"]),
-    ("chaos", &["auth", "test-servers", "wire-codec"]),
+    ("benches", &["test-servers", "wire-codec"]),
+    ("chaos", &["test-servers", "wire-codec"]),
     ("cli", &["auth", "client", "version", "wire-codec"]),
     ("client", &["auth", "wire-codec"]),
     ("conformance", &["test-servers"]),
@@ -24,7 +24,7 @@ const NORMAL: &[(&str, &[&str])] = &[
     ("server", &["auth", "engine", "lock-core", "raft-log", "version", "wire-codec"]),
     ("table-bench", &[]),
     ("test-models", &["auth", "lock-core", "wire-codec"]),
-    ("test-servers", &[]),
+    ("test-servers", &["auth", "wire-codec"]),
     ("version", &[]),
     ("wire-codec", &[]),
     ("xtask", &["auth", "wire-codec"]),

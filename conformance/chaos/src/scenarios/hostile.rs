@@ -7,11 +7,12 @@ use crate::client::Connection;
 use crate::clock::now;
 use crate::cluster::Cluster;
 use crate::memory_limit::MemoryLimit;
-use crate::single::{Requests, acquire, acquire_set, release};
+use crate::single::Requests;
 use std::io;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
+use ticketing_test_servers::frames::{acquire, acquire_set, release};
 use ticketing_wire_codec::Token;
 use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX, TOKEN_MIN};
 
@@ -174,8 +175,8 @@ struct Client {
 
 impl Client {
     fn open(cluster: &Cluster, slot: usize) -> io::Result<Self> {
-        let stream = Connection::open(&cluster.identity, slot)?.into_stream();
-        Ok(Self { connection: Requests::over(stream)?, unsent: Vec::new() })
+        let client = Connection::open(&cluster.identity, slot)?.into_client();
+        Ok(Self { connection: Requests::over(client)?, unsent: Vec::new() })
     }
 
     fn turn(&mut self, load: &Load, mut next_frame: impl FnMut() -> Vec<u8>) -> io::Result<()> {

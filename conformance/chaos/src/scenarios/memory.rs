@@ -4,7 +4,7 @@
 use crate::Plan;
 use crate::clock::now;
 use crate::memory_limit::MemoryLimit;
-use crate::single::{BATCH_COUNT, Requests, acquire, fill, start};
+use crate::single::{BATCH_COUNT, Requests, fill, start};
 use std::io;
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 use ticketing_test_servers::Process;
+use ticketing_test_servers::frames::acquire;
 
 /// Longest time that another client may wait for an answer.
 const PAUSE_MAX: Duration = Duration::from_millis(200);

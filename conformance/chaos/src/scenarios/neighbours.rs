@@ -3,8 +3,9 @@
 
 use crate::Plan;
 use crate::measurement::Measurement;
-use crate::single::{acquire, acquire_set, release, start};
+use crate::single::start;
 use std::path::Path;
+use ticketing_test_servers::frames::{acquire, acquire_set, release};
 use ticketing_wire_codec::Token;
 
 /// Numbers of connections that send without end.

@@ -7,13 +7,14 @@
 use crate::Plan;
 use crate::clock::now;
 use crate::measurement::{Figures, Measurement};
-use crate::single::{acquire, fill, start};
+use crate::single::{fill, start};
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::{Duration, Instant};
+use ticketing_test_servers::frames::acquire;
 use ticketing_test_servers::{Http, wait_until};
 
 /// Connections that send requests without end, and the number of requests that each repeats.

@@ -1,16 +1,13 @@
-//! A blocking test client.
+//! The blocking test client, with methods that panic if something fails.
 
 use socket2::SockRef;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
-use ticketing_wire_codec::limits::{HELLO_SIZE_BYTES, REQUEST_SIZE_BYTES_MAX};
-use ticketing_wire_codec::{
-    Hello, Reply, ReplyRules, RequestId, Restart, Step, Token, VERDICT_ACCEPTED, decode_reply,
-    encode_acquire, encode_acquire_set, encode_release, encode_release_set, proof_message,
-};
+use ticketing_test_servers::Login;
+pub(crate) use ticketing_test_servers::frames::*;
+use ticketing_wire_codec::{Hello, HelloFault, Reply, ReplyFault, ReplyRules, Token};
 
 /// Longer than any reply takes on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
@@ -28,11 +25,7 @@ impl Stream for TcpStream {
     }
 }
 
-pub(crate) struct Client {
-    stream: Box<dyn Stream>,
-    received: Vec<u8>,
-    rules: ReplyRules,
-}
+pub(crate) struct Client(ticketing_test_servers::Client<Box<dyn Stream>>);
 
 /// All ways to disconnect. The result of a half close has to be kept to leave the other half open.
 ///
@@ -77,33 +70,29 @@ pub(crate) fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
 
 /// Opens a connection without a handshake.
 pub(crate) fn connect(address: SocketAddr) -> TcpStream {
-    let stream = TcpStream::connect(address).expect("the server listens");
-    stream.set_read_timeout(Some(PATIENCE)).expect("a socket option");
-    stream.set_nodelay(true).expect("a socket option");
-    stream
+    ticketing_test_servers::connect(address, PATIENCE).expect("the server listens")
+}
+
+/// Invalid bytes from the server fail every test, also one that expects an error.
+fn valid<T>(result: io::Result<T>) -> io::Result<T> {
+    if let Some(cause) = result.as_ref().err().and_then(io::Error::get_ref) {
+        assert!(!cause.is::<HelloFault>() && !cause.is::<ReplyFault>(), "{cause}");
+    }
+    result
 }
 
 pub(crate) fn read_hello(stream: &mut dyn Stream) -> io::Result<Hello> {
-    let mut hello = [0; HELLO_SIZE_BYTES];
-    stream.read_exact(&mut hello)?;
-    Ok(Hello::decode(&hello).expect("a hello of this version"))
+    valid(ticketing_test_servers::read_hello(stream))
 }
 
-/// The proof that answers a hello.
+/// The proof that answers the hello of a single server.
 pub(crate) fn proof(hello: &Hello, token: Option<&str>) -> [u8; 32] {
-    let token = token.map_or_else(ClientToken::none, |token| {
-        ClientToken::new(token.as_bytes()).expect("a valid token")
-    });
-    token.prove(&proof_message(hello, &SINGLE_FINGERPRINT))
+    Login::single(token).proof(hello)
 }
 
-/// Authenticates and returns the verdict.
+/// Authenticates at a single server and returns the verdict.
 pub(crate) fn handshake(stream: &mut dyn Stream, token: Option<&str>) -> io::Result<u8> {
-    let hello = read_hello(stream)?;
-    stream.write_all(&proof(&hello, token))?;
-    let mut verdict = [0];
-    stream.read_exact(&mut verdict)?;
-    Ok(verdict[0])
+    valid(Login::single(token).handshake(stream)).map(|(_, verdict)| verdict)
 }
 
 /// Whether the server closes the connection after at most `allowed` bytes.
@@ -128,21 +117,24 @@ impl Client {
         Self::over(connect(address), None)
     }
 
-    /// Authenticates on this stream.
-    pub(crate) fn over(mut stream: impl Stream + 'static, token: Option<&str>) -> Self {
-        let verdict = handshake(&mut stream, token).expect("a handshake");
-        assert_eq!(verdict, VERDICT_ACCEPTED);
-        Self::authenticated(stream, ReplyRules::Single)
+    /// Authenticates at a single server on this stream.
+    pub(crate) fn over(stream: impl Stream + 'static, token: Option<&str>) -> Self {
+        Self::log_in(stream, &Login::single(token))
+    }
+
+    pub(crate) fn log_in(mut stream: impl Stream + 'static, login: &Login) -> Self {
+        login.authenticate(&mut stream).expect("a handshake");
+        Self::authenticated(stream, login.rules)
     }
 
     /// A client on a stream that is authenticated already.
     pub(crate) fn authenticated(stream: impl Stream + 'static, rules: ReplyRules) -> Self {
-        Self { stream: Box::new(stream), received: Vec::new(), rules }
+        Self(ticketing_test_servers::Client::new(Box::new(stream), rules))
     }
 
     pub(crate) fn send(&mut self, bytes: &[u8]) {
-        self.stream.write_all(bytes).expect("the server reads");
-        self.stream.flush().expect("the server reads");
+        self.0.stream.write_all(bytes).expect("the server reads");
+        self.0.stream.flush().expect("the server reads");
     }
 
     /// Returns the next reply.
@@ -152,38 +144,21 @@ impl Client {
 
     /// Returns the next reply, or the error that ended the stream.
     pub(crate) fn try_receive(&mut self) -> io::Result<Reply> {
-        loop {
-            match decode_reply(&self.received, self.rules).expect("a valid reply") {
-                Step::Complete { value, size } => {
-                    self.received.drain(..size);
-                    return Ok(value);
-                }
-                Step::Incomplete => {
-                    let mut bytes = [0; 4096];
-                    match self.stream.read(&mut bytes) {
-                        Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
-                        Ok(size) => self.received.extend_from_slice(&bytes[..size]),
-                        // The process was stopped and continued.
-                        Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                        Err(error) => return Err(error),
-                    }
-                }
-            }
-        }
+        valid(self.0.receive())
     }
 
     /// Asserts that no reply arrives.
     pub(crate) fn expect_silence(&mut self) {
-        self.stream.socket().set_read_timeout(Some(SILENCE)).expect("a socket option");
+        self.socket().set_read_timeout(Some(SILENCE)).expect("a socket option");
         let error = self.try_receive().expect_err("silence");
         assert!(matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut), "{error}");
-        self.stream.socket().set_read_timeout(Some(PATIENCE)).expect("a socket option");
+        self.socket().set_read_timeout(Some(PATIENCE)).expect("a socket option");
     }
 
     /// Asserts that the server closes the connection without further replies.
     pub(crate) fn expect_end(&mut self) {
-        assert!(self.received.is_empty(), "nothing is left: {:?}", self.received);
-        assert!(is_ended(&mut *self.stream, 0), "the server ends the connection");
+        assert!(self.0.unread().is_empty(), "nothing is left: {:?}", self.0.unread());
+        assert!(is_ended(&mut *self.0.stream, 0), "the server ends the connection");
     }
 
     /// Acquires one key that is free or will be soon.
@@ -197,13 +172,13 @@ impl Client {
 
     /// Closes the sending half of the connection.
     pub(crate) fn half_close(&self) {
-        self.stream.socket().shutdown(Shutdown::Write).expect("the socket is open");
+        self.socket().shutdown(Shutdown::Write).expect("the socket is open");
     }
 
     /// Resets the connection.
     #[cfg(not(target_os = "linux"))]
     pub(crate) fn reset(self) {
-        let socket = SockRef::from(self.stream.socket());
+        let socket = SockRef::from(self.socket());
         socket.set_linger(Some(Duration::ZERO)).expect("a socket option");
     }
 
@@ -215,41 +190,10 @@ impl Client {
         let size = size_of::<libc::sa_family_t>() as libc::socklen_t;
         // SAFETY: the family is AF_UNSPEC, which is 0 and has no further fields.
         let nowhere = unsafe { SockAddr::new(SockAddrStorage::zeroed(), size) };
-        SockRef::from(self.stream.socket()).connect(&nowhere).expect("the socket is open");
+        SockRef::from(self.socket()).connect(&nowhere).expect("the socket is open");
     }
 
     pub(crate) fn socket(&self) -> &TcpStream {
-        self.stream.socket()
+        self.0.stream.socket()
     }
-}
-
-pub(crate) fn id(value: u64) -> RequestId {
-    RequestId::new(value).expect("not zero")
-}
-
-pub(crate) fn acquire(request: u64, wait: u8, lease: u8, key: &str) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    encode_acquire(&mut buffer, id(request), wait, lease, key.as_bytes()).expect("valid").to_vec()
-}
-
-pub(crate) fn release(request: u64, token: Token, key: &str) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    encode_release(&mut buffer, id(request), token, key.as_bytes()).expect("valid").to_vec()
-}
-
-pub(crate) fn restart(request: u64, token: Token, key: &str) -> Vec<u8> {
-    let restart = Restart { request_id: id(request), token, key: key.as_bytes() };
-    restart.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
-}
-
-pub(crate) fn acquire_set(request: u64, wait: u8, lease: u8, keys: &[&str]) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    let keys = keys.iter().map(|key| key.as_bytes());
-    encode_acquire_set(&mut buffer, id(request), wait, lease, keys).expect("valid").to_vec()
-}
-
-pub(crate) fn release_set(request: u64, token: Token, keys: &[&str]) -> Vec<u8> {
-    let mut buffer = [0; REQUEST_SIZE_BYTES_MAX];
-    let keys = keys.iter().map(|key| key.as_bytes());
-    encode_release_set(&mut buffer, id(request), token, keys).expect("valid").to_vec()
 }

@@ -1,14 +1,15 @@
 //! A client that knows nothing but a URL that the server's program has printed.
 
 use crate::certificate::tls_stream;
-use crate::support::{Client, Stream, acquire, connect, read_hello};
+use crate::support::{Client, Stream, acquire, connect};
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
-use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED, proof_message};
+use ticketing_auth::SINGLE_FINGERPRINT;
+use ticketing_test_servers::Login;
+use ticketing_wire_codec::{Reply, Token};
 
 pub(crate) struct Url {
     pub(crate) addresses: Vec<SocketAddr>,
@@ -59,19 +60,11 @@ impl Url {
         panic!("no server grants {key}: {replies:?}");
     }
 
-    fn open(&self, mut stream: impl Stream + 'static) -> Client {
-        let hello = read_hello(&mut stream).expect("a hello");
-        let token = self.token.as_ref().map_or_else(ClientToken::none, |token| {
-            ClientToken::new(token.as_bytes()).expect("a valid token")
-        });
-        stream.write_all(&token.prove(&proof_message(&hello, &self.fingerprint))).expect("sent");
-        let mut verdict = [0];
-        stream.read_exact(&mut verdict).expect("a verdict");
-        assert_eq!(verdict[0], VERDICT_ACCEPTED);
-        let rules = match self.addresses.len() {
-            1 => ReplyRules::Single,
-            count => ReplyRules::Cluster { voter_count: count as u8 },
-        };
-        Client::authenticated(stream, rules)
+    fn open(&self, stream: impl Stream + 'static) -> Client {
+        let login = Login { fingerprint: self.fingerprint, ..Login::single(self.token.as_deref()) };
+        match self.addresses.len() {
+            1 => Client::log_in(stream, &login),
+            count => Client::log_in(stream, &login.in_cluster(self.fingerprint, count as u8)),
+        }
     }
 }

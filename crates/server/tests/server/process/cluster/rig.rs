@@ -1,13 +1,11 @@
 //! A cluster of real processes on loopback, and clients with its identity.
 
 use crate::process::rig::PROGRAM;
-use crate::support::{Client, PATIENCE, acquire, connect, eventually, id, read_hello, release};
-use std::io::{Read, Write};
+use crate::support::{Client, PATIENCE, acquire, connect, eventually, id, release};
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
-use ticketing_auth::ClientToken;
 use ticketing_test_servers::{Settings, free_slots};
-use ticketing_wire_codec::{Reply, ReplyRules, Token, VERDICT_ACCEPTED, proof_message};
+use ticketing_wire_codec::{Reply, Token};
 
 pub(super) const NODE_COUNT: usize = 3;
 
@@ -94,16 +92,8 @@ impl Cluster {
 
     /// Opens an authenticated connection to a slot that knows the leader.
     pub(super) fn client(&self, slot: usize) -> Client {
-        let mut stream = connect(self.identity.slots[slot].clients);
-        let hello = read_hello(&mut stream).expect("a hello");
-        let token = ClientToken::new(self.identity.token().as_bytes()).expect("a valid token");
-        let message = proof_message(&hello, &self.identity.fingerprint);
-        stream.write_all(&token.prove(&message)).expect("the server reads");
-        let mut verdict = [0];
-        stream.read_exact(&mut verdict).expect("a verdict");
-        assert_eq!(verdict[0], VERDICT_ACCEPTED);
-        let rules = ReplyRules::Cluster { voter_count: NODE_COUNT as u8 };
-        let mut client = Client::authenticated(stream, rules);
+        let stream = connect(self.identity.slots[slot].clients);
+        let mut client = Client::log_in(stream, &self.identity.login());
         assert!(matches!(client.receive(), Reply::Leader { leader: Some(_) }));
         client
     }
