@@ -2,11 +2,11 @@
 //! with simulated time.
 
 mod backpressure;
-mod chaos;
 mod churn;
 mod endings;
 mod handshake;
 mod hang_up;
+mod random_clients;
 #[cfg(unix)]
 mod reload;
 mod requests;

@@ -20,11 +20,11 @@ const GRANT_COUNT_MIN: usize = 50;
 
 /// What an expected reply answers.
 enum Owed {
-    /// An acquire, by its index in `Chaos::acquires`.
+    /// An acquire, by its index in `Contest::acquires`.
     Acquire(usize),
     /// A release that shows, by its reply, that the acquire before it is in its queues.
     Fence(usize),
-    /// A release of the grant with this index in `Chaos::acquires`.
+    /// A release of the grant with this index in `Contest::acquires`.
     Release(usize),
 }
 
@@ -54,7 +54,7 @@ struct Peer {
     output: Vec<u8>,
 }
 
-struct Chaos {
+struct Contest {
     rig: Rig,
     seed: u64,
     peers: Vec<Peer>,
@@ -106,7 +106,7 @@ impl Peer {
     }
 }
 
-impl Chaos {
+impl Contest {
     fn below(&mut self, bound: usize) -> usize {
         // xorshift64, so that a seed reproduces the run.
         self.seed ^= self.seed << 13;
@@ -264,20 +264,21 @@ fn run_random_clients(arguments: &[&str]) {
     let rig = Rig::start(arguments);
     let peers = (0..CLIENT_COUNT).map(|_| Peer::new(&rig)).collect();
     let (acquires, held, half_open) = (Vec::new(), Vec::new(), Vec::new());
-    let mut chaos = Chaos { rig, seed: seed.max(1), peers, acquires, held, half_open };
+    let mut contest = Contest { rig, seed: seed.max(1), peers, acquires, held, half_open };
     let start = now();
-    let has_enough = |chaos: &Chaos| {
-        chaos.acquires.iter().filter(|acquire| acquire.granted.is_some()).count() > GRANT_COUNT_MIN
+    let has_enough = |contest: &Contest| {
+        contest.acquires.iter().filter(|acquire| acquire.granted.is_some()).count()
+            > GRANT_COUNT_MIN
     };
-    while start.elapsed() < if has_enough(&chaos) { RUN_TIME } else { PATIENCE } {
-        chaos.step();
+    while start.elapsed() < if has_enough(&contest) { RUN_TIME } else { PATIENCE } {
+        contest.step();
         std::thread::sleep(Duration::from_millis(1));
     }
-    chaos.judge_all();
-    chaos.peers.clear();
-    chaos.rig.expect_empty();
+    contest.judge_all();
+    contest.peers.clear();
+    contest.rig.expect_empty();
     // No lease is longer than two seconds.
-    let mut client = Client::open(chaos.rig.address);
+    let mut client = Client::open(contest.rig.address);
     client.send(&acquire_set(1, 3, 1, &KEYS));
     assert!(
         matches!(client.receive(), Reply::GrantedSet { request_id, .. } if request_id == id(1))
