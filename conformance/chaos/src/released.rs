@@ -2,6 +2,7 @@
 
 use super::programs::{existing, path_in, server_in, target_directory};
 use crate::tools::{self, run_cargo};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 /// Its nodes know only version 1 of the cluster protocol, and store nothing.
@@ -12,6 +13,8 @@ pub(super) const COMMITS: [&str; 2] = [FIRST, SECOND];
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";
+/// Replaces the profiles of a commit, which optimise some packages also in development.
+const CHEAP_PROFILE: &str = "[profile.dev]\ndebug = false\nincremental = false\nlto = 'off'\n";
 
 /// Prints the path of one commit's server, or those of all, in development builds.
 pub(super) fn print(only: Option<&str>) -> Result<(), String> {
@@ -26,42 +29,57 @@ pub(super) fn server(commit: &str, is_release: bool) -> Result<PathBuf, String> 
     if let Some(directory) = path_in(DIRECTORY_VARIABLE) {
         return existing(&directory.join(commit).join("ticketing-server"), DIRECTORY_VARIABLE);
     }
-    let source = target_directory()?.join("previous").join(commit);
-    let target = source.join("target");
-    let server = server_in(&target, is_release);
-    if server.exists() {
-        return Ok(server);
+    let home = target_directory()?.join("previous");
+    let server = server_in(&home.join(commit), is_release);
+    let failed = |error| format!("building {commit} in {}: {error}", home.display());
+    fs::create_dir_all(server.parent().expect("a directory")).map_err(failed)?;
+    if !server.exists() {
+        let turn = File::create(home.join("lock")).map_err(failed)?;
+        turn.lock().map_err(failed)?;
+        // Another thread or process may have built it in the meantime.
+        if !server.exists() {
+            let built = build(commit, &home, is_release)?;
+            let copy = server.with_extension("new");
+            // Not `fs::copy`: a child of another thread could inherit the open file, and block it.
+            tools::run("cp", &[&built.to_string_lossy(), &copy.to_string_lossy()])?;
+            fs::rename(copy, &server).map_err(failed)?;
+        }
     }
-    extract(commit, &source)?;
-    let manifest = source.join("Cargo.toml");
-    let mut options = vec!["build", "--quiet", "--locked", "--package", "ticketing-server"];
-    options.extend(is_release.then_some("--release"));
-    // The first commit optimises all dependencies in development too, which takes minutes.
-    options.extend(["--config", "profile.dev.package.'*'.opt-level=0"]);
-    // As in this commit, whose compiled dependencies `.ci/run` puts into that target directory.
-    options.extend(["--config", "profile.dev.lto='off'"]);
-    let paths = [manifest.display().to_string(), target.display().to_string()];
-    options.extend(["--manifest-path", &paths[0], "--target-dir", &paths[1]]);
-    run_cargo(&options)?;
     Ok(server)
 }
 
-/// Writes the files of a commit into a directory.
-fn extract(commit: &str, directory: &Path) -> Result<(), String> {
-    std::fs::create_dir_all(directory)
-        .map_err(|error| format!("{}: {error}", directory.display()))?;
-    let archive = directory.join("source.tar");
-    let names = [archive.display().to_string(), directory.display().to_string()];
-    for (program, arguments) in [
-        ("git", &["archive", "--output", &names[0], commit][..]),
-        ("tar", &["--extract", "--file", &names[0], "--directory", &names[1]]),
-    ] {
-        if tools::run(program, arguments).is_err() {
-            return Err(format!(
-                "{program} cannot extract commit {commit}; the test needs a clone with \
-                 its whole history"
-            ));
-        }
+/// The commits take turns in one source directory and one target directory, so their dependencies
+/// are compiled once. The next build replaces the program that this returns.
+fn build(commit: &str, home: &Path, is_release: bool) -> Result<PathBuf, String> {
+    let (source, target) = (home.join("source"), home.join("target"));
+    extract(commit, &source)?;
+    let manifest = source.join("Cargo.toml");
+    if !is_release {
+        let failed = |error| format!("{}: {error}", manifest.display());
+        let text = fs::read_to_string(&manifest).map_err(failed)?;
+        // The profiles are the end of each released manifest.
+        let rest = text.split("\n[profile.").next().unwrap_or_default();
+        fs::write(&manifest, format!("{rest}\n{CHEAP_PROFILE}")).map_err(failed)?;
     }
-    Ok(())
+    let mut options = vec!["build", "--quiet", "--locked", "--package", "ticketing-server"];
+    options.extend(is_release.then_some("--release"));
+    let paths = [manifest.to_string_lossy(), target.to_string_lossy()];
+    options.extend(["--manifest-path", &paths[0], "--target-dir", &paths[1]]);
+    run_cargo(&options)?;
+    Ok(server_in(&target, is_release))
+}
+
+/// Replaces a directory by the files of a commit.
+fn extract(commit: &str, directory: &Path) -> Result<(), String> {
+    let failed = |error| format!("{}: {error}", directory.display());
+    if directory.exists() {
+        fs::remove_dir_all(directory).map_err(failed)?;
+    }
+    fs::create_dir(directory).map_err(failed)?;
+    let archive = directory.join("source.tar");
+    let [archive, directory] = [archive.to_string_lossy(), directory.to_string_lossy()];
+    tools::run("git", &["archive", "--output", &archive, commit])
+        .map_err(|error| format!("{error}; the test needs a clone with its whole history"))?;
+    // `-m` dates the files now. With the commit's date, cargo would keep the last commit's crates.
+    tools::run("tar", &["-x", "-m", "-f", &archive, "-C", &directory])
 }
