@@ -23,6 +23,7 @@ pub(crate) enum Answer {
     NotHeld,
     Other,
     Released,
+    Renewed,
     TimedOut,
 }
 
@@ -30,6 +31,7 @@ pub(crate) enum Answer {
 pub(crate) enum Request<'a> {
     Acquire { key: &'a str, wait: u8, lease: u8 },
     Release { key: &'a str, token: u64 },
+    Renew { key: &'a str, token: u64 },
 }
 
 /// A client whose calls are part of the cluster's history.
@@ -130,6 +132,7 @@ impl Connection {
         bytes.extend(match request {
             Request::Acquire { key, wait, lease } => frames::acquire(id, wait, lease, key),
             Request::Release { key, token } => frames::release(id, valid(token)?, key),
+            Request::Renew { key, token } => frames::restart(id, valid(token)?, key),
         });
         Ok(())
     }
@@ -218,6 +221,8 @@ fn answer(reply: Reply) -> Answer {
         }
         Reply::NotHeld { .. } => Answer::NotHeld,
         Reply::Released { .. } => Answer::Released,
+        // No request here releases a set.
+        Reply::ReleasedSet { .. } => Answer::Renewed,
         Reply::TimedOut { .. } => Answer::TimedOut,
         _ => Answer::Other,
     }

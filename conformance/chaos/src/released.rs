@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 pub(super) const FIRST: &str = "37c7201";
 /// Its nodes know version 4, and store their locks only when they are stopped in order.
 pub(super) const SECOND: &str = "672a9c0";
-pub(super) const COMMITS: [&str; 2] = [FIRST, SECOND];
+/// Its nodes know version 5 and long holds, and write every change to their state directories.
+pub(super) const THIRD: &str = "8ddc834";
+pub(super) const COMMITS: [&str; 3] = [FIRST, SECOND, THIRD];
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";

@@ -3,9 +3,10 @@
 //! handbook says in "An interrupted upgrade".
 
 use crate::mixed::{Held, Mixed, SLOTS};
-use crate::released::{self, FIRST, SECOND};
+use crate::released::{self, FIRST, SECOND, THIRD};
 use crate::{Plan, programs};
 use Fault::{Away, Crashed, Lost, Runs, Stopped};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -77,6 +78,15 @@ pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
     run_all(&after_each_step(SECOND), server, plan)
 }
 
+/// Both versions read the logs of the other, also after a crash.
+pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
+    let crashed = |upgraded| Case::new(THIRD, upgraded, [Crashed; 3]);
+    let mut cases = after_each_step(THIRD);
+    cases.push(Case { return_upgraded: true, ..crashed(&[]) });
+    cases.push(Case { is_undone: true, ..crashed(&LEADER_FIRST) });
+    run_all(&cases, server, plan)
+}
+
 /// Two nodes go back to the release, and all crash. The logs that they had written lack the lock,
 /// and must never count again.
 pub(super) fn undone(server: &Path, plan: Plan) -> Result<String, String> {
@@ -136,11 +146,12 @@ fn after_each_step(release: &'static str) -> Vec<Case> {
 }
 
 fn run_all(cases: &[Case], server: &Path, plan: Plan) -> Result<String, String> {
-    let [first, second] = [FIRST, SECOND].map(|commit| released::server(commit, plan.is_release));
-    let (first, second) = (first?, second?);
+    let program =
+        |case: &Case| Ok((case.release, released::server(case.release, plan.is_release)?));
+    let programs = cases.iter().map(program).collect::<Result<BTreeMap<_, _>, String>>()?;
     let failure_count = AtomicUsize::new(0);
     let run = |case: &Case| {
-        let previous = if case.release == FIRST { &first } else { &second };
+        let previous = &programs[case.release];
         let result = Mixed::start(previous).and_then(|mut mixed| {
             case.run(&mut mixed, previous, server).map_err(|error| mixed.explain(&error))
         });
@@ -202,8 +213,8 @@ impl Case {
     fn outcome(&self) -> Outcome {
         let has_log = |slot: &usize| match self.faults[*slot] {
             Runs => true,
-            Away | Stopped => self.is_new(*slot) || self.release == SECOND,
-            Crashed => self.is_new(*slot),
+            Away | Stopped => self.is_new(*slot) || self.release != FIRST,
+            Crashed => self.is_new(*slot) || self.release == THIRD,
             Lost => false,
         };
         let crashed_old = self.slots_with(&[Crashed]).into_iter().filter(|it| !self.is_new(*it));

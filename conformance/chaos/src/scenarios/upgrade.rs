@@ -3,11 +3,14 @@
 
 use super::leader::STALL_TIME_MIN;
 use super::{GAP_MAX, LOAD_TIME, REJOIN_TIME_MAX, check_gaps, finish, in_round, rejoin};
-use crate::client::{Answer, Connection};
+use crate::client::{Answer, Connection, Request};
 use crate::clock::now;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, until_served};
+use crate::kept::{self, Kept, LEASE_SECONDS};
+use crate::released::{self, FIRST, SECOND, THIRD};
 use crate::workload::Workload;
-use crate::{Plan, released, stall};
+use crate::{Plan, stall};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
@@ -15,37 +18,44 @@ use ticketing_test_servers::wait_until;
 
 /// Time in which an admitted process would have become a voter.
 const REFUSAL_TIME: Duration = Duration::from_secs(2);
-/// A key that is held all the time, and its lease.
-const KEY: &str = "held";
-const LEASE_SECONDS: u8 = 250;
 
 struct Upgrade<'a> {
+    release: &'static str,
     previous: &'a Path,
     current: &'a Path,
-    /// Whether the previous version knows withdrawals.
-    knows_withdrawals: bool,
     plan: Plan,
 }
 
 pub(super) fn from_first(server: &Path, plan: Plan) -> Result<String, String> {
-    let previous = &released::server(released::FIRST, plan.is_release)?;
-    Upgrade { previous, current: server, knows_withdrawals: false, plan }.run()
+    from(FIRST, server, plan)
 }
 
 pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
-    let previous = &released::server(released::SECOND, plan.is_release)?;
-    Upgrade { previous, current: server, knows_withdrawals: true, plan }.run()
+    from(SECOND, server, plan)
+}
+
+pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
+    from(THIRD, server, plan)
+}
+
+fn from(release: &'static str, current: &Path, plan: Plan) -> Result<String, String> {
+    let previous = &released::server(release, plan.is_release)?;
+    Upgrade { release, previous, current, plan }.run()
 }
 
 impl Upgrade<'_> {
     /// The leader is upgraded first in one round, and last in the next. Four rounds try both with
-    /// and without state directories.
+    /// and without state directories, but a release with a durable log always has them.
     fn run(&self) -> Result<String, String> {
         let mut gaps = Vec::new();
         let mut outcomes = String::new();
         for round in 0..self.plan.long_rounds.max(2) {
-            let has_state = matches!(round % 4, 0 | 3);
-            outcomes = in_round(round, self.upgrade_all(round % 2 == 0, has_state, &mut gaps))?;
+            let (is_leader_first, has_state) = (round % 2 == 0, matches!(round % 4, 0 | 3));
+            let outcome = match self.release {
+                THIRD => self.there_and_back(is_leader_first, &mut gaps),
+                _ => self.upgrade_all(is_leader_first, has_state, &mut gaps),
+            };
+            outcomes = in_round(round, outcome)?;
         }
         let max = self.plan.limit(GAP_MAX);
         Ok(format!("{}; {outcomes} in the last round", check_gaps(gaps, max, max)?))
@@ -57,20 +67,17 @@ impl Upgrade<'_> {
         has_state: bool,
         gaps: &mut Vec<Duration>,
     ) -> Result<String, String> {
-        let Self { previous, current, knows_withdrawals, .. } = *self;
+        let Self { release, previous, current, .. } = *self;
+        let knows_withdrawals = release != FIRST;
         let mut cluster = Cluster::new(previous, 3)?;
         if has_state {
             cluster.keep_state()?;
         }
-        let leader = cluster.start_all()?;
-        let token = cluster.acquire(KEY, LEASE_SECONDS)?;
+        let order = order(cluster.start_all()?, is_leader_first);
+        let held = hold(&cluster, "held")?;
         let workload = Workload::start(&cluster, self.plan.hold);
         sleep(LOAD_TIME);
         let from = now();
-        let mut order = [leader, (leader + 1) % 3, (leader + 2) % 3];
-        if !is_leader_first {
-            order.reverse();
-        }
         // The second node goes back to the previous version and is upgraded again.
         let steps =
             [(order[0], current), (order[1], current), (order[1], previous), (order[1], current)];
@@ -87,10 +94,45 @@ impl Upgrade<'_> {
         }
         gaps.push(workload.longest_gap(from));
         refuse_previous(&mut cluster, order[0], previous, current)?;
-        match cluster.ask(|leader| leader.release(KEY, token))? {
-            Answer::Released => finish(&cluster, workload).map(|outcome| outcome.to_string()),
-            other => Err(format!("the lock was lost: its release was answered {other:?}")),
+        kept::check_and_release(&cluster, &[held])?;
+        finish(&cluster, workload).map(|outcome| outcome.to_string())
+    }
+
+    /// The release has the cluster protocol and the files of this version. So every node goes on
+    /// with its directory, and can go back also after the last one is upgraded.
+    fn there_and_back(
+        &self,
+        is_leader_first: bool,
+        gaps: &mut Vec<Duration>,
+    ) -> Result<String, String> {
+        let mut cluster = Cluster::new(self.previous, 3)?;
+        cluster.keep_state()?;
+        cluster.variables.push(("TICKETING_LONG_HOLDS", "true".into()));
+        let order = order(cluster.start_all()?, is_leader_first);
+        let members = voters(&cluster)?;
+        let mut locks = vec![hold(&cluster, "long-hold")?, hold(&cluster, "held")?];
+        // It is refused until the nodes have agreed on their version.
+        until_served(|| renew(&cluster, &locks[0]))?;
+        // Without the setting, a node renews only what it knows as a long hold.
+        cluster.variables.clear();
+        let workload = Workload::start(&cluster, self.plan.hold);
+        sleep(LOAD_TIME);
+        let from = now();
+        for program in [self.current, self.previous] {
+            for slot in order {
+                self.replace(&mut cluster, &workload, slot, program)?;
+                renew(&cluster, &locks[0])?;
+                locks.push(hold(&cluster, &format!("held-{}", locks.len()))?);
+            }
         }
+        gaps.push(workload.longest_gap(from));
+        let after = voters(&cluster)?;
+        if after != members {
+            return Err(format!("a log was not resumed: voters {members:?} became {after:?}"));
+        }
+        kept::check_and_release(&cluster, &locks)?;
+        let outcome = finish(&cluster, workload)?;
+        Ok(format!("{} locks kept, one as a long hold; {outcome}", locks.len()))
     }
 
     /// Stops a node in order and starts this program in its place. Fails if a request does.
@@ -107,7 +149,8 @@ impl Upgrade<'_> {
             cluster.terminate(slot)?;
             rejoin(cluster, slot)?;
             sleep(LOAD_TIME);
-            if program == self.current { wait_healthy(cluster, slot) } else { Ok(()) }
+            let says_healthy = program == self.current || self.release == THIRD;
+            if says_healthy { wait_healthy(cluster, slot) } else { Ok(()) }
         });
         replaced?;
         match workload.failures().get(failure_count) {
@@ -124,13 +167,35 @@ impl Upgrade<'_> {
     }
 }
 
+fn order(leader: usize, is_leader_first: bool) -> [usize; 3] {
+    let offsets = if is_leader_first { [0, 1, 2] } else { [2, 1, 0] };
+    offsets.map(|offset| (leader + offset) % 3)
+}
+
+fn hold(cluster: &Cluster, key: &str) -> Result<Kept, String> {
+    Ok(Kept { key: key.to_owned(), token: cluster.acquire(key, LEASE_SECONDS)? })
+}
+
+fn renew(cluster: &Cluster, Kept { key, token }: &Kept) -> Result<(), String> {
+    let request = [Request::Renew { key, token: *token }];
+    match cluster.ask(|leader| Ok(leader.call_all(&request)?[0]))? {
+        Answer::Renewed => Ok(()),
+        other => Err(format!("the renewal of the long hold was answered {other:?}")),
+    }
+}
+
+/// Returns the generation of each slot's voter. It grows if a process joins as a new member.
+fn voters(cluster: &Cluster) -> Result<BTreeMap<usize, u32>, String> {
+    Ok(cluster.status(cluster.settled_leader()?)?.voters)
+}
+
 /// The operator waits for this before the next node is stopped.
 fn wait_healthy(cluster: &Cluster, slot: usize) -> Result<(), String> {
     let is_healthy = || cluster.status(slot).is_ok_and(|status| status.is_healthy);
     if wait_until(REJOIN_TIME_MAX, is_healthy) {
         return Ok(());
     }
-    Err(format!("slot {slot} is not healthy beside nodes of the previous version"))
+    Err(format!("slot {slot} is not healthy beside nodes of the other version"))
 }
 
 /// A process of the previous version cannot join any more. The current one can.

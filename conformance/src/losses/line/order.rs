@@ -148,7 +148,7 @@ async fn many_calls(programs: Programs, count: usize) -> Check<String> {
     queue.drain().await?.check(if time < OFFSET_KEPT { Duration::ZERO } else { time })
 }
 
-/// A released server gets notes while it waits for old leases after a crash, and ignores them.
+/// A released server gets notes while it waits for old leases after a crash, and stays connected.
 pub(super) async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
     let mut server = Server::start(Some(&program)).await?;
     let target = Target::single(server.address);
