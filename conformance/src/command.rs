@@ -7,7 +7,9 @@ use crate::report::{Report, Row};
 use crate::scenario::{Group, Scenario, Suite};
 use crate::vectors::Vectors;
 use crate::{bench, clock, documents, groups, live, losses, packages, readme, registry, runner};
-use clap::{Parser, value_parser};
+use clap::error::ErrorKind;
+use clap::{CommandFactory, Parser, Subcommand, value_parser};
+use std::ffi::OsString;
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -22,9 +24,12 @@ const LANGUAGE_COUNT_AT_ONCE: usize = 3;
 /// A shorter hold would not outlast its first lease.
 const HOLD_SECONDS: RangeInclusive<u64> = 18..=86_400;
 
-/// Test the official clients over real sockets.
-#[derive(Debug, Parser)]
+/// Test the official clients over real sockets: without a command, against a mock server.
+#[derive(Debug, PartialEq, Parser)]
+#[command(mut_args = |option| option.global(true))]
 struct Options {
+    #[command(subcommand)]
+    command: Option<Command>,
     /// Test only this language (repeatable).
     #[arg(long, value_name = "NAME")]
     language: Vec<String>,
@@ -34,8 +39,7 @@ struct Options {
     /// Run only this group of scenarios (repeatable).
     #[arg(long, value_name = "NAME")]
     group: Vec<String>,
-    /// Run only scenarios whose ID, or parts of `--line` and `--holds` whose name, contains this
-    /// text.
+    /// Run only scenarios whose ID, or parts of `line` and `holds` whose name, contains this text.
     #[arg(long, value_name = "TEXT", default_value = "")]
     scenario: String,
     /// Leave out this group (repeatable).
@@ -44,53 +48,13 @@ struct Options {
     /// Fail if a toolchain is missing.
     #[arg(long)]
     require_all: bool,
-    /// Instead, run the scenarios that take minutes.
-    #[arg(long)]
-    long: bool,
-    /// Instead, run the scenarios that need their own hosts, name servers and ports, in namespaces.
-    #[arg(long, conflicts_with = "long")]
-    names: bool,
-    /// Instead, run all clients at the same time against a real server.
-    #[arg(long)]
-    live: bool,
-    /// Instead, measure the speed and memory of each client against a real server.
-    #[arg(long, conflicts_with = "live")]
-    bench: bool,
-    /// Instead, kill leaders, cut connections and cancel calls under load, in this many rounds.
-    #[arg(long, value_name = "ROUNDS", conflicts_with_all = ["live", "bench"])]
-    losses: Option<usize>,
-    /// Instead, restart a single server under load, this many times in order and more often by
-    /// killing it.
-    #[arg(long, value_name = "COUNT", conflicts_with_all = ["live", "bench", "losses"])]
-    restarts: Option<NonZeroUsize>,
-    /// Instead, check the order of a queue and the pauses of callers while real servers restart,
-    /// freeze and go silent. `--long` adds an outage of 40 s and 100 waiters of each client.
-    #[arg(long, conflicts_with_all = ["live", "bench", "losses", "restarts", "names"])]
-    line: bool,
-    /// Instead, or beside `--line`, keep long holds for this time, 18 s to a day, while the nodes
-    /// of a real cluster are killed and restarted.
-    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(HOLD_SECONDS))]
-    #[arg(conflicts_with_all = ["live", "bench", "losses", "restarts", "names"])]
-    holds: Option<u64>,
-    /// With `--restarts`, `--line` or `--holds`, also use this server program of an earlier version
+    /// With `restarts`, `line` or `holds`, also use this server program of an earlier version
     /// (repeatable).
     #[arg(long, value_name = "PROGRAM")]
     previous: Vec<PathBuf>,
     /// Use the drivers that an earlier run has built.
     #[arg(long)]
     no_build: bool,
-    /// Instead, install each language's package from this directory, and run its README's examples.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["live", "bench"])]
-    packages: Option<PathBuf>,
-    /// Instead, print the example FILE of a README.
-    #[arg(long, num_args = 2, value_names = ["README", "FILE"])]
-    program: Vec<String>,
-    /// Instead, run the commands and code blocks of one document, or of `all`.
-    #[arg(long, value_name = "PAGE", conflicts_with_all = ["live", "bench"])]
-    documents: Option<String>,
-    /// Number of pairs of acquire and release for `--bench`, per client.
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000_000)]
-    pairs: u64,
     /// Print the duration of each scenario.
     #[arg(long)]
     times: bool,
@@ -102,9 +66,55 @@ struct Options {
     drivers: Option<PathBuf>,
 }
 
+/// A command stands before those whose names are also its options: see [`respelled`].
+#[derive(Debug, PartialEq, Subcommand)]
+enum Command {
+    /// Run all clients at the same time against real servers.
+    Live,
+    /// Check the order of a queue and the pauses of callers while real servers restart, freeze and
+    /// go silent.
+    Line {
+        /// Run `holds` beside it.
+        #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(HOLD_SECONDS))]
+        holds: Option<u64>,
+        /// Run one part at a time, and add an outage of 40 s and 100 waiters of each client.
+        #[arg(long)]
+        long: bool,
+    },
+    /// Keep long holds for 18 s to a day, while the nodes of a cluster are killed and restarted.
+    Holds {
+        #[arg(value_parser = value_parser!(u64).range(HOLD_SECONDS))]
+        seconds: u64,
+        /// Run one part at a time.
+        #[arg(long)]
+        long: bool,
+    },
+    /// Kill leaders, cut connections and cancel calls under load.
+    Losses { rounds: usize },
+    /// Restart a single server under load, COUNT times in order and more often by killing it.
+    Restarts { count: NonZeroUsize },
+    /// Run the scenarios that take minutes.
+    Long,
+    /// Run the scenarios that need their own hosts, name servers and ports, in namespaces.
+    Names,
+    /// Measure the speed and memory of each client against a real server.
+    Bench {
+        /// Number of pairs of acquire and release, per client.
+        #[arg(long, value_name = "COUNT", default_value_t = 1_000_000)]
+        pairs: u64,
+    },
+    /// Install each language's package from a directory, and run its README's examples.
+    Packages { directory: PathBuf },
+    /// Print the example FILE of a README.
+    Program { readme: PathBuf, file: String },
+    /// Run the commands and code blocks of one document, or of `all`.
+    Documents { page: String },
+}
+
 /// Parses the arguments of `ticketing-conformance` and runs it.
 pub async fn run_command() -> ExitCode {
-    match run(&Options::parse()).await {
+    let options = parse(std::env::args_os().collect()).unwrap_or_else(|error| error.exit());
+    match run(&options).await {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(message) => {
@@ -114,28 +124,63 @@ pub async fn run_command() -> ExitCode {
     }
 }
 
+fn parse(words: Vec<OsString>) -> Result<Options, clap::Error> {
+    Options::try_parse_from(&words).or_else(|error| match respelled(words) {
+        Some(words) if error.kind() == ErrorKind::UnknownArgument => Options::try_parse_from(words),
+        _ => Err(error),
+    })
+}
+
+/// Released scripts write a command as an option, anywhere: `--no-build --losses 3`. This moves its
+/// name to the front, and leaves its values where they are.
+fn respelled(mut words: Vec<OsString>) -> Option<Vec<OsString>> {
+    let (name, index, value) = Options::command().get_subcommands().find_map(|command| {
+        words.iter().enumerate().find_map(|(index, word)| {
+            let mut parts = word.to_str()?.strip_prefix("--")?.splitn(2, '=');
+            let name = parts.next().filter(|name| *name == command.get_name())?;
+            Some((OsString::from(name), index, parts.next().map(OsString::from)))
+        })
+    })?;
+    words.splice(index..=index, value);
+    words.insert(1, name);
+    Some(words)
+}
+
 async fn run(options: &Options) -> Result<bool, String> {
-    if let [readme, file] = &options.program[..] {
-        print!("{}", readme::program(Path::new(readme), file)?);
-        return Ok(true);
+    match &options.command {
+        None => run_suite(options, Suite::Usual).await,
+        Some(Command::Long) => run_suite(options, Suite::Long).await,
+        Some(Command::Names) => run_suite(options, Suite::Isolated).await,
+        Some(_) if options.list => Err("--list is only for the scenarios of a mock server".into()),
+        Some(Command::Live) => run_live(options).await,
+        Some(Command::Line { holds, long }) => run_line(options, true, *holds, *long).await,
+        Some(Command::Holds { seconds, long }) => {
+            run_line(options, false, Some(*seconds), *long).await
+        }
+        Some(Command::Losses { rounds }) => run_losses(options, *rounds).await,
+        Some(Command::Restarts { count }) => run_restarts(options, count.get()).await,
+        Some(Command::Bench { pairs }) => measure(options, *pairs).await,
+        Some(Command::Packages { directory }) => {
+            packages::judge(&chosen_languages(options)?, directory).await
+        }
+        Some(Command::Program { readme, file }) => {
+            print!("{}", readme::program(readme, file)?);
+            Ok(true)
+        }
+        Some(Command::Documents { page }) => {
+            documents::judge(root()?, Some(page).filter(|page| *page != "all")).await
+        }
     }
-    if let Some(packages) = &options.packages {
-        return packages::judge(&chosen_languages(options)?, packages).await;
-    }
-    if let Some(page) = &options.documents {
-        return documents::judge(root()?, Some(page).filter(|page| *page != "all")).await;
-    }
+}
+
+/// Lists or runs the chosen scenarios of a suite.
+async fn run_suite(options: &Options, suite: Suite) -> Result<bool, String> {
     let mut groups = chosen_groups(&options.group)?;
     if !options.skip_group.is_empty() {
         let skipped = chosen_groups(&options.skip_group)?;
         groups.retain(|group| !skipped.contains(group));
     }
     let vectors = Vectors::load(&root()?.join("vectors"))?;
-    let suite = match (options.long, options.names) {
-        (true, _) => Suite::Long,
-        (_, true) => Suite::Isolated,
-        _ => Suite::Usual,
-    };
     let scenarios = || -> Vec<Scenario> {
         let mut all = groups::all(&vectors);
         all.retain(|scenario| {
@@ -148,21 +193,6 @@ async fn run(options: &Options) -> Result<bool, String> {
     if options.list {
         scenarios().iter().for_each(|scenario| println!("{}", scenario.id));
         return Ok(true);
-    }
-    if options.live {
-        return run_live(options).await;
-    }
-    if options.line || options.holds.is_some() {
-        return run_line(options).await;
-    }
-    if options.bench {
-        return measure(options).await;
-    }
-    if let Some(rounds) = options.losses {
-        return run_losses(options, rounds).await;
-    }
-    if let Some(count) = options.restarts {
-        return run_restarts(options, count.get()).await;
     }
     judge(options, suite, groups.clone(), scenarios).await
 }
@@ -285,14 +315,14 @@ fn show_times(languages: &[Language], rows: &[Row]) {
 }
 
 /// Measures one language after the other, so that they do not disturb each other.
-async fn measure(options: &Options) -> Result<bool, String> {
+async fn measure(options: &Options, pairs: u64) -> Result<bool, String> {
     let mut lines = Vec::new();
     let mut is_good = true;
     for language in chosen_languages(options)? {
         eprintln!("{}: building", language.name);
         let outcome = match language.build().await {
             Built::Yes => {
-                let measured = bench::measure(&language, options.pairs).await;
+                let measured = bench::measure(&language, pairs).await;
                 measured.map_err(|failure| failure.to_string())
             }
             Built::NoToolchain(why) => {
@@ -350,12 +380,17 @@ async fn run_restarts(options: &Options, count: usize) -> Result<bool, String> {
 }
 
 /// Runs all clients in one queue, or with long holds, under faults.
-async fn run_line(options: &Options) -> Result<bool, String> {
+async fn run_line(
+    options: &Options,
+    has_line: bool,
+    hold_seconds: Option<u64>,
+    is_long: bool,
+) -> Result<bool, String> {
     let (available, is_good) = build_available(options).await?;
     let choice = losses::line::Choice {
-        has_line: options.line,
-        hold_time: options.holds.map(Duration::from_secs),
-        is_long: options.long,
+        has_line,
+        hold_time: hold_seconds.map(Duration::from_secs),
+        is_long,
         previous: &options.previous,
         name: &options.scenario,
     };
@@ -415,4 +450,30 @@ fn chosen_languages(options: &Options) -> Result<Vec<Language>, String> {
     });
     languages.retain(|language| !options.skip_language.contains(&language.name));
     Ok(languages)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(line: &str) -> Result<Options, ErrorKind> {
+        let words = ["conformance"].into_iter().chain(line.split(' '));
+        parse(words.map(OsString::from).collect()).map_err(|error| error.kind())
+    }
+
+    #[test]
+    fn a_command_may_be_written_as_an_option() {
+        for (old, new) in [
+            ("--group line --names", "names --group line"),
+            ("--language c --losses=3 --language go", "losses 3 --language c --language go"),
+            ("--long --holds 18 --line --no-build", "--no-build line --long --holds 18"),
+            ("--long --holds 18", "holds 18 --long"),
+            ("--long", "long"),
+            ("--pairs 5 --bench", "bench --pairs 5"),
+            ("--program README.md a.c", "program README.md a.c"),
+        ] {
+            assert_eq!(parsed(old), Ok(parsed(new).expect(new)), "{old}");
+        }
+        assert_eq!(parsed("--live --bench"), Err(ErrorKind::UnknownArgument));
+    }
 }

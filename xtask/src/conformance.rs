@@ -10,7 +10,7 @@ pub(crate) struct Arguments {
     /// Build the servers of all releases, and pass each as `--previous`. It must come first.
     #[arg(long)]
     released: bool,
-    /// Options such as `--language NAME`, `--group NAME` and `--require-all`; see `--help`.
+    /// A command such as `line`, and options such as `--language NAME`; see `--help`.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     options: Vec<String>,
 }

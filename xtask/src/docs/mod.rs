@@ -80,7 +80,7 @@ fn blocks() -> Result<Vec<Block>, String> {
 
 pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     if let Some(page) = &arguments.run {
-        return conformance::run_with(&["--documents", page]);
+        return conformance::run_with(&["documents", page]);
     }
     let blocks = blocks()?;
     for block in &blocks {
