@@ -35,7 +35,7 @@ pub(crate) fn target_directory() -> PathBuf {
     repository().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-/// Returns the program of a package of this workspace. It is built first, unless that has been done.
+/// Returns the program of a package of this workspace. It is built first, if need be.
 pub(crate) fn package(name: &str) -> Command {
     if let Some(folder) = std::env::var_os(PROGRAMS_VARIABLE) {
         return command(Path::new(&folder).join(name));
