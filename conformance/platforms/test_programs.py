@@ -76,6 +76,10 @@ class Case(unittest.TestCase):
         assert process.stdout is not None
         return process.stdout.readline()
 
+    def assert_ends(self, connection: socket.socket) -> None:
+        with contextlib.suppress(ConnectionResetError):
+            self.assertEqual(connection.recv(1), b"")
+
     def assert_excludes(self, holder: ticketing.Broker, rival: ticketing.Broker) -> None:
         first = holder.acquire("seat", wait=30, lease=60)
         with first, self.assertRaises(ticketing.TimeoutError):
@@ -134,6 +138,30 @@ class Serving(Case):
         parent.communicate(timeout=PATIENCE_SECONDS)
         self.assertEqual(list(self.folder.iterdir()), [])
 
+    def test_dev_runs_a_command_with_its_url_and_exits_with_its_code(self) -> None:
+        script = "import os; print(os.environ['TICKETING_FENCING_TOKEN']); exit(7)"
+        lock = (COMMAND_LINE, "lock", "seat", "--", sys.executable, "-c", script)
+        ended = run(SERVER, "dev", "--tls", "--", *lock, TICKETING_TLS="off")
+        self.assertEqual(ended.returncode, 7, ended.stderr)
+        self.assertGreater(int(ended.stdout), 0)
+
+    @unittest.skipUnless(IS_WINDOWS, "only Windows has such scripts")
+    def test_dev_finds_a_script_without_its_ending(self) -> None:
+        (self.folder / "tool.cmd").write_text("@exit /b 7\n")
+        self.assertEqual(run(SERVER, "dev", "--", str(self.folder / "tool")).returncode, 7)
+        self.assertEqual(run(SERVER, "dev", "--", str(self.folder / "none")).returncode, 127)
+
+    def test_killing_dev_kills_its_command(self) -> None:
+        home = str(self.folder)
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(PATIENCE_SECONDS)
+        command = (sys.executable, "-c", STUBBORN, str(listener.getsockname()[1]))
+        dev = self.start(SERVER, "dev", "--", *command, TMPDIR=home, TMP=home)
+        connection = self.enterContext(listener.accept()[0])
+        connection.settimeout(PATIENCE_SECONDS)
+        dev.kill()
+        self.assert_ends(connection)
+
 
 class Locking(Case):
     """No process of a command outlives its lock."""
@@ -149,10 +177,6 @@ class Locking(Case):
         connection = self.enterContext(listener.accept()[0])
         connection.settimeout(PATIENCE_SECONDS)
         return lock, connection
-
-    def assert_ends(self, connection: socket.socket) -> None:
-        with contextlib.suppress(ConnectionResetError):
-            self.assertEqual(connection.recv(1), b"")
 
     def test_the_end_of_the_lease_kills_a_child_of_the_command(self) -> None:
         lock, connection = self.lock("20s")

@@ -5,6 +5,7 @@ use crate::commands::{certificates, check, cluster, dev, locks, release, status}
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
+use crate::os::child::Inherited;
 use crate::os::log::Log;
 use crate::os::memory;
 use crate::os::open_files::ConnectionLimits;
@@ -56,7 +57,8 @@ enum Command {
     /// Start a server or a cluster for development and tests, on free loopback ports.
     ///
     /// The first line of the output is TICKETING_URL=…, and comes when locks can be granted. It
-    /// stops with the process that has started it, or on Ctrl-C, and keeps nothing. It ignores all
+    /// stops with the process that has started it, or on Ctrl-C, and keeps nothing. With a command
+    /// after `--`, it prints nothing and serves for as long as that runs. It ignores all
     /// TICKETING_* variables. Of a server's flags it takes --log and those of the limits.
     Dev(dev::Arguments),
     /// Show who holds which keys of a running server, and who waits.
@@ -74,7 +76,7 @@ pub fn definition() -> clap::Command {
 
 /// The whole program.
 pub fn main() -> ExitCode {
-    let parent = Parent::find();
+    let (parent, inherited) = (Parent::find(), Inherited::find());
     let Reading::<Arguments> { arguments, mut faults } =
         config::read(std::env::args_os(), std::env::vars_os());
     faults.extend(arguments.iter().flat_map(|arguments| arguments.settings.unsupported()));
@@ -85,7 +87,9 @@ pub fn main() -> ExitCode {
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
             Some(Command::Certificates(command)) => certificates::run(&command),
             Some(Command::Cluster(command)) => cluster::run(&command, &settings),
-            Some(Command::Dev(command)) => run(&settings, dev::serve(&command, &settings, parent)),
+            Some(Command::Dev(command)) => {
+                run(&settings, dev::serve(&command, &settings, parent, inherited))
+            }
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),

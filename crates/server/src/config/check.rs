@@ -159,7 +159,8 @@ pub(super) fn explain(error: &clap::Error) -> String {
 /// The value tells a setting from a flag of a command that has the same name.
 pub(super) fn setting_of<'a>(command: &'a Command, flag: &str) -> Option<&'a Arg> {
     let mut words = flag.trim_start_matches("--").split(' ');
-    let (long, value) = (words.next(), words.next().map(|value| value.trim_matches(['<', '>'])));
+    let long = words.next();
+    let value = words.next().map(|value| value.trim_matches(['[', '<', '>', ']']));
     let setting = command.get_arguments().find(|argument| argument.get_long() == long)?;
     let names = setting.get_value_names().unwrap_or_default();
     value.is_none_or(|value| names.iter().any(|name| name == value)).then_some(setting)

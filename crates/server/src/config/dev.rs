@@ -1,5 +1,6 @@
 //! What `ticketing-server dev` takes of the settings: no variables, and only some flags.
 
+use super::values::parse_switch;
 use super::{ConfigError, Settings};
 use clap::builder::Resettable;
 use clap::parser::ValueSource;
@@ -7,8 +8,9 @@ use clap::{ArgMatches, Command, CommandFactory};
 use std::ffi::OsString;
 
 /// The settings whose flags it accepts. It chooses all others itself.
-const ACCEPTED: [&str; 7] = [
+const ACCEPTED: [&str; 8] = [
     "log",
+    "long-holds",
     "max-connections",
     "max-in-flight",
     "max-keys",
@@ -36,8 +38,26 @@ pub(super) fn adapt(program: Command) -> Command {
     })
 }
 
-/// A fault for each flag that would have no effect.
-pub(super) fn check(matches: &ArgMatches) -> Vec<ConfigError> {
+/// A warning for each variable that is set in vain, where its flag would have an effect.
+pub(crate) fn ignored_by_dev(
+    arguments: impl Iterator<Item = OsString>,
+    variable: impl Fn(String) -> Option<OsString>,
+) -> impl Iterator<Item = String> {
+    let own: Vec<_> = arguments.take_while(|argument| argument != "--").collect();
+    ACCEPTED.into_iter().filter_map(move |long| {
+        let flag = format!("--{long}");
+        let name = format!("TICKETING_{}", long.to_uppercase().replace('-', "_"));
+        let value = variable(name.clone())?;
+        let is_default =
+            long == "long-holds" && parse_switch(&value.to_string_lossy()) == Ok(false);
+        let is_given =
+            own.iter().any(|word| word.to_string_lossy().split('=').next() == Some(&flag));
+        (!is_default && !is_given).then(|| format!("`dev` ignores {name}; give it the flag {flag}"))
+    })
+}
+
+/// A fault for each flag that would have no effect, and for a command that is missing.
+pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigError> {
     let settings = Settings::command();
     let given = settings.get_arguments().filter(|setting| {
         matches.value_source(setting.get_id().as_str()) == Some(ValueSource::CommandLine)
@@ -49,5 +69,10 @@ pub(super) fn check(matches: &ArgMatches) -> Vec<ConfigError> {
              --help` after `dev`, or start a server without `dev`"
         ))
     };
-    refused.map(fault).collect()
+    let mut faults: Vec<_> = refused.map(fault).collect();
+    // A script whose variable for the command is empty would wait for ever.
+    if arguments.iter().skip_while(|argument| *argument != "--").count() == 1 {
+        faults.push(ConfigError::Value("no command follows `--`; add one, or remove `--`".into()));
+    }
+    faults
 }

@@ -5,7 +5,7 @@ use clap::{ArgMatches, Command};
 use ticketing_auth::is_url;
 
 /// Names of the values that may be any text.
-const FREE_TEXTS: [&str; 2] = ["KEY", "TOKEN"];
+const FREE_TEXTS: [&str; 3] = ["COMMAND", "KEY", "TOKEN"];
 
 /// Returns an error like the parser's for the first URL that it has accepted, such as a path.
 pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Error> {

@@ -25,13 +25,14 @@ use tracing_subscriber::filter::Targets;
 pub use check::ConfigError;
 pub(crate) use cluster::listen_address;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
+pub(crate) use dev::ignored_by_dev;
 #[expect(deprecated, reason = "it stays for programs of the first release")]
 pub use former::hex;
 pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;
 use values::count;
-pub(crate) use values::seconds;
+pub(crate) use values::{parse_switch, seconds};
 
 // The groups of flags in the help.
 const CLIENTS: &str = "Clients";
@@ -183,11 +184,12 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub http_listen: Option<SocketAddr>,
 
-    /// Whether holders may restart their leases, for jobs of any length: true or false. It decides
-    /// only about new long holds. In a cluster, set it on all nodes.
+    /// Whether holders may restart their leases, for jobs of any length: true or false. The flag
+    /// alone means true. It decides only about new long holds. In a cluster, set it on all nodes.
     #[arg(
         long, env = "TICKETING_LONG_HOLDS", value_name = "BOOLEAN", action = ArgAction::Set,
-        default_value_t = false, value_parser = values::parse_switch
+        num_args = 0..=1, default_missing_value = "true", default_value_t = false,
+        value_parser = parse_switch
     )]
     #[arg(help_heading = CLIENTS)]
     pub long_holds: bool,

@@ -9,6 +9,8 @@ use std::ffi::OsString;
 
 /// Commands that need the settings of a server, as running one does.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
+/// The setting whose flag needs no value.
+const SWITCH: &str = "--long-holds";
 
 /// What was read, and all faults. Settings with a fault are left out, so that the others can be
 /// checked further.
@@ -63,7 +65,7 @@ pub fn read<P: Parser>(
         faults.extend(check_client_tls(&variables).err());
     }
     if is_dev {
-        faults.extend(dev::check(&matches));
+        faults.extend(dev::check(&matches, &arguments));
     }
     match P::from_arg_matches_mut(&mut matches) {
         Ok(arguments) => Reading { arguments: Some(arguments), faults },
@@ -95,18 +97,23 @@ fn with_settings_first(
             true => flag_of(program).is_some(),
             false => flag_of(program) == Some(false) && flag_of(command).is_none(),
         };
-        if !is_setting {
-            command = command.find_subcommand(&text).unwrap_or(command);
-            rest.push(argument);
-            continue;
-        }
         let is_value = |next: &OsString| next == "-" || !next.as_encoded_bytes().starts_with(b"-");
-        if !text.contains('=') {
-            // Joined, so that a flag without its value does not take the command for one.
+        // Joined, so that a flag without its value does not take the command for one.
+        if text == SWITCH {
+            let is_command = |next: &OsString| command.find_subcommand(next).is_some();
+            let value = arguments.next_if(|next| is_value(next) && !is_command(next));
+            argument.push("=");
+            argument.push(value.unwrap_or_else(|| "true".into()));
+        } else if is_setting && !text.contains('=') {
             argument.push("=");
             argument.push(arguments.next_if(is_value).unwrap_or_default());
         }
-        first.push(argument);
+        if is_setting {
+            first.push(argument);
+        } else {
+            command = command.find_subcommand(&text).unwrap_or(command);
+            rest.push(argument);
+        }
     }
     first.into_iter().chain(rest).chain(arguments).collect()
 }

@@ -33,7 +33,7 @@ pub(super) fn count(max: u32) -> impl Fn(&str) -> Result<u32, String> + Clone {
     }
 }
 
-pub(super) fn parse_switch(text: &str) -> Result<bool, &'static str> {
+pub(crate) fn parse_switch(text: &str) -> Result<bool, &'static str> {
     match bare(text).to_ascii_lowercase().as_str() {
         "true" | "yes" | "on" | "1" => Ok(true),
         "false" | "no" | "off" | "0" => Ok(false),

@@ -6,6 +6,8 @@
 pub(crate) mod admin_socket;
 pub(crate) mod calendar;
 #[cfg(unix)]
+pub(crate) mod child;
+#[cfg(unix)]
 pub(crate) mod files;
 pub(crate) mod log;
 pub(crate) mod memory;
@@ -25,4 +27,4 @@ pub(crate) mod tcp;
 mod windows;
 
 #[cfg(windows)]
-pub(crate) use windows::{admin_socket, files, service_manager, signals, system, tcp};
+pub(crate) use windows::{admin_socket, child, files, service_manager, signals, system, tcp};

@@ -3,12 +3,14 @@
 //! All nodes run in this one process and have no state directory. So none can outlive the others,
 //! and a stop has nothing to hand over or to write down.
 
+mod command;
 mod directory;
 mod plan;
 
 use crate::commands::output::print_in_background;
-use crate::config::Settings;
+use crate::config::{self, Settings};
 use crate::net::{End, Server};
+use crate::os::child::{Inherited, Launcher};
 use crate::os::parent::Parent;
 use crate::os::signals::{self, Signals};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -16,14 +18,17 @@ use directory::Directory;
 use plan::Plan;
 use std::convert::Infallible;
 use std::error::Error;
+use std::ffi::OsString;
 use std::future::pending;
+use std::io::{self, IsTerminal};
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
-use std::{io, thread};
+use std::{env, thread};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time;
+use tracing::warn;
 
 /// Interval at which starting servers are asked whether they are ready.
 const READY_PAUSE: Duration = Duration::from_millis(5);
@@ -41,64 +46,127 @@ pub(crate) struct Arguments {
     /// Use TLS with a temporary authority, and require a token. The URL has both.
     #[arg(long)]
     tls: bool,
-    /// Let holders restart their leases, as TICKETING_LONG_HOLDS does for other servers.
-    #[arg(id = "dev_long_holds", long = "long-holds")]
-    long_holds: bool,
-    /// Also stop at the end of standard input.
-    #[arg(long)]
+    /// Let holders restart their leases, as TICKETING_LONG_HOLDS does for other servers. The flag
+    /// alone means true.
+    #[arg(
+        id = "dev_long_holds", long = "long-holds", value_name = "BOOLEAN", num_args = 0..=1,
+        default_missing_value = "true", value_parser = config::parse_switch
+    )]
+    long_holds: Option<bool>,
+    /// Print the first line for a shell: export TICKETING_URL='…'.
+    #[arg(long, conflicts_with = "command")]
+    export: bool,
+    /// Stop at the end of standard input, and not with the process that has started it.
+    #[arg(long, conflicts_with = "command")]
     stop_with_input: bool,
+    /// Command to run with TICKETING_URL, and its arguments. Its exit code becomes that of `dev`:
+    /// 128 + n if signal n ended it, 126 if it cannot be started, and 127 if it is not found.
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
 }
 
-/// Serves until a signal comes, or the parent or the input ends.
+/// Serves until the command ends. Without one, until a signal comes, or the parent or input ends.
 pub(crate) async fn serve(
     arguments: &Arguments,
     settings: &Settings,
     parent: Parent,
+    inherited: Inherited,
 ) -> Result<ExitCode, Box<dyn Error>> {
+    config::ignored_by_dev(env::args_os(), env::var_os).for_each(|warning| warn!("{warning}"));
     let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
+    if let Some(words) = arguments.command.split_first() {
+        let launcher = Launcher::new(inherited).map_err(fault)?;
+        let servers = Servers::start(arguments, settings)?;
+        let command = command::run(words, &servers.url, launcher, all_ready(&servers.readiness));
+        return beside(servers.running, command).await;
+    }
     let mut stops = Signals::listen().and_then(|all| all.listen_for_stops()).map_err(fault)?;
     let input = arguments.stop_with_input.then(watch_input).transpose()?;
-    let input_end = async {
-        match input {
-            Some(end) => drop(end.await),
-            None => pending().await,
-        }
-    };
-    let directory = Directory::create()?;
-    let common = Settings { long_holds: arguments.long_holds, ..settings.clone() };
-    let mut plan = Plan::new(&common, arguments.nodes, &directory)?;
-    if arguments.tls {
-        plan.secure(&directory)?;
-    }
-    tokio::select! {
-        failure = run(plan) => match failure? {},
-        () = signals::any(&mut stops) => {}
-        () = parent.ended() => {}
-        () = input_end => {}
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-/// Starts the servers, and prints the URL when all are ready. Ends only if one of them fails.
-async fn run(mut plan: Plan) -> Result<Infallible, Box<dyn Error>> {
-    let mut text = format!("TICKETING_URL={}\n", plan.url()?);
-    let (mut running, mut readiness) = (JoinSet::<End>::new(), Vec::new());
-    for settings in &plan.servers {
-        let server = Server::bind_reserved(settings, &mut plan.ports)?;
-        text += &describe(&server, settings);
-        readiness.push(server.readiness());
-        running.spawn(server.serve(pending()));
-    }
+    let servers = Servers::start(arguments, settings)?;
     let announce = async {
-        while !readiness.iter().all(|is_ready| is_ready()) {
-            time::sleep(READY_PAUSE).await;
-        }
-        print_in_background(text)?;
+        all_ready(&servers.readiness).await;
+        // A URL has its quotes escaped.
+        let (export, quote) = if arguments.export { ("export ", "'") } else { ("", "") };
+        let line = format!("{export}TICKETING_URL={quote}{}{quote}\n", servers.url);
+        print_in_background(line + &servers.description)?;
         pending().await
     };
+    let until_stop = async {
+        tokio::select! {
+            failure = announce => failure,
+            () = signals::any(&mut stops) => Ok(ExitCode::SUCCESS),
+            () = caller_gone(parent, input) => Ok(ExitCode::SUCCESS),
+        }
+    };
+    beside(servers.running, until_stop).await
+}
+
+/// The servers of a run.
+struct Servers {
+    url: String,
+    description: String,
+    readiness: Vec<Box<dyn Fn() -> bool>>,
+    running: JoinSet<End>,
+    _directory: Directory,
+}
+
+impl Servers {
+    fn start(arguments: &Arguments, settings: &Settings) -> Result<Self, Box<dyn Error>> {
+        let directory = Directory::create()?;
+        let long_holds = arguments.long_holds.unwrap_or(settings.long_holds);
+        let common = Settings { long_holds, ..settings.clone() };
+        let mut plan = Plan::new(&common, arguments.nodes, &directory)?;
+        if arguments.tls {
+            plan.secure(&directory)?;
+        }
+        let mut servers = Self {
+            url: plan.url()?,
+            description: String::new(),
+            readiness: Vec::new(),
+            running: JoinSet::new(),
+            _directory: directory,
+        };
+        for settings in &plan.servers {
+            let server = Server::bind_reserved(settings, &mut plan.ports)?;
+            servers.description += &describe(&server, settings);
+            servers.readiness.push(Box::new(server.readiness()));
+            servers.running.spawn(server.serve(pending()));
+        }
+        Ok(servers)
+    }
+}
+
+async fn all_ready(readiness: &[Box<dyn Fn() -> bool>]) {
+    while !readiness.iter().all(|is_ready| is_ready()) {
+        time::sleep(READY_PAUSE).await;
+    }
+}
+
+/// Does the work, unless one of the servers fails first.
+async fn beside(
+    mut running: JoinSet<End>,
+    work: impl Future<Output = Result<ExitCode, Box<dyn Error>>>,
+) -> Result<ExitCode, Box<dyn Error>> {
     tokio::select! {
-        failure = announce => failure,
+        code = work => code,
         _ = running.join_next() => Err("a node has stopped; the log above says why".into()),
+    }
+}
+
+/// Waits until nobody wants the servers any more. Whoever keeps the input open does, even if a
+/// launcher between them and this process has ended. Only a terminal stays open for nobody.
+async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>>) {
+    let is_watched = input.is_some();
+    let input_end = async {
+        drop(input?.await);
+        Some(())
+    };
+    tokio::select! {
+        Some(()) = input_end => {}
+        () = parent.ended(), if !is_watched || io::stdin().is_terminal() => warn!(
+            "`dev` stops because the process that started it has ended; keep that process, or use \
+             `dev -- COMMAND` or --stop-with-input"
+        ),
     }
 }
 

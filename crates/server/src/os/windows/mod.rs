@@ -1,6 +1,7 @@
 //! Windows, where the server is for development and tests.
 
 pub(crate) mod admin_socket;
+pub(crate) mod child;
 pub(crate) mod files;
 pub(crate) mod service_manager;
 pub(crate) mod signals;

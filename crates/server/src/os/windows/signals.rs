@@ -12,7 +12,7 @@ pub(crate) enum Signal {
 }
 
 impl Signal {
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Option<()>> {
+    pub(super) fn poll(&mut self, context: &mut Context<'_>) -> Poll<Option<()>> {
         match self {
             Self::Break(signal) => signal.poll_recv(context),
             Self::Close(signal) => signal.poll_recv(context),

@@ -133,6 +133,89 @@ fn it_stops_when_its_parent_is_killed() {
 }
 
 #[test]
+fn it_says_that_it_stops_with_its_parent() {
+    let home = home();
+    let mut parent = Command::new("sh");
+    parent.args(["-c", "\"$0\" dev 2>&1 & wait"]).arg(PROGRAM).env("TMPDIR", home.path());
+    let mut dev = Dev::spawn(parent);
+    dev.process.kill();
+    let rest = io::read_to_string(dev.output).expect("text");
+    assert!(rest.contains("stops because the process that started it has ended"), "{rest}");
+}
+
+#[test]
+fn an_open_input_keeps_it_after_its_launcher_has_ended() {
+    let (home, (input, pipe)) = (home(), io::pipe().expect("a pipe"));
+    let mut launcher = Command::new("sh");
+    launcher.args(["-c", "exec 3<&0; \"$0\" dev --stop-with-input <&3 & wait"]).arg(PROGRAM);
+    launcher.env("TMPDIR", home.path()).stdin(input);
+    let mut dev = Dev::spawn(launcher);
+    dev.process.kill();
+    let (mut client, _) = dev.url.take("k");
+    // The server has looked at its parent many times when this wait is over.
+    client.send(&acquire(2, 1, 1, "k"));
+    let reply = client.receive();
+    assert!(matches!(reply, Reply::TimedOut { .. }), "{reply:?}");
+    drop(pipe);
+    eventually("its files are gone", || file_count(&home) == 0);
+}
+
+#[test]
+fn a_shell_reads_the_whole_url_from_the_exported_line() {
+    let home = home();
+    let script = r#""$0" dev --export --nodes 3 --tls --stop-with-input |
+        { read -r line; eval "$line"; sh -c 'echo "TICKETING_URL=$TICKETING_URL"'; }"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script]).arg(PROGRAM).env("TMPDIR", home.path()).stdin(Stdio::piped());
+    Dev::spawn(shell).url.take("k");
+}
+
+#[test]
+fn the_flag_for_long_holds_works_alone_and_with_a_value_on_both_sides() {
+    for (line, is_on) in [
+        ("--long-holds dev", true),
+        ("--long-holds true dev", true),
+        ("--long-holds=false dev", false),
+        ("dev --long-holds=true", true),
+        ("dev --long-holds true --nodes 1", true),
+        ("dev --long-holds false", false),
+    ] {
+        let (home, words) = (home(), Vec::from_iter(line.split(' ')));
+        let dev = Dev::spawn(command(&words, &[("TMPDIR", home.path())]));
+        let (mut client, token) = dev.url.take("k");
+        client.send(&restart(2, token, "k"));
+        assert_eq!(client.receive() == Reply::ReleasedSet { request_id: id(2) }, is_on, "{line}");
+    }
+    for (line, code) in [
+        ("--long-holds check", 0),
+        ("check --long-holds", 0),
+        ("--long-holds off check", 0),
+        ("check --long-holds=maybe", 1),
+    ] {
+        let words = Vec::from_iter(line.split(' '));
+        let ended = run(&words, &[("TICKETING_LISTEN", "127.0.0.1:0".into())]);
+        assert_eq!(ended.status.code(), Some(code), "{line}: {}", ended.errors);
+    }
+    let server = Server::start(&["--long-holds"]);
+    let mut client = Client::open(server.address());
+    let token = client.take(1, "k", 60);
+    client.send(&restart(2, token, "k"));
+    assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
+}
+
+#[test]
+fn a_variable_that_it_ignores_gets_a_warning_with_the_flag() {
+    let errors = |flags: &[&str], name: &str, value: &str| {
+        run(&[&["dev", "--stop-with-input"], flags].concat(), &[(name, value.into())]).errors
+    };
+    let warning = "ignores TICKETING_LONG_HOLDS; give it the flag --long-holds";
+    assert!(errors(&[], "TICKETING_LONG_HOLDS", "true").contains(warning));
+    assert!(errors(&[], "TICKETING_MAX_KEYS", "5").contains("the flag --max-keys"));
+    assert!(!errors(&["--long-holds"], "TICKETING_LONG_HOLDS", "true").contains("ignores"));
+    assert!(!errors(&[], "TICKETING_LONG_HOLDS", "false").contains("ignores"));
+}
+
+#[test]
 fn it_outlives_the_thread_that_has_started_it() {
     let home = home();
     let start = || Dev::start(home.path(), &[]);

@@ -6,6 +6,7 @@ mod check;
 mod cluster;
 mod crash;
 mod dev;
+mod dev_command;
 mod disk;
 mod help;
 mod holds;

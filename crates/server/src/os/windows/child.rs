@@ -1,0 +1,107 @@
+//! The command that `dev` runs. It shares the console, whose events reach it by themselves.
+
+use super::signals::{Signal, Signals};
+use std::io::{self, ErrorKind};
+use std::process::Command;
+use std::ptr;
+use std::task::{Context, Waker};
+use tracing::warn;
+use windows_sys::Win32::System::JobObjects::{
+    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
+    JOBOBJECT_EXTENDED_LIMIT_INFORMATION, JobObjectExtendedLimitInformation,
+    SetInformationJobObject,
+};
+use windows_sys::Win32::System::Threading::GetCurrentProcess;
+
+/// The exit code after Ctrl-C, as in a Unix shell.
+const INTERRUPTED: u8 = 130;
+
+/// A server changes nothing that a command inherits.
+pub(crate) struct Inherited;
+
+impl Inherited {
+    pub(crate) fn find() -> Self {
+        Self
+    }
+}
+
+/// Takes the events of the console, for a command that is yet to start.
+pub(crate) struct Launcher(Vec<Signal>);
+
+impl Launcher {
+    pub(crate) fn new(_: Inherited) -> io::Result<Self> {
+        Signals::listen()?.listen_for_stops().map(Self)
+    }
+
+    /// The exit code for an event that has come, after which no command should start.
+    pub(crate) fn interruption(&mut self) -> Option<u8> {
+        let context = &mut Context::from_waker(Waker::noop());
+        self.0.iter_mut().any(|stop| stop.poll(context).is_ready()).then_some(INTERRUPTED)
+    }
+
+    pub(crate) fn start(self, mut command: Command) -> io::Result<Child> {
+        if let Err(error) = end_descendants_with_this_process() {
+            warn!(%error, "no job object, so the command may outlive `dev`");
+        }
+        let process = match command.spawn() {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                as_script(&command).ok_or(error)?
+            }
+            process => process?,
+        };
+        Ok(Child { process, _stops: self.0 })
+    }
+}
+
+/// A running command. Dropping it kills the command.
+pub(crate) struct Child {
+    process: std::process::Child,
+    /// Without a listener, an event would end this process.
+    _stops: Vec<Signal>,
+}
+
+impl Child {
+    /// Returns the exit code once the command has ended. It is 255 for all that are larger.
+    pub(crate) fn poll(&mut self) -> io::Result<Option<u8>> {
+        let code = self.process.try_wait()?.and_then(|status| status.code());
+        Ok(code.map(|code| u8::try_from(code).unwrap_or(u8::MAX)))
+    }
+}
+
+impl Drop for Child {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+    }
+}
+
+/// Starts `npm.cmd` for `npm`, as a shell does. The standard library looks only for `.exe`.
+fn as_script(command: &Command) -> Option<std::process::Child> {
+    [".cmd", ".bat"].into_iter().find_map(|ending| {
+        let mut name = command.get_program().to_owned();
+        name.push(ending);
+        let mut script = Command::new(name);
+        for (name, value) in command.get_envs() {
+            match value {
+                Some(value) => script.env(name, value),
+                None => script.env_remove(name),
+            };
+        }
+        script.args(command.get_args()).spawn().ok()
+    })
+}
+
+/// Enters a job, which children inherit. The system kills them when it closes the job's only
+/// handle, at the end of this process.
+fn end_descendants_with_this_process() -> io::Result<()> {
+    let mut limits = JOBOBJECT_EXTENDED_LIMIT_INFORMATION::default();
+    limits.BasicLimitInformation.LimitFlags = JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE;
+    let (class, size) = (JobObjectExtendedLimitInformation, size_of_val(&limits) as u32);
+    // SAFETY: the handle is used only if it is open, and the structure is that of the class.
+    let is_in_job = unsafe {
+        let job = CreateJobObjectW(ptr::null(), ptr::null());
+        !job.is_null()
+            && SetInformationJobObject(job, class, (&raw const limits).cast(), size) != 0
+            && AssignProcessToJobObject(job, GetCurrentProcess()) != 0
+    };
+    if is_in_job { Ok(()) } else { Err(io::Error::last_os_error()) }
+}

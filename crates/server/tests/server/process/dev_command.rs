@@ -1,0 +1,148 @@
+//! `ticketing-server dev -- COMMAND`.
+
+use super::rig::{NOTHING, PROGRAM, command, end, in_own_session, run};
+use super::url::Url;
+use crate::support::PATIENCE;
+use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::pty::{self, OpenptFlags};
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, PipeReader, Write};
+use std::process::{Command, Stdio};
+use tempfile::TempDir;
+use ticketing_test_servers::Process;
+
+/// Prints its URL, then the name of each signal, and exits with 9 after USR1. A signal that `dev`
+/// passes on in excess comes before a USR1 that it gets later.
+const ECHO_SIGNALS: &str = r#"for s in TERM INT HUP QUIT; do trap "echo $s" $s; done
+trap 'exit 9' USR1; echo "$TICKETING_URL"
+for i in $(seq 6000); do sleep 0.01 & wait; done 2>/dev/null"#;
+
+/// A script that runs under `dev`, in a session of its own, and has printed its URL.
+struct Running {
+    process: Process,
+    url: Url,
+    /// Both outputs.
+    output: BufReader<PipeReader>,
+    _home: TempDir,
+}
+
+impl Running {
+    fn start(script: &str, terminal: Option<File>) -> Self {
+        let home = TempDir::new().expect("a directory");
+        let mut dev = command(&["dev", "--", "sh", "-c", script], &[("TMPDIR", home.path())]);
+        in_own_session(&mut dev, terminal.is_some());
+        let (output, input) = io::pipe().expect("a pipe");
+        dev.stdin(terminal.map_or_else(Stdio::null, Stdio::from));
+        dev.stdout(input.try_clone().expect("a descriptor")).stderr(input);
+        let process = Process::spawn(&mut dev).expect("it starts");
+        drop(dev);
+        let mut output = BufReader::new(output);
+        let mut lines = (&mut output).lines().map(|line| line.expect("text"));
+        let url = Url::parse(&lines.find(|line| line.starts_with("ticketing://")).expect("a URL"));
+        Self { process, url, output, _home: home }
+    }
+
+    fn line(&mut self) -> String {
+        (&mut self.output).lines().next().expect("a line").expect("text")
+    }
+
+    fn signal_job(&self, signal: Signal) {
+        let group = Pid::from_raw(self.process.id() as i32).expect("an id");
+        kill_process_group(group, signal).expect("it runs");
+    }
+
+    /// Ends [`ECHO_SIGNALS`], which must have got no further signal.
+    fn finish(mut self) {
+        self.process.signal("USR1").expect("it runs");
+        assert_eq!(self.process.wait(PATIENCE).expect("it exits").code(), Some(9));
+        assert_eq!(io::read_to_string(self.output).expect("text"), "");
+    }
+}
+
+#[test]
+fn the_command_has_the_streams_and_its_words_and_gives_the_exit_code() {
+    let (home, (input, mut pipe)) = (TempDir::new().expect("one"), io::pipe().expect("a pipe"));
+    pipe.write_all(b"in\n").expect("it is open");
+    drop(pipe);
+    let words = ["--log", "ticketing://t@a", "--long-holds", "--", "--help", "--env-file", "dev"];
+    let script = ["dev", "--log", "off", "--", "sh", "-c", "cat; echo \"$@\" >&2; exit 7", "sh"];
+    let mut dev = command(&[&script[..], &words].concat(), &[("TMPDIR", home.path())]);
+    dev.stdin(input);
+    let ended = end(dev);
+    assert_eq!((ended.status.code(), &*ended.output), (Some(7), "in\n"));
+    assert_eq!(ended.errors, words.join(" ") + "\n");
+    assert_eq!(fs::read_dir(&home).expect("a directory").count(), 0);
+}
+
+#[test]
+fn failures_have_the_codes_of_a_shell() {
+    for (words, code, message) in [
+        (&["--", "sh", "-c", "kill -KILL $$"][..], 137, ""),
+        (&["--", "/no/such"], 127, "cannot run /no/such: "),
+        (&["--", "/dev/null"], 126, "cannot run /dev/null: "),
+        (&["--"], 78, "no command follows"),
+        (&["--stop-with-input", "--", "true"], 78, "--stop-with-input"),
+    ] {
+        let ended = run(&[&["dev"], words].concat(), &[]);
+        assert_eq!((ended.status.code(), &*ended.output), (Some(code), ""), "{words:?}");
+        assert!(ended.errors.contains(message), "{}", ended.errors);
+    }
+}
+
+#[test]
+fn no_variable_leads_the_command_to_another_server() {
+    let mut dev = command(&["dev", "--", "env"], NOTHING);
+    for name in "ADDRESSES FINGERPRINT TLS TLS_CA TLS_SERVER_NAME TOKEN TOKEN_FILE URL".split(' ') {
+        dev.env(format!("TICKETING_{name}"), "other");
+    }
+    let output = end(dev).output;
+    let ours: Vec<_> = output.lines().filter(|line| line.starts_with("TICKETING_")).collect();
+    assert!(matches!(ours[..], [url] if url.starts_with("TICKETING_URL=ticketing://")), "{ours:?}");
+}
+
+#[test]
+fn the_command_inherits_the_limits_and_ignored_signals_of_the_caller() {
+    let script = r#"ulimit -Sn 300; trap '' HUP; show='ulimit -n; grep SigIgn /proc/self/status'
+        sh -c "$show"; "$0" dev -- sh -c "$show""#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", script]).arg(PROGRAM);
+    let output = end(shell).output;
+    let lines: Vec<_> = output.lines().collect();
+    assert_eq!(lines[..2], lines[2..]);
+}
+
+#[test]
+fn a_signal_reaches_the_command_once_and_the_server_goes_on() {
+    let mut running = Running::start(ECHO_SIGNALS, None);
+    running.process.signal("TERM").expect("it runs");
+    assert_eq!(running.line(), "TERM");
+    running.signal_job(Signal::HUP);
+    assert_eq!(running.line(), "HUP");
+    running.url.take("k");
+    running.finish();
+}
+
+#[test]
+fn on_a_terminal_the_command_reads_it_and_gets_ctrl_c_once() {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let mut window = File::from(pty::openpt(flags).expect("a terminal"));
+    pty::unlockpt(&window).expect("it is new");
+    let terminal = pty::ioctl_tiocgptpeer(&window, flags).expect("its other end");
+    window.write_all(b"typed\n").expect("it is open");
+    let mut running = Running::start(&format!("read -r _; {ECHO_SIGNALS}"), Some(terminal.into()));
+    window.write_all(b"\x03").expect("it is open");
+    assert_eq!(running.line(), "INT");
+    running.process.signal("TERM").expect("it runs");
+    assert_eq!(running.line(), "TERM");
+    running.url.take("k");
+    running.finish();
+}
+
+#[test]
+fn killing_dev_kills_the_command_and_its_children_and_says_so() {
+    let script = r#"(echo "$TICKETING_URL"; sleep 60; echo alive) & wait"#;
+    let running = Running::start(script, None);
+    running.signal_job(Signal::KILL);
+    let rest = io::read_to_string(running.output).expect("text");
+    assert_eq!(rest, "ticketing-server: `dev` was killed, so its command is killed too\n");
+}
