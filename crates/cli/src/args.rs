@@ -2,10 +2,11 @@
 
 use crate::duration::{parse, parse_whole_seconds};
 use crate::exit;
-use crate::settings::Settings;
-use clap::builder::ArgPredicate;
+use crate::settings::{Settings, has_foreign_url};
+use clap::builder::{ArgPredicate, Resettable};
 use clap::error::{ContextKind, ContextValue};
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::ffi::OsString;
 use std::time::Duration;
 use ticketing_auth::visible;
@@ -20,6 +21,29 @@ const SERVER_COMMANDS: [&str; 6] = ["check", "cluster", "dev", "locks", "release
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+impl Arguments {
+    /// Reads the arguments and variables of this process. Beside addresses, a `TICKETING_URL` of
+    /// another program does not count. Without them it is an error, not the default address.
+    pub(crate) fn read() -> Result<Self, clap::Error> {
+        let source = |matches: &ArgMatches| matches.subcommand()?.1.value_source("addresses");
+        let without_variable = |command: clap::Command| {
+            command.mut_args(
+                |arg| if arg.get_id() == "url" { arg.env(Resettable::Reset) } else { arg },
+            )
+        };
+        let beside_foreign_url = has_foreign_url()
+            .then(|| Self::command().mut_subcommands(without_variable).try_get_matches())
+            .transpose()?
+            .filter(|matches| source(matches) != Some(ValueSource::DefaultValue));
+        let matches = beside_foreign_url.map_or_else(|| Self::command().try_get_matches(), Ok)?;
+        let mut arguments = Self::from_arg_matches(&matches)?;
+        let (Command::Lock(Lock { settings, .. }) | Command::Ping(Ping { settings, .. })) =
+            &mut arguments.command;
+        settings.has_default_address = source(&matches) == Some(ValueSource::DefaultValue);
+        Ok(arguments)
+    }
 }
 
 #[derive(Debug, Subcommand)]

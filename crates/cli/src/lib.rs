@@ -28,6 +28,7 @@ mod messages;
 mod ping;
 #[cfg(unix)]
 mod processes;
+mod progress;
 mod replicas;
 mod settings;
 #[cfg(unix)]
@@ -42,7 +43,7 @@ mod terms;
 mod windows;
 
 use args::{Arguments, Command};
-use clap::{CommandFactory, Parser};
+use clap::CommandFactory;
 use front::{Keeper, Role};
 use messages::{Messages, say_now};
 use std::process::ExitCode;
@@ -59,7 +60,7 @@ pub fn definition() -> clap::Command {
 pub fn main() -> ExitCode {
     // New threads inherit the signal mask.
     sys::expect_children();
-    let arguments = Arguments::try_parse();
+    let arguments = Arguments::read();
     let role = match &arguments {
         Ok(Arguments { command: Command::Lock(_) }) => front::split(),
         _ => Ok(Role::Alone),

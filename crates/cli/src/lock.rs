@@ -6,23 +6,13 @@ use crate::front::Keeper;
 use crate::marker::Marker;
 use crate::messages::Messages;
 use crate::processes::{Processes, Variable};
+use crate::progress::Progress;
 use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
-use std::convert::Infallible;
-use std::future::pending;
-use std::io::{self, IsTerminal};
-use std::sync::Arc;
-use std::time::Duration;
-use ticketing_client::{Broker, Error, Event, ReleaseOutcome, TicketSet};
-use tokio::sync::Notify;
-use tokio::time::sleep;
+use ticketing_client::{Broker, Error, ReleaseOutcome, TicketSet};
 
-/// Shorter waits are not reported.
-const SILENT_WAIT: Duration = Duration::from_millis(300);
-/// The client's reason for a connection whose handshake was refused.
-const REFUSED: &str = "refused the token";
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
 
@@ -44,16 +34,16 @@ pub(crate) async fn run(
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;
     let children = signals::listen_to_children()?;
-    let refusal = Arc::new(Notify::new());
-    let broker = lock.settings.builder(messages)?.listener(tell_refusal(&refusal)).build();
+    let progress = Progress::default();
+    let broker = lock.settings.builder(messages)?.listener(progress.listener()).build();
     let broker = broker.map_err(|error| lock.settings.explain(error))?;
     let mut held = Held::default();
     let started = tokio::select! {
         biased;
         signal = signals.next() => Err(Ok(exit::of_signal(signal.number))),
         acquired = held.acquire(&broker, &lock, &mut terms, marker) => acquired.map_err(Err),
-        never = report_wait(&lock, messages) => match never {},
-        never = report_missing_token(&lock, &refusal, messages) => match never {},
+        never = progress.report(&lock, messages) => match never {},
+        never = progress.report_missing_token(&lock, messages) => match never {},
     };
     let started = started.and_then(|ticket| {
         let variables = variables(ticket, &terms, &lock);
@@ -110,37 +100,6 @@ impl Held {
     }
 }
 
-/// Reports on a terminal that the program waits. Scripts and logs get no such line.
-async fn report_wait(lock: &Lock, messages: &Messages) -> Infallible {
-    if !lock.wait.is_zero() && io::stderr().is_terminal() {
-        sleep(SILENT_WAIT).await;
-        let keys = lock.keys().join(", ");
-        // The protocol has whole seconds.
-        let seconds = lock.wait.as_millis().div_ceil(1000);
-        messages.say(format_args!("waiting for {keys}, {seconds}s at most"));
-    }
-    pending().await
-}
-
-/// Returns a listener that tells when the server refuses a handshake.
-fn tell_refusal(refusal: &Arc<Notify>) -> impl Fn(&Event<'_>) + use<> {
-    let refusal = Arc::clone(refusal);
-    move |event| {
-        if matches!(event, Event::Disconnected { reason, .. } if reason.contains(REFUSED)) {
-            refusal.notify_one();
-        }
-    }
-}
-
-/// Reports a missing token at the first refusal. The acquire goes on, as after any refusal.
-async fn report_missing_token(lock: &Lock, refusal: &Notify, messages: &Messages) -> Infallible {
-    if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.is_zero()) {
-        refusal.notified().await;
-        messages.say(format_args!("warning: {problem}; trying again until --wait ends"));
-    }
-    pending().await
-}
-
 fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
     // The end of a long hold moves, and an inherited time would be taken for it.
     let valid_before = (!terms.is_long_hold()).then(|| unix_end(ticket).as_millis().to_string());
@@ -150,8 +109,9 @@ fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {
         // The command gets no tokens by default, not even that of a server which shares this
         // environment, because its children and its crash reports would have them too.
         ("TICKETING_PEER_TOKEN", None),
-        (URL_VARIABLE, lock.settings.url_for_command(lock.pass_token)),
     ];
+    let url = lock.settings.url_for_command(lock.pass_token);
+    variables.extend(url.map(|url| (URL_VARIABLE, Some(url))));
     if !lock.pass_token {
         variables.push((TOKEN_VARIABLE, None));
     }

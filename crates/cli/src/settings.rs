@@ -5,8 +5,9 @@ use crate::messages::Messages;
 use clap::builder::ArgPredicate;
 use clap::{Args, ValueEnum};
 use std::env::{self, VarError};
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
-use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path};
+use ticketing_auth::{TokenSet, bare, is_url, path_warning, visible_path, without_url_tokens};
 use ticketing_client::{
     Broker, BrokerBuilder, Error, Tls, split_addresses, url_paths, url_without_token,
 };
@@ -62,6 +63,17 @@ pub(crate) struct Settings {
     /// Needs TLS.
     #[arg(long, env = "TICKETING_TLS_SERVER_NAME", hide_env_values = true, value_name = "NAME")]
     tls_server_name: Option<String>,
+
+    #[arg(skip)]
+    pub(crate) has_default_address: bool,
+}
+
+/// Whether `TICKETING_URL` is set, but not to a URL of this program or to a text that has its token.
+pub(crate) fn has_foreign_url() -> bool {
+    env::var_os(URL_VARIABLE).is_some_and(|value| {
+        let text = value.to_string_lossy();
+        !is_url(&value) && without_url_tokens(&text) == text
+    })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -81,6 +93,10 @@ impl Settings {
     /// Reads the token, and warns of what is odd about it and about the paths.
     pub(crate) fn builder(&self, messages: &Messages) -> Result<BrokerBuilder, Failure> {
         self.refuse_misplaced_url()?;
+        if self.has_default_address && io::stderr().is_terminal() {
+            let address = self.hosts();
+            messages.say(format_args!("{URL_VARIABLE} is not set, so the server is {address}"));
+        }
         let (url_token_file, url_ca) = self.url.as_deref().map(url_paths).unwrap_or_default();
         for (name, path) in [
             ("--token-file", &self.token_file),
@@ -131,6 +147,13 @@ impl Settings {
             builder = builder.token_set(tokens);
         }
         Ok(builder)
+    }
+
+    /// The addresses as they were given, for a message.
+    pub(crate) fn hosts(&self) -> String {
+        let Some(url) = &self.url else { return self.addresses.join(",") };
+        let url = url_without_token(url).unwrap_or_else(|| bare(url).to_owned());
+        url.split(['/', '?']).nth(2).unwrap_or_default().to_owned()
     }
 
     /// The message does not quote the value, because it may have a token.

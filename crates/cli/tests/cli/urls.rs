@@ -3,7 +3,9 @@
 use crate::command::servers::{ONE, Servers, Setup};
 use crate::command::{code, output, stderr, stdout, ticketing};
 use serde_json::Value;
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::ffi::OsStrExt;
 use std::process::{Command, Stdio};
 
 const SECRET: &str = "s3cr3t";
@@ -227,5 +229,31 @@ async fn a_mistyped_flag_is_not_taken_for_a_key() {
         let output = output(without_variables(&["lock", "k", typed, "x", "--", "true"])).await;
         let shown = stderr(&output);
         assert!(shown.contains(meant) && !shown.contains("hyphen"), "{shown}");
+    }
+}
+
+#[tokio::test]
+async fn beside_addresses_the_url_of_another_program_is_only_passed_on() {
+    let servers = Servers::start(ONE).await;
+    let address = servers.address.to_string();
+    let script = r#"test "$TICKETING_URL" = "$EXPECTED" && test -n "${TICKETING_URL+set}""#;
+    for value in [&b"https://me:pw@tickets.example/?a=b"[..], b"tickets.example", b"", b"\xff"] {
+        let value = OsStr::from_bytes(value);
+        for mut command in [
+            without_variables(&["lock", "k", "--addresses", &address, "--", "sh", "-c", script]),
+            ticketing(&address, &["lock", "k", "--", "sh", "-c", script]),
+            without_variables(&["ping", "--count", "1", "--addresses", &address]),
+        ] {
+            command.env("TICKETING_URL", value).env("EXPECTED", value);
+            let output = output(command).await;
+            assert_eq!((code(&output), stderr(&output)), (0, ""), "{value:?}");
+        }
+    }
+    let pasted = format!("TICKETING_URL=ticketing://{TOKEN}@{address}");
+    for command in [
+        ticketing(&address, &["ping", "--url", "https://tickets.example"]),
+        with_url(&pasted, &["lock", "k", "--addresses", &address, "--", "env"]),
+    ] {
+        assert_eq!(code(&output(command).await), 64);
     }
 }

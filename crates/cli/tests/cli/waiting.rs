@@ -1,10 +1,12 @@
-//! `ticketing lock` reports that it waits, but only on a terminal.
+//! `ticketing lock` reports that it waits and for what, but only on a terminal.
 
+use crate::command::terminal::Session;
 use crate::command::{code, output, stderr, ticketing};
 use std::io::Read;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 use ticketing_test_models::servers::{Act, Request, Server};
+use tokio::net::TcpSocket;
 
 /// Time until the wait is reported.
 const SILENT_WAIT: Duration = Duration::from_millis(300);
@@ -70,4 +72,40 @@ async fn without_a_terminal_a_wait_is_not_reported() {
     let server = Server::start(grant_late).await;
     let output = output(ticketing(server.address, &["lock", "k", "--", "true"])).await;
     assert_eq!((code(&output), stderr(&output)), (0, ""));
+}
+
+#[tokio::test]
+async fn a_missing_connection_is_reported_with_its_address_in_place_of_the_wait() {
+    // The port refuses connections until it listens, and then never answers.
+    let socket = TcpSocket::new_v4().expect("a socket");
+    socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+    let address = socket.local_addr().expect("bound");
+    let mut session = Session::script(address, "exec $T lock k --wait 200s -- true");
+    let shown = session.expect("; still trying").await;
+    assert!(shown.starts_with(&format!("ticketing: no connection to {address}: ")), "{shown}");
+    assert!(shown.contains("refused"), "{shown}");
+    drop(session);
+
+    let _silent = socket.listen(8).expect("it listens");
+    let url = "ticketing://s3cr3t-0123456789@$TICKETING_ADDRESSES/";
+    let mut session = Session::script(address, &format!("exec $T lock k --url {url} -- true"));
+    let shown = session.expect("; still trying").await;
+    assert!(shown.starts_with(&format!("ticketing: no connection to {address}: ")), "{shown}");
+}
+
+/// The missing file ends each call before it connects.
+#[tokio::test]
+async fn only_a_terminal_is_told_of_the_default_address() {
+    let notice = "TICKETING_URL is not set, so the server is 127.0.0.1:5225";
+    for (words, is_told) in [
+        ("lock k -- true", true),
+        ("ping", true),
+        ("ping --addresses 127.0.0.1:5225", false),
+        ("ping --url ticketing://127.0.0.1", false),
+        ("ping 2>&1 | cat", false),
+    ] {
+        let script = format!("unset TICKETING_ADDRESSES; TICKETING_TOKEN_FILE=/no/such $T {words}");
+        let mut session = Session::script(([127, 0, 0, 1], 0).into(), &script);
+        assert_eq!(session.expect("/no/such").await.contains(notice), is_told, "{words}");
+    }
 }

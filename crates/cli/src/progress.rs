@@ -1,0 +1,96 @@
+//! Tells a terminal why `ticketing lock` has no lock yet. Scripts and logs get no such line.
+
+use crate::args::Lock;
+use crate::messages::Messages;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::pending;
+use std::io::{self, IsTerminal};
+use std::time::Duration;
+use ticketing_client::Event;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+/// Shorter waits are not reported.
+const SILENT_WAIT: Duration = Duration::from_millis(300);
+/// A connection that has neither failed nor succeeded is not reported before this time.
+const SILENT_CONNECT: Duration = Duration::from_secs(2);
+/// The client's reason for a connection whose handshake was refused.
+const REFUSED: &str = "refused the token";
+
+/// The last news of each address: connected, or why not.
+type States = BTreeMap<String, Result<(), String>>;
+
+/// Follows the connections of a broker.
+#[derive(Clone, Default)]
+pub(crate) struct Progress(watch::Sender<States>);
+
+impl Progress {
+    /// Returns the listener for the broker.
+    pub(crate) fn listener(&self) -> impl Fn(&Event<'_>) + use<> {
+        let states = self.0.clone();
+        move |event| {
+            let (address, state) = match event {
+                Event::Connected { address } => (address, Ok(())),
+                Event::Disconnected { address, reason } => (address, Err((*reason).to_owned())),
+                _ => return,
+            };
+            states.send_modify(|states| drop(states.insert((*address).to_owned(), state)));
+        }
+    }
+
+    /// Reports that the program waits, or that it has no connection, and each change between them.
+    pub(crate) async fn report(&self, lock: &Lock, messages: &Messages) -> Infallible {
+        if !io::stderr().is_terminal() {
+            return pending().await;
+        }
+        let (begin, mut said) = (Instant::now(), None);
+        // The protocol has whole seconds.
+        let seconds = lock.wait.as_millis().div_ceil(1000);
+        loop {
+            sleep(SILENT_WAIT).await;
+            let states = self.0.borrow();
+            let is_connected = states.values().any(Result::is_ok);
+            if said == Some(is_connected) || states.is_empty() && begin.elapsed() < SILENT_CONNECT {
+                continue;
+            }
+            said = Some(is_connected);
+            if !is_connected {
+                messages.say(format_args!(
+                    "no connection to {}; still trying",
+                    failures(&states, lock)
+                ));
+            } else if seconds > 0 {
+                let keys = lock.keys().join(", ");
+                messages.say(format_args!("waiting for {keys}, {seconds}s at most"));
+            }
+        }
+    }
+
+    /// Reports a missing token at the first refusal, to scripts too. The acquire goes on, as after
+    /// any refusal.
+    pub(crate) async fn report_missing_token(
+        &self,
+        lock: &Lock,
+        messages: &Messages,
+    ) -> Infallible {
+        if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.is_zero()) {
+            let is_refusal =
+                |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
+            let _ = self.0.subscribe().wait_for(|states| states.values().any(is_refusal)).await;
+            messages.say(format_args!("warning: {problem}; trying again until --wait ends"));
+        }
+        pending().await
+    }
+}
+
+/// The addresses, each with its reason.
+fn failures(states: &States, lock: &Lock) -> String {
+    if states.is_empty() {
+        return format!("{}: no answer", lock.settings.hosts());
+    }
+    let failures = states.iter().filter_map(|(address, state)| {
+        state.as_ref().err().map(|reason| format!("{address}: {reason}"))
+    });
+    failures.collect::<Vec<_>>().join("; nor to ")
+}
