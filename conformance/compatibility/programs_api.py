@@ -98,13 +98,15 @@ def flags(programs: Programs, command: str) -> Iterator[str]:
     yield f"{command}: command"
     options = list(OPTION.finditer(text))
     ends = [option.start() for option in options[1:]] + [len(text)]
-    usage = re.findall(r"^Usage: .*", text, re.M)[0]
+    usage = re.findall(r"^Usage: .*", text, re.M)[0].partition("[-- ")[0]
     required = re.findall(r"(?<!\S)(--[\w-]+|<[A-Z_]+>)", usage)
     yield f"{command}: requires {{{', '.join(required)}}}"
     for option, end in zip(options, ends, strict=True):
         short, name, value = option.groups()
         kind = {None: "no value", " <": "a value", " [<": "an optional value"}[value]
         yield f"{command} {name}: " + (f"takes {kind}" if name.startswith("--") else "argument")
+        if value == " [<":
+            yield from (f"{command} {name}: takes {each}" for each in ("no value", "a value"))
         if short:
             yield f"{command} {name}: short {short}"
         about = text[option.end() : end]

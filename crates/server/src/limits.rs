@@ -105,6 +105,8 @@ pub const LOGIN_REVIEW_PAUSE: Duration = Duration::from_secs(1);
 pub const APPLICATION_TOKEN_COUNT_MAX: usize = 256;
 /// Largest rights file. Each of its lines takes memory while it is read.
 pub(crate) const RIGHTS_FILE_SIZE_BYTES_MAX: usize = 1 << 20;
+/// Largest file of `--env-file`.
+pub(crate) const ENV_FILE_SIZE_BYTES_MAX: usize = 1 << 20;
 /// Longest name of an application. It stands in tables and log lines.
 pub const APPLICATION_NAME_SIZE_BYTES_MAX: usize = 64;
 /// If reading these files takes longer, their disk is reported.

@@ -35,6 +35,7 @@ const EXIT_DIVERGED: u8 = 4;
 #[derive(Parser)]
 #[command(name = "ticketing-server", version = ticketing_version::TEXT, max_term_width = 100)]
 #[command(after_help = "The flags of settings may stand before or after a command.")]
+#[command(arg = config::env_file_flag())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,

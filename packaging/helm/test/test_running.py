@@ -51,7 +51,7 @@ def assert_url_of_notes_works(kubelet):
     token_file = Path(client_environment(kubelet)["TICKETING_TOKEN_FILE"])
     notes = run("helm get notes ticketing")
     assert token_file.read_text().strip() not in notes
-    (url,) = re.findall(r"TICKETING_URL=(\S+)", notes)
+    (url,) = re.findall(r"TICKETING_URL='(\S+)'", notes)
     if Path("ca.crt").exists():
         shutil.copy("ca.crt", token_file.parent)
     with Broker.from_url(url.replace("=/run/", "=./run/")) as broker:

@@ -9,7 +9,7 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use ticketing_auth::{bare, visible, visible_path};
+use ticketing_auth::{bare, is_url, visible, visible_path};
 
 /// Time limit for each part of the answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
@@ -116,10 +116,12 @@ impl AdminSocket {
 fn warn_of_other_url(settings: &Settings) {
     let mut arguments = env::args_os().take_while(|argument| argument != "--");
     let is_named = env::var_os("TICKETING_LISTEN").is_some()
-        || arguments.any(|it| it.to_string_lossy().split('=').next() == Some("--listen"));
+        || arguments.any(|it| {
+            matches!(it.to_string_lossy().split('=').next(), Some("--listen" | "--env-file"))
+        });
     let url = env::var("TICKETING_URL").unwrap_or_default();
     let Some(address) = settings.listen.first() else { return };
-    if !is_named && !url.is_empty() && !has_default_address(&url, address.port()) {
+    if !is_named && is_url(&url) && !has_default_address(&url, address.port()) {
         print_warnings(&[format!(
             "asking the server at {address}, not that of TICKETING_URL; name another with --listen \
              IP:PORT, or with the --admin-socket that `ticketing-server dev` prints"

@@ -64,7 +64,7 @@ pub(crate) fn create(arguments: &Arguments) -> Result<String, Box<dyn Error>> {
     cluster.write_files(&arguments.out, authority)?;
     Ok(format!(
         "{start}. Copy {} to node N, and run in it:\n\
-         #   env $(cat {SETTINGS_FILE}) ticketing-server --state-dir state\n\
+         #   ticketing-server --env-file {SETTINGS_FILE} --state-dir state\n\
          # Clients need the URL, and a copy of {AUTHORITY_FILE} at the path that it names.\n\
          {}{}",
         visible_path(&arguments.out.join("slot-N")),
@@ -115,7 +115,7 @@ impl NewCluster {
     /// Scripts take the first fingerprint that they find, so its own line comes before the URL.
     fn for_clients(&self, authority: Option<&str>) -> String {
         let (fingerprint, url) = (hex(&self.fingerprint()), self.url(authority));
-        format!("# fingerprint={fingerprint}\n# TICKETING_URL={url}\n")
+        format!("# fingerprint={fingerprint}\n# TICKETING_URL='{url}'\n")
     }
 
     fn identity(&self) -> String {

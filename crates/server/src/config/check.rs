@@ -12,7 +12,7 @@ use ticketing_auth::{bare, visible};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 /// The prefix of all variables.
-const PREFIX: &str = "TICKETING_";
+pub(super) const PREFIX: &str = "TICKETING_";
 /// Variables of the command line client `ticketing`. One environment may configure both programs,
 /// and the client sets some of them for the command that it runs.
 const CLIENT_VARIABLES: [&str; 4] = [
@@ -130,8 +130,12 @@ impl Settings {
     }
 }
 
-/// The parser's message, extended by the variables of the flags that it names.
-pub(super) fn explain(error: &clap::Error) -> String {
+/// The parser's message, extended by the variables of the flags that it names. `place_of`
+/// tells where a file sets a variable.
+pub(super) fn explain<'a>(
+    error: &clap::Error,
+    place_of: impl Fn(&str) -> Option<&'a str>,
+) -> String {
     let mut text = misplaced_url::explain(error).unwrap_or_else(|| error.render().to_string());
     if let Some(message) = text.strip_prefix("error: ") {
         text = message.to_owned();
@@ -148,8 +152,11 @@ pub(super) fn explain(error: &clap::Error) -> String {
     for flag in flags(ContextKind::InvalidArg).iter().chain(flags(ContextKind::PriorArg)) {
         let setting = setting_of(&command, flag);
         if let Some((long, variable)) = setting.and_then(|arg| arg.get_long().zip(arg.get_env())) {
-            let variable = variable.display();
-            text.push_str(&format!("--{long} can also be set with the variable {variable}.\n"));
+            let variable = variable.to_string_lossy();
+            text.push_str(&match place_of(&variable) {
+                Some(place) => format!("--{long} is set by {variable} in {place}.\n"),
+                None => format!("--{long} can also be set with the variable {variable}.\n"),
+            });
         }
     }
     text.trim_end().split('\n').map(visible).collect::<Vec<_>>().join("\n")

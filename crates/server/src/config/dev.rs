@@ -1,7 +1,7 @@
 //! What `ticketing-server dev` takes of the settings: no variables, and only some flags.
 
 use super::values::parse_switch;
-use super::{ConfigError, Settings};
+use super::{ConfigError, Settings, env_file};
 use clap::builder::Resettable;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, CommandFactory};
@@ -70,6 +70,10 @@ pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigE
         ))
     };
     let mut faults: Vec<_> = refused.map(fault).collect();
+    if matches.try_contains_id(env_file::LONG).is_ok_and(|is_given| is_given) {
+        let fault = "--env-file: `dev` reads no variables; use its flags, or leave out `dev`";
+        faults.push(ConfigError::Value(fault.into()));
+    }
     // A script whose variable for the command is empty would wait for ever.
     if arguments.iter().skip_while(|argument| *argument != "--").count() == 1 {
         faults.push(ConfigError::Value("no command follows `--`; add one, or remove `--`".into()));

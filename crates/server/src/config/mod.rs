@@ -3,6 +3,7 @@
 mod check;
 mod cluster;
 mod dev;
+mod env_file;
 mod former;
 mod misplaced_url;
 mod reading;
@@ -26,6 +27,7 @@ pub use check::ConfigError;
 pub(crate) use cluster::listen_address;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
 pub(crate) use dev::ignored_by_dev;
+pub(crate) use env_file::env_file_flag;
 #[expect(deprecated, reason = "it stays for programs of the first release")]
 pub use former::hex;
 pub use reading::{Reading, read};

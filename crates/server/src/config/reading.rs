@@ -1,6 +1,7 @@
 //! Reads the command line and the environment, and finds all faults at once.
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
+use super::env_file::{self, EnvFiles};
 use super::{ConfigError, Settings, dev, misplaced_url};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
@@ -29,8 +30,14 @@ pub fn read<P: Parser>(
 ) -> Reading<P> {
     let mut arguments = with_settings_first(&P::command(), arguments);
     let is_dev = dev::is_asked_for(&arguments);
-    let variables: Vec<_> = variables.filter(|_| !is_dev).collect();
+    let mut variables: Vec<_> = variables.filter(|_| !is_dev).collect();
     let mut faults = check_environment(&variables);
+    let mut files =
+        if is_dev { EnvFiles::default() } else { EnvFiles::read(&arguments, &mut faults) };
+    files.replace(&mut variables);
+    files.add_flags(&mut arguments);
+    let fault_of =
+        |error: &clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
     let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
     let mut command = misplaced_url::hide_in_help(command);
     for fault in &faults {
@@ -50,7 +57,7 @@ pub fn read<P: Parser>(
             Err(error) if error.exit_code() == 0 => error.exit(),
             Err(error) => error,
         };
-        let fault = ConfigError::Value(explain(&error));
+        let fault = fault_of(&error);
         let is_new = !faults.contains(&fault);
         if is_new {
             faults.push(fault);
@@ -70,7 +77,7 @@ pub fn read<P: Parser>(
     match P::from_arg_matches_mut(&mut matches) {
         Ok(arguments) => Reading { arguments: Some(arguments), faults },
         Err(error) => {
-            faults.push(ConfigError::Value(explain(&error)));
+            faults.push(fault_of(&error));
             Reading { arguments: None, faults }
         }
     }
@@ -93,7 +100,7 @@ fn with_settings_first(
             let flag = command.get_arguments().find(|arg| long.is_some() && arg.get_long() == long);
             flag.map(Arg::is_global_set)
         };
-        let is_setting = match rest.is_empty() {
+        let is_setting = match rest.is_empty() || long == Some(env_file::LONG) {
             true => flag_of(program).is_some(),
             false => flag_of(program) == Some(false) && flag_of(command).is_none(),
         };

@@ -26,10 +26,8 @@ fn succeed(directory: &Path, arguments: &[&str]) -> String {
 
 /// A command in a node's directory, with the settings that are there.
 fn node(directory: &Path, arguments: &[&str]) -> Command {
-    let text = fs::read_to_string(directory.join("node.env")).expect("settings");
-    let settings = text.lines().map(|line| line.split_once('=').expect("a setting"));
-    let settings: Vec<_> = settings.chain([("TICKETING_ADMIN_SOCKET", "admin")]).collect();
-    let mut command = command(arguments, &settings);
+    let arguments = [arguments, &["--env-file", "node.env"]].concat();
+    let mut command = command(&arguments, &[("TICKETING_ADMIN_SOCKET", "admin")]);
     command.current_dir(directory);
     command
 }
@@ -40,7 +38,13 @@ fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
     let port = || free_address(Ipv4Addr::LOCALHOST).expect("a free port").port();
     let slots = [(); 3].map(|()| format!("localhost:{}/127.0.0.1:{}", port(), port())).join(",");
     let printed = succeed(home.path(), &[&NEW[..], &[&slots]].concat());
-    let url = printed.lines().find_map(|line| line.strip_prefix("# TICKETING_URL=")).expect("one");
+    let url =
+        printed.lines().find_map(|line| line.strip_prefix("# TICKETING_URL='")?.strip_suffix('\''));
+    let url = url.expect("a URL in quotes");
+    assert!(
+        printed.contains("ticketing-server --env-file node.env --state-dir state"),
+        "{printed}"
+    );
     let cluster = home.path().join("ticketing-cluster");
     assert_eq!(fs::read_to_string(cluster.join("url")).expect("a file"), format!("{url}\n"));
 
@@ -77,7 +81,7 @@ fn without_tls_the_url_is_a_comment_after_the_fingerprint() {
     let value = |name| printed.lines().find_map(|line: &str| line.strip_prefix(name)).expect(name);
     let (token, fingerprint) = (value("TICKETING_TOKEN="), value("# fingerprint="));
     let url = format!("ticketing://{token}@a:5225,b:7000,[::1]:5225?fingerprint={fingerprint}");
-    assert!(printed.contains(&format!("{fingerprint}\n# TICKETING_URL={url}\n")), "{printed}");
+    assert!(printed.contains(&format!("{fingerprint}\n# TICKETING_URL='{url}'\n")), "{printed}");
     assert_eq!(printed.lines().filter(|line| !line.starts_with('#')).count(), 4, "{printed}");
 }
 
