@@ -13,6 +13,7 @@
 
 // These macros panic if writing fails. See messages.rs.
 #![deny(clippy::print_stderr, clippy::print_stdout)]
+#![deny(unsafe_code)]
 
 mod args;
 mod clock;
@@ -35,11 +36,13 @@ mod settings;
 mod signals;
 mod supervise;
 #[cfg(unix)]
+#[expect(unsafe_code, reason = "it makes the system calls")]
 mod sys;
 #[cfg(unix)]
 mod terminal;
 mod terms;
 #[cfg(windows)]
+#[expect(unsafe_code, reason = "it makes the system calls")]
 mod windows;
 
 use args::{Arguments, Command};

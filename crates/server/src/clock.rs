@@ -38,6 +38,7 @@ pub fn boot_time() -> Duration {
 
 /// The time since the machine was started, including the time for which it was suspended.
 #[cfg(windows)]
+#[expect(unsafe_code, reason = "only this module may read a clock")]
 pub fn boot_time() -> Duration {
     // SAFETY: reads a number.
     Duration::from_millis(unsafe {

@@ -21,12 +21,15 @@
 //! # }
 //! ```
 
+#![deny(unsafe_code)]
+
 mod admin;
 pub mod clock;
 mod commands;
 pub mod config;
 pub mod limits;
 pub mod net;
+#[expect(unsafe_code, reason = "it makes the system calls")]
 mod os;
 mod program;
 mod storage;

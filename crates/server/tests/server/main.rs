@@ -7,6 +7,5 @@ mod certificate;
 mod first_release;
 #[cfg(target_os = "linux")]
 mod process;
-mod public_paths;
 mod sockets;
 mod support;
