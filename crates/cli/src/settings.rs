@@ -68,7 +68,7 @@ pub(crate) struct Settings {
     pub(crate) has_default_address: bool,
 }
 
-/// Whether `TICKETING_URL` is set, but not to a URL of this program or to a text that has its token.
+/// Whether `TICKETING_URL` is set, and neither is a URL of ours nor has one with a token in it.
 pub(crate) fn has_foreign_url() -> bool {
     env::var_os(URL_VARIABLE).is_some_and(|value| {
         let text = value.to_string_lossy();

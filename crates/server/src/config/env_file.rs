@@ -67,9 +67,8 @@ impl EnvFiles {
                 format!("--{LONG}: {file}: {error}; name a file that this user can read")
             })?;
         if content.len() > ENV_FILE_SIZE_BYTES_MAX {
-            return Err(format!(
-                "--{LONG}: {file}: larger than {ENV_FILE_SIZE_BYTES_MAX} bytes; name a file with settings"
-            ));
+            let problem = format!("larger than {ENV_FILE_SIZE_BYTES_MAX} bytes");
+            return Err(format!("--{LONG}: {file}: {problem}; name a file with settings"));
         }
         for (number, line) in (1..).zip(trimmed_lines(&content)) {
             let place = format!("{file}, line {number}");

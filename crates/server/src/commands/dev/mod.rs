@@ -153,8 +153,8 @@ async fn beside(
     }
 }
 
-/// Waits until nobody wants the servers any more. Whoever keeps the input open does, even if a
-/// launcher between them and this process has ended. Only a terminal stays open for nobody.
+/// Waits for the end of the caller. An open input shows that it is there, even if a launcher in
+/// between has ended. A terminal does not, because it stays open for the next program.
 async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>>) {
     let is_watched = input.is_some();
     let input_end = async {
