@@ -2,9 +2,10 @@
 
 use super::signals::{Signal, Signals};
 use std::io::{self, ErrorKind};
+use std::path::{self, PathBuf};
 use std::process::Command;
-use std::ptr;
 use std::task::{Context, Waker};
+use std::{env, ptr};
 use tracing::warn;
 use windows_sys::Win32::System::JobObjects::{
     AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE,
@@ -45,7 +46,7 @@ impl Launcher {
         }
         let process = match command.spawn() {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                as_script(&command).ok_or(error)?
+                as_script(&command).ok_or(error)?.spawn()?
             }
             process => process?,
         };
@@ -74,20 +75,26 @@ impl Drop for Child {
     }
 }
 
-/// Starts `npm.cmd` for `npm`, as a shell does. The standard library looks only for `.exe`.
-fn as_script(command: &Command) -> Option<std::process::Child> {
-    [".cmd", ".bat"].into_iter().find_map(|ending| {
-        let mut name = command.get_program().to_owned();
-        name.push(ending);
-        let mut script = Command::new(name);
-        for (name, value) in command.get_envs() {
-            match value {
-                Some(value) => script.env(name, value),
-                None => script.env_remove(name),
-            };
-        }
-        script.args(command.get_args()).spawn().ok()
-    })
+/// Finds `npm.cmd` for `npm`, as a shell does. The standard library looks only for `.exe`.
+fn as_script(command: &Command) -> Option<Command> {
+    let path = env::var_os("PATH").unwrap_or_default();
+    let folders = [PathBuf::new()].into_iter().chain(env::split_paths(&path));
+    let mut files = folders.flat_map(|folder| {
+        [".cmd", ".bat"].map(|ending| {
+            let mut file = folder.join(command.get_program());
+            file.as_mut_os_string().push(ending);
+            file
+        })
+    });
+    let mut script = Command::new(path::absolute(files.find(|file| file.is_file())?).ok()?);
+    script.args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => script.env(name, value),
+            None => script.env_remove(name),
+        };
+    }
+    Some(script)
 }
 
 /// Enters a job, which children inherit. The system kills them when it closes the job's only

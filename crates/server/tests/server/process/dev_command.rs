@@ -102,7 +102,9 @@ fn no_variable_leads_the_command_to_another_server() {
 
 #[test]
 fn the_command_inherits_the_limits_and_ignored_signals_of_the_caller() {
-    let script = r#"ulimit -Sn 300; trap '' HUP; show='ulimit -n; grep SigIgn /proc/self/status'
+    // The last seven digits of the mask leave out the signals that the C library uses itself.
+    let script = r#"ulimit -Sn 300; trap '' HUP
+        show='ulimit -n; grep SigIgn /proc/self/status | tail -c 8'
         sh -c "$show"; "$0" dev -- sh -c "$show""#;
     let mut shell = Command::new("sh");
     shell.args(["-c", script]).arg(PROGRAM);
