@@ -113,9 +113,10 @@ impl NewCluster {
     }
 
     /// Scripts take the first fingerprint that they find, so its own line comes before the URL.
+    /// They also take the rest of the URL's line as it is, so that has no quotes.
     fn for_clients(&self, authority: Option<&str>) -> String {
         let (fingerprint, url) = (hex(&self.fingerprint()), self.url(authority));
-        format!("# fingerprint={fingerprint}\n# TICKETING_URL='{url}'\n")
+        format!("# fingerprint={fingerprint}\n# TICKETING_URL={url}\n")
     }
 
     fn identity(&self) -> String {

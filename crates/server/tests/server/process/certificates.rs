@@ -38,9 +38,7 @@ fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
     let port = || free_address(Ipv4Addr::LOCALHOST).expect("a free port").port();
     let slots = [(); 3].map(|()| format!("localhost:{}/127.0.0.1:{}", port(), port())).join(",");
     let printed = succeed(home.path(), &[&NEW[..], &[&slots]].concat());
-    let url =
-        printed.lines().find_map(|line| line.strip_prefix("# TICKETING_URL='")?.strip_suffix('\''));
-    let url = url.expect("a URL in quotes");
+    let url = printed.lines().find_map(|line| line.strip_prefix("# TICKETING_URL=")).expect("one");
     assert!(
         printed.contains("ticketing-server --env-file node.env --state-dir state"),
         "{printed}"
@@ -81,7 +79,7 @@ fn without_tls_the_url_is_a_comment_after_the_fingerprint() {
     let value = |name| printed.lines().find_map(|line: &str| line.strip_prefix(name)).expect(name);
     let (token, fingerprint) = (value("TICKETING_TOKEN="), value("# fingerprint="));
     let url = format!("ticketing://{token}@a:5225,b:7000,[::1]:5225?fingerprint={fingerprint}");
-    assert!(printed.contains(&format!("{fingerprint}\n# TICKETING_URL='{url}'\n")), "{printed}");
+    assert!(printed.contains(&format!("{fingerprint}\n# TICKETING_URL={url}\n")), "{printed}");
     assert_eq!(printed.lines().filter(|line| !line.starts_with('#')).count(), 4, "{printed}");
 }
 
