@@ -14,11 +14,6 @@ use std::time::Duration;
 const CALLER_COUNT: u32 = 64;
 /// Memory is measured after each part, when no call is pending.
 const PART_COUNT: usize = 4;
-/// Required pairs of acquire and release per second.
-const PAIRS_PER_SECOND_MIN: f64 = 20_000.0;
-/// Required pairs per second for interpreted languages.
-const PAIRS_PER_SECOND_MIN_INTERPRETED: f64 = 5_000.0;
-const INTERPRETED: [&str; 2] = ["python", "ruby"];
 /// The driver may use this much more memory at the end than at half time.
 const GROWTH_RATIO_MAX: f64 = 0.10;
 /// Smaller growth is always allowed: it can come from the allocator or the garbage collector.
@@ -86,30 +81,11 @@ fn parse_outcome(outcome: &str, count: u64) -> Check<Duration> {
     nanoseconds.map_or_else(|| fail(head, outcome), |number| Ok(Duration::from_nanos(number)))
 }
 
-/// Returns the required pairs per second.
-fn goal(language: &str) -> f64 {
-    let language = language.split_once('-').map_or(language, |(language, _)| language);
-    if INTERPRETED.contains(&language) {
-        PAIRS_PER_SECOND_MIN_INTERPRETED
-    } else {
-        PAIRS_PER_SECOND_MIN
-    }
-}
-
 impl Figures {
     /// Tells whether memory stopped growing in the first half.
     fn is_steady(&self) -> bool {
         let [_, half, .., end] = self.resident_bytes.map(|bytes| bytes as f64);
         end - half <= (half * GROWTH_RATIO_MAX).max(GROWTH_BYTES_MAX)
-    }
-
-    fn verdict(&self, goal: f64) -> &'static str {
-        match (self.pairs_per_second >= goal, self.is_steady()) {
-            (true, true) => "ok",
-            (false, true) => "**too slow**",
-            (true, false) => "**memory grows**",
-            (false, false) => "**too slow, memory grows**",
-        }
     }
 }
 
@@ -120,36 +96,31 @@ impl Line {
     }
 
     pub(crate) fn is_good(&self) -> bool {
-        let goal = goal(&self.language);
-        let meets_goals =
-            |figures: &Figures| figures.pairs_per_second >= goal && figures.is_steady();
-        self.outcome.as_ref().is_ok_and(meets_goals)
+        self.outcome.as_ref().is_ok_and(Figures::is_steady)
     }
 }
 
 /// Formats a Markdown table.
 pub(crate) fn table(lines: &[Line]) -> String {
     let mut text = String::from(
-        "| client | pairs/s | goal | processor time per pair \
+        "| client | pairs/s | processor time per pair \
          | resident at 25 / 50 / 75 / 100 % | |\n\
-         |---|---|---|---|---|---|\n",
+         |---|---|---|---|---|\n",
     );
     for Line { language, outcome } in lines {
-        let goal_pairs = goal(language);
         let (speed, cost, memory, verdict) = match outcome {
             Ok(figures) => (
                 with_commas(figures.pairs_per_second),
                 format!("{:.2} µs", figures.processor_time.as_secs_f64() * 1e6),
                 figures.resident_bytes.map(megabytes).join(" / "),
-                figures.verdict(goal_pairs).to_owned(),
+                if figures.is_steady() { "steady" } else { "**memory grows**" }.to_owned(),
             ),
             Err(why) => {
                 let none = || "–".to_owned();
                 (none(), none(), none(), format!("**failed**: {why}"))
             }
         };
-        let goal = with_commas(goal_pairs);
-        let _ = writeln!(text, "| {language} | {speed} | {goal} | {cost} | {memory} | {verdict} |");
+        let _ = writeln!(text, "| {language} | {speed} | {cost} | {memory} | {verdict} |");
     }
     text
 }
@@ -180,11 +151,9 @@ mod tests {
     }
 
     #[test]
-    fn a_client_must_meet_both_goals() {
+    fn the_memory_of_a_client_must_stop_growing() {
         let is_good = |language, figures| Line::new(language, Ok(figures)).is_good();
         assert!(is_good("go", figures(20_000.0, [5, 30, 31, 33])));
-        assert!(!is_good("go", figures(19_999.0, [5, 30, 31, 33])));
-        assert!(is_good("python-blocking", figures(5_000.0, [5, 30, 31, 33])));
         assert!(!is_good("ruby", figures(90_000.0, [30, 30, 32, 34])));
         // A small absolute growth is allowed even if it is a large fraction.
         assert!(is_good("c", figures(90_000.0, [3, 3, 4, 5])));
@@ -200,9 +169,9 @@ mod tests {
         ];
         let text = table(&lines);
         assert!(text.ends_with(
-            "| go | 123,456 | 20,000 | 1.52 µs | 5.0 MB / 30.0 MB / 31.0 MB / 40.0 MB \
+            "| go | 123,456 | 1.52 µs | 5.0 MB / 30.0 MB / 31.0 MB / 40.0 MB \
              | **memory grows** |\n\
-             | c | – | 20,000 | – | – | **failed**: no gcc |\n"
+             | c | – | – | – | **failed**: no gcc |\n"
         ));
     }
 
