@@ -9,6 +9,6 @@ previous=$(.ci/lib/xtask chaos --print-released 37c7201)
 .ci/lib/xtask conformance --require-all --skip-group readme --skip-language rust
 # This builds the one driver that is left.
 .ci/lib/xtask conformance --language rust --group events
-.ci/lib/xtask conformance --no-build --names
-.ci/lib/xtask conformance --no-build --live
-.ci/lib/xtask conformance --no-build --line --holds 18 --previous "$previous"
+.ci/lib/xtask conformance names --no-build
+.ci/lib/xtask conformance live --no-build
+.ci/lib/xtask conformance line --no-build --holds 18 --previous "$previous"

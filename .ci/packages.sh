@@ -16,7 +16,7 @@ programs=$(mktemp --directory)
 trap 'rm -r "$programs"' EXIT
 tar --extract --gzip --file target/packages/ticketing-*-x86_64-linux.tar.gz --directory "$programs" --strip-components=2 --wildcards '*/bin/*'
 export CONFORMANCE_SERVER="$programs/ticketing-server"
-.ci/lib/xtask conformance --packages target/packages
+.ci/lib/xtask conformance packages target/packages
 
 # First with the machine's Node.js and npm, then with the newest.
 packaging/try/without-rust.sh target/packages npm

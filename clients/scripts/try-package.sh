@@ -1,5 +1,5 @@
 # Sourced by every client's try-package.sh DIR, which installs the package from DIR in an empty project and runs the
-# README's program against the server at 127.0.0.1:$TICKETING_PORT. `cargo xtask conformance --packages DIR` runs them all.
+# README's program against the server at 127.0.0.1:$TICKETING_PORT. `cargo xtask conformance packages DIR` runs them all.
 # Sets root, client, packages and version, and changes to an empty folder that is removed at the end.
 set -euo pipefail
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)"
@@ -16,5 +16,5 @@ cd "$work"
 program() {
   local file="${2:-.}/$1"
   mkdir -p "$(dirname "$file")"
-  "${CONFORMANCE_PROGRAM:-$root/target/debug/ticketing-conformance}" --program "$client/README.md" "$1" >"$file"
+  "${CONFORMANCE_PROGRAM:-$root/target/debug/ticketing-conformance}" program "$client/README.md" "$1" >"$file"
 }

@@ -1,4 +1,4 @@
-//! Development tasks: `cargo xtask COMMAND`. Each command has its own file.
+//! Development tasks: `cargo xtask COMMAND`.
 
 mod bench;
 mod chaos;

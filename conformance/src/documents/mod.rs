@@ -66,8 +66,8 @@ async fn programs() -> Result<[PathBuf; 2], String> {
         return Ok(["ticketing-server", "ticketing"].map(|name| Path::new(&folder).join(name)));
     }
     Ok([
-        program::build(&["--release", "--package", "ticketing-server"]).await?,
-        program::build(&["--release", "--package", "ticketing-cli"]).await?,
+        program::build(&["--package", "ticketing-server"]).await?,
+        program::build(&["--package", "ticketing-cli"]).await?,
     ])
 }
 
