@@ -12,10 +12,11 @@ use tempfile::TempDir;
 use ticketing_test_servers::Process;
 
 /// Prints its URL, then the name of each signal, and exits with 9 after USR1. A signal that `dev`
-/// passes on in excess comes before a USR1 that it gets later.
-const ECHO_SIGNALS: &str = r#"for s in TERM INT HUP QUIT; do trap "echo $s" $s; done
-trap 'exit 9' USR1; echo "$TICKETING_URL"
-for i in $(seq 6000); do sleep 0.01 & wait; done 2>/dev/null"#;
+/// passes on in excess comes before a USR1 that it gets later. Its only child ignores them all.
+const ECHO_SIGNALS: &str = r#"trap '' TERM INT HUP QUIT USR1; sleep 60 &
+for s in TERM INT HUP QUIT; do trap "echo $s" $s; done
+trap 'kill -KILL $!; exit 9' USR1; echo "$TICKETING_URL"
+until wait; do :; done"#;
 
 /// A script that runs under `dev`, in a session of its own, and has printed its URL.
 struct Running {
