@@ -66,11 +66,20 @@ impl Process {
 
     /// Returns the resident memory of the process. Works only on Linux.
     pub fn resident_bytes(&self) -> Result<u64, String> {
+        self.size_bytes("VmRSS:")
+    }
+
+    /// Returns the most that it has ever been.
+    pub fn peak_resident_bytes(&self) -> Result<u64, String> {
+        self.size_bytes("VmHWM:")
+    }
+
+    fn size_bytes(&self, name: &str) -> Result<u64, String> {
         let path = format!("/proc/{}/status", self.id());
         let status = std::fs::read_to_string(&path).map_err(|error| format!("{path}: {error}"))?;
-        let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:")?.strip_suffix("kB"));
+        let size = status.lines().find_map(|line| line.strip_prefix(name)?.strip_suffix("kB"));
         let size = size.and_then(|size| size.trim().parse::<u64>().ok());
-        size.map(|kibibytes| kibibytes * 1_024).ok_or_else(|| format!("{path}: no VmRSS"))
+        size.map(|kibibytes| kibibytes * 1_024).ok_or_else(|| format!("{path}: no {name}"))
     }
 
     /// Sends the signal with this name.

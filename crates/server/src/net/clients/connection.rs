@@ -168,6 +168,11 @@ impl Connection {
             if input_size > 0 || !had_turn {
                 had_turn = true;
                 self.turn = self.session.shared.turn(self.session.id, input_size, scratch);
+                // The connections that the engine ends run after all that have input, each of which
+                // may take a record's memory first.
+                if self.has_large_part && memory::is_nearly_used_up() {
+                    self.turn = Turn::End(EndReason::Memory);
+                }
                 if matches!(self.turn, Turn::End(reason) if !reason.flushes()) {
                     self.session.outgoing.push(&scratch.out);
                     scratch.out.clear();

@@ -185,6 +185,11 @@ pub(crate) fn excess_bytes() -> usize {
     allocated_bytes().saturating_sub(usable.max(always_bytes()))
 }
 
+/// Whether connections use more than three quarters of what the locks leave to them.
+pub(crate) fn is_nearly_used_up() -> bool {
+    excess_bytes() > reserve_bytes() / 4
+}
+
 /// What the server may allocate even if other processes have used up the memory.
 fn always_bytes() -> usize {
     reserve_bytes().min(MEMORY_ALWAYS_SIZE_BYTES)

@@ -221,16 +221,19 @@ fn incomplete_requests_do_not_use_up_the_memory_of_a_full_server() {
     let (server, mut holder) = start_full(&certificate);
     let mut clients = open_all(&server, &certificate);
     let record = [&[23, 3, 3, 0x40, 0x11][..], &[0; 0x4000]].concat();
-    for client in &clients {
-        // The server may have closed the connection already.
-        let _ = client.socket().write_all(&record);
-    }
+    // The server finds them all at once, as after a pause on a busy machine.
+    server.while_stopped(|| {
+        for client in &clients {
+            // The server may have closed the connection already.
+            let _ = client.socket().write_all(&record);
+        }
+    });
     for request in 1..100 {
         holder.send(&acquire(request, 0, 1, "batch-0-key-0000000000000001"));
         assert!(matches!(holder.receive(), Reply::TimedOut { .. }));
     }
-    let resident = server.resident_bytes();
-    assert!(resident < 32 * MEGABYTE, "{resident} bytes");
+    let peak = server.peak_resident_bytes();
+    assert!(peak < 32 * MEGABYTE, "{peak} bytes");
     // Those that stay are between the others in the heap, which therefore cannot shrink.
     let mut number = 0;
     clients.retain(|_| {

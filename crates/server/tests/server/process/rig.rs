@@ -172,6 +172,11 @@ impl Server {
         self.process.resident_bytes().expect("it runs")
     }
 
+    /// The most that it has ever been.
+    pub(crate) fn peak_resident_bytes(&self) -> u64 {
+        self.process.peak_resident_bytes().expect("it runs")
+    }
+
     /// The number of threads with this name.
     pub(crate) fn thread_count(&self, name: &str) -> usize {
         let tasks = std::fs::read_dir(format!("/proc/{}/task", self.process.id()));
