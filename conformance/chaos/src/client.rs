@@ -132,7 +132,7 @@ impl Connection {
         bytes.extend(match request {
             Request::Acquire { key, wait, lease } => frames::acquire(id, wait, lease, key),
             Request::Release { key, token } => frames::release(id, valid(token)?, key),
-            Request::Renew { key, token } => frames::restart(id, valid(token)?, key),
+            Request::Renew { key, token } => frames::renewal(id, valid(token)?, key),
         });
         Ok(())
     }

@@ -24,9 +24,9 @@ pub fn release(request: u64, token: Token, key: &str) -> Vec<u8> {
 }
 
 /// Renews a lease.
-pub fn restart(request: u64, token: Token, key: &str) -> Vec<u8> {
-    let restart = Restart { request_id: id(request), token, key: key.as_bytes() };
-    restart.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
+pub fn renewal(request: u64, token: Token, key: &str) -> Vec<u8> {
+    let renewal = Restart { request_id: id(request), token, key: key.as_bytes() };
+    renewal.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
 }
 
 /// Acquires several keys. The times are seconds.

@@ -24,7 +24,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     ]
 }
 
-/// The second restart reaches the bound, so there is no third.
+/// The second renewal reaches the bound, so there is no third.
 async fn bound(context: TestContext) -> Check {
     const BOUND: Duration = Duration::from_secs(7);
     let (mut hold, first) = Hold::grant(context.single().await?, 6, "hold_max=7").await?;
@@ -59,7 +59,7 @@ async fn not_held(context: TestContext) -> Check {
     hold.has_stopped().await
 }
 
-/// Restarts do not overlap, do not go on after the end, and a late `G` revives nothing.
+/// Renewals do not overlap, do not go on after the end, and a late `G` revives nothing.
 async fn unanswered(context: TestContext) -> Check {
     let mut hold = Hold::start(context.lively("").await?, 4).await?;
     let (begun, mut end) = (hold.begun, hold.broker.lease_end(&hold.call));
@@ -101,7 +101,7 @@ async fn given_up(context: TestContext, is_dropped: bool) -> Check {
     hold.has_stopped().await
 }
 
-/// The release does not wait for the restart, which is not sent again.
+/// The release does not wait for the renewal, which is not sent again.
 async fn release_during(context: TestContext) -> Check {
     let mut hold = Hold::start(context.lively("").await?, 6).await?;
     let request = hold.next().await?;
@@ -124,7 +124,7 @@ async fn close(context: TestContext) -> Check {
     let requests = hold.requests_until(hold.begun.latest + hold.lease / 2).await?;
     let is_late = |at| at > close.at + lateness_max(close.at);
     if let Some(late) = requests.iter().find(|one| one.op() != 'R' && is_late(one.at)) {
-        return fail("no restart while the broker closes", late.describe());
+        return fail("no renewal while the broker closes", late.describe());
     }
     same("the release was sent again", true, !requests.is_empty())?;
     close.expect("ok").await.map(drop)

@@ -1,6 +1,6 @@
-//! The first restart, which decides whether the call returns a ticket.
+//! The first renewal, which decides whether the call returns a ticket.
 
-use super::{Hold, KEY, SETBACKS, Setback, TOKEN, restart};
+use super::{Hold, KEY, SETBACKS, Setback, TOKEN, renewal};
 use crate::clock;
 use crate::failure::{Check, hex, same, same_bytes};
 use crate::frame::{acquire, answer, answer_byte, release_set};
@@ -65,21 +65,21 @@ async fn before_return(context: TestContext) -> Check {
     let request = server.request().await?;
     same_bytes("the acquire", &acquire(request.id(), 0, 30, &key), &request.bytes)?;
     server.reply_success(&request, TOKEN).await?;
-    let first = restart(&mut server, &key).await?;
+    let first = renewal(&mut server, &key).await?;
     tokio::time::sleep(QUIET_TIME).await;
     call.still_open()?;
     server.reply_success(&first, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
 }
 
-/// A restart names the first key, and the release all of them.
+/// A renewal names the first key, and the release all of them.
 async fn set(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
     let mut call = broker.send("acquire-set", "keys=63,01,62 wait_ms=5000 lease=6 hold_max=60");
     let request = server.request_of('S').await?;
     server.reply_success(&request, TOKEN).await?;
     for _ in 0..2 {
-        let request = restart(&mut server, b"\x01").await?;
+        let request = renewal(&mut server, b"\x01").await?;
         server.reply_success(&request, TOKEN).await?;
     }
     call.granted(TOKEN).await?;
@@ -114,10 +114,10 @@ async fn repeated(context: TestContext, setback: Setback) -> Check {
     let again = hold.again(&first, setback).await?;
     hold.confirm(&again).await?;
     hold.call.granted(TOKEN).await?;
-    hold.is_restarted().await
+    hold.is_renewed().await
 }
 
-/// Unlike a release, the restart does not go on after its 5 s.
+/// Unlike a release, the renewal does not go on after its 5 s.
 async fn unanswered(context: TestContext) -> Check {
     let (mut hold, _) = Hold::asked(context.lively("").await?, 30).await?;
     let mut attempt_count = 1;
@@ -153,11 +153,11 @@ async fn closed(context: TestContext) -> Check {
     let outcome = hold.call.outcome().await?;
     one_of("the call", &["error Indeterminate", "error Closed"], &outcome.text)?;
     let outcome = close.expect("ok").await?;
-    timing("closing waits for no restart", Duration::ZERO, close.at, outcome.at)
+    timing("closing waits for no renewal", Duration::ZERO, close.at, outcome.at)
 }
 
 /// Nothing proves the time of the grant, so its lease has passed. No work has begun, so the first
-/// restart gives a whole one.
+/// renewal gives a whole one.
 async fn late_grant(context: TestContext) -> Check {
     let (mut server, broker) = context.single().await?;
     server.probe_answer = Some('N');
@@ -166,14 +166,14 @@ async fn late_grant(context: TestContext) -> Check {
     server.quiet_for(Duration::from_secs(4) + QUIET_TIME).await?;
     let earliest = clock::now();
     server.reply_success(&request, TOKEN).await?;
-    let first = restart(&mut server, b"a").await?;
+    let first = renewal(&mut server, b"a").await?;
     server.reply_success(&first, TOKEN).await?;
     call.granted(TOKEN).await?;
     let begun = super::Moment { earliest, latest: first.at };
-    Hold { server, broker, call, lease: Duration::from_secs(4), begun }.is_restarted().await
+    Hold { server, broker, call, lease: Duration::from_secs(4), begun }.is_renewed().await
 }
 
-/// The grant would have had enough time left, but the first restart takes too long.
+/// The grant would have had enough time left, but the first renewal takes too long.
 async fn budget(context: TestContext) -> Check {
     let options = "hold_max=60 budget_ms=29700";
     let (mut hold, first) = Hold::grant(context.single().await?, 30, options).await?;

@@ -1,6 +1,6 @@
-//! The restarts that keep a hold going.
+//! The renewals that keep a hold going.
 
-use super::{Hold, KEY, SETBACKS, Setback, TOKEN, restart};
+use super::{Hold, KEY, SETBACKS, Setback, TOKEN, renewal};
 use crate::clock;
 use crate::failure::{Check, fail, same};
 use crate::frame::{Identity, answer};
@@ -37,13 +37,13 @@ async fn outlasts(context: TestContext) -> Check {
     for _ in 0..3 {
         let request = hold.next().await?;
         hold.confirm(&request).await?;
-        hold.is_restarted().await?;
+        hold.is_renewed().await?;
     }
     tokio::time::sleep(QUIET_TIME).await;
     end.still_open()
 }
 
-/// Neither the lease nor the time until the next restart counts from the answer.
+/// Neither the lease nor the time until the next renewal counts from the answer.
 async fn slow_answer(context: TestContext) -> Check {
     let mut hold = Hold::start(context.single().await?, 6).await?;
     let request = hold.next().await?;
@@ -59,10 +59,10 @@ async fn repeated(context: TestContext, setback: Setback) -> Check {
     let request = hold.next().await?;
     let again = hold.again(&request, setback).await?;
     hold.confirm(&again).await?;
-    hold.is_restarted().await
+    hold.is_renewed().await
 }
 
-/// A restart goes on until `valid_before`, and counts from its first attempt.
+/// A renewal goes on until `valid_before`, and counts from its first attempt.
 async fn outage(context: TestContext) -> Check {
     let mut hold = Hold::start(context.cluster(3).await?, 12).await?;
     let mut attempt = hold.next().await?;
@@ -71,15 +71,15 @@ async fn outage(context: TestContext) -> Check {
     }
     hold.confirm(&attempt).await?;
     // The next one is overdue.
-    restart(&mut hold.server, KEY).await?;
-    hold.is_restarted().await
+    renewal(&mut hold.server, KEY).await?;
+    hold.is_renewed().await
 }
 
-/// After 2 s the restart goes to the other connection, and the silent one is closed.
+/// After 2 s the renewal goes to the other connection, and the silent one is closed.
 async fn silent(context: TestContext) -> Check {
     let mut hold = Hold::start(context.single().await?, 9).await?;
     let first = hold.next().await?;
-    let second = restart(&mut hold.server, KEY).await?;
+    let second = renewal(&mut hold.server, KEY).await?;
     timing("the second attempt", RELEASE_ATTEMPT, hold.begun, second.at)?;
     same("another connection", true, second.conn != first.conn)?;
     hold.confirm(&second).await?;
@@ -106,7 +106,7 @@ async fn no_event(context: TestContext) -> Check {
     same("events", format!("{expected:?}"), format!("{seen:?}"))
 }
 
-/// A restart neither takes the only place for a call nor needs it.
+/// A renewal neither takes the only place for a call nor needs it.
 async fn no_limit(context: TestContext) -> Check {
     let parts = context.connected(Identity::single(), "pending=1").await?;
     let mut hold = Hold::start(parts, 6).await?;
@@ -119,7 +119,7 @@ async fn no_limit(context: TestContext) -> Check {
     other.still_open()
 }
 
-/// The answer to a restart shows that a waiting call had not been granted when it was sent.
+/// The answer to a renewal shows that a waiting call had not been granted when it was sent.
 async fn proves_time(context: TestContext, op: char) -> Check {
     const OTHER_LEASE: Duration = Duration::from_secs(30);
     let (mut server, broker) = context.lively("").await?;

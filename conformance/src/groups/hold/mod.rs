@@ -1,4 +1,4 @@
-//! Group `hold`: with `hold_max`, a client restarts its lease until the hold ends.
+//! Group `hold`: with `hold_max`, a client renews its lease until the hold ends.
 
 mod end;
 mod first;
@@ -42,12 +42,12 @@ struct Hold {
     broker: Broker,
     call: Pending,
     lease: Duration,
-    /// When the client began the last restart.
+    /// When the client began the last renewal.
     begun: Moment,
 }
 
 impl Hold {
-    /// Grants a call with more options, and returns its first restart.
+    /// Grants a call with more options, and returns its first renewal.
     async fn grant(
         (mut server, broker): (MockServer, Broker),
         lease_seconds: u32,
@@ -61,7 +61,7 @@ impl Hold {
         };
         let earliest = clock::now();
         server.reply_success(&acquire, TOKEN).await?;
-        let first = restart(&mut server, KEY).await?;
+        let first = renewal(&mut server, KEY).await?;
         let lease = Duration::from_secs(lease_seconds.into());
         let begun = Moment { earliest, latest: first.at };
         Ok((Self { server, broker, call, lease, begun }, first))
@@ -80,14 +80,14 @@ impl Hold {
         Ok(hold)
     }
 
-    async fn confirm(&mut self, restart: &Request) -> Check {
-        self.server.reply_success(restart, TOKEN).await
+    async fn confirm(&mut self, renewal: &Request) -> Check {
+        self.server.reply_success(renewal, TOKEN).await
     }
 
-    /// Waits for the restart that begins a third of the lease after the last one.
+    /// Waits for the renewal that begins a third of the lease after the last one.
     async fn next(&mut self) -> Check<Request> {
-        let request = restart(&mut self.server, KEY).await?;
-        timing("the next restart", self.lease / 3, self.begun, request.at)?;
+        let request = renewal(&mut self.server, KEY).await?;
+        timing("the next renewal", self.lease / 3, self.begun, request.at)?;
         let earliest = request.at.min(self.begun.earliest + self.lease / 3);
         self.begun = Moment { earliest, latest: request.at };
         Ok(request)
@@ -103,7 +103,7 @@ impl Hold {
             Setback::Cut => self.server.cut(conn, Cut::Close),
         }
         let refused = clock::now();
-        let again = restart(&mut self.server, KEY).await?;
+        let again = renewal(&mut self.server, KEY).await?;
         timing("the next attempt", Duration::ZERO, refused, again.at)?;
         let is_routed = match setback {
             Setback::Moved => again.slot == other,
@@ -140,8 +140,8 @@ impl Hold {
         }
     }
 
-    /// Checks that the lease counts from the beginning of the last restart.
-    async fn is_restarted(&self) -> Check {
+    /// Checks that the lease counts from the beginning of the last renewal.
+    async fn is_renewed(&self) -> Check {
         self.is_valid_for(self.lease, self.begun).await
     }
 
@@ -169,16 +169,16 @@ impl Hold {
         Ok(requests)
     }
 
-    /// Checks that no request comes for longer than the time between two restarts.
+    /// Checks that no request comes for longer than the time between two renewals.
     async fn has_stopped(&mut self) -> Check {
         self.server.quiet_for(self.lease / 2).await
     }
 }
 
-/// Checks that the next request is a restart for this key.
-async fn restart(server: &mut MockServer, key: &[u8]) -> Check<Request> {
+/// Checks that the next request is a renewal for this key.
+async fn renewal(server: &mut MockServer, key: &[u8]) -> Check<Request> {
     let request = server.request().await?;
-    same_bytes("a restart", &release_set(request.id(), TOKEN, &[b" ", key]), &request.bytes)?;
+    same_bytes("a renewal", &release_set(request.id(), TOKEN, &[b" ", key]), &request.bytes)?;
     Ok(request)
 }
 

@@ -57,7 +57,7 @@ fn ask(client: &Client, lease_seconds: u32) -> Pending {
     client.broker.send("acquire", &format!("key={} {times}", key_of(&client.language)))
 }
 
-/// Each holder is killed directly after its first restart, when its lease has the most time left.
+/// Each holder is killed directly after its first renewal, when its lease has the most time left.
 async fn killed(all: Programs, doomed: Programs, program: PathBuf) -> Check<String> {
     let cluster = ClusterProcess::start_durable(&[LONG_HOLDS]).await.map_err(server_failure)?;
     let target = Target::cluster(&cluster);

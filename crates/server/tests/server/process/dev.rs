@@ -2,7 +2,7 @@
 
 use super::rig::{NOTHING, PROGRAM, Server, command, end, run};
 use super::url::Url;
-use crate::support::{Client, PATIENCE, acquire, eventually, id, restart};
+use crate::support::{Client, PATIENCE, acquire, eventually, id, renewal};
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
@@ -183,7 +183,7 @@ fn the_flag_for_long_holds_works_alone_and_with_a_value_on_both_sides() {
         let (home, words) = (home(), Vec::from_iter(line.split(' ')));
         let dev = Dev::spawn(command(&words, &[("TMPDIR", home.path())]));
         let (mut client, token) = dev.url.take("k");
-        client.send(&restart(2, token, "k"));
+        client.send(&renewal(2, token, "k"));
         assert_eq!(client.receive() == Reply::ReleasedSet { request_id: id(2) }, is_on, "{line}");
     }
     for (line, code) in [
@@ -199,7 +199,7 @@ fn the_flag_for_long_holds_works_alone_and_with_a_value_on_both_sides() {
     let server = Server::start(&["--long-holds"]);
     let mut client = Client::open(server.address());
     let token = client.take(1, "k", 60);
-    client.send(&restart(2, token, "k"));
+    client.send(&renewal(2, token, "k"));
     assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
 }
 
@@ -263,19 +263,19 @@ fn it_takes_flags_of_limits_and_ignores_all_variables() {
     }
     let dev = Dev::spawn(command);
     let (mut client, token) = dev.url.take("k");
-    client.send(&[restart(2, token, "k"), acquire(3, 0, 1, "other")].concat());
+    client.send(&[renewal(2, token, "k"), acquire(3, 0, 1, "other")].concat());
     assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
     let reply = client.receive();
     assert!(matches!(reply, Reply::Busy { .. }), "{reply:?}");
 }
 
 #[test]
-fn a_new_cluster_restarts_leases_at_once_and_only_with_the_flag() {
+fn a_new_cluster_renews_leases_at_once_and_only_with_the_flag() {
     for flags in [&["--nodes", "3", "--long-holds"][..], &["--nodes", "3"]] {
         let home = home();
         let dev = Dev::start(home.path(), flags);
         let (mut client, token) = dev.url.take("k");
-        client.send(&restart(2, token, "k"));
+        client.send(&renewal(2, token, "k"));
         let reply = client.receive();
         let is_renewed = reply == Reply::ReleasedSet { request_id: id(2) };
         assert_eq!(is_renewed, flags.contains(&"--long-holds"), "{reply:?}");

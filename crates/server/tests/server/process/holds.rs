@@ -3,7 +3,7 @@
 use super::crash::grant_when_active;
 use super::http::metric;
 use super::rig::{Server, run};
-use crate::support::{Client, acquire, id, now, release, restart};
+use crate::support::{Client, acquire, id, now, release, renewal};
 use serde_json::Value;
 use std::time::Duration;
 use ticketing_lock_core::lease_time;
@@ -11,16 +11,16 @@ use ticketing_test_servers::Http;
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
 const LEASE_SECONDS: u8 = 3;
-const RESTART_PAUSE: Duration = Duration::from_millis(100);
+const RENEWAL_PAUSE: Duration = Duration::from_millis(100);
 
-/// Restarts the lease of `k` over a new connection.
+/// Renews the lease of `k` over a new connection.
 fn ask(server: &Server, token: Token) -> Reply {
     let mut client = Client::open(server.address());
-    client.send(&restart(1, token, "k"));
+    client.send(&renewal(1, token, "k"));
     client.receive()
 }
 
-fn restarted() -> Reply {
+fn renewed() -> Reply {
     Reply::ReleasedSet { request_id: id(1) }
 }
 
@@ -29,7 +29,7 @@ fn refused(code: ErrorCode) -> Reply {
 }
 
 #[test]
-fn by_default_a_restart_is_refused_and_releases_nothing() {
+fn by_default_a_renewal_is_refused_and_releases_nothing() {
     let server = Server::start(&[]);
     let mut client = Client::open(server.address());
     let token = client.take(1, "k", 250);
@@ -58,24 +58,24 @@ fn a_hold_survives_an_orderly_restart_without_the_setting_until_an_operator_ends
     waiter.send(&acquire(1, 250, 9, "k"));
     waiter.expect_silence();
     let age = granted_by.elapsed();
-    assert_eq!(ask(&server, token), restarted());
+    assert_eq!(ask(&server, token), renewed());
     server.stop();
 
     let server = start("false");
-    assert_eq!(ask(&server, token), restarted());
+    assert_eq!(ask(&server, token), renewed());
     let line: Value = serde_json::from_str(&ask_operator(&["locks", "--json"])).expect("a line");
     assert_eq!(line["holder"]["long_hold"], true);
     assert!(line["holder"]["held_ms"].as_u64() >= Some(age.as_millis() as u64 - 1), "{line}");
     assert!(ask_operator(&["locks"]).contains("s+ "));
     let http = Http::of(server.line()).expect("an address");
-    let restarts = |outcome| format!("lease_restarts_total{{outcome=\"{outcome}\"}}");
+    let renewals = |outcome| format!("lease_restarts_total{{outcome=\"{outcome}\"}}");
     assert_eq!(metric(http, "long_holds"), Some(1.0));
-    assert_eq!(metric(http, &restarts("restarted")), Some(1.0));
+    assert_eq!(metric(http, &renewals("restarted")), Some(1.0));
 
     ask_operator(&["release", "k", "--token", &token.get().to_string()]);
     assert_eq!(ask(&server, token), refused(ErrorCode::BadKey));
     assert_eq!(metric(http, "long_holds"), Some(0.0));
-    assert_eq!(metric(http, &restarts("not_allowed")), Some(1.0));
+    assert_eq!(metric(http, &renewals("not_allowed")), Some(1.0));
 }
 
 #[test]
@@ -86,17 +86,17 @@ fn after_a_crash_in_a_hold_the_key_is_not_granted_early_and_the_holder_is_told()
     let mut server = start();
     let token = Client::open(server.address()).take(1, "k", LEASE_SECONDS);
     let granted_by = now();
-    assert_eq!(ask(&server, token), restarted());
+    assert_eq!(ask(&server, token), renewed());
     // The run that crashes has granted nothing itself.
     server.stop();
     server = start();
     let sent = loop {
         let sent = now();
-        assert_eq!(ask(&server, token), restarted());
+        assert_eq!(ask(&server, token), renewed());
         if sent - granted_by > lease_time(LEASE_SECONDS) {
             break sent;
         }
-        std::thread::sleep(RESTART_PAUSE);
+        std::thread::sleep(RENEWAL_PAUSE);
     };
     server.kill();
 

@@ -2,7 +2,7 @@
 
 use super::crash::grant_when_active;
 use super::rig::{Server, run};
-use crate::support::{Client, acquire, id, now, release, release_set, restart};
+use crate::support::{Client, acquire, id, now, release, release_set, renewal};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -66,7 +66,7 @@ impl Fixture {
     }
 
     /// Asserts that exactly the recorded locks are held, that their tokens release them, and that
-    /// later tokens are higher. Without `TICKETING_LONG_HOLDS`, exactly the long holds can restart.
+    /// later tokens are higher. Without `TICKETING_LONG_HOLDS`, exactly the long holds are renewed.
     pub(super) fn expect_locks(&self, client: &mut Client) {
         let mut requests = 1..;
         let mut next = || requests.next().expect("endless");
@@ -80,12 +80,12 @@ impl Fixture {
                 assert_eq!(client.receive(), Reply::TimedOut { request_id: id(request) }, "{key}");
             }
             let request = next();
-            let renewal = match grant.is_long {
+            let answer = match grant.is_long {
                 true => Reply::ReleasedSet { request_id: id(request) },
                 false => Reply::Refused { request_id: id(request), code: ErrorCode::BadKey },
             };
-            client.send(&restart(request, grant.token(), keys[0]));
-            assert_eq!(client.receive(), renewal, "{keys:?}");
+            client.send(&renewal(request, grant.token(), keys[0]));
+            assert_eq!(client.receive(), answer, "{keys:?}");
             let request = next();
             let request_id = id(request);
             let (frame, reply) = match keys[..] {

@@ -1,7 +1,7 @@
 //! Long holds in a cluster.
 
 use super::rig::{Cluster, NODE_COUNT};
-use crate::support::{eventually, id, restart};
+use crate::support::{eventually, id, renewal};
 use ticketing_wire_codec::{ErrorCode, Reply};
 
 #[test]
@@ -17,15 +17,15 @@ fn a_hold_goes_on_when_all_nodes_are_killed_and_return_without_the_setting() {
     let (held, plain) = (client.take(1, "held", 250), client.take(2, "plain", 250));
     let ask = |cluster: &Cluster, token, key| {
         let mut client = cluster.leader().1;
-        client.send(&restart(1, token, key));
+        client.send(&renewal(1, token, key));
         client.receive()
     };
-    let restarted = Reply::ReleasedSet { request_id: id(1) };
-    eventually("the nodes agree on their version", || ask(&cluster, held, "held") == restarted);
+    let renewed = Reply::ReleasedSet { request_id: id(1) };
+    eventually("the nodes agree on their version", || ask(&cluster, held, "held") == renewed);
 
     (0..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
     cluster.start_all();
-    eventually("the hold goes on", || ask(&cluster, held, "held") == restarted);
+    eventually("the hold goes on", || ask(&cluster, held, "held") == renewed);
     let refused = Reply::Refused { request_id: id(1), code: ErrorCode::BadKey };
     assert_eq!(ask(&cluster, plain, "plain"), refused);
     cluster.expect_held("held", held);
