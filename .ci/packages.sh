@@ -19,7 +19,7 @@ export CONFORMANCE_SERVER="$programs/ticketing-server"
 .ci/lib/xtask conformance packages target/packages
 
 # First with the machine's Node.js and npm, then with the newest.
-packaging/try/without-rust.sh target/packages npm
+packaging/try/without-rust.sh target/packages npm_ci_platforms
 packaging/try/git.sh "$programs" npm
 PATH="$tools/node/managers/bin:$tools/node/bin:$PATH:$tools/wheels/bin:$tools/gradle/bin"
 packaging/try/without-rust.sh target/packages

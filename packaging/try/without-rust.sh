@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Tries the wheels and npm packages of the programs, with no Rust on the PATH: without-rust.sh FOLDER [TRIAL...]
-# The trials pip, npm, pnpm and files also need the clients' packages, and those that end in `platforms` the packages of all platforms.
+# Most trials also need the clients' packages, and those that end in `platforms` the packages of all platforms.
 . "$(dirname "$0")/empty-place.sh"
 trials=("${@:2}")
-[ $# -gt 1 ] || trials=(pip npm pnpm files wheel_platforms npm_platforms)
+[ $# -gt 1 ] || trials=(pip npm pnpm files wheel_platforms npm_platforms npm_ci_platforms)
 
 # Each platform in npm, with a platform of pip that must take the same programs, and how `file` describes them.
 platforms=(
@@ -57,8 +57,10 @@ javascript() {
   node --test handbook.test.mjs launcher.test.mjs
   takes_lock node_modules/.bin
 }
-try_npm() {
-  javascript npm install
+try_npm() { javascript npm install; }
+# The lock file needs the packages of all platforms, as a real registry has them.
+try_npm_ci_platforms() {
+  try_npm
   npm ci
   node --test handbook.test.mjs
 }
