@@ -38,7 +38,7 @@ pub enum MembershipChange {
 
 impl Membership {
     /// Creates the membership of a new cluster.
-    pub(crate) fn of_voters(voters: &[NodeId]) -> Self {
+    pub fn of_voters(voters: &[NodeId]) -> Self {
         let mut membership = Self { voters: voters.to_vec(), ..Self::default() };
         membership.voters.sort_unstable();
         for id in voters {

@@ -3,7 +3,7 @@
 use crate::id::NodeId;
 use crate::limits::{ROUND_TRIP_TICKS_MAX, TICK_MILLISECONDS};
 use crate::machine::StateMachine;
-use crate::node::RaftLog;
+use crate::node::{Output, RaftLog};
 use std::time::Duration;
 
 impl<M: StateMachine> RaftLog<M> {
@@ -48,6 +48,17 @@ impl<M: StateMachine> RaftLog<M> {
     pub fn elect_soon(&mut self) {
         self.update_place();
         self.elections.start_early(&mut self.raft);
+    }
+
+    /// Makes the only voter the leader at once.
+    ///
+    /// # Panics
+    /// Panics if there are other voters.
+    pub fn lead_alone(&mut self, machine: &mut M, out: &mut Output) {
+        assert_eq!(self.membership.voters, [self.id], "others would have to vote");
+        self.raft.campaign().expect("a voter may campaign");
+        self.run_until_idle(machine, out);
+        self.elections.override_timeout(&mut self.raft);
     }
 
     /// Gives this node its place among those that may succeed the leader.

@@ -141,7 +141,7 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
     Some((owner, reply))
 }
 
-fn refused(owner: Owner, code: ErrorCode) -> Reply {
+pub(crate) fn refused(owner: Owner, code: ErrorCode) -> Reply {
     Reply::Refused { request_id: request_id(owner), code }
 }
 

@@ -29,6 +29,9 @@ const CLIENT_TLS_VARIABLES: [&str; 3] =
 /// The value that makes them expect none.
 const TLS_OFF: (&str, &str) = ("TICKETING_TLS", "off");
 
+/// Why a server cannot be durable.
+const NO_DIRECTORY: &str = "needs a place for the locks; set TICKETING_STATE_DIR too";
+
 /// An invalid configuration.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -106,11 +109,15 @@ pub(super) fn check_client_tls(variables: &[(OsString, OsString)]) -> Result<(),
 }
 
 impl Settings {
-    /// The faults of settings that this operating system cannot follow.
+    /// The faults of settings that this operating system cannot follow, or that lack another.
     pub(crate) fn unsupported(&self) -> impl Iterator<Item = ConfigError> + use<> {
         let refusals = [
             ("TICKETING_STATE_DIR", self.state_dir.as_ref().and(files::STATE_DIRECTORY_REFUSAL)),
             ("TICKETING_ADMIN_SOCKET", self.admin_socket.as_ref().and(admin_socket::REFUSAL)),
+            (
+                "TICKETING_DURABLE",
+                (self.durable && self.state_dir.is_none()).then_some(NO_DIRECTORY),
+            ),
         ];
         let fault = |(name, refusal): (_, Option<_>)| Some(format!("{name}: {}", refusal?));
         refusals.into_iter().filter_map(fault).map(ConfigError::Value)

@@ -166,10 +166,21 @@ pub struct Settings {
 
     /// Directory for state that survives the process. A cluster node keeps its log there, so no
     /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
-    /// a crash waits for old leases to end.
+    /// a crash waits for old leases to end, unless it is durable.
     #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH")]
     #[arg(help_heading = OPERATION)]
     pub state_dir: Option<PathBuf>,
+
+    /// Whether a single server keeps its locks over a crash: true or false. The flag alone means
+    /// true. It needs the state directory, and every reply waits for the disk. A cluster node with
+    /// that directory is always durable.
+    #[arg(
+        long, env = "TICKETING_DURABLE", value_name = "BOOLEAN", action = ArgAction::Set,
+        num_args = 0..=1, default_missing_value = "true", default_value_t = false,
+        value_parser = parse_switch
+    )]
+    #[arg(help_heading = OPERATION)]
+    pub durable: bool,
 
     /// Unix socket for the commands `status`, `locks` and `release`. Without this setting, it is in
     /// a directory that only the server's user can open, and the commands find it by the address.

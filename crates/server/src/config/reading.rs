@@ -10,8 +10,8 @@ use std::ffi::OsString;
 
 /// Commands that need the settings of a server, as running one does.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
-/// The setting whose flag needs no value.
-const SWITCH: &str = "--long-holds";
+/// The settings whose flags need no value.
+const SWITCHES: [&str; 2] = ["--durable", "--long-holds"];
 
 /// What was read, and all faults. Settings with a fault are left out, so that the others can be
 /// checked further.
@@ -106,7 +106,7 @@ fn with_settings_first(
         };
         let is_value = |next: &OsString| next == "-" || !next.as_encoded_bytes().starts_with(b"-");
         // Joined, so that a flag without its value does not take the command for one.
-        if text == SWITCH {
+        if SWITCHES.contains(&&*text) {
             let is_command = |next: &OsString| command.find_subcommand(next).is_some();
             let value = arguments.next_if(|next| is_value(next) && !is_command(next));
             argument.push("=");

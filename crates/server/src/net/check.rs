@@ -16,6 +16,7 @@ use crate::os::open_files::ConnectionLimits;
 use crate::raise_file_limit;
 use crate::storage::directory::StateError;
 use crate::storage::directory::check_state_dir;
+use crate::storage::durable::check_log_version;
 use crate::storage::node_files::Names;
 use crate::storage::single::{StateDir, check_versions};
 use crate::storage::start::Start;
@@ -25,6 +26,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use ticketing_wire_codec::Hello;
 use ticketing_wire_codec::limits::HELLO_SIZE_BYTES;
+
+const DURABLE_ENDS: &str = "TICKETING_DURABLE: the running server is durable, and one with these \
+                            settings is not; it starts only after a graceful stop of that server";
 
 /// What a check has found.
 #[derive(Default)]
@@ -53,6 +57,13 @@ pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findi
     }
     if let Some(path) = state_dir.filter(|_| is_usable && settings.cluster_id.is_none()) {
         findings.check(check_versions(path));
+        if settings.durable {
+            findings.check(check_log_version(path));
+        } else if StateDir::is_in_log(path) && is_state_used {
+            findings.warnings.push(DURABLE_ENDS.into());
+        } else if StateDir::is_in_log(path) {
+            findings.faults.push(StateError::InLog(path.to_owned()).to_string());
+        }
     }
     let new_dir = state_dir.filter(|path| is_usable && StateDir::is_new(path));
     if let Some(path) = new_dir.filter(|_| settings.cluster_id.is_none()) {

@@ -8,7 +8,9 @@ use super::observe::admin::Admin;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
 use super::peers::Peers;
+use super::peers::propose::propose;
 use super::persist::disk::Disk;
+use super::persist::durable::{self, DurableDisk, durable_server};
 use super::persist::node::{self, NodeDisk};
 use super::persist::single::{report_active, single_server};
 use super::shared::Shared;
@@ -55,6 +57,7 @@ pub struct Server {
     acceptor: Arc<ClientAcceptor>,
     unauthenticated: Arc<UnauthenticatedConnections>,
     disk: Option<Disk>,
+    durable: Option<DurableDisk>,
     cluster: Option<ClusterNode>,
     admin: Option<Admin>,
     http: Option<Http>,
@@ -126,14 +129,19 @@ impl Server {
         let unauthenticated =
             UnauthenticatedConnections::new(limits.unauthenticated, HANDSHAKE_TIME_MAX);
         let config = settings.cluster().map_err(|error| StartError::Config(error.into()))?;
-        let (shared, disk, cluster) = match config {
-            None => {
+        let log_directory = settings.state_dir.as_deref().filter(|_| settings.durable);
+        let (shared, disk, durable, cluster) = match (config, log_directory) {
+            (None, None) => {
                 let (shared, disk) = single_server(settings, clock)?;
-                (shared, disk, None)
+                (shared, disk, None, None)
             }
-            Some(config) => {
+            (None, Some(path)) => {
+                let (shared, disk) = durable_server(settings, path, clock)?;
+                (shared, None, Some(disk), None)
+            }
+            (Some(config), _) => {
                 let (shared, node) = cluster_node(settings, config, &mut files, ports, clock)?;
-                (shared, None, Some(node))
+                (shared, None, None, Some(node))
             }
         };
         let (mode, fingerprint) = match &cluster {
@@ -160,6 +168,7 @@ impl Server {
             acceptor,
             unauthenticated,
             disk,
+            durable,
             cluster,
             admin,
             http,
@@ -204,7 +213,17 @@ impl Server {
     /// Serves until `stop` completes, then closes every connection after its replies. That takes at
     /// most [`SHUTDOWN_TIME_MAX`].
     pub async fn serve(self, stop: impl Future<Output = ()>) -> End {
-        let Self { acceptor, unauthenticated, disk, cluster, admin, reload, listeners, .. } = self;
+        let Self {
+            acceptor,
+            unauthenticated,
+            disk,
+            durable,
+            cluster,
+            admin,
+            reload,
+            listeners,
+            ..
+        } = self;
         let shared = Arc::clone(&acceptor.shared);
         // Every session holds a sender, so the channel closes when all sessions have ended.
         let (open, all_ended) = mpsc::channel::<()>(1);
@@ -245,12 +264,20 @@ impl Server {
             workers.spawn(disk.clone().keep_space(Arc::clone(&shared)));
             workers.spawn(disk.persist_wanted(Arc::clone(&shared)));
         }
+        if durable.is_some() {
+            workers.spawn(propose(Arc::clone(&shared)));
+            workers.spawn(durable::report_disk(Arc::clone(&shared)));
+        }
         let patience = if cluster.is_some() { SHUTDOWN_TIME_MAX } else { STOP_PATIENCE };
         let mut node_disk = None;
         let (end, begun) = match cluster {
             None => {
                 stop.await;
-                (End::Stopped, time::Instant::now())
+                let begun = time::Instant::now();
+                if durable.is_some() {
+                    durable::answer_requests(&shared).await;
+                }
+                (End::Stopped, begun)
             }
             Some(ClusterNode { listener, peers, disk, .. }) => {
                 node_disk = disk;
@@ -268,6 +295,9 @@ impl Server {
         end_sessions(&shared, all_ended, &acceptor.lingering, disk, limits).await;
         if let Some(disk) = node_disk {
             disk.close(&shared).await;
+        }
+        if let Some(disk) = durable {
+            disk.close(shared).await;
         }
         end
     }
@@ -400,6 +430,7 @@ impl fmt::Display for Server {
             write!(f, " http={}", http.address)?;
         }
         match &self.cluster {
+            None if self.durable.is_some() => f.write_str(" durable=on"),
             None => Ok(()),
             Some(ClusterNode { config, disk, .. }) => write!(
                 f,

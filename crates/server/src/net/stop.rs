@@ -40,7 +40,9 @@ pub(super) async fn end_sessions(
     }
     let closed = time::timeout_at(limits.next_pause(), lingering.end());
     let recorded = async {
-        if let (Some(disk), Some(stopped)) = (disk, shared.take_final_state()) {
+        if let Some(disk) = disk
+            && let Some(stopped) = shared.take_final_state()
+        {
             disk.record_stop(stopped, limits.until).await;
         }
     };

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 pub(super) const FILE_NAME_LOCK: &str = "lock";
+pub(super) const FILE_NAME_LOCKS: &str = "locks";
 /// How the names of a cluster node's files begin.
 pub(super) const PREFIXES_OF_NODES: [&str; 4] = ["life-", "log-", "member-", "snapshot-"];
 
@@ -30,6 +31,15 @@ pub enum StateError {
     NodeVersion(PathBuf),
     /// The directory is that of this other slot.
     OtherSlot(PathBuf, u8),
+    /// The locks are in the log of a durable server, and this one is not durable.
+    InLog(PathBuf),
+}
+
+impl StateError {
+    /// The locks of a graceful stop in this directory need more memory than there is.
+    pub(crate) fn locks_of(directory: &Path) -> Self {
+        Self::Memory(directory.join(FILE_NAME_LOCKS))
+    }
 }
 
 impl fmt::Display for StateError {
@@ -40,6 +50,13 @@ impl fmt::Display for StateError {
                 f,
                 "{} was written by a newer version, and stays as it is; run that version, or wait \
                  until all leases are over and use an empty directory",
+                path.display()
+            ),
+            Self::InLog(path) => write!(
+                f,
+                "{} has the locks of a durable server that was not stopped gracefully, and stays \
+                 as it is; set TICKETING_DURABLE=true. To turn that off, stop the server with \
+                 SIGTERM first",
                 path.display()
             ),
             Self::InUse(path) => write!(

@@ -2,6 +2,7 @@
 
 pub(crate) mod checked_file;
 pub(crate) mod directory;
+pub(crate) mod durable;
 pub(crate) mod node_files;
 pub(crate) mod single;
 pub(crate) mod start;

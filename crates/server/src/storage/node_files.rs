@@ -35,6 +35,11 @@ impl Names {
         Self { directory: directory.to_owned(), fingerprint: hex(fingerprint) }
     }
 
+    /// The log of a durable single server, which has no identity.
+    pub(crate) fn single(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), fingerprint: "single".into() }
+    }
+
     /// Whether the slot has taken part in the cluster, or has a permit for it.
     pub(crate) fn has_marker(&self) -> bool {
         self.path(FileId::Marker).exists()
@@ -92,7 +97,7 @@ impl NodeFiles {
         Self::with_lock(names, lock).map_err(|error| StateError::Io(path, error))
     }
 
-    fn with_lock(names: Names, lock: Arc<File>) -> io::Result<Self> {
+    pub(super) fn with_lock(names: Names, lock: Arc<File>) -> io::Result<Self> {
         let directory = File::open(&names.directory)?;
         Ok(Self { names, lock, directory, open: BTreeMap::new() })
     }

@@ -4,15 +4,17 @@
 //! The file `state` has a few lines of text ([`head`]): limits for the grants of the last run, and
 //! whether it was stopped. It is a single sector, which is overwritten in place, so that a start
 //! waits for the disk as shortly as possible. If the run was stopped, the file `locks` has the
-//! locks that were held, and `clients` the addresses of their holders.
+//! locks that were held, and `clients` the addresses of their holders. While a durable server runs,
+//! `state` only says that the locks are in its log.
 
 mod versions;
 
-use super::directory::{FILE_NAME_LOCK, StateError, lock};
-use super::state_file::{Head, RunState};
+use super::directory::{FILE_NAME_LOCK, FILE_NAME_LOCKS, StateError, lock};
+use super::node_files::Names;
+use super::state_file::{Head, RunState, in_log, read_in_log};
 use crate::os::files::is_same;
 use crate::os::memory;
-use crate::storage::checked_file::{self, ReadError};
+use crate::storage::checked_file::{self, ReadError, Sector};
 use std::cell::RefCell;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -27,7 +29,6 @@ pub(crate) use versions::check_versions;
 
 const FILE_NAME: &str = "state";
 const FILE_NAME_CLIENTS: &str = "clients";
-const FILE_NAME_LOCKS: &str = "locks";
 /// Size of the pieces in which the locks are read.
 const PIECE_SIZE_BYTES: usize = 64 * 1024;
 /// The content of the lock file once there is a state file.
@@ -58,6 +59,8 @@ pub(crate) struct Predecessor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunEnd {
     Crashed,
+    /// It was durable, and only its log has its locks.
+    InLog,
     Stopped,
     /// There was a run, but its file is missing or damaged.
     Unknown,
@@ -73,7 +76,7 @@ impl Predecessor {
     };
 
     /// The locks were lost, but not the tokens.
-    fn without_locks(token_ceiling: u64) -> Self {
+    pub(super) fn without_locks(token_ceiling: u64) -> Self {
         let persisted = Persisted { token_ceiling, ..Self::UNKNOWN.persisted };
         Self { persisted, ..Self::UNKNOWN }
     }
@@ -126,7 +129,27 @@ impl StateDir {
     /// be mounted.
     pub(crate) fn is_new(path: &Path) -> bool {
         let lock = path.join(FILE_NAME_LOCK).metadata();
-        !Self::has_state(path) && !lock.is_ok_and(|lock| lock.len() > 0)
+        let is_marked = lock.is_ok_and(|lock| lock.len() > 0);
+        !Self::has_state(path) && !is_marked && !Names::single(path).has_marker()
+    }
+
+    /// Whether the locks are in the log of a durable server.
+    pub(crate) fn is_in_log(path: &Path) -> bool {
+        let sector = checked_file::read_sector(&path.join(FILE_NAME));
+        sector.ok().flatten().is_some_and(|sector| read_in_log(&sector).is_some())
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The lock stays until the result is dropped too.
+    pub(super) fn share_lock(&self) -> io::Result<File> {
+        self.lock.borrow().try_clone()
+    }
+
+    pub(super) fn try_clone(&self) -> io::Result<Self> {
+        Ok(Self { path: self.path.clone(), lock: RefCell::new(self.share_lock()?) })
     }
 
     /// What an operator has to know about a new directory.
@@ -158,9 +181,17 @@ impl StateDir {
     /// # Errors
     /// If the write fails. What was recorded before still holds.
     pub(crate) fn write_running(&self, persisted: Persisted) -> Result<(), StateError> {
+        self.store(&Head { persisted, run_state: RunState::Running }.sector())
+    }
+
+    /// Records durably that the locks are in the log, whose tokens have reached this floor.
+    pub(super) fn write_in_log(&self, token_floor: u64) -> Result<(), StateError> {
+        self.store(&in_log(token_floor))
+    }
+
+    fn store(&self, sector: &Sector) -> Result<(), StateError> {
         self.keep_lock()?;
-        let head = Head { persisted, run_state: RunState::Running };
-        let written = checked_file::store_sector(&self.file(), &head.sector());
+        let written = checked_file::store_sector(&self.file(), sector);
         written.and_then(|()| self.mark()).map_err(|error| self.fault(error))
     }
 
@@ -170,20 +201,53 @@ impl StateDir {
     /// # Errors
     /// If the write fails. The next start then assumes a crash.
     pub(crate) fn write_stopped(&self, stopped: &FinalState) -> Result<(), StateError> {
-        let FinalState { persisted, lease_time_left, table, clients, stopped_at } = stopped;
         // If the files were removed, the next start must know of this run even if the rest fails.
-        self.begin(*persisted)?;
-        let milliseconds = lease_time_left.as_nanos().div_ceil(1_000_000) as u64;
-        let head = Head { persisted: *persisted, run_state: RunState::Clean(milliseconds) };
+        self.begin(stopped.persisted)?;
+        self.write_locks(stopped)
+            .and_then(|_| checked_file::overwrite(&self.file(), &Head::of(stopped).sector()))
+            .map_err(|error| self.fault(error))?;
+        self.write_clients(&stopped.clients);
+        Ok(())
+    }
+
+    /// The same for a durable server, whose log counts until the disk has the locks.
+    ///
+    /// # Errors
+    /// If the write fails. The next start then resumes the log.
+    pub(crate) fn write_out_of_log(&self, stopped: &FinalState) -> Result<(), StateError> {
+        self.keep_lock()?;
+        let written = self.write_locks(stopped).and_then(|locks| locks.sync_all());
+        written.and_then(|()| self.sync_names()).map_err(|error| self.fault(error))?;
+        self.store(&Head::of(stopped).sector())?;
+        self.write_clients(&stopped.clients);
+        Ok(())
+    }
+
+    /// Waits until the disk has what a stopped run has written.
+    pub(crate) fn sync_stopped(&self) -> Result<(), StateError> {
+        let sync = |name| match File::open(self.path.join(name)) {
+            // The first version had no locks.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            file => file?.sync_all(),
+        };
+        let synced = sync(FILE_NAME_LOCKS).and_then(|()| self.sync_names());
+        synced.and_then(|()| sync(FILE_NAME)).map_err(|error| self.fault(error))
+    }
+
+    fn sync_names(&self) -> io::Result<()> {
+        File::open(&self.path)?.sync_all()
+    }
+
+    fn write_locks(&self, FinalState { table, stopped_at, .. }: &FinalState) -> io::Result<File> {
         let save =
             |writer: &mut dyn Write| table.save(*stopped_at, |piece| writer.write_all(piece));
         checked_file::write_with(&self.path.join(FILE_NAME_LOCKS), save)
-            .and_then(|_| checked_file::overwrite(&self.file(), &head.sector()))
-            .map_err(|error| self.fault(error))?;
-        // Only operators need the addresses, so a full disk may lose them.
+    }
+
+    /// Only operators need the addresses, so a full disk may lose them.
+    fn write_clients(&self, clients: &Clients) {
         let save = |writer: &mut dyn Write| writer.write_all(&clients.encode());
         let _ = checked_file::write_with(&self.path.join(FILE_NAME_CLIENTS), save);
-        Ok(())
     }
 
     /// The clients of the last stop, as far as they can be read. Those of an earlier one do no
@@ -255,7 +319,10 @@ fn read(path: &Path, mut loader: Loader) -> Result<Option<Predecessor>, StateErr
     let file = path.join(FILE_NAME);
     let head = match checked_file::read_sector(&file) {
         Ok(None) => return Ok(None),
-        Ok(Some(sector)) => Head::read(&sector),
+        Ok(Some(sector)) => match read_in_log(&sector).map(Predecessor::without_locks) {
+            Some(lost) => return Ok(Some(Predecessor { end: RunEnd::InLog, ..lost })),
+            None => Head::read(&sector),
+        },
         Err(ReadError::Damaged(_)) => {
             let head = read_without_checksum(&file).map_err(|error| StateError::Io(file, error))?;
             let predecessor = head.map(|head| Predecessor::new(head, None));

@@ -4,12 +4,14 @@ use super::checked_file::Sector;
 use crate::limits::TOKEN_LIMIT;
 use std::fmt;
 use std::io::{self, BufRead, Read};
-use ticketing_engine::requests::Persisted;
+use ticketing_engine::requests::{FinalState, Persisted};
 use ticketing_lock_core::lease_time;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 
 const FIRST_LINE: &str = "ticketing-server state 2";
 const FIRST_LINE_OF_FIRST_VERSION: &str = "ticketing-server state 1";
+/// Version 3 says that the locks are in the log. It has one further line.
+const BEGINNING_IN_LOG: &str = "ticketing-server state 3\ntoken_floor ";
 const LINE_COUNT: usize = 4;
 /// Most bytes that are read. The lines are short.
 const SIZE_BYTES_MAX: u64 = 4_096;
@@ -41,12 +43,14 @@ impl fmt::Display for Head {
 }
 
 impl Head {
+    pub(crate) fn of(stopped: &FinalState) -> Self {
+        let milliseconds = stopped.lease_time_left.as_nanos().div_ceil(1_000_000) as u64;
+        Self { persisted: stopped.persisted, run_state: RunState::Clean(milliseconds) }
+    }
+
     /// The text, filled up with empty lines.
     pub(crate) fn sector(&self) -> Sector {
-        let text = self.to_string();
-        let mut sector = [b'\n'; size_of::<Sector>()];
-        sector[..text.len()].copy_from_slice(text.as_bytes());
-        sector
+        filled(&self.to_string())
     }
 
     /// Reads the text, and nothing that follows. `None` if it is not valid.
@@ -58,6 +62,22 @@ impl Head {
     pub(crate) fn read_first_version(reader: &mut impl BufRead) -> io::Result<Option<Self>> {
         read(reader, FIRST_LINE_OF_FIRST_VERSION)
     }
+}
+
+/// The sector beside a log whose tokens have reached this floor.
+pub(crate) fn in_log(token_floor: u64) -> Sector {
+    filled(&format!("{BEGINNING_IN_LOG}{token_floor}"))
+}
+
+/// The floor in such a sector. `None` if it is another one.
+pub(crate) fn read_in_log(sector: &Sector) -> Option<u64> {
+    str::from_utf8(sector).ok()?.strip_prefix(BEGINNING_IN_LOG)?.trim_end().parse().ok()
+}
+
+fn filled(text: &str) -> Sector {
+    let mut sector = [b'\n'; size_of::<Sector>()];
+    sector[..text.len()].copy_from_slice(text.as_bytes());
+    sector
 }
 
 fn read(reader: &mut impl BufRead, first_line: &str) -> io::Result<Option<Head>> {

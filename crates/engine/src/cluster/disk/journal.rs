@@ -166,8 +166,12 @@ impl Journal {
 
     /// Why the directory cannot be written, if it cannot.
     pub(crate) fn fault(&self, now: Instant) -> Option<&str> {
-        let hangs = self.delay(now) >= DISK_TIME_MAX;
-        self.error.as_deref().or(hangs.then_some("the disk does not answer"))
+        self.error.as_deref().or(self.is_overdue(now).then_some("the disk does not answer"))
+    }
+
+    /// Whether the log has waited too long for a job that hangs or fails.
+    pub(crate) fn is_overdue(&self, now: Instant) -> bool {
+        self.delay(now) >= DISK_TIME_MAX
     }
 
     /// How long a record takes. One slow sync does not change that.

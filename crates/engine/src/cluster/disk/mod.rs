@@ -13,6 +13,7 @@
 //! **Invariant:** A log counts only beside a marker with its id.
 
 mod files;
+mod found;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod job;
@@ -31,9 +32,10 @@ mod store;
 mod tests;
 
 pub use files::{FileId, Files, Side};
+pub use found::{Inheritance, found};
 pub use job::{Job, Outcome};
 pub(crate) use marker::{Member, Standing};
 pub use open::{Finding, OpenSettings, Restart, is_newer_marker, open};
-pub use permit::permit;
+pub use permit::{newest_token, permit};
 pub use recovery::OpenError;
 pub use store::{Sizes, Store};

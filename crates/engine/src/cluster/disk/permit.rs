@@ -19,7 +19,23 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     if let Some(other) = content.other_slot(slot) {
         return Err(OpenError::Slot(other));
     }
-    let known = match content {
+    let known = token_of(content, files)?.max(life_floor(files, slot)?.unwrap_or(0));
+    let Permit { token_floor, until_milliseconds } =
+        Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
+    Marker { slot, token_floor, standing: Standing::Permit { until_milliseconds } }.write(files)?;
+    Ok(token_floor)
+}
+
+/// The newest token that can be read, however damaged the files are. 0 if none can.
+///
+/// # Errors
+/// If the directory cannot be read, or a newer version has written it.
+pub fn newest_token(files: &mut impl Files) -> Result<u64, OpenError> {
+    token_of(Content::read(files, usize::MAX)?, files)
+}
+
+fn token_of(content: Content, files: &mut impl Files) -> Result<u64, OpenError> {
+    Ok(match content {
         Content::Marker(Marker { token_floor, standing: Standing::Member(_, id), .. }) => {
             let newest = Reader::new(files, id)?.newest_from(files, 0)?;
             let record = newest.and_then(|found| Record::decode(&found.bytes));
@@ -28,10 +44,5 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
         Content::Marker(marker) => marker.token_floor,
         Content::Stopped(stopped) => stopped.record.token_last,
         Content::Damaged | Content::Empty | Content::Missing => 0,
-    };
-    let known = known.max(life_floor(files, slot)?.unwrap_or(0));
-    let Permit { token_floor, until_milliseconds } =
-        Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
-    Marker { slot, token_floor, standing: Standing::Permit { until_milliseconds } }.write(files)?;
-    Ok(token_floor)
+    })
 }

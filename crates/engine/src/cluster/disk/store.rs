@@ -66,6 +66,16 @@ impl<F: Files> Store<F> {
         }
     }
 
+    /// For what its owner keeps beside the log.
+    pub const fn files_mut(&mut self) -> &mut F {
+        &mut self.files
+    }
+
+    /// Ends the writing.
+    pub fn into_files(self) -> F {
+        self.files
+    }
+
     /// Does a job and waits for the disk.
     ///
     /// # Errors

@@ -1,11 +1,13 @@
-//! The wait for the leases of an identity's last epoch.
+//! The wait for the leases of an identity's last epoch, or of a single server's last run.
 //!
 //! That time is itself a lock in the replicated table, on a key that no client can name. So it ends
 //! like every lease, and every node knows of it, whichever leads and whenever it has joined.
 
 use std::fmt;
 use std::time::Duration;
-use ticketing_lock_core::{Instant, KeyState, LockTable, Owner, SessionId};
+use ticketing_lock_core::{
+    Command, Instant, KeyState, LockTable, Owner, SessionId, TableLimits, lease_time,
+};
 
 /// Keys of clients contain no space.
 pub(crate) const OLD_LEASES_KEY: &[u8] = b"leases of the last life";
@@ -18,14 +20,45 @@ pub fn is_of_clients(state: &KeyState<'_>) -> bool {
     state.key != OLD_LEASES_KEY
 }
 
+/// The command that begins a wait as long as this lease.
+pub(crate) const fn wait_command(lease_seconds: u8) -> Command<'static> {
+    let (owner, keys): (_, &[&[u8]]) = (OLD_LEASES_OWNER, &[OLD_LEASES_KEY]);
+    Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys, since: 0 }
+}
+
+/// Adds a wait of at least this time to a table that no log has yet, and lifts its limits.
+pub(crate) fn begin_wait(table: &mut LockTable, time: Duration, now: Instant) {
+    let seconds = time.as_nanos().div_ceil(lease_time(1).as_nanos());
+    if seconds > 0 {
+        let limits = TableLimits { key_count_max: u32::MAX, ..table.limits() };
+        table.set_memory_left(usize::MAX);
+        table.apply(Command::Configure { limits }, now, &mut |_| {});
+        table.apply(wait_command(seconds.try_into().unwrap_or(u8::MAX)), now, &mut |_| {});
+        assert!(OldLeases::of(table, now).is_some(), "no wait is longer than the longest lease");
+    }
+}
+
+/// Takes the wait out of a table that leaves its log. Returns how long it would still take.
+pub(crate) fn end_wait(table: &mut LockTable, now: Instant) -> Duration {
+    let holder = table.key_state(OLD_LEASES_KEY, now).and_then(|state| state.holder);
+    holder.map_or(Duration::ZERO, |holder| {
+        table.apply(Command::Expire { token: holder.token, key: OLD_LEASES_KEY }, now, &mut |_| {});
+        holder.lease_left
+    })
+}
+
 /// How long the wait still takes.
 #[derive(Clone, Copy, Debug)]
 pub struct OldLeases(Duration);
 
 impl OldLeases {
-    /// For a table that has this lock. It has no other yet.
+    /// `None` if the table has no such lock.
     pub(crate) fn of(table: &LockTable, now: Instant) -> Option<Self> {
-        table.next_deadline().map(|end| Self(now.until(end)))
+        Some(Self(table.key_state(OLD_LEASES_KEY, now)?.holder?.lease_left))
+    }
+
+    pub(crate) const fn time_left(self) -> Duration {
+        self.0
     }
 }
 

@@ -164,6 +164,13 @@ impl Replica {
         has_moved
     }
 
+    /// Takes the state out, at the end of a process.
+    pub(crate) fn take_locks(&mut self) -> (LockTable, Clients) {
+        let empty = LockTable::new(self.hash_seed, self.table.limits());
+        self.has_old_leases = false;
+        (std::mem::replace(&mut self.table, empty), std::mem::take(&mut self.clients))
+    }
+
     pub(crate) fn take_answers(&mut self) -> Vec<Answer> {
         std::mem::take(&mut self.answers)
     }

@@ -1,7 +1,7 @@
 //! The epochs of an identity. Each one begins with a bootstrap and without locks. Clients may still
 //! rely on locks of the last one, so it grants nothing until the longest possible lease is over.
 
-use crate::cluster::log::old_leases::{OLD_LEASES_KEY, OLD_LEASES_OWNER};
+use crate::cluster::log::old_leases::wait_command;
 use crate::limits::{LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX};
 use crate::peer::message::{Beginning, MemberReport};
 use ticketing_lock_core::{Command, Instant};
@@ -37,8 +37,7 @@ impl Epoch {
     /// What the first entry has to contain.
     pub(crate) fn first_commands(&self) -> impl Iterator<Item = Command<'static>> + use<> {
         let Beginning { token_floor, old_lease_seconds: lease_seconds } = self.beginning;
-        let (owner, keys): (_, &[&[u8]]) = (OLD_LEASES_OWNER, &[OLD_LEASES_KEY]);
-        let wait = Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys, since: 0 };
+        let wait = wait_command(lease_seconds);
         let floor = Command::RaiseTokenFloor { floor: token_floor.max(TOKEN_MIN) };
         [floor].into_iter().chain((lease_seconds > 0).then_some(wait))
     }

@@ -1,5 +1,6 @@
 //! The way of a request: from its session into the log, and from the applied entry to its reply.
 
+use super::single::Service;
 use super::{Exit, Node};
 use crate::cluster::health::capacity::acquired_key_count;
 use crate::cluster::leader::hand_over::Stage;
@@ -16,7 +17,7 @@ use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::{Orphan, PeerMessage};
 use crate::requests::command::{KeyList, withdrawn_by};
 use crate::requests::locks::{Admission, Inspect, Locks};
-use crate::requests::replies::{Cause, Current, reply, request_id};
+use crate::requests::replies::{Cause, Current, refused, reply, request_id};
 use crate::requests::sessions::Sessions;
 use crate::requests::{BusyLimit, Clients, Counters, EndReason};
 use ticketing_lock_core::limits::SESSION_INDEX_BITS;
@@ -38,7 +39,8 @@ impl Locks for Node {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
         let refused = |code| Some(Reply::Refused { request_id, code });
-        let Some(log) = self.log.as_ref().filter(|_| self.exit.is_none()) else {
+        let is_open = self.exit.is_none() && matches!(self.single, None | Some(Service::Open));
+        let Some(log) = self.log.as_ref().filter(|_| is_open) else {
             return refused(ErrorCode::NotActive);
         };
         match log.role() {
@@ -164,7 +166,7 @@ impl Locks for Node {
     }
 
     fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
-        if self.leader_slot.is_some() {
+        if self.leader_slot.is_some() && self.single.is_none() {
             sessions.post(session, self.leader_reply());
         }
     }
@@ -177,6 +179,14 @@ impl Locks for Node {
     fn next_deadline(&self) -> Option<Instant> {
         let due = self.replica.table().next_deadline().filter(|_| self.may_propose_due());
         due.into_iter().chain([self.next_tick]).min()
+    }
+
+    fn stop(&mut self, sessions: &mut Sessions, _: Instant) {
+        self.stop_alone(sessions);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopping()
     }
 
     fn counters(&self) -> Counters {
@@ -230,6 +240,7 @@ impl Node {
     fn may_propose_due(&self) -> bool {
         self.leadership.as_ref().is_some_and(Leadership::has_applied_own_entry)
             && self.may_propose_more()
+            && !self.is_stopping()
     }
 
     /// If this node leads: whether all entries of earlier terms are applied, and nodes of version 4
@@ -335,12 +346,18 @@ impl Node {
             }
             // The first entry of a term removes waiters too, but those were answered in their own.
             (Event::WaiterDropped { owner }, Some(unanswered))
-                if cause == Cause::ClearWaiters && self.hand_over.stage() == Stage::Clearing =>
+                if cause == Cause::ClearWaiters
+                    && (self.hand_over.stage() == Stage::Clearing || self.single.is_some()) =>
             {
                 let is_open = unanswered.take_queued(owner);
                 if is_open {
                     sessions.end_waiting(owner.session);
-                    self.hand_over.add_waiter(owner.session, request_id(owner));
+                    match self.single {
+                        Some(_) => {
+                            sessions.post(owner.session, refused(owner, ErrorCode::NotActive))
+                        }
+                        None => self.hand_over.add_waiter(owner.session, request_id(owner)),
+                    }
                 }
             }
             _ => {}

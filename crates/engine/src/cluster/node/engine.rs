@@ -6,7 +6,8 @@ use crate::cluster::health::status::NodeStatus;
 use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
-use crate::requests::Engine;
+use crate::requests::{Engine, FinalState};
+use std::time::Duration;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
 
@@ -112,15 +113,35 @@ impl Engine<Node> {
         self.locks.close_directory(now)
     }
 
-    /// Starts to hand leadership over, for a planned stop.
+    /// Starts to hand leadership over, for a planned stop. A single server answers its requests
+    /// instead.
     pub fn begin_hand_over(&mut self, now: Instant) {
-        self.locks.begin_hand_over(now);
+        match self.is_single() {
+            true => self.locks.stop_alone(&mut self.sessions),
+            false => self.locks.begin_hand_over(now),
+        }
         self.propose(now);
     }
 
     /// Whether a planned stop can proceed.
     pub fn is_handed_over(&self, now: Instant) -> bool {
-        self.locks.is_handed_over(now)
+        if self.is_single() { self.locks.is_settled() } else { self.locks.is_handed_over(now) }
+    }
+
+    /// Whether this is a durable single server.
+    pub const fn is_single(&self) -> bool {
+        self.locks.single.is_some()
+    }
+
+    /// How long requests are still refused because of old leases.
+    pub fn time_to_active(&self, now: Instant) -> Duration {
+        self.locks.time_to_active(now)
+    }
+
+    /// Takes the grants of a stopped single server out, after the last job of its disk. `None` if
+    /// an entry is not applied yet. Then only the log knows all locks.
+    pub fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
+        self.locks.take_final_state(now)
     }
 
     pub fn status(&self, now: Instant) -> NodeStatus {

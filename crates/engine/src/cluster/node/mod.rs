@@ -2,12 +2,13 @@
 //!
 //! The state is in parts, which know nothing of the node. It passes events from one part to the
 //! next: here those of time and of the disk, in `clients.rs` requests and the output of the log,
-//! and in `members.rs` the messages of peers.
+//! and in `members.rs` the messages of peers. `single.rs` has what differs without peers.
 
 mod clients;
 mod engine;
 mod members;
 mod outbox;
+mod single;
 #[cfg(test)]
 pub(crate) mod view;
 
@@ -34,6 +35,7 @@ use crate::peer::message::PeerMessage;
 use crate::requests::histogram::Histogram;
 use crate::requests::sessions::Sessions;
 use outbox::Outbox;
+use single::Service;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, TableLimits};
 use ticketing_raft_log::limits::TICK_MILLISECONDS;
@@ -71,6 +73,8 @@ pub struct Node {
     settings: NodeSettings,
     next_tick: Instant,
     exit: Option<Exit>,
+    /// `None` in a cluster.
+    single: Option<Service>,
 
     bootstrap: Bootstrap,
     epoch: Epoch,
@@ -121,6 +125,11 @@ impl Node {
             node.lineages = Lineages::resumed(resumed.restart_count);
             (node.log, node.replica) = (Some(resumed.log), resumed.replica);
         }
+        if node.single.is_some() {
+            let log = node.log.as_mut().expect("a single server's log is founded before");
+            log.lead_alone(&mut node.replica, &mut node.out);
+            node.drive(&mut Sessions::new(), now);
+        }
         node
     }
 
@@ -130,6 +139,7 @@ impl Node {
             settings,
             next_tick: now,
             exit: None,
+            single: (slot_count == 1).then_some(Service::Open),
             bootstrap: Bootstrap::new(settings.bootstrap, past, now),
             epoch: Epoch::default(),
             lineages: Lineages::default(),
@@ -175,6 +185,7 @@ impl Node {
             log.set_round_trip(self.round_trips.longest() + sync_time);
             log.tick(&mut self.replica, &mut self.out);
         }
+        self.watch_disk(sessions, now);
         self.remove_stale_learner();
         self.agree_on_version();
         let is_complete = self.absent_voters().next().is_none();
@@ -317,7 +328,7 @@ impl Node {
             no_leader: leaderless.and_then(|log| self.liveness.no_leader(log, outlook, now)),
             missing: log.and_then(|log| self.liveness.missing(log, &silent, now)),
             silent,
-            old_leases: OldLeases::of(table, now).filter(|_| self.replica.has_old_leases()),
+            old_leases: OldLeases::of(table, now),
             disk_fault: self.disk_fault(now).map(str::to_owned),
             syncs: self.journal.as_ref().map(Journal::syncs),
             is_change_unwritten: log.is_some_and(RaftLog::is_change_unwritten),

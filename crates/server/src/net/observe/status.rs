@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use ticketing_engine::cluster::health::status::{DISK_FAULT, NodeStatus};
 use ticketing_engine::requests::Counters;
+use ticketing_engine::requests::histogram::Histogram;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Status {
@@ -19,6 +20,8 @@ pub(crate) struct Status {
     pub(crate) uptime: Duration,
     /// `None` on a single server.
     pub(crate) node: Option<NodeStatus>,
+    /// How long the records of the log took. `None` without one on a disk.
+    pub(crate) syncs: Option<Histogram>,
     /// Keys that are held or waited for.
     pub(crate) key_count: usize,
     pub(crate) waiter_count: usize,
@@ -31,6 +34,8 @@ pub(crate) struct Status {
     time_to_active: Duration,
     /// While the state directory cannot be written: the longest lease that is granted.
     lease_limit: Option<u8>,
+    /// Why a durable single server cannot write its log, if it cannot.
+    disk_fault: Option<String>,
     /// Lines about links to other nodes and about disk space.
     fault_lines: String,
     credentials: CredentialFacts,
@@ -39,14 +44,22 @@ pub(crate) struct Status {
 impl Status {
     /// Takes a few microseconds, however many locks there are.
     pub(crate) fn read(shared: &Shared, credentials: &CredentialStatus) -> Self {
-        let node = shared.cluster(|engine, now| engine.status(now));
-        let (key_count, grant_count, waiter_count) = match &node {
-            Some(node) => (node.key_count, node.grant_count, node.waiter_count),
+        let log = shared.cluster(|engine, now| (engine.status(now), engine.is_single()));
+        let syncs = log.as_ref().and_then(|(node, _)| node.syncs);
+        let (key_count, grant_count, waiter_count) = match &log {
+            Some((node, _)) => (node.key_count, node.grant_count, node.waiter_count),
             None => shared.read_locks(|table, _, _| {
                 (table.key_count(), table.grant_count(), table.waiter_count())
             }),
         };
+        let (node, disk_fault) = match log {
+            Some((single, true)) => (None, single.disk_fault),
+            other => (other.map(|(node, _)| node), None),
+        };
         let mut fault_lines = shared.link_faults.text();
+        if let Some(reason) = &disk_fault {
+            fault_lines += &format!("fault cannot write TICKETING_STATE_DIR: {reason}\n");
+        }
         if shared.is_disk_full.load(Ordering::Relaxed) {
             fault_lines += &format!("fault {NO_SPACE}\n");
         }
@@ -59,6 +72,7 @@ impl Status {
             start_unix_milliseconds: shared.start_unix_milliseconds,
             uptime: Duration::from_nanos(shared.now().as_nanos()),
             node,
+            syncs,
             key_count,
             waiter_count,
             counters: shared.counters(),
@@ -68,6 +82,7 @@ impl Status {
             grant_count,
             time_to_active: shared.time_to_active(),
             lease_limit: shared.lease_limit(),
+            disk_fault,
             fault_lines,
             credentials: credentials.facts(),
         }
@@ -77,10 +92,17 @@ impl Status {
         if self.node.is_some() { "cluster" } else { "single" }
     }
 
+    /// Whether the locks of this server or node survive its crash.
+    pub(crate) const fn is_durable(&self) -> bool {
+        self.syncs.is_some()
+    }
+
     /// Why the server is not ready for clients. `None` if it is.
     pub(crate) fn waiting_for(&self) -> Option<String> {
         match &self.node {
-            _ if self.lease_limit == Some(0) => Some(DISK_FAULT.to_owned()),
+            _ if self.lease_limit == Some(0) || self.disk_fault.is_some() => {
+                Some(DISK_FAULT.to_owned())
+            }
             Some(node) => node.waiting_for(),
             None if self.time_to_active.is_zero() => None,
             None => {
@@ -140,6 +162,7 @@ impl fmt::Display for Status {
         let memory::Usage { used_bytes, left_for_locks_bytes, .. } = self.memory;
         writeln!(f, "memory_megabytes {}", used_bytes / 1_000_000)?;
         writeln!(f, "memory_left_for_locks_megabytes {}", left_for_locks_bytes / 1_000_000)?;
+        writeln!(f, "durable {}", self.is_durable())?;
         writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
         f.write_str(&self.fault_lines)?;
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {

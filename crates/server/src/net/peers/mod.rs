@@ -9,7 +9,7 @@ mod frame;
 mod handshake;
 mod limits;
 mod links;
-mod propose;
+pub(super) mod propose;
 mod route;
 mod snapshot;
 

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use ticketing_lock_core::Instant;
 use tokio::sync::Notify;
 
-pub(super) async fn propose(shared: Arc<Shared>) {
+pub(crate) async fn propose(shared: Arc<Shared>) {
     loop {
         shared.proposals.notified().await;
         gather(&shared.proposals, || shared.now()).await;

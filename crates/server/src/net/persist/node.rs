@@ -7,12 +7,13 @@ use crate::os::memory;
 use crate::storage::directory::StateError;
 use crate::storage::node_files::{Names, NodeFiles};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Thread};
-use ticketing_engine::cluster::disk::{self, Finding, OpenSettings, Outcome, Sizes, Store};
+use ticketing_engine::cluster::disk::{self, Files, Finding, OpenSettings, Outcome, Sizes, Store};
 use ticketing_engine::cluster::node::{Node, NodeSettings};
 use ticketing_engine::peer::hello::PEER_VERSION;
 use ticketing_lock_core::Instant;
+use tokio::sync::oneshot;
 use tokio::time;
 use tracing::{error, info, warn};
 
@@ -26,17 +27,8 @@ pub(crate) fn restart(
     log_id: [u8; 32],
     now: Instant,
 ) -> Result<(Node, Store<NodeFiles>), StateError> {
-    let open_settings = OpenSettings {
-        slot: settings.bootstrap.slot,
-        version: PEER_VERSION,
-        table: settings.table,
-        hash_seed: settings.hash_seed,
-        seed: settings.seed,
-        log_id,
-        sizes: Sizes::USUAL,
-        memory_left: &memory::left_for_saved_locks_bytes,
-    };
-    let opened = disk::open(NodeFiles::open(names.clone())?, &open_settings, now);
+    let opened =
+        disk::open(NodeFiles::open(names.clone())?, &open_settings(&settings, log_id), now);
     let (store, restart) = opened.map_err(|error| names.explain(error))?;
     match restart.finding {
         Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", restart.finding),
@@ -45,26 +37,41 @@ pub(crate) fn restart(
     Ok((Node::restart(settings, restart, now), store))
 }
 
-/// The thread that writes a node's files. It ends after this is dropped.
-#[derive(Debug)]
-pub(crate) struct NodeDisk {
-    thread: Thread,
-    has_ended: Arc<AtomicBool>,
+pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettings<'static> {
+    OpenSettings {
+        slot: node.bootstrap.slot,
+        version: PEER_VERSION,
+        table: node.table,
+        hash_seed: node.hash_seed,
+        seed: node.seed,
+        log_id,
+        sizes: Sizes::USUAL,
+        memory_left: &memory::left_for_saved_locks_bytes,
+    }
 }
 
-impl NodeDisk {
-    pub(crate) fn start(store: Store<NodeFiles>, shared: &Arc<Shared>) -> Result<Self, StateError> {
-        let has_ended = Arc::new(AtomicBool::new(false));
-        let (own, ends) = (Arc::clone(shared), Arc::clone(&has_ended));
+/// What the thread does instead of further jobs.
+type LastJob<F> = Box<dyn FnOnce(F) + Send>;
+
+/// The thread that writes a node's files. It ends after this is dropped.
+#[derive(Debug)]
+pub(crate) struct NodeDisk<F = NodeFiles> {
+    thread: Thread,
+    last: Sender<LastJob<F>>,
+}
+
+impl<F: Files + Send + 'static> NodeDisk<F> {
+    pub(crate) fn start(store: Store<F>, shared: &Arc<Shared>) -> Result<Self, StateError> {
+        let (own, (last, ends)) = (Arc::clone(shared), channel());
         let run = move || write_jobs(store, &own, &ends);
         let spawned = thread::Builder::new().name("disk".into()).spawn(run);
         let thread = spawned.map_err(StateError::Thread)?.thread().clone();
         shared.set_disk_thread(thread.clone());
-        Ok(Self { thread, has_ended })
+        Ok(Self { thread, last })
     }
 
     /// Writes what the process knows at its end. All that it has acknowledged is durable anyway.
-    pub(crate) async fn close(self, shared: &Shared) {
+    pub(crate) async fn close(&self, shared: &Shared) {
         let closed = async {
             while shared.cluster(|engine, now| engine.close_directory(now)) == Some(false) {
                 time::sleep(HAND_OVER_PAUSE).await;
@@ -74,18 +81,35 @@ impl NodeDisk {
             error!("TICKETING_STATE_DIR does not answer; stopping anyway");
         }
     }
+
+    /// Runs a function on the thread, which then ends. Nothing more is written to the log.
+    pub(super) async fn end_with<T: Send + 'static>(
+        self,
+        last: impl FnOnce(F) -> T + Send + 'static,
+    ) -> T {
+        let (sender, receiver) = oneshot::channel();
+        // The result is not needed if the server has stopped meanwhile.
+        let queued = self.last.send(Box::new(move |files| drop(sender.send(last(files)))));
+        assert!(queued.is_ok(), "the thread runs until it has its last job");
+        self.thread.unpark();
+        receiver.await.expect("the thread runs it")
+    }
 }
 
-impl Drop for NodeDisk {
+impl<F> Drop for NodeDisk<F> {
     fn drop(&mut self) {
-        self.has_ended.store(true, Ordering::Release);
+        // The thread may have had its last job already.
+        let _ = self.last.send(Box::new(|_| {}));
         self.thread.unpark();
     }
 }
 
-fn write_jobs(mut store: Store<NodeFiles>, shared: &Shared, has_ended: &AtomicBool) {
+fn write_jobs<F: Files>(mut store: Store<F>, shared: &Shared, last: &Receiver<LastJob<F>>) {
     let mut done = None;
-    while !has_ended.load(Ordering::Acquire) {
+    loop {
+        if let Ok(last) = last.try_recv() {
+            return last(store.into_files());
+        }
         let next = shared.cluster(|engine, now| {
             if let Some((job, result)) = done.take() {
                 engine.finish_job(job, result, now);

@@ -7,10 +7,15 @@ use crate::net::engine_settings::engine_settings;
 use crate::net::shared::Shared;
 use crate::net::shared::engines::Engines;
 use crate::net::start_error::StartError;
+use crate::storage::directory::StateError;
+use crate::storage::durable::without_log;
+use crate::storage::node_files::Names;
 use crate::storage::single::{Predecessor, RunEnd, StateDir};
 use crate::storage::start::Start;
+use std::path::Path;
 use std::sync::Arc;
 use ticketing_engine::requests::{Engine, Persisted};
+use ticketing_lock_core::Instant;
 use tokio::time;
 use tracing::{error, info, warn};
 
@@ -24,10 +29,9 @@ pub(crate) fn single_server(
     let (state, mut predecessor) = match &settings.state_dir {
         None => (None, None),
         Some(path) => {
-            let opened = StateDir::open(path, engine_settings.hash_seed, clock.now());
-            let (state, predecessor) = opened.map_err(StartError::State)?;
-            if predecessor.is_none() {
-                warn!("{}", StateDir::describe_new(path));
+            let (state, predecessor) = open_state(path, engine_settings.hash_seed, clock.now())?;
+            if predecessor.as_ref().is_some_and(|known| known.end == RunEnd::InLog) {
+                return Err(StartError::State(StateError::InLog(path.clone())));
             }
             (Some(state), predecessor)
         }
@@ -57,6 +61,24 @@ pub(crate) fn single_server(
     Ok((Arc::new(Shared::new(Engines::Single(Box::new(engine)), clock)), disk))
 }
 
+/// Opens the state directory, and reads what the previous run has left. Changes nothing.
+pub(super) fn open_state(
+    path: &Path,
+    hash_seed: [u8; 16],
+    now: Instant,
+) -> Result<(StateDir, Option<Predecessor>), StartError> {
+    let (state, mut predecessor) =
+        StateDir::open(path, hash_seed, now).map_err(StartError::State)?;
+    let knows_tokens = predecessor.as_ref().is_some_and(|it| it.persisted.token_ceiling > 0);
+    if !knows_tokens && Names::single(path).has_marker() {
+        // Without `state`, nothing says that this log is the newest record.
+        predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
+    } else if predecessor.is_none() {
+        warn!("{}", StateDir::describe_new(path));
+    }
+    Ok((state, predecessor))
+}
+
 /// Logs the end of the wait for the predecessor's leases.
 pub(crate) async fn report_active(shared: Arc<Shared>) {
     let wait = shared.time_to_active();
@@ -66,7 +88,7 @@ pub(crate) async fn report_active(shared: Arc<Shared>) {
     }
 }
 
-fn report(start: &Start, predecessor: Option<&Predecessor>) {
+pub(super) fn report(start: &Start, predecessor: Option<&Predecessor>) {
     let Some(predecessor) = predecessor else { return };
     let seconds = predecessor.lease_time_left.as_secs_f64();
     if predecessor.end == RunEnd::Unknown {

@@ -12,6 +12,7 @@ use ticketing_lock_core::{Instant, LockTable, SessionId};
 use ticketing_wire_codec::Token;
 
 pub(crate) enum Engines {
+    /// A node of a cluster, or a durable single server.
     Cluster(Box<Engine<Node>>),
     Single(Box<Engine>),
 }
@@ -159,6 +160,7 @@ impl Engines {
     /// How long a single server still waits for its predecessor's leases.
     pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
         match self {
+            Self::Cluster(engine) if engine.is_single() => engine.time_to_active(now),
             Self::Cluster(_) => Duration::ZERO,
             Self::Single(engine) => engine.time_to_active(now),
         }
@@ -181,7 +183,7 @@ impl Engines {
     /// Takes the grants of a stopped single server out.
     pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
         match self {
-            Self::Cluster(_) => None,
+            Self::Cluster(engine) => engine.take_final_state(now),
             Self::Single(engine) => Some(engine.take_final_state(now)),
         }
     }

@@ -347,7 +347,7 @@ impl Shared {
         self.lock().engine.lease_limit()
     }
 
-    /// Calls the engine of a cluster node. `None` on a single server.
+    /// Calls the engine of a cluster node or of a durable single server. `None` on any other.
     pub(crate) fn cluster<T>(
         &self,
         change: impl FnOnce(&mut Engine<Node>, Instant) -> T,

@@ -2,7 +2,7 @@
 //!
 //! | file | begins with | version |
 //! |---|---|---|
-//! | `state` | the line `ticketing-server state VERSION` | 2 |
+//! | `state` | the line `ticketing-server state VERSION` | 2, or 3 beside a log |
 //! | `locks` | its version, u32 | 1, or 2 with long holds |
 //! | `clients` | a client; from version 2 on, the line `ticketing-server clients VERSION` | 1 |
 //!
@@ -16,7 +16,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-const STATE_VERSION: u32 = 2;
+const STATE_VERSION: u32 = 3;
 const LOCKS_VERSION: u32 = 2;
 const CLIENTS_VERSION: u32 = 1;
 /// Enough for the version of each file.

@@ -50,6 +50,10 @@ impl Fixture {
         Self { path, ..serde_json::from_slice(&record).expect("a valid record") }
     }
 
+    pub(super) fn last_token(&self) -> Token {
+        self.released.token()
+    }
+
     /// Copies the directory of a slot. A single server has slot 0.
     pub(super) fn copy(&self, slot: usize, directory: &Path) {
         fs::create_dir_all(directory).expect("made");

@@ -11,7 +11,7 @@ use ticketing_test_servers::Process;
 
 /// Each file with a content of the next version, without its checksum.
 fn newer_files() -> [(&'static str, Vec<u8>); 4] {
-    let state = b"ticketing-server state 3\n";
+    let state = b"ticketing-server state 4\n";
     [
         ("state", [&state[..], &[b'\n'; 455]].concat()),
         ("state", [&state[..], &[7; 5_000]].concat()),

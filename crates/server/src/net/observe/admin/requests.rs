@@ -175,8 +175,18 @@ fn milliseconds(time: Duration) -> u64 {
 
 /// Ends a grant and waits until the key is free or has its next holder.
 async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> Result<(), String> {
-    if shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten().is_some() {
-        return Err("this node is not ready, so nothing was released; ask a node that is".into());
+    let is_single = shared.cluster(|engine, _| engine.is_single()) != Some(false);
+    let waiting_for = shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten();
+    match waiting_for {
+        Some(reason) if is_single => {
+            return Err(format!("nothing was released, because the server waits for {reason}"));
+        }
+        Some(_) => {
+            return Err(
+                "this node is not ready, so nothing was released; ask a node that is".into()
+            );
+        }
+        None => {}
     }
     let number = token.get();
     let Some(session) = shared.free(key.as_bytes(), token) else {
@@ -201,10 +211,11 @@ async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> R
         }
     };
     timeout(ADMIN_RELEASE_TIME_MAX, ended).await.map_err(|_| {
-        format!(
-            "a majority of the nodes has not confirmed the release of {key} yet; it takes effect \
-             when they do"
-        )
+        let (who, verb) = match is_single {
+            true => ("the disk", "it does"),
+            false => ("a majority of the nodes", "they do"),
+        };
+        format!("{who} has not confirmed the release of {key} yet; it takes effect when {verb}")
     })
 }
 

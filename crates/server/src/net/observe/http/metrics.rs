@@ -17,6 +17,9 @@ pub(super) fn text(status: &Status) -> String {
     metrics.usage(status);
     metrics.locks(&status.counters);
     metrics.refusals(status);
+    if let Some(syncs) = &status.syncs {
+        metrics.histogram("disk_sync_seconds", "Time until the disk has a log record.", syncs);
+    }
     if let Some(node) = &status.node {
         metrics.leadership(node);
         metrics.members(node);
@@ -39,6 +42,8 @@ impl Metrics {
             .set(status.start_unix_milliseconds / 1_000);
         self.gauge("ready", "1 if the server is ready for clients.")
             .set(status.waiting_for().is_none());
+        self.gauge("durable", "1 if the locks survive a crash of this process.")
+            .set(status.is_durable());
         self.gauge("faults", "Faults that `ticketing-server status` shows.")
             .set(status.faults().count() as u64);
         self.counter("log_lines_dropped_total", "Log lines that could not be written.")
@@ -126,9 +131,6 @@ impl Metrics {
         self.counter("leader_changes_total", "New leaders that this node has seen.")
             .set(node.leader_change_count);
         self.histogram("commit_seconds", "Time until a majority has a log entry.", &node.commits);
-        if let Some(syncs) = &node.syncs {
-            self.histogram("disk_sync_seconds", "Time until the disk has a log record.", syncs);
-        }
         self.gauge("proposals_pending", "Log entries that a majority does not have yet.")
             .set(node.pending_count as u64);
         self.gauge("identity_over", "1 if the cluster needs a new identity.")

@@ -354,7 +354,8 @@ let shownAtMs = null;
 
 function showLive(live) {
   showVerdict(judge(live));
-  const place = live.cluster ? `Slot ${live.cluster.slot} in a cluster of ${live.cluster.nodes.length}` : "Single server";
+  const single = live.durable ? "Durable single server" : "Single server";
+  const place = live.cluster ? `Slot ${live.cluster.slot} in a cluster of ${live.cluster.nodes.length}` : single;
   setText(find("#identity"), `${place} · version ${live.version}`);
   for (const [selector, show] of Object.entries(CARDS)) {
     const card = find(selector);

@@ -1,0 +1,68 @@
+//! The log of a durable single server: a group of one voter, which needs no bootstrap. It begins
+//! with what the run before it has left.
+
+use super::files::Files;
+use super::marker::Member;
+use super::open::OpenSettings;
+use super::record::{Record, Snapshot};
+use super::store::Store;
+use crate::cluster::log::old_leases::begin_wait;
+use crate::cluster::log::replica::snapshot_prefix;
+use crate::peer::message::Beginning;
+use crate::requests::Clients;
+use std::convert::Infallible;
+use std::io;
+use std::time::Duration;
+use ticketing_lock_core::{Command, Instant, LockTable, Stored};
+use ticketing_raft_log::{Membership, NodeId, SnapshotMeta, Write};
+use ticketing_wire_codec::limits::TOKEN_MIN;
+
+/// What a new log begins with.
+#[derive(Debug)]
+pub struct Inheritance {
+    /// The locks that are held.
+    pub table: LockTable,
+    pub clients: Clients,
+    /// Every further token is larger.
+    pub token_floor: u64,
+    /// How long leases may still run that are not in the table.
+    pub lease_time_left: Duration,
+}
+
+/// Replaces the log in these files by a new one, which [`super::open`] then resumes. `now` is a
+/// time of the table's clock.
+///
+/// # Errors
+/// Returns the error of the file system. The former log may be damaged then.
+pub fn found<F: Files>(
+    files: F,
+    settings: &OpenSettings<'_>,
+    inheritance: Inheritance,
+    now: Instant,
+) -> io::Result<F> {
+    let Inheritance { mut table, clients, token_floor, lease_time_left } = inheritance;
+    table.apply(Command::RaiseTokenFloor { floor: token_floor.max(TOKEN_MIN) }, now, &mut |_| {});
+    begin_wait(&mut table, lease_time_left, now);
+    let mut data = snapshot_prefix(settings.version, || clients.encode());
+    data.reserve_exact(table.saved_size_max());
+    let Ok(()) = table.save(now, |piece| {
+        data.extend_from_slice(piece);
+        Ok::<_, Infallible>(())
+    });
+
+    let node = NodeId::new(1, settings.slot).expect("a valid slot");
+    let (time, token_last) = (Instant::from_nanos(0), table.token_last());
+    let meta = SnapshotMeta { index: 1, term: 1, membership: Membership::of_voters(&[node]) };
+    let write = Write { term: meta.term, commit: meta.index, ..Write::default() };
+    let record = Record { write, time, token_last, restart_count: 0, version: settings.version };
+    let snapshot = Snapshot { meta, form: Stored::Timed, time };
+    let beginning = Beginning { token_floor: token_last, ..Beginning::default() };
+    // No message ever carries the group. It only has to differ from that of the last log.
+    let member = Member { group: token_last, node, beginning };
+
+    let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
+    store.write_piece(0, &data)?;
+    let (marker, log) = store.create_log(&record, &snapshot, &data, member)?;
+    store.write_marker(marker, Some(log))?;
+    Ok(store.into_files())
+}

@@ -1,0 +1,71 @@
+//! A node without peers: the durable single server.
+//!
+//! It leads from its start to its end. So its clients never get `I`, `L`, `M` or `NoLeader`, which
+//! they do not expect of a single server.
+
+use super::Node;
+use crate::cluster::log::old_leases::{OldLeases, end_wait};
+use crate::requests::sessions::Sessions;
+use crate::requests::{FinalState, Persisted};
+use std::time::Duration;
+use ticketing_lock_core::{Command, Instant};
+
+/// Whether a single server takes requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Service {
+    Open,
+    /// New requests are refused until the disk answers. Those that were admitted wait for it.
+    DiskOverdue,
+    Stopped,
+}
+
+impl Node {
+    pub(super) fn is_stopping(&self) -> bool {
+        self.single == Some(Service::Stopped)
+    }
+
+    pub(super) fn watch_disk(&mut self, sessions: &mut Sessions, now: Instant) {
+        let is_overdue = self.journal.as_ref().is_some_and(|journal| journal.is_overdue(now));
+        match (self.single, is_overdue) {
+            (Some(Service::Open), true) => {
+                self.single = Some(Service::DiskOverdue);
+                sessions.wake_stalled();
+            }
+            (Some(Service::DiskOverdue), false) => self.single = Some(Service::Open),
+            _ => {}
+        }
+    }
+
+    /// Refuses further requests, and tells the waiters to ask the next server.
+    pub(super) fn stop_alone(&mut self, sessions: &mut Sessions) {
+        if self.single.is_some() && !self.is_stopping() {
+            self.single = Some(Service::Stopped);
+            self.enqueue(Command::ClearWaiters);
+            sessions.wake_stalled();
+        }
+    }
+
+    /// Whether every entry is applied, also those of earlier processes.
+    pub(super) fn is_settled(&self) -> bool {
+        let leadership = self.leadership.as_ref();
+        leadership.is_some_and(|own| own.has_applied_own_entry() && own.proposals().count() == 0)
+    }
+
+    pub(super) fn time_to_active(&self, now: Instant) -> Duration {
+        let left = OldLeases::of(self.replica.table(), now).map(OldLeases::time_left);
+        // The wait ends only with an entry.
+        left.map_or(Duration::ZERO, |left| left.max(super::TICK))
+    }
+
+    pub(super) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
+        if !self.is_stopping() || !self.is_settled() {
+            return None;
+        }
+        let (mut table, clients) = self.replica.take_locks();
+        // The next run records this lease until it has looked at its table, in case it crashes.
+        let lease_seconds_max = table.longest_lease();
+        let lease_time_left = end_wait(&mut table, now);
+        let persisted = Persisted { lease_seconds_max, token_ceiling: table.token_last() };
+        Some(FinalState { persisted, lease_time_left, table, clients, stopped_at: now })
+    }
+}

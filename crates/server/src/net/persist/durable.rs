@@ -1,0 +1,188 @@
+//! A durable single server: a node without peers. Its log lasts from a start to the next graceful
+//! stop, which leaves the same files as that of any single server.
+
+use super::disk::NO_ANSWER;
+use super::node::{NodeDisk, open_settings};
+use super::single::{open_state, report};
+use crate::clock::{Clock, unique_unix_millisecond, unix_milliseconds};
+use crate::config::Settings;
+use crate::limits::{DISK_REPORT_PAUSE, HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, SAVE_TIME_MAX};
+use crate::net::engine_settings::{engine_settings, random};
+use crate::net::shared::Shared;
+use crate::net::shared::engines::Engines;
+use crate::net::start_error::StartError;
+use crate::storage::directory::StateError;
+use crate::storage::durable::{DurableFiles, explain, without_log};
+use crate::storage::single::{Predecessor, RunEnd};
+use crate::storage::start::Start;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use ticketing_engine::cluster::disk::{self, Finding, Inheritance, OpenError, Restart, Store};
+use ticketing_engine::cluster::membership::past::BootstrapSettings;
+use ticketing_engine::cluster::node::{Node, NodeSettings};
+use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
+use ticketing_lock_core::{Instant, LockTable};
+use tokio::time;
+use tracing::{error, info, warn};
+
+/// The thread that writes the log.
+#[derive(Debug)]
+pub(crate) struct DurableDisk(NodeDisk<DurableFiles>);
+
+/// Creates the engine, with the log of a predecessor that has crashed, or else with a new one.
+pub(crate) fn durable_server(
+    settings: &Settings,
+    path: &Path,
+    clock: Clock,
+) -> Result<(Arc<Shared>, DurableDisk), StartError> {
+    let now = clock.now();
+    let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
+        engine_settings(settings, now)?;
+    let bootstrap = BootstrapSettings {
+        slot: 0,
+        slot_count: 1,
+        incarnation: 0,
+        bootstrap_until: now,
+        has_directory: true,
+        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
+    };
+    let node = NodeSettings { bootstrap, table, hash_seed, seed: 0 };
+    let opening = Opening { path, node, log_id: random()?, now };
+    let (mut store, restart) = opening.resume_or_found()?;
+    let mut engine =
+        Engine::over(Node::restart(node, restart, now), connection_count_max, in_flight_count_max);
+    engine.allow_long_holds(settings.long_holds);
+    store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
+    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+    let disk = NodeDisk::start(store, &shared).map_err(StartError::State)?;
+    Ok((shared, DurableDisk(disk)))
+}
+
+/// What the state directory is opened with.
+struct Opening<'a> {
+    path: &'a Path,
+    node: NodeSettings,
+    log_id: [u8; 32],
+    now: Instant,
+}
+
+impl Opening<'_> {
+    fn resume_or_found(&self) -> Result<(Store<DurableFiles>, Restart), StartError> {
+        let (state, mut predecessor) = open_state(self.path, self.node.hash_seed, self.now)?;
+        let mut files = DurableFiles::new(state).map_err(StartError::State)?;
+        if let Some(in_log) = predecessor.as_mut().filter(|known| known.end == RunEnd::InLog) {
+            let (store, restart) = self.open(files).map_err(|error| self.fault(error))?;
+            let reason = match restart.finding {
+                Finding::Resumed { grant_count } => {
+                    info!(locks = grant_count, "locks of the predecessor taken over from its log");
+                    return Ok((store, restart));
+                }
+                Finding::Damaged(reason) => reason,
+                Finding::NoLog | Finding::OtherSlot(_) => "its log is missing",
+            };
+            error!(reason, "TICKETING_STATE_DIR is damaged, so the locks of the last run are lost");
+            files = store.into_files();
+            let token_floor = in_log.persisted.token_ceiling;
+            *in_log = without_log(files.state(), token_floor).map_err(StartError::State)?;
+        }
+        let files = self.found(files, predecessor)?;
+        match self.open(files) {
+            Ok(opened) if matches!(opened.1.finding, Finding::Resumed { .. }) => Ok(opened),
+            Ok(_) => Err(self.fault(std::io::Error::other("the new log cannot be read").into())),
+            // The log does not count yet, so removing it would be no remedy.
+            Err(OpenError::Memory(_)) => Err(StartError::State(StateError::locks_of(self.path))),
+            Err(error) => Err(self.fault(error)),
+        }
+    }
+
+    fn open(&self, files: DurableFiles) -> Result<(Store<DurableFiles>, Restart), OpenError> {
+        disk::open(files, &open_settings(&self.node, self.log_id), self.now)
+    }
+
+    /// Writes a log with what the predecessor has left. That stays valid until the log is used.
+    fn found(
+        &self,
+        files: DurableFiles,
+        predecessor: Option<Predecessor>,
+    ) -> Result<DurableFiles, StartError> {
+        let start = Start::after(predecessor.as_ref(), unique_unix_millisecond());
+        let start = start.map_err(StartError::Clock)?;
+        report(&start, predecessor.as_ref());
+        let persisted =
+            Persisted { token_ceiling: start.token_floor, ..start.persisted(predecessor.as_ref()) };
+        let (end, table, lease_time_left) = predecessor
+            .map_or((None, None, Duration::ZERO), |it| {
+                (Some(it.end), it.table, it.lease_time_left)
+            });
+        // Otherwise a power cut could bring back version 3 beside a log that is half replaced.
+        let state = files.state();
+        let synced = match end {
+            Some(RunEnd::Stopped) => state.sync_stopped(),
+            _ => state.write_running(persisted),
+        };
+        synced.map_err(StartError::State)?;
+        // This is the wait for the clock, 64 ms at most. The log could only wait whole seconds.
+        std::thread::sleep(start.wait.saturating_sub(lease_time_left));
+        let inheritance = Inheritance {
+            clients: table.as_ref().map(|_| state.clients()).unwrap_or_default(),
+            table: table.unwrap_or_else(|| LockTable::new(self.node.hash_seed, self.node.table)),
+            token_floor: start.token_floor,
+            lease_time_left,
+        };
+        disk::found(files, &open_settings(&self.node, self.log_id), inheritance, self.now)
+            .map_err(|error| self.fault(error.into()))
+    }
+
+    fn fault(&self, error: OpenError) -> StartError {
+        StartError::State(explain(self.path, error))
+    }
+}
+
+/// Logs when the disk fails, and when it works again.
+pub(crate) async fn report_disk(shared: Arc<Shared>) {
+    let mut was_failing = false;
+    loop {
+        time::sleep(DISK_REPORT_PAUSE).await;
+        let fault = shared.cluster(|engine, now| engine.status(now).disk_fault).flatten();
+        match (&fault, was_failing) {
+            (Some(reason), false) => {
+                error!(reason, "cannot write TICKETING_STATE_DIR; every request needs it");
+            }
+            (None, true) => info!("TICKETING_STATE_DIR can be written again"),
+            _ => {}
+        }
+        was_failing = fault.is_some();
+    }
+}
+
+/// Begins a stop: refuses further requests, and waits until all others have their replies.
+pub(crate) async fn answer_requests(shared: &Shared) {
+    shared.cluster(|engine, now| engine.begin_hand_over(now));
+    let answered = async {
+        while shared.cluster(|engine, now| engine.is_handed_over(now)) == Some(false) {
+            time::sleep(HAND_OVER_PAUSE).await;
+        }
+    };
+    // Without the disk, the clients notice the same as after a crash.
+    let _ = time::timeout(HAND_OVER_TIME_MAX, answered).await;
+}
+
+impl DurableDisk {
+    /// Ends the log after the last session, and records the locks as every single server does.
+    pub(crate) async fn close(self, shared: Arc<Shared>) {
+        let until = time::Instant::now() + SAVE_TIME_MAX;
+        self.0.close(&shared).await;
+        let written = self.0.end_with(move |files| {
+            let stopped = shared.take_final_state().ok_or("the log is not complete")?;
+            files.state().write_out_of_log(&stopped).map_err(|error| error.to_string())?;
+            Ok(stopped.table.grant_count())
+        });
+        let reason = match time::timeout_at(until, written).await {
+            Ok(Ok(locks)) => return info!(locks, "locks recorded for the next start"),
+            Ok(Err(reason)) => reason,
+            Err(_) => NO_ANSWER.to_owned(),
+        };
+        warn!(reason, "the locks stay in the log; the next start needs TICKETING_DURABLE=true");
+    }
+}

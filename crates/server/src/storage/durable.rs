@@ -1,0 +1,120 @@
+//! The files of a durable single server: those of a node's log, and `state` beside them.
+//!
+//! **Invariant:** The log counts only beside `state` of version 3, and is founded only beside an
+//! earlier version. So a crash while it is founded or given up leaves one of the two whole.
+
+use super::directory::StateError;
+use super::node_files::{Names, NodeFiles};
+use super::single::{Predecessor, StateDir};
+use crate::limits::{LOST_LOG_TOKEN_COUNT, TOKEN_LIMIT};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use ticketing_engine::cluster::disk::{FileId, Files, OpenError, newest_token};
+
+#[derive(Debug)]
+pub(crate) struct DurableFiles {
+    state: StateDir,
+    log: NodeFiles,
+    /// What `state` says about the tokens, in case the log is lost.
+    token_floor: u64,
+}
+
+impl DurableFiles {
+    pub(crate) fn new(state: StateDir) -> Result<Self, StateError> {
+        Ok(Self { log: log_files(&state)?, state, token_floor: 0 })
+    }
+
+    pub(crate) const fn state(&self) -> &StateDir {
+        &self.state
+    }
+
+    /// Makes the log the record of the locks. That has to be durable before the first reply.
+    pub(crate) fn use_log(&mut self, token_last: u64) -> Result<(), StateError> {
+        self.token_floor = token_last;
+        self.state.write_in_log(token_last)
+    }
+}
+
+fn log_files(state: &StateDir) -> Result<NodeFiles, StateError> {
+    let files = |lock| NodeFiles::with_lock(Names::single(state.path()), Arc::new(lock));
+    state.share_lock().and_then(files).map_err(|error| StateError::Io(state.path().into(), error))
+}
+
+/// The run that has left a log which cannot be used. `token_floor` is that of `state`, or 0.
+pub(crate) fn without_log(state: &StateDir, token_floor: u64) -> Result<Predecessor, StateError> {
+    let newest = newest_token(&mut log_files(state)?);
+    let token_ceiling = match newest.map_err(|error| explain(state.path(), error))?.max(token_floor)
+    {
+        0 => 0,
+        newest => newest.saturating_add(LOST_LOG_TOKEN_COUNT).min(TOKEN_LIMIT - 1),
+    };
+    Ok(Predecessor::without_locks(token_ceiling))
+}
+
+/// Adds the path, and the remedy for a single server.
+pub(crate) fn explain(directory: &Path, error: OpenError) -> StateError {
+    of_single(Names::single(directory).explain(error))
+}
+
+/// Checks that the log has no newer format. Changes nothing.
+pub(crate) fn check_log_version(directory: &Path) -> Result<(), StateError> {
+    Names::single(directory).check_version().map_err(of_single)
+}
+
+fn of_single(error: StateError) -> StateError {
+    match error {
+        StateError::NodeMemory(file) => StateError::Memory(file),
+        StateError::NodeVersion(file) => StateError::Content(file),
+        other => other,
+    }
+}
+
+impl Files for DurableFiles {
+    fn size(&mut self, file: FileId) -> io::Result<Option<u64>> {
+        self.log.size(file)
+    }
+
+    fn read(&mut self, file: FileId, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.log.read(file, offset, buffer)
+    }
+
+    fn write(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.log.write(file, offset, bytes)
+    }
+
+    fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.log.reserve(file, size_bytes)
+    }
+
+    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.log.cut(file, size_bytes)
+    }
+
+    fn sync(&mut self, file: FileId) -> io::Result<()> {
+        self.log.sync(file)
+    }
+
+    fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()> {
+        self.log.replace(file, bytes)
+    }
+
+    fn remove(&mut self, file: FileId) -> io::Result<()> {
+        self.log.remove(file)
+    }
+
+    fn sync_names(&mut self) -> io::Result<()> {
+        self.log.sync_names()
+    }
+
+    fn is_in_place(&mut self) -> io::Result<bool> {
+        Ok(!self.state.is_lost() && self.log.is_in_place()?)
+    }
+
+    /// `state` comes first. Without a log beside it, it makes the next server wait.
+    fn open_again(&mut self) -> io::Result<Self> {
+        self.state.write_in_log(self.token_floor).map_err(io::Error::other)?;
+        let files = Self::new(self.state.try_clone()?).map_err(io::Error::other)?;
+        Ok(Self { token_floor: self.token_floor, ..files })
+    }
+}
