@@ -154,6 +154,20 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "false",
     },
     Mutant {
+        name: "log-file-shorter-than-it-was",
+        package: ENGINE,
+        file: "cluster/disk/open.rs",
+        right: "space.is_cut(&mut store.files)?",
+        wrong: "false",
+    },
+    Mutant {
+        name: "marker-names-a-size-that-is-not-synced",
+        package: ENGINE,
+        file: "cluster/disk/log_space.rs",
+        right: "«files.sync(file)»?",
+        wrong: "Ok(())",
+    },
+    Mutant {
         name: "snapshot-for-a-peer-ends-that-for-the-disk",
         package: LOG,
         file: "drive.rs",
@@ -178,7 +192,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "moved-directory-not-noticed",
         package: ENGINE,
         file: "cluster/disk/store.rs",
-        right: "«looks» && !self.files",
+        right: "«looks» && !self.is_intact",
         wrong: "false",
     },
     Mutant {

@@ -28,6 +28,7 @@ pub enum Outcome {
         /// Whether the log has grown enough for a snapshot.
         wants_snapshot: bool,
     },
-    /// The directory was moved or emptied. The job was not done, and there is no log any more.
+    /// The directory was moved or emptied, or a log file was cut. The job was not done, and there
+    /// is no log any more.
     Moved,
 }

@@ -250,7 +250,7 @@ impl Journal {
         }
         let (slot, token_floor) = (self.slot, self.token_floor);
         Some(Job(match self.marker.take() {
-            Some(standing) => Step::Marker(Marker { slot, token_floor, standing }),
+            Some(standing) => Step::Marker(Marker::new(slot, token_floor, standing)),
             None => self.next_step(log.expect("the other jobs are those of a log"), replica, now),
         }))
     }

@@ -1,6 +1,7 @@
 //! Reading and writing the records of the two log files.
 
 use super::files::{FileId, Files, Side, read_part};
+use super::log_space::LogSpace;
 use super::marker::LogId;
 use super::record::{BLOCK_SIZE_BYTES, Base, HEAD_SIZE_BYTES, Head, Record, is_whole};
 use bytes::Bytes;
@@ -9,6 +10,8 @@ use std::io;
 /// Space is filled with zeros in steps of this size, ahead of the records. A sync is faster if it
 /// changes only data, and nothing that the file system knows about it.
 const FILL_SIZE_BYTES: u64 = 256 * 1024;
+/// A file that is too small for a record grows by this part more, because that takes three syncs.
+const GROWTH_DIVISOR: u64 = 8;
 /// A larger buffer is freed after its record.
 const KEPT_BUFFER_SIZE_BYTES: usize = 1024 * 1024;
 /// Size of the pieces in which a file is searched.
@@ -97,6 +100,7 @@ impl Reader {
 /// Adds records to one log. After an error, the same record has to be written again.
 #[derive(Debug)]
 pub(super) struct Writer {
+    pub(super) space: LogSpace,
     id: LogId,
     place: Place,
     sequence: u64,
@@ -107,19 +111,28 @@ pub(super) struct Writer {
 
 impl Writer {
     /// For a log without records. Its first file is that of the first side.
-    pub(super) const fn new(id: LogId) -> Self {
+    pub(super) const fn new(id: LogId, space: LogSpace) -> Self {
         let place = Place { side: Side::Second, offset: 0 };
-        Self { id, place, sequence: 0, filled: [0; 2], buffer: Vec::new() }
+        Self { space, id, place, sequence: 0, filled: [0; 2], buffer: Vec::new() }
     }
 
     /// Continues after the last record. That is written again first: after a kill or a failed sync
     /// it may be in the system's cache alone.
-    pub(super) fn resume(files: &mut impl Files, id: LogId, last: &Found) -> io::Result<Self> {
+    pub(super) fn resume(
+        files: &mut impl Files,
+        (id, mut space): (LogId, LogSpace),
+        last: &Found,
+    ) -> io::Result<Self> {
         let file = FileId::Log(last.place.side);
         files.write(file, last.place.offset, &last.bytes)?;
         files.sync(file)?;
+        // The marker may lack the sizes, and a copy of a file may lack its space.
+        for side in Side::BOTH {
+            let size_bytes = files.size(FileId::Log(side))?.unwrap_or(0);
+            space.grow(files, side, size_bytes)?;
+        }
         let sequence = last.sequence.saturating_add(1);
-        Ok(Self { place: last.next_place(), sequence, ..Self::new(id) })
+        Ok(Self { place: last.next_place(), sequence, ..Self::new(id, space) })
     }
 
     /// The side whose files are not needed.
@@ -142,11 +155,16 @@ impl Writer {
         let place = base.map_or(self.place, |_| Place { side: self.spare_side(), offset: 0 });
         record.encode(base, self.sequence, &self.id, &mut self.buffer);
         let end = place.offset + self.buffer.len() as u64;
-        let file = FileId::Log(place.side);
+        if end > self.space.size_bytes(place.side) {
+            self.space.grow(files, place.side, end + end / GROWTH_DIVISOR)?;
+        }
+        let (file, size) = (FileId::Log(place.side), self.space.size_bytes(place.side));
+        if end > size {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         let mut filled = self.filled[place.side as usize];
         if end > filled {
-            let size = files.size(file)?.unwrap_or(0);
-            filled = end.next_multiple_of(FILL_SIZE_BYTES).min(size.max(end));
+            filled = end.next_multiple_of(FILL_SIZE_BYTES).min(size);
             self.buffer.resize((filled - place.offset) as usize, 0);
         }
         let written = files.write(file, place.offset, &self.buffer);

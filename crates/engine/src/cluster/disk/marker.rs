@@ -23,6 +23,9 @@ pub(crate) struct Marker {
     /// The highest token that the slot knew when this was written. 0 if it knew none.
     pub(super) token_floor: u64,
     pub(super) standing: Standing,
+    /// By side, for a member: no log file is shorter. A file grows before this does, and is cut
+    /// after it. Release 8ddc834 leaves zeros here at its start, before it cuts any file.
+    pub(super) log_sizes: [u64; 2],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,9 +77,17 @@ struct Fields {
     log_id: Vec<u8>,
     #[prost(uint64, optional, tag = "9")]
     permit_until_milliseconds: Option<u64>,
+    #[prost(uint64, tag = "10")]
+    first_log_size_bytes: u64,
+    #[prost(uint64, tag = "11")]
+    second_log_size_bytes: u64,
 }
 
 impl Marker {
+    pub(super) const fn new(slot: u8, token_floor: u64, standing: Standing) -> Self {
+        Self { slot, token_floor, standing, log_sizes: [0; 2] }
+    }
+
     /// Writes the marker durably. From then on a life file is void, so it is removed.
     pub(super) fn write(&self, files: &mut impl Files) -> io::Result<()> {
         let sector = self.encode();
@@ -103,6 +114,8 @@ impl Marker {
             Standing::Member(Member { group, node, beginning }, log_id) => Fields {
                 node: node.get(),
                 log_id: log_id.into(),
+                first_log_size_bytes: self.log_sizes[0],
+                second_log_size_bytes: self.log_sizes[1],
                 ..of_round(kind::MEMBER, group, beginning)
             },
             Standing::Permit { until_milliseconds } => Fields {
@@ -144,7 +157,8 @@ impl Marker {
             kind::RETIRED => Standing::Retired,
             _ => return None,
         };
-        Some(Self { slot: fields.slot.try_into().ok()?, token_floor, standing })
+        let log_sizes = [fields.first_log_size_bytes, fields.second_log_size_bytes];
+        Some(Self { slot: fields.slot.try_into().ok()?, token_floor, standing, log_sizes })
     }
 }
 

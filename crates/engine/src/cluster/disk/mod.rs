@@ -11,6 +11,8 @@
 //! **Invariant:** A write begins only after the sync of the one before has returned. So only the
 //! last record can be torn, and a bad record before a valid one is damage.
 //! **Invariant:** A log counts only beside a marker with its id.
+//! **Invariant:** A record is written only within the size that the marker names for its file. So a
+//! file that was cut is known as such, even if it ends with a whole record.
 
 mod files;
 mod found;
@@ -19,6 +21,7 @@ pub(crate) mod fuzzing;
 mod job;
 pub(crate) mod journal;
 mod log_file;
+mod log_space;
 mod marker;
 mod open;
 mod permit;

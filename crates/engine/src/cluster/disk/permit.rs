@@ -22,7 +22,7 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     let known = token_of(content, files)?.max(life_floor(files, slot)?.unwrap_or(0));
     let Permit { token_floor, until_milliseconds } =
         Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
-    Marker { slot, token_floor, standing: Standing::Permit { until_milliseconds } }.write(files)?;
+    Marker::new(slot, token_floor, Standing::Permit { until_milliseconds }).write(files)?;
     Ok(token_floor)
 }
 

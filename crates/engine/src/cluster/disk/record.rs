@@ -46,7 +46,7 @@ pub(super) struct Base {
     pub(super) snapshot: Snapshot,
     pub(super) size_bytes: u64,
     pub(super) checksum: blake3::Hash,
-    /// No log file is shorter.
+    /// No log file is shorter. Only this is known if the marker names no sizes.
     pub(super) log_size_bytes: u64,
 }
 

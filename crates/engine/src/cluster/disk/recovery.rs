@@ -53,6 +53,7 @@ impl From<io::Error> for Failure {
     }
 }
 
+pub(super) const CUT: Failure = Failure::Damage("a log file is missing or too short");
 pub(super) const INCONSISTENT: Failure =
     Failure::Damage("the records of its log do not fit together");
 
@@ -90,7 +91,7 @@ impl Recovery<'_> {
         let (mut record, base) = self.decode(&last)?;
         let base = base.ok_or(INCONSISTENT)?;
         if reader.shortest_size_bytes() < base.log_size_bytes {
-            return Err(Failure::Damage("a log file is missing or too short"));
+            return Err(CUT);
         }
         self.load(files, FileId::Snapshot(side), &base)?;
         let mut replay = Replay::new(node, base.snapshot.meta);

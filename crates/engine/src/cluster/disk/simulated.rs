@@ -1,7 +1,7 @@
 //! A disk in memory that keeps no more than a real one has to. It loses and tears what was not
 //! synced, keeps its cache over the end of a process, and drops the changes of a failed sync.
 
-use super::files::{FileId, Files};
+use super::files::{FileId, Files, Side};
 use super::marker::{Marker, SECTOR_SIZE_BYTES, Standing};
 use super::open::Content;
 use std::cell::{RefCell, RefMut};
@@ -39,6 +39,8 @@ pub(crate) struct Directory {
     files: BTreeMap<FileId, File>,
     /// What each changed name led to at the last sync of the names.
     unsynced_names: BTreeMap<FileId, Option<File>>,
+    /// The marker beside which a log file was cut.
+    marker_at_cut: Option<Vec<u8>>,
 }
 
 impl Directory {
@@ -53,8 +55,32 @@ impl Directory {
         self.unsynced_names.remove(&file);
     }
 
+    /// Takes the end from a log file, as an incomplete copy would. `kept` chooses a smaller size.
+    pub(crate) fn cut_log(&mut self, side: Side, kept: impl FnOnce(u64) -> u64) {
+        let whole = self.content(FileId::Log(side)).expect("a member has it");
+        // Nothing is lost with space that has never counted.
+        let counted = self.marker().map_or(0, |marker| marker.log_sizes[side as usize]);
+        let part = whole[..kept(counted) as usize].to_vec();
+        self.set(FileId::Log(side), Some(part));
+        self.marker_at_cut = self.content(FileId::Marker).map(Vec::from);
+    }
+
+    /// Whether the log that the marker names has lost the end of a file.
+    pub(crate) fn is_cut(&self) -> bool {
+        self.marker_at_cut.as_deref().is_some_and(|at| self.content(FileId::Marker) == Some(at))
+    }
+
     pub(crate) fn size_bytes(&self) -> usize {
         self.files.values().map(|file| file.cache.len()).sum()
+    }
+
+    pub(super) fn marker(&self) -> Option<Marker> {
+        let mut copy = Self::default();
+        copy.set(FileId::Marker, self.content(FileId::Marker).map(Vec::from));
+        match Content::read(&mut SimulatedFiles::new(copy), usize::MAX) {
+            Ok(Content::Marker(marker)) => Some(marker),
+            _ => None,
+        }
     }
 
     fn rename(&mut self, name: FileId, file: Option<File>) {
@@ -130,12 +156,11 @@ impl SimulatedFiles {
         }
     }
 
-    /// Whether the marker is that of a member.
+    /// Whether the marker is that of a member, whose files are whole.
     pub(crate) fn has_member(&self) -> bool {
-        let mut marker = Directory::default();
-        marker.set(FileId::Marker, self.directory().content(FileId::Marker).map(Vec::from));
-        let content = Content::read(&mut Self::new(marker), usize::MAX);
-        matches!(content, Ok(Content::Marker(Marker { standing: Standing::Member(..), .. })))
+        let directory = self.directory();
+        matches!(directory.marker(), Some(Marker { standing: Standing::Member(..), .. }))
+            && !directory.is_cut()
     }
 
     fn change(&self) -> io::Result<RefMut<'_, Directory>> {

@@ -3,6 +3,7 @@
 use super::files::{FileId, Files, Side};
 use super::job::{Job, Outcome, Step};
 use super::log_file::Writer;
+use super::log_space::LogSpace;
 use super::marker::{LogId, Marker, Member, Standing};
 use super::record::{Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
@@ -92,7 +93,7 @@ impl<F: Files> Store<F> {
             Step::Piece { .. } => self.has_failed,
             Step::Record { looks, .. } => self.has_failed || *looks,
         };
-        if looks && !self.files.is_in_place()? {
+        if looks && !self.is_intact()? {
             self.follow_path()?;
             if !matches!(step, Step::Marker(_)) {
                 return Ok(Outcome::Moved);
@@ -119,6 +120,12 @@ impl<F: Files> Store<F> {
         Ok(Outcome::Done { wants_snapshot })
     }
 
+    /// Whether a start would find the log.
+    fn is_intact(&mut self) -> io::Result<bool> {
+        let is_cut = self.log.as_ref().map(|log| log.space.is_cut(&mut self.files));
+        Ok(is_cut.transpose()? != Some(true) && self.files.is_in_place()?)
+    }
+
     /// Leaves files to which the path no longer leads. Syncs of them still succeed, and they would
     /// be an outdated copy of the member. They are retired only when the new place can be written.
     fn follow_path(&mut self) -> io::Result<()> {
@@ -138,12 +145,18 @@ impl<F: Files> Store<F> {
     pub(super) fn write_marker(&mut self, marker: Marker, log: Option<Writer>) -> io::Result<()> {
         marker.write(&mut self.files)?;
         (self.marker, self.log) = (Some(marker), log);
+        self.log.iter_mut().for_each(|log| log.space.set_marked());
         self.next_log_id = blake3::keyed_hash(&self.next_log_id, b"next log").into();
         Ok(())
     }
 
-    pub(super) const fn set_snapshot_size(&mut self, size_bytes: u64) {
+    /// Notes the size of the log's snapshot, and reserves space for the next ones.
+    pub(super) fn set_snapshot_size(&mut self, size_bytes: u64) {
         self.snapshot_size_bytes = size_bytes;
+        for file in Side::BOTH.map(FileId::Snapshot) {
+            // Without this space, only a later snapshot may fail.
+            let _ = self.files.reserve(file, self.sizes.snapshot_space_bytes(size_bytes));
+        }
     }
 
     pub(super) fn write_piece(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
@@ -177,12 +190,14 @@ impl<F: Files> Store<F> {
                 self.files.sync(file)?;
             }
         }
-        let mut log = Writer::new(self.next_log_id);
-        self.switch(&mut log, record, snapshot, data)?;
-        self.files.sync_names()?;
         let token_floor = member.beginning.token_floor.max(record.token_last);
         let standing = Standing::Member(member, self.next_log_id);
-        Ok((Marker { slot: self.slot, token_floor, standing }, log))
+        let space = LogSpace::new(Marker::new(self.slot, token_floor, standing));
+        let mut log = Writer::new(self.next_log_id, space);
+        log.space.grow(&mut self.files, Side::Second, self.sizes.log_space_bytes(0))?;
+        self.switch(&mut log, record, snapshot, data)?;
+        self.files.sync_names()?;
+        Ok((log.space.marker(), log))
     }
 
     fn switch(
@@ -194,8 +209,14 @@ impl<F: Files> Store<F> {
     ) -> io::Result<()> {
         let (side, size_bytes) = (log.spare_side(), data.len() as u64);
         let snapshot_space = self.sizes.snapshot_space_bytes(size_bytes);
-        self.fit(FileId::Log(side), self.sizes.log_space_bytes(size_bytes))?;
-        self.fit(FileId::Snapshot(side), snapshot_space)?;
+        let log_space = self.sizes.log_space_bytes(size_bytes);
+        if self.is_too_large(FileId::Log(side), log_space)? {
+            log.space.cut(&mut self.files, side, log_space)?;
+        }
+        if self.is_too_large(FileId::Snapshot(side), snapshot_space)? {
+            self.files.cut(FileId::Snapshot(side), snapshot_space)?;
+        }
+        log.space.grow(&mut self.files, side, log_space)?;
         let base = Base {
             snapshot: snapshot.clone(),
             size_bytes,
@@ -203,22 +224,13 @@ impl<F: Files> Store<F> {
             log_size_bytes: self.sizes.log_bytes,
         };
         log.append(&mut self.files, record, Some(&base))?;
-        self.snapshot_size_bytes = size_bytes;
-        // Without this space, only the next snapshot may fail.
-        let _ = self.files.reserve(FileId::Snapshot(side.other()), snapshot_space);
+        self.set_snapshot_size(size_bytes);
         Ok(())
     }
 
-    /// Gives a file about this much space, so that a full disk is no fault, and a table that has
-    /// shrunk leaves no large files.
-    fn fit(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
-        let now = self.files.size(file)?.unwrap_or(0);
-        if now > 2 * size_bytes {
-            self.files.cut(file, size_bytes)?;
-        } else if now < size_bytes {
-            // The write that needs the space reports its lack.
-            let _ = self.files.reserve(file, size_bytes);
-        }
-        Ok(())
+    /// Whether a file has to be cut to this size, so that a table that has shrunk leaves no large
+    /// files.
+    fn is_too_large(&mut self, file: FileId, size_bytes: u64) -> io::Result<bool> {
+        Ok(self.files.size(file)? > Some(2 * size_bytes))
     }
 }

@@ -2,6 +2,8 @@
 
 use super::fuzzing::{NOW, RECORD_COUNT, SETTINGS, exercise, record, sample, written};
 use super::job::Step;
+use super::log_space::LogSpace;
+use super::marker::Marker;
 use super::record::{BLOCK_SIZE_BYTES, HEAD_SIZE_BYTES, Record};
 use super::simulated::{Directory, SimulatedFiles};
 use super::*;
@@ -106,6 +108,79 @@ fn a_missing_or_short_file_is_damage() {
         for files in [short, missing] {
             assert!(matches!(finding(&files), Finding::Damaged(_)), "{file:?}");
         }
+    }
+}
+
+/// The files begin with space for ten records.
+#[test]
+fn a_log_file_that_is_shorter_than_it_was_is_damage_at_every_size() {
+    let (files, mut store) = written(&sample());
+    for number in RECORD_COUNT + 1..16 {
+        append(&mut store, record(number)).expect("the disk works");
+        for file in Side::BOTH.map(FileId::Log) {
+            let whole = files.directory().content(file).expect("written").to_vec();
+            for size in (0..whole.len()).step_by(BLOCK_SIZE_BYTES / 2).chain([whole.len() - 1]) {
+                let mut copy = files.directory().clone();
+                copy.set(file, Some(whole[..size].into()));
+                let found = finding(&SimulatedFiles::new(copy));
+                assert!(matches!(found, Finding::Damaged(_)), "{number}: {size} of {file:?}");
+            }
+        }
+    }
+    assert_eq!(finding(&files), Finding::Resumed { grant_count: 15 });
+}
+
+/// The jobs that begin the other log file after the sample, with a snapshot of this size.
+fn switch(size_bytes: usize) -> [Job; 2] {
+    let Job(Step::Switch { record, snapshot, member, .. }) = sample().remove(1) else {
+        unreachable!("the second job begins the log");
+    };
+    let data = bytes::Bytes::from(vec![0; size_bytes]);
+    let piece = Step::Piece { offset: 0, bytes: data.clone() };
+    [piece, Step::Switch { record, snapshot, data, member }].map(Job)
+}
+
+#[test]
+fn a_power_cut_while_a_log_file_grows_or_shrinks_leaves_none_shorter_than_the_marker_says() {
+    let records = (4..12).map(|at| Job(Step::Record { record: record(at), looks: false }));
+    let jobs: Vec<_> = records.chain([100_000, 0, 0].into_iter().flat_map(switch)).collect();
+    for (fuse, seed) in (0..).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
+        let ((mut files, mut store), mut random) = (written(&sample()), Random::new(seed));
+        files.faults().fuse = Some(fuse);
+        let is_done = jobs.iter().all(|job| store.run(job).is_ok());
+        files.cut_power(|| random.below(3) < seed);
+        let space = LogSpace::new(files.directory().marker().expect("whole"));
+        assert!(!space.is_cut(&mut files).expect("readable"), "after {fuse} changes");
+        if is_done {
+            return assert!(space.size_bytes(Side::Second) < 100_000, "it has shrunk");
+        }
+    }
+}
+
+#[test]
+fn a_marker_without_sizes_gets_them_at_the_start() {
+    let released = |size_bytes| {
+        let mut files = changed(LOG, |log| log.truncate(size_bytes));
+        let marker = files.directory().marker().expect("whole");
+        Marker { log_sizes: [0; 2], ..marker }.write(&mut files).expect("the disk works");
+        files
+    };
+    let least = SETTINGS.sizes.log_bytes as usize;
+    assert!(matches!(finding(&released(least - 1)), Finding::Damaged(_)));
+    let files = released(least + 1);
+    assert_eq!(finding(&files), WHOLE);
+    files.directory().cut_log(Side::First, |_| least as u64);
+    assert!(matches!(finding(&files), Finding::Damaged(_)));
+}
+
+#[test]
+fn a_log_file_that_is_cut_while_in_use_is_given_up() {
+    for side in Side::BOTH {
+        let (files, mut store) = written(&sample());
+        files.directory().cut_log(side, |size| size - 1);
+        let look = Job(Step::Record { record: record(RECORD_COUNT + 1), looks: true });
+        assert_eq!(store.run(&look).expect("the disk works"), Outcome::Moved);
+        assert_eq!(finding(&files), Finding::NoLog);
     }
 }
 
@@ -241,11 +316,11 @@ fn released(case: &str) -> SimulatedFiles {
 fn a_power_cut_at_any_write_of_an_import_loses_nothing() {
     let whole = finding(&released("stopped"));
     assert!(matches!(whole, Finding::Resumed { grant_count: 1.. }));
-    for (fuse, seed) in (0..30).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
+    for (fuse, seed) in (0..40).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
         let (files, mut random) = (released("stopped"), Random::new(seed));
         files.faults().fuse = Some(fuse);
         let is_done = open(files.clone(), &SETTINGS, NOW).is_ok();
-        assert!(is_done || fuse < 29, "not every write is interrupted");
+        assert!(is_done || fuse < 39, "not every write is interrupted");
         files.faults().fuse = None;
         files.cut_power(|| random.below(3) < seed);
         assert_eq!(finding(&files), whole, "after {fuse} changes, seed {seed}");

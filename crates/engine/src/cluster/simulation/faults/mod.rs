@@ -6,6 +6,7 @@ mod flood;
 mod impostors;
 pub(super) mod severed;
 
+use crate::cluster::disk::Side;
 use crate::cluster::simulation::world::event::Event;
 use crate::cluster::simulation::world::{Process, Simulation};
 use crate::peer::message::{Beginning, FreshStatus, PeerMessage, PeerStatus};
@@ -112,15 +113,34 @@ impl Simulation {
     pub(crate) fn crash_if_survivable(&mut self, slot: u8) {
         if self.may_end(slot) {
             self.endanger_directory(slot);
-            if self.world.random.one_in(2) { self.crash(slot) } else { self.cut_power([slot]) }
+            match self.world.random.below(3) {
+                0 if self.is_spare(slot) && self.has_log(slot) => self.copy_incompletely(slot),
+                0 | 1 => self.crash(slot),
+                _ => self.cut_power([slot]),
+            }
         }
+    }
+
+    /// Stops a node, and starts it with a log file that lacks its end.
+    fn copy_incompletely(&mut self, slot: u8) {
+        self.stop_at_once(slot);
+        self.drop_cache(slot);
+        let side = Side::BOTH[self.world.random.below(2) as usize];
+        let files = self.disk(slot).files.clone();
+        if files.has_member() {
+            files.directory().cut_log(side, |size| self.world.random.below(size));
+        }
+        self.start(slot);
+    }
+
+    /// Whether the cluster can do without the slot's directory.
+    fn is_spare(&self, slot: u8) -> bool {
+        self.is_durable(slot) && self.running(slot).is_some() && self.may_crash(slot)
     }
 
     /// May lose the directory of a node that crashes, if the cluster can do without it.
     fn endanger_directory(&mut self, slot: u8) {
-        let is_spare =
-            self.is_durable(slot) && self.running(slot).is_some() && self.may_crash(slot);
-        if is_spare && self.world.random.one_in(3) {
+        if self.is_spare(slot) && self.world.random.one_in(3) {
             self.lose_directory(slot);
         }
     }

@@ -8,7 +8,7 @@ use crate::cluster::disk::{Job, Sizes, Store};
 /// Time until all nodes know a leader.
 pub(crate) const START_MICROSECONDS: u64 = 4_000_000;
 /// More than the changes of files in any job, or at the start of a process.
-pub(crate) const CHANGE_COUNT_MAX: u64 = 24;
+pub(crate) const CHANGE_COUNT_MAX: u64 = 30;
 /// More jobs than a process has left at its end, unless they fail.
 const LAST_JOB_COUNT_MAX: usize = 10_000;
 /// Longest fault of a disk, in microseconds.

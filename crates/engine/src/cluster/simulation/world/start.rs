@@ -90,8 +90,12 @@ impl Simulation {
         disk.files.faults().fuse = fuse;
         let opened = open(disk.files.clone(), &settings, Instant::from_nanos(0));
         disk.files.faults().fuse = None;
+        let is_damaged = disk.files.directory().is_cut();
         match opened {
-            Ok((_, Restart { finding: Finding::Damaged(reason), .. })) => {
+            Ok((_, Restart { finding: Finding::Resumed { .. }, .. })) if is_damaged => {
+                panic!("slot {slot} resumes with a log file that was cut")
+            }
+            Ok((_, Restart { finding: Finding::Damaged(reason), .. })) if !is_damaged => {
                 panic!("slot {slot} is damaged without a bad sector: {reason}")
             }
             Ok(opened) => Some(opened),
