@@ -109,6 +109,9 @@ pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Interval at which the server checks that the files in its state directory were not removed. A
 /// node then writes a record, even if it is empty.
 pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
+/// The same for a node that holds locks. The record has its running time, so a crash takes no more
+/// than this from the time that counts towards the leases.
+pub const DISK_LOOK_PAUSE_WITH_LOCKS: Duration = Duration::from_secs(1);
 /// How long the permit of `ticketing-server cluster begin-again` is valid.
 pub const PERMIT_TIME: Duration = Duration::from_secs(900);
 /// How long a process waits before it takes part in a further epoch, if a node of protocol version

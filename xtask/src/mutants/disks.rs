@@ -204,6 +204,13 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     },
     // Replay
     Mutant {
+        name: "running-time-recorded-too-rarely",
+        package: ENGINE,
+        file: "cluster/disk/journal.rs",
+        right: "replica.table().grant_count() > 0",
+        wrong: "false",
+    },
+    Mutant {
         name: "restart-forgets-the-time-without-entries",
         package: ENGINE,
         file: "cluster/disk/open.rs",

@@ -6,7 +6,7 @@ use super::marker::{Marker, Member, Standing};
 use super::record::{Record, Snapshot};
 use super::store::Sizes;
 use crate::cluster::log::replica::Replica;
-use crate::limits::{DISK_LOOK_PAUSE, DISK_RETRY_PAUSE, DISK_TIME_MAX};
+use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
 use crate::requests::histogram::Histogram;
 use bytes::Bytes;
 use std::time::Duration;
@@ -65,9 +65,9 @@ pub(crate) struct Journal {
     is_attached: bool,
     checkpoint: Checkpoint,
     was_piece_last: bool,
-    /// Whether a record is due even if it is empty, and when the next one is.
+    /// Whether a record is due even if it is empty, and when the last such one was written.
     is_look_due: bool,
-    next_look: Instant,
+    last_look: Instant,
     is_closing: bool,
     disk: Disk,
     /// Since when no job has succeeded although there was one, and the last error.
@@ -94,7 +94,7 @@ impl Journal {
             checkpoint: Checkpoint::None,
             was_piece_last: false,
             is_look_due: false,
-            next_look: Instant::from_nanos(0),
+            last_look: Instant::from_nanos(0),
             is_closing: false,
             disk: Disk::Idle,
             unanswered_since: None,
@@ -111,7 +111,7 @@ impl Journal {
             is_attached: true,
             restart_count: last.restart_count,
             time_offset: last.time.as_nanos().wrapping_sub(now.as_nanos()),
-            next_look: now.after(DISK_LOOK_PAUSE),
+            last_look: now,
             ..self
         }
     }
@@ -199,7 +199,9 @@ impl Journal {
             Disk::Pausing(job, until) if now >= until => Disk::Retrying(job),
             other => other,
         };
-        self.is_look_due |= now >= self.next_look;
+        let has_locks = replica.table().grant_count() > 0;
+        let pause = if has_locks { DISK_LOOK_PAUSE_WITH_LOCKS } else { DISK_LOOK_PAUSE };
+        self.is_look_due |= now >= self.last_look.after(pause);
         let Some(log) = log else { return };
         log.set_disk_delay(self.delay(now));
         if matches!(self.checkpoint, Checkpoint::Due(at) if now >= at)
@@ -278,7 +280,7 @@ impl Journal {
                 let looks = self.is_look_due;
                 self.is_look_due = self.is_closing && log.wants_write();
                 if looks {
-                    self.next_look = now.after(DISK_LOOK_PAUSE);
+                    self.last_look = now;
                 }
                 Step::Record { record: self.record(log.take_write(), replica, now), looks }
             }

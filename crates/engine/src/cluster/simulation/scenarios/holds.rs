@@ -230,10 +230,13 @@ fn a_new_cluster_refuses_no_renewal_for_good_while_its_members_agree_on_their_ve
 /// Otherwise the invariants of the seeds would have nothing to check.
 #[test]
 fn the_clients_of_the_seeds_renew_leases_during_faults() {
-    let mut simulation = Simulation::with_directories(10, 3);
-    simulation.clients.iter_mut().for_each(Client::make_long_holds);
-    simulation.run_with_faults(100_000, 10_000_000);
-    let count: u64 = simulation.clients.iter().map(|client| client.renewed_count).sum();
+    let mut count = 0;
+    for seed in 10..12 {
+        let mut simulation = Simulation::with_directories(seed, 3);
+        simulation.clients.iter_mut().for_each(Client::make_long_holds);
+        simulation.run_with_faults(100_000, 10_000_000);
+        count += simulation.clients.iter().map(|client| client.renewed_count).sum::<u64>();
+        simulation.heal_and_check();
+    }
     assert!(count > 5, "{count}");
-    simulation.heal_and_check();
 }

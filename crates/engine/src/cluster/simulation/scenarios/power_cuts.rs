@@ -4,9 +4,9 @@ use super::stops::SERVING_MICROSECONDS_MAX;
 use super::withdrawals::acquire;
 use crate::cluster::disk::simulated::Directory;
 use crate::cluster::simulation::world::Simulation;
-use crate::cluster::simulation::world::caller::release;
+use crate::cluster::simulation::world::caller::{KEY, release};
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
-use crate::requests::{Counters, Turn};
+use crate::requests::{Counters, Turn, tests};
 use ticketing_wire_codec::{Reply, ReplyRules, Step, decode_reply};
 
 impl Simulation {
@@ -192,6 +192,28 @@ fn a_lease_ends_in_a_crash_loop_and_not_early() {
         }
         let directory = simulation.copy_directory(0);
         assert!(directory.size_bytes() < 3 * log_bytes as usize + (3 << 20), "the files grow");
+    }
+}
+
+/// No request writes a record, so only those of the time tell a later process how long this one ran.
+#[test]
+fn a_lease_ends_in_a_crash_loop_of_an_idle_cluster_and_not_early() {
+    for life_microseconds in [1_500_000, 4_000_000] {
+        let mut simulation = Simulation::idle_with_directories(6, 3);
+        let began = simulation.world.now;
+        let reply = simulation.reply_to(&tests::acquire(1, 0, 10, KEY));
+        assert!(matches!(reply, Reply::Granted { .. }), "{reply:?}");
+        let mut crash_at = began + life_microseconds;
+        while simulation.leading_table().grant_count() > 0 {
+            assert!(simulation.world.now < began + 30_000_000, "the lease does not end");
+            simulation.run(10_000);
+            if simulation.world.now >= crash_at {
+                crash_at += life_microseconds;
+                simulation.cut_power(0..3);
+                simulation.serves_within(SERVING_MICROSECONDS_MAX);
+            }
+        }
+        assert!(simulation.world.now >= began + 10_000_000, "the lease has ended early");
     }
 }
 
