@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs more seeds of both simulations than the tests do, with the programs that the tests have built. `cargo xtask sim` makes an
+# Runs more seeds of all simulations than the tests do, with the programs that the tests have built. `cargo xtask sim` makes an
 # optimised build, which pays for several hundred seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -8,4 +8,4 @@ test=seeds_keep_every_invariant
 output=$(mktemp)
 trap 'rm "$output"' EXIT
 COUNT=100 cargo test --locked --lib --test simulation -- $test 2>&1 | tee "$output"
-[ "$(grep --count '^test result: ok. 1 passed' "$output")" = 2 ] || { echo "error: two tests must have the name $test" >&2; exit 1; }
+[ "$(grep --count "$test \.\.\. ok$" "$output")" = 3 ] || { echo "error: three tests must have the name $test" >&2; exit 1; }

@@ -19,8 +19,8 @@ pub(crate) struct Simulation {
     pub(crate) scenarios: &'static str,
 }
 
-/// The log with a minimal state machine, and the replicated engine.
-pub(crate) const SIMULATIONS: [Simulation; 2] = [
+/// The log with a minimal state machine, the replicated engine, and the durable single server.
+pub(crate) const SIMULATIONS: [Simulation; 3] = [
     Simulation {
         name: "log",
         target: ["--package=ticketing-raft-log", "--test=simulation"],
@@ -31,6 +31,12 @@ pub(crate) const SIMULATIONS: [Simulation; 2] = [
         name: "cluster",
         target: ["--package=ticketing-engine", "--lib"],
         module: "cluster::simulation::",
+        scenarios: "cluster::",
+    },
+    Simulation {
+        name: "single",
+        target: ["--package=ticketing-engine", "--lib"],
+        module: "cluster::simulation::single::",
         scenarios: "cluster::",
     },
 ];

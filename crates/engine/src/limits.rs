@@ -87,6 +87,9 @@ pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// A further epoch of an identity begins so many tokens above the newest one that a permit knows,
 /// even if the clocks were set back. A million locks per second take four years to use them up.
 pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
+/// If the log of a single server is lost, its tokens go on so far above the newest one that can be
+/// read. The clock passes as many in 262 s, which is less than the server then waits.
+pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
 /// Below protocol version 5, a member without a leader gives up its log if a majority of the slots
 /// has had permits for this long.
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);

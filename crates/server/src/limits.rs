@@ -224,9 +224,6 @@ pub const TOKEN_LIMIT: u64 = 1 << 63;
 /// Milliseconds from 1970 to 2025. A clock before that is wrong: this program was written later.
 pub const UNIX_MILLISECONDS_MIN: u64 = 1_735_689_600_000;
 
-/// If the log of a single server is lost, its tokens go on so far above the newest one that can be
-/// read. The clock passes as many in 262 s, which is less than the server then waits.
-pub(crate) const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
 /// Interval at which a durable single server looks for a fault of its disk, to log it.
 pub(crate) const DISK_REPORT_PAUSE: Duration = Duration::from_millis(500);
 

@@ -346,4 +346,26 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         right: "self.awaits_lease_confirmations()",
         wrong: "false",
     },
+    // A durable single server
+    Mutant {
+        name: "log-left-before-all-is-applied",
+        package: ENGINE,
+        file: "cluster/node/single.rs",
+        right: "!self.is_stopping() || «!self.is_settled()»",
+        wrong: "false",
+    },
+    Mutant {
+        name: "new-log-forgets-old-leases",
+        package: ENGINE,
+        file: "cluster/disk/found.rs",
+        right: "begin_wait(&mut table, «lease_time_left», now)",
+        wrong: "Duration::ZERO",
+    },
+    Mutant {
+        name: "stop-forgets-old-leases",
+        package: ENGINE,
+        file: "cluster/node/single.rs",
+        right: "end_wait(&mut table, now)",
+        wrong: "{ end_wait(&mut table, now); Duration::ZERO }",
+    },
 ];

@@ -35,7 +35,8 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     let mut sources = tidy::sources()?;
     patch::apply(all(), &mut sources)?;
     let directory = copy::write(&sources)?;
-    let [log, cluster] = &SIMULATIONS;
+    // The tests of the single server are among the scenarios of the cluster.
+    let [log, cluster, _] = &SIMULATIONS;
     let programs = [Program::build(log, &directory)?, Program::build(cluster, &directory)?];
     let mut survivors = Vec::new();
     let mut sound = BTreeSet::new();

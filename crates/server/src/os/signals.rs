@@ -21,6 +21,8 @@ impl Signals {
     /// # Errors
     /// If the system refuses another file descriptor.
     pub(crate) fn listen() -> io::Result<Self> {
+        // A write beyond `ulimit -f` then fails like one to a full disk. The handler outlives this.
+        drop(signal(SignalKind::from_raw(libc::SIGXFSZ))?);
         let hangup = SignalKind::hangup();
         let stops_on_hangup = has_terminal() && !is_signal_ignored(hangup.as_raw_value());
         let reload = if stops_on_hangup { Vec::new() } else { vec![signal(hangup)?] };

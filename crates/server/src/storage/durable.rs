@@ -6,11 +6,12 @@
 use super::directory::StateError;
 use super::node_files::{Names, NodeFiles};
 use super::single::{Predecessor, StateDir};
-use crate::limits::{LOST_LOG_TOKEN_COUNT, TOKEN_LIMIT};
+use crate::limits::TOKEN_LIMIT;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use ticketing_engine::cluster::disk::{FileId, Files, OpenError, newest_token};
+use ticketing_engine::limits::LOST_LOG_TOKEN_COUNT;
 
 #[derive(Debug)]
 pub(crate) struct DurableFiles {

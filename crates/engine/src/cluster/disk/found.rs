@@ -57,8 +57,8 @@ pub fn found<F: Files>(
     let record = Record { write, time, token_last, restart_count: 0, version: settings.version };
     let snapshot = Snapshot { meta, form: Stored::Timed, time };
     let beginning = Beginning { token_floor: token_last, ..Beginning::default() };
-    // No message ever carries the group. It only has to differ from that of the last log.
-    let member = Member { group: token_last, node, beginning };
+    // No message ever carries the group, so any number will do.
+    let member = Member { group: settings.seed, node, beginning };
 
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
     store.write_piece(0, &data)?;

@@ -4,6 +4,7 @@
 mod checks;
 mod faults;
 mod scenarios;
+mod single;
 mod world;
 
 use ticketing_test_models::seeds;

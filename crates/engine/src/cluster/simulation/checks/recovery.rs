@@ -6,6 +6,7 @@ use crate::cluster::membership::waiting::WaitReason;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::{Process, Simulation};
 use crate::peer::hello::PEER_VERSION;
+use crate::requests::locks::Locks;
 
 /// Interval at which a condition is checked.
 const POLL_MICROSECONDS: u64 = 100_000;
@@ -104,6 +105,9 @@ impl Simulation {
             require(applied(slot).map(|index| index + 200) > applied(leader), "a node lags")?;
             let status = self.running(slot).map(|own| own.engine.status(own.local(self.world.now)));
             require(status.is_some_and(|status| status.disk_fault.is_none()), "a disk fails")?;
+            let is_open = |own: &Process| !own.engine.locks.is_stopped();
+            let serves = self.running(slot).is_some_and(is_open) && !locks.replica.has_old_leases();
+            require(serves || !self.is_single(), "a single server refuses requests")?;
             require(!self.is_corrupted(slot), "a node with a wrong value goes on")?;
             require(locks.replica.version() == PEER_VERSION, "the newest version is not used")?;
         }

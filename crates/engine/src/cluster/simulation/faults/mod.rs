@@ -33,6 +33,9 @@ impl Simulation {
         if !self.is_faulting {
             return;
         }
+        if self.is_single() {
+            return self.fault_alone();
+        }
         let has_begun = self.term() > 0;
         let pause = if has_begun {
             200_000 + self.world.random.below(1_500_000)
@@ -122,7 +125,7 @@ impl Simulation {
     }
 
     /// Stops a node, and starts it with a log file that lacks its end.
-    fn copy_incompletely(&mut self, slot: u8) {
+    pub(crate) fn copy_incompletely(&mut self, slot: u8) {
         self.stop_at_once(slot);
         self.drop_cache(slot);
         let side = Side::BOTH[self.world.random.below(2) as usize];
@@ -190,7 +193,7 @@ impl Simulation {
         }
     }
 
-    fn stop(&mut self, slot: u8) {
+    pub(crate) fn stop(&mut self, slot: u8) {
         if self.slots[usize::from(slot)].is_none() {
             return;
         }
@@ -219,7 +222,7 @@ impl Simulation {
         }
     }
 
-    fn pause(&mut self, slot: u8) {
+    pub(crate) fn pause(&mut self, slot: u8) {
         let time = 100_000 + self.world.random.below(3_000_000);
         self.pause_for(slot, time);
     }
@@ -267,7 +270,7 @@ impl Simulation {
             && self.logs().all(|log| log.applied() == 0 || counts(log.membership()))
     }
 
-    fn crash_and_stay_down(&mut self, slot: u8) {
+    pub(crate) fn crash_and_stay_down(&mut self, slot: u8) {
         self.endanger_directory(slot);
         if self.end(slot) {
             self.drop_cache(slot);

@@ -83,6 +83,10 @@ struct Cancelling {
     withdrawal_reply: Option<Reply>,
 }
 
+const fn reply_rules(voter_count: u8) -> ReplyRules {
+    if voter_count == 1 { ReplyRules::Single } else { ReplyRules::Cluster { voter_count } }
+}
+
 /// What the client does next.
 pub(crate) enum ClientAction {
     /// Send these bytes to the slot.
@@ -395,11 +399,18 @@ impl Client {
         let mut buffer = std::mem::take(&mut self.buffers[usize::from(slot)]);
         buffer.extend_from_slice(bytes);
         let mut at = 0;
-        let rules = ReplyRules::Cluster { voter_count: self.slot_count };
+        let rules = reply_rules(self.slot_count);
         while let Step::Complete { value, size } =
             decode_reply(&buffer[at..], rules).expect("a server sends whole, valid frames")
         {
             at += size;
+            let is_of_cluster = matches!(
+                value,
+                Reply::Indeterminate { .. }
+                    | Reply::Moved { .. }
+                    | Reply::Refused { code: ErrorCode::NoLeader, .. }
+            );
+            assert!(self.slot_count > 1 || !is_of_cluster, "a single server sends {value:?}");
             self.reply(slot, value, now);
         }
         buffer.drain(..at);

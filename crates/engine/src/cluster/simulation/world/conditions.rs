@@ -99,6 +99,14 @@ impl Simulation {
         self.crash_together(0..self.slots.len() as u8);
     }
 
+    /// The same for a single server.
+    pub(crate) fn choose_conditions_alone(&mut self) {
+        let (random, conditions) = (&mut self.world.random, &mut self.conditions);
+        conditions.flood_count = u8::from(random.one_in(12));
+        conditions.mixes_settings = random.one_in(4);
+        conditions.has_exact_clocks = random.one_in(2);
+    }
+
     /// Injects the faults that only some seeds have.
     pub(crate) fn strain(&mut self) {
         let Some(leader) = self.leader().filter(|slot| self.running(*slot).is_some()) else {

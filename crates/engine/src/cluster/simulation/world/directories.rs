@@ -1,6 +1,7 @@
 //! State directories on simulated disks, and what goes wrong with them.
 
 use super::event::Event;
+use super::single::StateFile;
 use super::{Process, Simulation};
 use crate::cluster::disk::simulated::{Directory, Faults, SimulatedFiles};
 use crate::cluster::disk::{Job, Sizes, Store};
@@ -21,6 +22,8 @@ pub(crate) struct Disk {
     /// A job takes at least half of this, in microseconds.
     pub(crate) latency_max: u64,
     pub(crate) hangs_until: u64,
+    /// Only a single server uses it.
+    pub(crate) state: StateFile,
 }
 
 /// The files of a process, and the job that they are busy with.
@@ -40,7 +43,7 @@ impl Simulation {
             let latency_max = if random.one_in(8) { 20_000 } else { 100 + random.below(3_000) };
             let files = SimulatedFiles::new(Directory::default());
             self.disks[usize::from(slot)] =
-                Some(Disk { files, sizes, latency_max, hangs_until: 0 });
+                Some(Disk { files, sizes, latency_max, hangs_until: 0, state: StateFile::NEW });
         }
         self.crash_together(self.all_slots());
     }
@@ -147,7 +150,7 @@ impl Simulation {
                 process.engine.finish_job(job, result, now);
             }
             if process.engine.close_directory(now) {
-                return;
+                return self.leave_log();
             }
         }
     }

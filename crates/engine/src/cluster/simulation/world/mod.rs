@@ -9,6 +9,7 @@ pub(super) mod event;
 pub(super) mod probes;
 mod process;
 mod sessions;
+mod single;
 mod start;
 
 pub(crate) use process::Process;
@@ -428,7 +429,9 @@ impl Simulation {
         let effects = process.view_mut().replica.take_effects();
         let locks = process.view();
         let life = life_base(&mut self.groups, locks.group);
-        if let Some(log) = locks.log.filter(|log| log.role() == Role::Leader) {
+        // A single server leads before its disk has the term, but it admits no request so long.
+        let counts = locks.settings.bootstrap.slot_count > 1 || locks.is_up_to_date;
+        if let Some(log) = locks.log.filter(|log| log.role() == Role::Leader && counts) {
             self.records.leads(life + log.term(), process.incarnation);
         }
         assert!(

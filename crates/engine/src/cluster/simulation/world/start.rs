@@ -2,6 +2,7 @@
 
 use super::directories::{CHANGE_COUNT_MAX, Writer};
 use super::event::Event;
+use super::single::StateFile;
 use super::{Process, Simulation};
 use crate::cluster::disk::simulated::SimulatedFiles;
 use crate::cluster::disk::{FileId, Finding, OpenError, OpenSettings, Restart, Store, open};
@@ -59,7 +60,12 @@ impl Simulation {
         } else {
             (Node::new(settings, now), None)
         };
-        self.promises.check_resumed(&mut locks);
+        if !self.is_single() {
+            self.promises.check_resumed(&mut locks);
+        } else if let Some(disk) = &mut self.disks[0] {
+            disk.state =
+                StateFile::InLog { token_floor: view(&locks).replica.table().token_last() };
+        }
         view_mut(&mut locks).versions.pretend(version);
         let mut engine = Engine::over(locks, 100, 100);
         let is_off = self.conditions.mixes_settings && self.world.random.one_in(2);
@@ -73,9 +79,11 @@ impl Simulation {
         node: &NodeSettings,
         version: u16,
     ) -> Option<(Store<SimulatedFiles>, Restart)> {
-        let BootstrapSettings { slot, incarnation, .. } = node.bootstrap;
+        let BootstrapSettings { slot, slot_count, incarnation, .. } = node.bootstrap;
         let is_cut = self.is_faulting && self.world.random.one_in(10);
-        let fuse = is_cut.then(|| self.world.random.below(CHANGE_COUNT_MAX / 3) as u32);
+        // A single server may found its log first.
+        let count_max = if slot_count == 1 { 2 * CHANGE_COUNT_MAX } else { CHANGE_COUNT_MAX / 3 };
+        let fuse = is_cut.then(|| self.world.random.below(count_max) as u32);
         let disk = self.disk(slot);
         let settings = OpenSettings {
             slot,
@@ -88,7 +96,11 @@ impl Simulation {
             memory_left: &|| usize::MAX,
         };
         disk.files.faults().fuse = fuse;
-        let opened = open(disk.files.clone(), &settings, Instant::from_nanos(0));
+        let files = disk.files.clone();
+        let opened = match slot_count {
+            1 => disk.state.open(files, &settings, node.bootstrap.unix_milliseconds_at_zero),
+            _ => open(files, &settings, Instant::from_nanos(0)),
+        };
         disk.files.faults().fuse = None;
         let is_damaged = disk.files.directory().is_cut();
         match opened {
