@@ -168,6 +168,13 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "Ok(())",
     },
     Mutant {
+        name: "record-without-space-counts-as-written",
+        package: ENGINE,
+        file: "cluster/disk/store.rs",
+        right: "if «!fits» {",
+        wrong: "false",
+    },
+    Mutant {
         name: "snapshot-for-a-peer-ends-that-for-the-disk",
         package: LOG,
         file: "drive.rs",

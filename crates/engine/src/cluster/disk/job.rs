@@ -31,4 +31,6 @@ pub enum Outcome {
     /// The directory was moved or emptied, or a log file was cut. The job was not done, and there
     /// is no log any more.
     Moved,
+    /// The record does not fit into its log file, which cannot grow. Nothing of it was written.
+    NoSpace,
 }

@@ -59,10 +59,12 @@ pub(crate) struct Journal {
     /// The marker to write before anything else.
     marker: Option<Standing>,
     is_marker_unwritten: bool,
-    /// Whether the first log of a founder is still missing.
+    /// Whether a founder or a resumed member has not written its first record yet.
     is_founding: bool,
     /// Whether further records continue what the files have. Otherwise a snapshot comes first.
     is_attached: bool,
+    /// Whether it is not attached because a record has found no space. That record is still due.
+    is_log_full: bool,
     checkpoint: Checkpoint,
     was_piece_last: bool,
     /// Whether a record is due even if it is empty, and when the last such one was written.
@@ -91,6 +93,7 @@ impl Journal {
             is_marker_unwritten: false,
             is_founding: false,
             is_attached: false,
+            is_log_full: false,
             checkpoint: Checkpoint::None,
             was_piece_last: false,
             is_look_due: false,
@@ -116,12 +119,18 @@ impl Journal {
         }
     }
 
+    /// For a resumed member whose log file has no space for the record of its start.
+    pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
+        (self.is_attached, self.is_log_full, self.is_founding) = (false, true, true);
+        self.checkpoint = Checkpoint::Due(now);
+    }
+
     /// Gives up the log, if there is one, and writes this marker.
     pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
         (self.marker, self.is_marker_unwritten) = (Some(standing), true);
         (self.member, self.is_attached, self.is_founding) = (None, false, false);
-        self.checkpoint = Checkpoint::None;
+        (self.checkpoint, self.is_log_full) = (Checkpoint::None, false);
     }
 
     /// Begins the log of a founder.
@@ -156,7 +165,8 @@ impl Journal {
     /// Whether all is written that can be.
     pub(crate) fn is_closed(&self, log: Option<&Log>) -> bool {
         let is_idle = matches!((&self.disk, &self.checkpoint), (Disk::Idle, Checkpoint::None));
-        is_idle && !self.has_job(log) || self.is_attached && self.error.is_some()
+        let has_log = self.is_attached || self.is_log_full;
+        is_idle && !self.has_job(log) || has_log && self.error.is_some()
     }
 
     /// Whether no message may leave the node, because the directory does not know its role yet.
@@ -320,13 +330,23 @@ impl Journal {
                 return false;
             }
         };
-        self.unanswered_since = None;
-        let Outcome::Done { wants_snapshot } = outcome else {
-            self.postpone_checkpoint(log, replica, Checkpoint::None);
-            self.is_attached = false;
-            self.checkpoint = self.member.map_or(Checkpoint::None, |_| Checkpoint::Due(now));
-            return false;
+        let wants_snapshot = match outcome {
+            Outcome::Done { wants_snapshot } => wants_snapshot,
+            Outcome::Moved => {
+                self.postpone_checkpoint(log, replica, Checkpoint::None);
+                (self.is_attached, self.is_log_full, self.unanswered_since) = (false, false, None);
+                self.checkpoint = self.member.map_or(Checkpoint::None, |_| Checkpoint::Due(now));
+                return false;
+            }
+            Outcome::NoSpace => {
+                self.leave_full_file(now);
+                return false;
+            }
         };
+        if self.is_log_full && matches!(job.0, Step::Piece { .. }) {
+            return false;
+        }
+        (self.unanswered_since, self.is_log_full) = (None, false);
         // A snapshot that cannot be written stays a fault while records succeed.
         if !wants_snapshot {
             self.error = None;
@@ -343,6 +363,24 @@ impl Journal {
             Step::Switch { .. } => self.is_founding = false,
         }
         matches!(job.0, Step::Record { .. } | Step::Switch { .. })
+    }
+
+    /// Lets a snapshot and the other file take what has found no space. If that lacks space too, a
+    /// later snapshot is tried: fewer entries follow it.
+    fn leave_full_file(&mut self, now: Instant) {
+        // The marker ends the log that the job was for.
+        if self.marker.is_some() {
+            return;
+        }
+        let mut due_at = now;
+        if std::mem::replace(&mut self.is_log_full, true) {
+            self.error = Some("no space is left for the next record of the log".into());
+            due_at = now.after(DISK_RETRY_PAUSE);
+        }
+        self.is_attached = false;
+        if let Checkpoint::None = self.checkpoint {
+            self.checkpoint = Checkpoint::Due(due_at);
+        }
     }
 
     /// Drops a snapshot that the log can do without.

@@ -145,13 +145,14 @@ impl Writer {
         self.place.offset
     }
 
-    /// Writes a record durably. One with a base begins the spare file.
+    /// Writes a record durably. One with a base begins the spare file. Returns whether there was
+    /// space for it.
     pub(super) fn append(
         &mut self,
         files: &mut impl Files,
         record: &Record,
         base: Option<&Base>,
-    ) -> io::Result<()> {
+    ) -> io::Result<bool> {
         let place = base.map_or(self.place, |_| Place { side: self.spare_side(), offset: 0 });
         record.encode(base, self.sequence, &self.id, &mut self.buffer);
         let end = place.offset + self.buffer.len() as u64;
@@ -160,7 +161,7 @@ impl Writer {
         }
         let (file, size) = (FileId::Log(place.side), self.space.size_bytes(place.side));
         if end > size {
-            return Err(io::ErrorKind::StorageFull.into());
+            return Ok(false);
         }
         let mut filled = self.filled[place.side as usize];
         if end > filled {
@@ -175,6 +176,6 @@ impl Writer {
         self.filled[place.side as usize] = filled;
         self.place = Place { offset: end, ..place };
         self.sequence = self.sequence.saturating_add(1);
-        Ok(())
+        Ok(true)
     }
 }

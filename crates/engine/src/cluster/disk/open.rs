@@ -216,7 +216,7 @@ fn past_of(Marker { token_floor, standing, .. }: Marker) -> Past {
     }
 }
 
-/// Restores a member, and records durably that it has a further process.
+/// Restores a member. That it has a further process is durable before this sends anything.
 fn resume(
     store: &mut Store<impl Files>,
     marker: Marker,
@@ -245,12 +245,14 @@ fn resume(
     store.set_snapshot_size(snapshot_size_bytes);
     let restart_count = record.restart_count.saturating_add(1);
     let record = Record { restart_count, version, ..record };
-    store.append(&record)?;
-
-    let journal = Journal::new(slot, version, sizes, marker.token_floor);
+    let mut journal =
+        Journal::new(slot, version, sizes, marker.token_floor).resuming(member, &record, now);
+    if !store.append(&record)? {
+        journal.begin_with_snapshot(now);
+    }
     Ok(Restart {
         finding: Finding::Resumed { grant_count: replica.table().grant_count() },
-        journal: journal.resuming(member, &record, now),
+        journal,
         past: past_of(marker),
         resumed: Some(Box::new(Resumed { member, log: log.on_disk(), replica, restart_count })),
     })

@@ -99,24 +99,29 @@ impl<F: Files> Store<F> {
                 return Ok(Outcome::Moved);
             }
         }
-        match step {
-            Step::Marker(marker) => self.write_marker(*marker, None)?,
-            Step::Piece { offset, bytes } => self.write_piece(*offset, bytes)?,
+        let fits = match step {
+            Step::Marker(marker) => self.write_marker(*marker, None).map(|()| true)?,
+            Step::Piece { offset, bytes } => self.write_piece(*offset, bytes).map(|()| true)?,
             Step::Record { record, .. } => self.append(record)?,
             Step::Switch { record, snapshot, data, member } => match self.log.take() {
                 Some(mut log) => {
                     let switched = self.switch(&mut log, record, snapshot, data);
                     self.log = Some(log);
-                    switched?;
+                    switched?
                 }
                 None => {
                     let (marker, log) = self.create_log(record, snapshot, data, *member)?;
-                    self.write_marker(marker, Some(log))?;
+                    self.write_marker(marker, Some(log)).map(|()| true)?
                 }
             },
+        };
+        if !fits {
+            return Ok(Outcome::NoSpace);
         }
         let due_bytes = self.sizes.log_due_bytes(self.snapshot_size_bytes);
-        let wants_snapshot = self.log.as_ref().is_some_and(|log| log.size_bytes() >= due_bytes);
+        // A first record may be that large by itself, with entries that no snapshot can take yet.
+        let wants_snapshot = !matches!(step, Step::Switch { .. })
+            && self.log.as_ref().is_some_and(|log| log.size_bytes() >= due_bytes);
         Ok(Outcome::Done { wants_snapshot })
     }
 
@@ -165,13 +170,14 @@ impl<F: Files> Store<F> {
         self.files.sync(file)
     }
 
-    pub(super) fn append(&mut self, record: &Record) -> io::Result<()> {
+    /// Returns whether there was space for the record.
+    pub(super) fn append(&mut self, record: &Record) -> io::Result<bool> {
         let log = self.log.as_mut().expect("records follow a snapshot");
-        log.append(&mut self.files, record, None)?;
+        let fits = log.append(&mut self.files, record, None)?;
         if let Some(marker) = &mut self.marker {
             marker.token_floor = marker.token_floor.max(record.token_last);
         }
-        Ok(())
+        Ok(fits)
     }
 
     /// Writes a new log. It counts once the marker that is returned is written too.
@@ -195,18 +201,21 @@ impl<F: Files> Store<F> {
         let space = LogSpace::new(Marker::new(self.slot, token_floor, standing));
         let mut log = Writer::new(self.next_log_id, space);
         log.space.grow(&mut self.files, Side::Second, self.sizes.log_space_bytes(0))?;
-        self.switch(&mut log, record, snapshot, data)?;
+        if !self.switch(&mut log, record, snapshot, data)? {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         self.files.sync_names()?;
         Ok((log.space.marker(), log))
     }
 
+    /// Returns whether there was space for the record. Otherwise the present file stays in use.
     fn switch(
         &mut self,
         log: &mut Writer,
         record: &Record,
         snapshot: &Snapshot,
         data: &[u8],
-    ) -> io::Result<()> {
+    ) -> io::Result<bool> {
         let (side, size_bytes) = (log.spare_side(), data.len() as u64);
         let snapshot_space = self.sizes.snapshot_space_bytes(size_bytes);
         let log_space = self.sizes.log_space_bytes(size_bytes);
@@ -223,9 +232,11 @@ impl<F: Files> Store<F> {
             checksum: blake3::hash(data),
             log_size_bytes: self.sizes.log_bytes,
         };
-        log.append(&mut self.files, record, Some(&base))?;
-        self.set_snapshot_size(size_bytes);
-        Ok(())
+        let fits = log.append(&mut self.files, record, Some(&base))?;
+        if fits {
+            self.set_snapshot_size(size_bytes);
+        }
+        Ok(fits)
     }
 
     /// Whether a file has to be cut to this size, so that a table that has shrunk leaves no large

@@ -8,6 +8,7 @@ mod epochs;
 mod exports;
 mod far;
 mod frozen;
+mod full_disks;
 mod hand_over;
 mod holds;
 mod line;

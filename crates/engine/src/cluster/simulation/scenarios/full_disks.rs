@@ -1,0 +1,80 @@
+//! Disks on which no file can grow.
+
+use super::stops::SERVING_MICROSECONDS_MAX;
+use crate::cluster::node::view::enqueue;
+use crate::cluster::simulation::world::Simulation;
+use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use ticketing_lock_core::Command;
+use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
+
+impl Simulation {
+    /// Has the leader record an entry of about this size, which changes no lock.
+    pub(crate) fn record_padding(&mut self, size_bytes: usize) {
+        let leader = self.leader().expect("a leader");
+        let process = self.slots[usize::from(leader)].as_mut().expect("leads");
+        for _ in 0..size_bytes.div_ceil(KEY_SIZE_BYTES_MAX) {
+            let command = Command::Expire { token: 1, key: &[b'-'; KEY_SIZE_BYTES_MAX] };
+            enqueue(&mut process.engine.locks, command);
+        }
+        self.run(50_000);
+    }
+
+    pub(crate) fn disk_fault_of(&self, slot: u8) -> Option<String> {
+        let process = self.running(slot).expect("runs");
+        process.engine.status(process.local(self.world.now)).disk_fault
+    }
+
+    fn has_caught_up(&self, slot: u8) -> bool {
+        let leader = self.leader().expect("a leader");
+        self.log_of(slot).applied() == self.log_of(leader).applied()
+            && self.disk_fault_of(slot).is_none()
+    }
+}
+
+/// A log file has space for 80 KiB, and each record takes at least 4.
+#[test]
+fn a_follower_catches_up_although_what_it_has_missed_does_not_fit_into_its_log_file() {
+    for record_count in 0..16 {
+        let mut simulation = Simulation::idle_with_directories(1, 3);
+        (0..record_count).for_each(|_| simulation.record_padding(1));
+        let slot = simulation.a_follower();
+        simulation.end(slot);
+        simulation.record_padding(60 << 10);
+        simulation.disk(slot).files.faults().is_full = true;
+        simulation.start(slot);
+        simulation.run(SERVING_MICROSECONDS_MAX / 2);
+        assert!(simulation.has_caught_up(slot), "after {record_count} records");
+        let last = simulation.log_of(slot).status().last;
+        simulation.cut_power([slot]);
+        assert_eq!(simulation.log_of(slot).status().last, last);
+    }
+}
+
+/// Each start writes a record, and no process lives long enough for a snapshot.
+#[test]
+fn any_number_of_restarts_fits_into_full_disks() {
+    let mut simulation = Simulation::idle_with_directories(2, 3);
+    simulation.try_key().expect("is free");
+    (0..3).for_each(|slot| simulation.disk(slot).files.faults().is_full = true);
+    (0..30).for_each(|_| simulation.cut_power(0..3));
+    simulation.serves_within(SERVING_MICROSECONDS_MAX);
+    assert_eq!(simulation.try_key(), None);
+    assert_eq!([0, 1, 2].map(|slot| simulation.generation(slot)), [Some(1); 3]);
+}
+
+#[test]
+fn a_record_that_fits_into_no_file_is_a_fault_until_there_is_space() {
+    let mut simulation = Simulation::idle_with_directories(3, 3);
+    let leader = simulation.leader().expect("a leader");
+    let followers = [(leader + 1) % 3, (leader + 2) % 3];
+    followers.into_iter().for_each(|slot| simulation.disk(slot).files.faults().is_full = true);
+    simulation.record_padding(100 << 10);
+    let job_count = simulation.job_count;
+    simulation.run(3 * START_MICROSECONDS / 2);
+    assert!(followers.iter().all(|slot| simulation.disk_fault_of(*slot).is_some()));
+    assert_eq!(simulation.leader(), None, "its clients have to get an answer");
+    assert!(simulation.job_count < job_count + 50, "the disks get no pause");
+    followers.into_iter().for_each(|slot| simulation.mend_disk(slot));
+    simulation.run(START_MICROSECONDS);
+    assert!((0..3).all(|slot| simulation.has_caught_up(slot)));
+}
