@@ -76,11 +76,15 @@ impl<M: StateMachine> RaftLog<M> {
         self.durability.set_delay(delay);
     }
 
-    /// Whether a snapshot for a peer is being made or sent. The state machine makes one at a time,
-    /// and has memory for one.
+    /// Whether a snapshot for a peer is being made. The state machine makes one at a time.
+    pub const fn is_making_snapshot(&self) -> bool {
+        self.snapshot_in_progress.is_some()
+    }
+
+    /// Whether a snapshot for a peer is being made or sent, and so takes memory.
     pub fn has_snapshot_for_peer(&self) -> bool {
         let mut peers = self.raft.raft.prs().iter();
-        self.snapshot_in_progress.is_some()
+        self.is_making_snapshot()
             || self.role() == Role::Leader
                 && peers.any(|(_, progress)| progress.state == ProgressState::Snapshot)
     }

@@ -185,8 +185,15 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "snapshot-for-the-disk-ends-that-for-a-peer",
         package: ENGINE,
         file: "cluster/disk/journal.rs",
-        right: "log.has_snapshot_for_peer()",
+        right: "log.is_making_snapshot()",
         wrong: "false",
+    },
+    Mutant {
+        name: "snapshot-for-the-disk-waits-for-any-transfer",
+        package: ENGINE,
+        file: "cluster/disk/journal.rs",
+        right: "self.is_attached && !self.is_snapshot_overdue",
+        wrong: "self.is_attached",
     },
     Mutant {
         name: "installed-snapshot-not-written",

@@ -27,6 +27,8 @@ pub enum Outcome {
     Done {
         /// Whether the log has grown enough for a snapshot.
         wants_snapshot: bool,
+        /// Whether it has grown so much that the snapshot must not wait.
+        is_snapshot_overdue: bool,
     },
     /// The directory was moved or emptied, or a log file was cut. The job was not done, and there
     /// is no log any more.

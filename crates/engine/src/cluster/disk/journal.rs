@@ -66,6 +66,7 @@ pub(crate) struct Journal {
     /// Whether it is not attached because a record has found no space. That record is still due.
     is_log_full: bool,
     checkpoint: Checkpoint,
+    is_snapshot_overdue: bool,
     was_piece_last: bool,
     /// Whether a record is due even if it is empty, and when the last such one was written.
     is_look_due: bool,
@@ -95,6 +96,7 @@ impl Journal {
             is_attached: false,
             is_log_full: false,
             checkpoint: Checkpoint::None,
+            is_snapshot_overdue: false,
             was_piece_last: false,
             is_look_due: false,
             last_look: Instant::from_nanos(0),
@@ -214,9 +216,7 @@ impl Journal {
         self.is_look_due |= now >= self.last_look.after(pause);
         let Some(log) = log else { return };
         log.set_disk_delay(self.delay(now));
-        if matches!(self.checkpoint, Checkpoint::Due(at) if now >= at)
-            && !log.has_snapshot_for_peer()
-        {
+        if matches!(self.checkpoint, Checkpoint::Due(at) if now >= at) && self.may_export(log) {
             replica.begin_timed_snapshot(now);
             let time = self.running_time(now);
             self.checkpoint =
@@ -227,6 +227,13 @@ impl Journal {
         {
             self.checkpoint = Checkpoint::Writing { snapshot: snapshot.clone(), data, offset: 0 };
         }
+    }
+
+    /// A second snapshot takes memory. But a transfer takes any time, so the log waits for its end
+    /// only while it can do without the snapshot.
+    fn may_export(&self, log: &Log) -> bool {
+        let can_wait = self.is_attached && !self.is_snapshot_overdue;
+        !(log.is_making_snapshot() || can_wait && log.has_snapshot_for_peer())
     }
 
     #[inline]
@@ -331,7 +338,10 @@ impl Journal {
             }
         };
         let wants_snapshot = match outcome {
-            Outcome::Done { wants_snapshot } => wants_snapshot,
+            Outcome::Done { wants_snapshot, is_snapshot_overdue } => {
+                self.is_snapshot_overdue = is_snapshot_overdue;
+                wants_snapshot
+            }
             Outcome::Moved => {
                 self.postpone_checkpoint(log, replica, Checkpoint::None);
                 (self.is_attached, self.is_log_full, self.unanswered_since) = (false, false, None);

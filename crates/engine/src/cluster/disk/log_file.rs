@@ -146,18 +146,19 @@ impl Writer {
     }
 
     /// Writes a record durably. One with a base begins the spare file. Returns whether there was
-    /// space for it.
+    /// space for it. The file does not grow beyond `size_bytes_max`.
     pub(super) fn append(
         &mut self,
         files: &mut impl Files,
         record: &Record,
         base: Option<&Base>,
+        size_bytes_max: u64,
     ) -> io::Result<bool> {
         let place = base.map_or(self.place, |_| Place { side: self.spare_side(), offset: 0 });
         record.encode(base, self.sequence, &self.id, &mut self.buffer);
         let end = place.offset + self.buffer.len() as u64;
-        if end > self.space.size_bytes(place.side) {
-            self.space.grow(files, place.side, end + end / GROWTH_DIVISOR)?;
+        if end > self.space.size_bytes(place.side) && end <= size_bytes_max {
+            self.space.grow(files, place.side, size_bytes_max.min(end + end / GROWTH_DIVISOR))?;
         }
         let (file, size) = (FileId::Log(place.side), self.space.size_bytes(place.side));
         if end > size {

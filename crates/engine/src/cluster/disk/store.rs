@@ -9,6 +9,9 @@ use super::record::{Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
 
+/// A file is at most this many times as large as its space, unless its first record is larger.
+const SIZE_PER_SPACE_MAX: u64 = 2;
+
 /// The sizes that decide when the files change. Tests use small ones.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
@@ -29,6 +32,11 @@ impl Sizes {
     /// A quarter more, for the records that come while the next snapshot is written.
     fn log_space_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 4 * 5
+    }
+
+    /// Half of that quarter is for the wait until the snapshot can begin.
+    fn log_overdue_bytes(self, snapshot_bytes: u64) -> u64 {
+        self.log_due_bytes(snapshot_bytes) / 8 * 9
     }
 
     /// Half as much again, for a table that grows.
@@ -120,9 +128,13 @@ impl<F: Files> Store<F> {
         }
         let due_bytes = self.sizes.log_due_bytes(self.snapshot_size_bytes);
         // A first record may be that large by itself, with entries that no snapshot can take yet.
-        let wants_snapshot = !matches!(step, Step::Switch { .. })
-            && self.log.as_ref().is_some_and(|log| log.size_bytes() >= due_bytes);
-        Ok(Outcome::Done { wants_snapshot })
+        let log = self.log.as_ref().filter(|_| !matches!(step, Step::Switch { .. }));
+        let size_bytes = log.map_or(0, Writer::size_bytes);
+        Ok(Outcome::Done {
+            wants_snapshot: size_bytes >= due_bytes,
+            is_snapshot_overdue: size_bytes
+                >= self.sizes.log_overdue_bytes(self.snapshot_size_bytes),
+        })
     }
 
     /// Whether a start would find the log.
@@ -173,7 +185,9 @@ impl<F: Files> Store<F> {
     /// Returns whether there was space for the record.
     pub(super) fn append(&mut self, record: &Record) -> io::Result<bool> {
         let log = self.log.as_mut().expect("records follow a snapshot");
-        let fits = log.append(&mut self.files, record, None)?;
+        let size_bytes_max =
+            SIZE_PER_SPACE_MAX * self.sizes.log_space_bytes(self.snapshot_size_bytes);
+        let fits = log.append(&mut self.files, record, None, size_bytes_max)?;
         if let Some(marker) = &mut self.marker {
             marker.token_floor = marker.token_floor.max(record.token_last);
         }
@@ -232,7 +246,7 @@ impl<F: Files> Store<F> {
             checksum: blake3::hash(data),
             log_size_bytes: self.sizes.log_bytes,
         };
-        let fits = log.append(&mut self.files, record, Some(&base))?;
+        let fits = log.append(&mut self.files, record, Some(&base), u64::MAX)?;
         if fits {
             self.set_snapshot_size(size_bytes);
         }
@@ -242,6 +256,6 @@ impl<F: Files> Store<F> {
     /// Whether a file has to be cut to this size, so that a table that has shrunk leaves no large
     /// files.
     fn is_too_large(&mut self, file: FileId, size_bytes: u64) -> io::Result<bool> {
-        Ok(self.files.size(file)? > Some(2 * size_bytes))
+        Ok(self.files.size(file)? > Some(SIZE_PER_SPACE_MAX * size_bytes))
     }
 }

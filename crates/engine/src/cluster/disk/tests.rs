@@ -158,6 +158,15 @@ fn a_power_cut_while_a_log_file_grows_or_shrinks_leaves_none_shorter_than_the_ma
 }
 
 #[test]
+fn a_log_file_without_a_snapshot_stops_at_twice_its_space() {
+    let (files, mut store) = written(&sample());
+    let is_refused = |at: &u64| append(&mut store, record(*at)).expect("works") == Outcome::NoSpace;
+    assert_eq!((RECORD_COUNT + 1..99).find(is_refused), Some(20));
+    assert_eq!(files.directory().content(LOG).map(<[u8]>::len), Some(20 * BLOCK_SIZE_BYTES));
+    assert_eq!(finding(&files), Finding::Resumed { grant_count: 19 });
+}
+
+#[test]
 fn a_marker_without_sizes_gets_them_at_the_start() {
     let released = |size_bytes| {
         let mut files = changed(LOG, |log| log.truncate(size_bytes));

@@ -1,6 +1,7 @@
 //! The table has one export at a time. So a snapshot for the disk and one for a peer take turns.
 
 use crate::cluster::disk::journal::Journal;
+use crate::cluster::disk::simulated::Directory;
 use crate::cluster::disk::{Member, Sizes};
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
@@ -52,4 +53,22 @@ fn a_snapshot_for_the_disk_waits_for_the_one_for_a_peer() {
     assert!(!exports(&mut simulation));
     assert!(simulation.run_until(|it| !it.log_of(leader).has_snapshot_for_peer()));
     assert!(exports(&mut simulation));
+}
+
+/// The receiver stands still, so the transfer does not end.
+#[test]
+fn the_directory_of_a_leader_stays_small_and_in_place_during_a_slow_transfer() {
+    let mut simulation = Simulation::with_log_size(1, 1 << 20);
+    let (leader, slot) = (simulation.leader().expect("a leader"), simulation.a_follower());
+    let size_bytes = |it: &mut Simulation| it.disk(leader).files.directory().size_bytes();
+    let before = size_bytes(&mut simulation);
+    simulation.restart_with(slot, Directory::default());
+    assert!(simulation.run_until(|it| it.log_of(leader).has_snapshot_for_peer()));
+    simulation.pause_for(slot, 4 * START_MICROSECONDS);
+    simulation.run(2 * START_MICROSECONDS);
+    assert!(size_bytes(&mut simulation) < before + (1 << 16), "it has grown");
+    simulation.lose_directory(leader);
+    simulation.run(3 * START_MICROSECONDS / 2);
+    assert!(simulation.has_log(leader) && simulation.log_of(leader).has_snapshot_for_peer());
+    simulation.heal_and_check();
 }
