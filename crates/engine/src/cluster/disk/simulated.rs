@@ -97,6 +97,8 @@ impl Directory {
 pub(crate) struct Faults {
     /// No file can grow.
     pub(crate) is_full: bool,
+    /// The files cannot grow beyond this together.
+    pub(crate) volume_bytes: Option<usize>,
     pub(crate) do_syncs_fail: bool,
     pub(crate) do_reads_fail: bool,
     /// The process ends after so many further changes.
@@ -172,8 +174,11 @@ impl SimulatedFiles {
 
     /// Gives a file at least this size.
     fn grow(&self, file: FileId, size: usize) -> io::Result<RefMut<'_, File>> {
-        let is_full = self.faults().is_full;
+        let Faults { is_full, volume_bytes, .. } = *self.faults();
         let mut directory = self.change()?;
+        let growth = size.saturating_sub(directory.content(file).map_or(0, <[u8]>::len));
+        let is_full =
+            is_full || volume_bytes.is_some_and(|all| directory.size_bytes() + growth > all);
         if is_full && directory.content(file).is_none_or(|content| content.len() < size) {
             return Err(ErrorKind::StorageFull.into());
         }

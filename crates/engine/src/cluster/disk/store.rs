@@ -5,7 +5,7 @@ use super::job::{Job, Outcome, Step};
 use super::log_file::Writer;
 use super::log_space::LogSpace;
 use super::marker::{LogId, Marker, Member, Standing};
-use super::record::{Base, Record, Snapshot};
+use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
 
@@ -37,6 +37,12 @@ impl Sizes {
     /// Half of that quarter is for the wait until the snapshot can begin.
     fn log_overdue_bytes(self, snapshot_bytes: u64) -> u64 {
         self.log_due_bytes(snapshot_bytes) / 8 * 9
+    }
+
+    /// The marker, and both pairs of a log file and a snapshot file.
+    fn directory_bytes(self, snapshot_bytes: u64) -> u64 {
+        let pair = self.log_space_bytes(snapshot_bytes) + self.snapshot_space_bytes(snapshot_bytes);
+        BLOCK_SIZE_BYTES as u64 + 2 * pair
     }
 
     /// Half as much again, for a table that grows.
@@ -92,7 +98,23 @@ impl<F: Files> Store<F> {
     pub fn run(&mut self, job: &Job) -> io::Result<Outcome> {
         let outcome = self.try_step(&job.0);
         self.has_failed = outcome.is_err();
-        outcome
+        outcome.map_err(|error| self.with_needed_space(&job.0, error))
+    }
+
+    /// Adds to the error of a full disk how much the files take with the next snapshot.
+    fn with_needed_space(&self, step: &Step, error: io::Error) -> io::Error {
+        if !matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+            return error;
+        }
+        let snapshot_bytes = match step {
+            Step::Piece { offset, bytes } => offset + bytes.len() as u64,
+            Step::Switch { data, .. } => data.len() as u64,
+            Step::Marker(_) | Step::Record { .. } => 0,
+        };
+        let bytes = self.sizes.directory_bytes(snapshot_bytes.max(self.snapshot_size_bytes));
+        let text =
+            format!("{error}; this node's files need at least {} MiB", bytes.div_ceil(1 << 20));
+        io::Error::new(error.kind(), text)
     }
 
     fn try_step(&mut self, step: &Step) -> io::Result<Outcome> {

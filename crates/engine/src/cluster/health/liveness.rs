@@ -19,6 +19,8 @@ pub(crate) struct Liveness {
     complete_at: Instant,
     /// When the process in each slot last said that it has no state of the cluster.
     fresh_at: Vec<Option<Instant>>,
+    /// When the last of these processes began to say so.
+    fresh_since: Instant,
     /// The slots whose members have last reported that they cannot write their state directories.
     failing_disks: BTreeSet<u8>,
 }
@@ -45,13 +47,22 @@ pub struct Missing {
 impl Liveness {
     pub(crate) fn new(slot_count: u8, now: Instant) -> Self {
         let fresh_at = vec![None; usize::from(slot_count)];
-        Self { leader_known_at: now, complete_at: now, fresh_at, failing_disks: BTreeSet::new() }
+        Self {
+            leader_known_at: now,
+            complete_at: now,
+            fresh_at,
+            fresh_since: now,
+            failing_disks: BTreeSet::new(),
+        }
     }
 
     /// Notes what a process says about itself.
     pub(crate) fn receive(&mut self, slot: u8, message: &PeerMessage, now: Instant) {
         match message {
             PeerMessage::Status(PeerStatus::Fresh(_)) => {
+                if !self.is_fresh(slot, now) {
+                    self.fresh_since = now;
+                }
                 self.fresh_at[usize::from(slot)] = Some(now);
             }
             PeerMessage::Status(PeerStatus::Member { leader_slot: Some(_), .. }) => {
@@ -104,7 +115,9 @@ impl Liveness {
         outlook: impl FnOnce() -> Outlook,
         now: Instant,
     ) -> Option<NoLeader> {
-        self.is_leaderless(now).then(|| {
+        // Before the first entry, such a process may be a founder that has yet to write its log.
+        let may_found = log.applied() <= 1 && now < self.fresh_since.after(LEADERLESS_TIME_MAX);
+        (self.is_leaderless(now) && !may_found).then(|| {
             let slots: BTreeSet<_> = log.silent_voters().map(|node| node.slot()).collect();
             let (fresh, silent) = slots.into_iter().partition(|slot| self.is_fresh(*slot, now));
             NoLeader { silent, fresh, outlook: (!log.hears_majority()).then(outlook) }

@@ -189,7 +189,8 @@ impl Node {
         self.remove_stale_learner();
         self.agree_on_version();
         let is_complete = self.absent_voters().next().is_none();
-        self.liveness.update(self.leader_slot.is_some(), is_complete, now);
+        // A node that cannot speak yet learns nothing from the lack of a leader.
+        self.liveness.update(self.leader_slot.is_some() || self.is_silent(), is_complete, now);
         self.report_regularly(now);
         self.give_up_if_outnumbered(now);
         let mut actions = Vec::new();

@@ -1,6 +1,7 @@
 //! Disks on which no file can grow.
 
 use super::stops::SERVING_MICROSECONDS_MAX;
+use crate::cluster::disk::Sizes;
 use crate::cluster::node::view::enqueue;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
@@ -77,4 +78,37 @@ fn a_record_that_fits_into_no_file_is_a_fault_until_there_is_space() {
     followers.into_iter().for_each(|slot| simulation.mend_disk(slot));
     simulation.run(START_MICROSECONDS);
     assert!((0..3).all(|slot| simulation.has_caught_up(slot)));
+}
+
+#[test]
+fn a_new_cluster_names_the_space_that_it_lacks_and_serves_when_it_has_it() {
+    let mut simulation = Simulation::new(4, 3);
+    simulation.keep_directories(0..3);
+    for slot in 0..3 {
+        simulation.disk(slot).sizes = Sizes { log_bytes: 1 << 20, piece_bytes: 1 << 10 };
+        simulation.disk(slot).files.faults().volume_bytes = Some(2 << 20);
+    }
+    let is_over = |it: &mut Simulation| {
+        let mut processes = it.slots.iter().flatten();
+        processes.any(|own| own.engine.status(own.local(it.world.now)).is_identity_over())
+    };
+    let is_never_over = |it: &mut Simulation| {
+        (0..200).all(|_| {
+            it.run(START_MICROSECONDS / 200);
+            !is_over(it)
+        })
+    };
+    for slot in 0..2 {
+        // Neither do restarts end the identity, nor does the end of its window.
+        simulation.crash_together(slot..3);
+        assert!(is_never_over(&mut simulation), "slot {slot}");
+        simulation.window = 0;
+        let fault = simulation.disk_fault_of(slot).expect("a fault");
+        assert!(fault.ends_with("need at least 3 MiB"), "{fault}");
+        simulation.disk(slot).files.faults().volume_bytes = Some(3 << 20);
+        assert!(is_never_over(&mut simulation), "slot {slot}");
+    }
+    simulation.serves_within(SERVING_MICROSECONDS_MAX);
+    simulation.disk(2).files.faults().volume_bytes = Some(3 << 20);
+    simulation.all_become_voters();
 }
