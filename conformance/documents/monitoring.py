@@ -198,7 +198,7 @@ def exceed_keys(broker, address):
 
 
 def start_single(processes, http_address):
-    """Start a server with room for two keys and a certificate that ends soon. Return a client."""
+    """Start a durable server for two keys, whose certificate ends soon. Return a client."""
     address, tls = free_address(), certificate(processes.directory, days=7)
     processes.start(
         SINGLE,
@@ -207,6 +207,8 @@ def start_single(processes, http_address):
         TICKETING_HTTP_LISTEN=http_address,
         TICKETING_ADMIN_SOCKET=str(processes.directory / "single.socket"),
         TICKETING_MAX_KEYS="2",
+        TICKETING_STATE_DIR=str(processes.directory / "single"),
+        TICKETING_DURABLE="true",
         **tls,
     )
     return Broker(address, ssl=tls["TICKETING_TLS_CERT"])
