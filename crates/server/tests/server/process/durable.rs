@@ -287,7 +287,7 @@ fn while_the_disk_fails_new_requests_are_refused_and_admitted_ones_wait() {
     admitted.send(&acquire(1, 0, 250, "other"));
     eventually("it refuses", || {
         let mut client = Client::open(server.address());
-        client.send(&release(1, token, "not held"));
+        client.send(&release(1, token, "free"));
         client.socket().set_read_timeout(Some(Duration::from_millis(200))).expect("an option");
         client.try_receive().is_ok_and(|reply| reply == not_active(1))
     });
