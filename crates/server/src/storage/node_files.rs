@@ -21,6 +21,8 @@ pub(crate) struct NodeFiles {
     lock: Arc<File>,
     directory: File,
     open: BTreeMap<FileId, File>,
+    /// Whether the directory was opened again, and all files but the marker were closed.
+    is_left: bool,
 }
 
 /// The paths of the files of one cluster.
@@ -99,7 +101,7 @@ impl NodeFiles {
 
     pub(super) fn with_lock(names: Names, lock: Arc<File>) -> io::Result<Self> {
         let directory = File::open(&names.directory)?;
-        Ok(Self { names, lock, directory, open: BTreeMap::new() })
+        Ok(Self { names, lock, directory, open: BTreeMap::new(), is_left: false })
     }
 
     /// Uses a file, which stays open. An error names it.
@@ -203,7 +205,7 @@ impl Files for NodeFiles {
                 return Ok(false);
             }
         }
-        self.has_lock()
+        Ok(!self.is_left && self.has_lock()?)
     }
 
     fn open_again(&mut self) -> io::Result<Self> {
@@ -211,6 +213,9 @@ impl Files for NodeFiles {
             true => Arc::clone(&self.lock),
             false => Arc::new(lock(&self.names.directory).map_err(io::Error::other)?),
         };
+        // Removed files have their space until they are closed, and the new ones may need it.
+        self.open.retain(|file, _| *file == FileId::Marker);
+        self.is_left = true;
         Self::with_lock(self.names.clone(), lock)
     }
 }
@@ -263,6 +268,19 @@ mod tests {
         files.write(FileId::Marker, 0, b"after!").expect("written");
         let marker = Names::new(&moved, &[7; 32]).path(FileId::Marker);
         assert_eq!(fs::read(marker).expect("there"), b"after!");
+    }
+
+    /// A removed file has its space as long as it is open.
+    #[test]
+    fn removed_files_give_their_space_to_the_new_ones() {
+        let root = tempfile::tempdir().expect("a directory");
+        let mut files = open(root.path());
+        files.replace(FileId::Marker, b"marker").expect("written");
+        files.write(LOG, 0, b"record").expect("written");
+        fs::remove_file(files.names.path(LOG)).expect("ours");
+        drop(files.open_again().expect("locked"));
+        assert!(files.open.keys().eq([&FileId::Marker]));
+        assert!(!files.is_in_place().expect("readable"), "until the new files are in use");
     }
 
     #[test]

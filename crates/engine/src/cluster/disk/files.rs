@@ -65,7 +65,8 @@ pub trait Files: Sized {
     /// Whether the directory's path still leads to all files in use.
     fn is_in_place(&mut self) -> io::Result<bool>;
 
-    /// The directory to which the path leads now. It is created if there is none.
+    /// The directory to which the path leads now. It is created if there is none. Of the present
+    /// files, only the marker can be used afterwards.
     fn open_again(&mut self) -> io::Result<Self>;
 }
 

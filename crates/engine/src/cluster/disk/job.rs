@@ -30,7 +30,7 @@ pub enum Outcome {
         /// Whether it has grown so much that the snapshot must not wait.
         is_snapshot_overdue: bool,
     },
-    /// The directory was moved or emptied, or a log file was cut. The job was not done, and there
+    /// The directory was moved or emptied, or a file was cut. The job was not done, and there
     /// is no log any more.
     Moved,
     /// The record does not fit into its log file, which cannot grow. Nothing of it was written.

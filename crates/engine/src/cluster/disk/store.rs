@@ -4,7 +4,7 @@ use super::files::{FileId, Files, Side};
 use super::job::{Job, Outcome, Step};
 use super::log_file::Writer;
 use super::log_space::LogSpace;
-use super::marker::{LogId, Marker, Member, Standing};
+use super::marker::{LogId, Marker, Member, SECTOR_SIZE_BYTES, Standing};
 use super::record::{BLOCK_SIZE_BYTES, Base, Record, Snapshot};
 use crate::limits::{LOG_FILE_SIZE_BYTES, LOG_SIZE_PER_STORED_SNAPSHOT, SNAPSHOT_PIECE_SIZE_BYTES};
 use std::io;
@@ -161,8 +161,12 @@ impl<F: Files> Store<F> {
 
     /// Whether a start would find the log.
     fn is_intact(&mut self) -> io::Result<bool> {
-        let is_cut = self.log.as_ref().map(|log| log.space.is_cut(&mut self.files));
-        Ok(is_cut.transpose()? != Some(true) && self.files.is_in_place()?)
+        let is_in_place = self.files.is_in_place()?;
+        let Some(log) = self.log.as_ref().filter(|_| is_in_place) else { return Ok(is_in_place) };
+        let snapshot = FileId::Snapshot(log.spare_side().other());
+        Ok(self.files.size(FileId::Marker)? == Some(SECTOR_SIZE_BYTES as u64)
+            && self.files.size(snapshot)? >= Some(self.snapshot_size_bytes)
+            && !log.space.is_cut(&mut self.files)?)
     }
 
     /// Leaves files to which the path no longer leads. Syncs of them still succeed, and they would
@@ -240,7 +244,6 @@ impl<F: Files> Store<F> {
         if !self.switch(&mut log, record, snapshot, data)? {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        self.files.sync_names()?;
         Ok((log.space.marker(), log))
     }
 
@@ -262,6 +265,8 @@ impl<F: Files> Store<F> {
             self.files.cut(FileId::Snapshot(side), snapshot_space)?;
         }
         log.space.grow(&mut self.files, side, log_space)?;
+        // The snapshot's file may be new, also beside an old log.
+        self.files.sync_names()?;
         let base = Base {
             snapshot: snapshot.clone(),
             size_bytes,

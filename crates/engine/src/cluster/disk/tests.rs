@@ -167,6 +167,19 @@ fn a_log_file_without_a_snapshot_stops_at_twice_its_space() {
 }
 
 #[test]
+fn a_spare_snapshot_file_that_was_removed_is_made_again_durably() {
+    let (files, _) = written(&sample());
+    files.directory().set(FileId::Snapshot(Side::Second), None);
+    let (mut store, _) = open(files.clone(), &SETTINGS, NOW).expect("it starts");
+    assert!(contents(&files)[4].is_some(), "it has its space");
+    for job in &sample()[..2] {
+        store.run(job).expect("the disk works");
+    }
+    files.cut_power(|| false);
+    assert_eq!(finding(&files), Finding::Resumed { grant_count: 0 });
+}
+
+#[test]
 fn a_marker_without_sizes_gets_them_at_the_start() {
     let released = |size_bytes| {
         let mut files = changed(LOG, |log| log.truncate(size_bytes));
@@ -183,12 +196,13 @@ fn a_marker_without_sizes_gets_them_at_the_start() {
 }
 
 #[test]
-fn a_log_file_that_is_cut_while_in_use_is_given_up() {
-    for side in Side::BOTH {
-        let (files, mut store) = written(&sample());
-        files.directory().cut_log(side, |size| size - 1);
+fn a_file_that_is_cut_while_in_use_is_given_up() {
+    for file in &ALL_FILES[..4] {
+        let (mut files, mut store) = written(&sample());
+        let size_bytes = files.size(*file).expect("readable").expect("written");
+        files.cut(*file, size_bytes / 30).expect("the disk works");
         let look = Job(Step::Record { record: record(RECORD_COUNT + 1), looks: true });
-        assert_eq!(store.run(&look).expect("the disk works"), Outcome::Moved);
+        assert_eq!(store.run(&look).expect("the disk works"), Outcome::Moved, "{file:?}");
         assert_eq!(finding(&files), Finding::NoLog);
     }
 }
