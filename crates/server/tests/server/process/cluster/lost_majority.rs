@@ -53,6 +53,22 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
 }
 
 #[test]
+fn the_manual_says_what_the_nodes_say_while_one_keeps_its_log_beside_permits() {
+    const REMEDY: &str = "the cluster begins again once all nodes run without their old logs";
+    let mut cluster = Cluster::with_directories();
+    cluster.stop_all();
+    (0..2).for_each(|slot| assert!(begin_again(&cluster, slot, slot).status.success()));
+    (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
+    (0..NODE_COUNT).for_each(|slot| cluster.waits_for(slot, &[REMEDY]));
+    assert!(include_str!("../../../../../../docs/src/recovery.md").contains(REMEDY));
+
+    cluster.nodes[2] = None;
+    assert!(begin_again(&cluster, 2, 2).status.success());
+    cluster.start_with_directory(2);
+    (0..NODE_COUNT).for_each(|slot| cluster.waits_for(slot, &["the leases from before a crash"]));
+}
+
+#[test]
 fn after_a_crash_without_directories_every_node_says_that_the_identity_is_over() {
     let mut cluster = Cluster::new();
     (0..NODE_COUNT).for_each(|slot| drop(cluster.start(slot, &[])));
