@@ -74,6 +74,29 @@ pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
     Ok(())
 }
 
+/// Shortens a file. Of the disk space that it has, it keeps up to `space_bytes_max`.
+///
+/// # Errors
+/// If the size cannot be changed.
+#[cfg(target_os = "linux")]
+pub(crate) fn cut_keeping_space(file: &File, size: u64, space_bytes_max: u64) -> io::Result<()> {
+    use rustix::fs::{FallocateFlags, fallocate};
+    use std::os::unix::fs::MetadataExt;
+    /// The unit of `st_blocks`.
+    const BLOCK_SIZE_BYTES: u64 = 512;
+    let space_bytes = space_bytes_max.min(file.metadata()?.blocks() * BLOCK_SIZE_BYTES);
+    file.set_len(size)?;
+    // Whoever needs the space reports its lack.
+    let _ = fallocate(file, FallocateFlags::KEEP_SIZE, 0, space_bytes);
+    Ok(())
+}
+
+/// Other systems have reserved none.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn cut_keeping_space(file: &File, size: u64, _: u64) -> io::Result<()> {
+    file.set_len(size)
+}
+
 /// Lowers the priority of this thread. Other systems have one priority for the whole process.
 pub(crate) fn lower_priority() {
     // Lowering it is always allowed.

@@ -1,7 +1,8 @@
 //! Files that survive a crash: written in one step, with a checksum at the end.
 
+use crate::limits::DISK_SPACE_STEP_SIZE_BYTES;
 use crate::os::files::{FileExt, private_options};
-use crate::os::system::allocate;
+use crate::os::system::{allocate, cut_keeping_space};
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, Write};
@@ -67,7 +68,8 @@ pub(crate) fn write_with(
     let Checked { inner: mut writer, hasher } = content;
     writer.write_all(hasher.finalize().as_bytes())?;
     let size = writer.stream_position()?;
-    writer.set_len(size)?;
+    // On a full disk, the next process could not reserve this space again.
+    cut_keeping_space(&writer, size, (2 * size).next_multiple_of(DISK_SPACE_STEP_SIZE_BYTES))?;
     Ok(writer)
 }
 

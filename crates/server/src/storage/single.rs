@@ -268,6 +268,11 @@ impl StateDir {
             .map_err(|error| self.fault(error))
     }
 
+    /// Whether the file that has this space was removed from a directory that is still in use.
+    pub(crate) fn has_lost_space(&self) -> bool {
+        !self.path.join(FILE_NAME_LOCKS).exists() && !self.is_lost()
+    }
+
     /// Whether files were removed or replaced while the server ran.
     pub(crate) fn is_lost(&self) -> bool {
         !Self::has_state(&self.path) || !self.has_lock().unwrap_or(false)

@@ -76,7 +76,7 @@ impl Disk {
             let needed = shared.read_locks(|table, _, _| table.saved_size_max()) as u64;
             // More for the locks that are granted until the next check.
             let wanted = (needed + needed / 2).next_multiple_of(DISK_SPACE_STEP_SIZE_BYTES);
-            let result = if wanted <= kept {
+            let result = if wanted <= kept && !self.run(StateDir::has_lost_space).await {
                 Ok(kept)
             } else {
                 self.run(move |state| match state.keep_space(wanted) {

@@ -34,6 +34,11 @@ pub(crate) fn allocate(_: &File, _: u64) -> io::Result<()> {
     Ok(())
 }
 
+/// No space was reserved.
+pub(crate) fn cut_keeping_space(file: &File, size: u64, _: u64) -> io::Result<()> {
+    file.set_len(size)
+}
+
 /// Lowers the priority of this thread.
 pub(crate) fn lower_priority() {
     // SAFETY: the handle of the current thread is always valid.

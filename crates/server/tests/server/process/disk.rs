@@ -141,6 +141,32 @@ fn a_server_that_can_grant_nothing_is_not_ready() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn the_space_for_the_locks_outlasts_the_removal_of_its_file() {
+    let rig = Rig::start();
+    let locks = rig.home.path().join("locks");
+    let is_kept = || fs::metadata(&locks).is_ok_and(|file| file.len() >= 1 << 20);
+    eventually("space is kept", is_kept);
+    fs::remove_file(&locks).expect("there");
+    eventually("space is kept again", is_kept);
+}
+
+/// On a full disk, another program would take it before the next server can.
+#[test]
+#[cfg(target_os = "linux")]
+fn the_space_for_the_locks_outlasts_restarts() {
+    use std::os::unix::fs::MetadataExt;
+    let rig = Rig::start();
+    let path = rig.home.path().to_owned();
+    let space = || fs::metadata(path.join("locks")).map_or(0, |file| file.blocks() * 512);
+    eventually("space is kept", || space() >= 1 << 20);
+    rig.server.stop();
+    assert!(space() >= 1 << 20);
+    Server::start(&["--state-dir", path.to_str().expect("text")]).stop();
+    assert!(space() >= 1 << 20);
+}
+
+#[test]
 fn space_for_the_locks_is_kept_or_its_lack_is_reported() {
     let rig = Rig::start();
     let locks = rig.home.path().join("locks");
