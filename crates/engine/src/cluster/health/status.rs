@@ -88,8 +88,8 @@ impl NodeStatus {
         let Some(log) = &self.log else {
             return Some(self.waiting.as_ref().unwrap_or(&WaitReason::Admission).to_string());
         };
-        Some(if self.disk_fault.is_some() {
-            DISK_FAULT.to_owned()
+        Some(if let Some(reason) = &self.disk_fault {
+            format!("{DISK_FAULT}: {reason}")
         } else if log.leader.is_none() || log.role == Role::Candidate {
             self.no_leader.as_ref().map_or("the election of a leader".into(), NoLeader::to_string)
         } else if let Some(old_leases) = self.old_leases {

@@ -10,7 +10,7 @@ use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 impl Simulation {
     /// Has the leader record an entry of about this size, which changes no lock.
-    pub(crate) fn record_padding(&mut self, size_bytes: usize) {
+    fn record_padding(&mut self, size_bytes: usize) {
         let leader = self.leader().expect("a leader");
         let process = self.slots[usize::from(leader)].as_mut().expect("leads");
         for _ in 0..size_bytes.div_ceil(KEY_SIZE_BYTES_MAX) {
@@ -20,7 +20,7 @@ impl Simulation {
         self.run(50_000);
     }
 
-    pub(crate) fn disk_fault_of(&self, slot: u8) -> Option<String> {
+    fn disk_fault_of(&self, slot: u8) -> Option<String> {
         let process = self.running(slot).expect("runs");
         process.engine.status(process.local(self.world.now)).disk_fault
     }
@@ -103,8 +103,10 @@ fn a_new_cluster_names_the_space_that_it_lacks_and_serves_when_it_has_it() {
         simulation.crash_together(slot..3);
         assert!(is_never_over(&mut simulation), "slot {slot}");
         simulation.window = 0;
-        let fault = simulation.disk_fault_of(slot).expect("a fault");
-        assert!(fault.ends_with("need at least 3 MiB"), "{fault}");
+        let own = simulation.running(slot).expect("runs");
+        let status = own.engine.status(own.local(simulation.world.now));
+        let reason = status.waiting_for().expect("not ready");
+        assert!(reason.ends_with("need at least 3 MiB"), "{reason}");
         simulation.disk(slot).files.faults().volume_bytes = Some(3 << 20);
         assert!(is_never_over(&mut simulation), "slot {slot}");
     }
