@@ -1,4 +1,4 @@
-// The form of the deployment page: it asks four questions and writes the text for every node. Nothing leaves the browser.
+// The form of the deployment page: it asks a few questions and writes the text for every node. Nothing leaves the browser.
 "use strict";
 {
   const { deployment } = globalThis;
@@ -10,6 +10,10 @@
     { value: 1, title: "One", help: "The fastest. Clients wait while it restarts." },
     { value: 3, title: "Three", help: "They survive the loss of one machine." },
     { value: 5, title: "Five", help: "They survive the loss of two machines." },
+  ];
+  const DURABILITIES = [
+    { value: "volatile", title: "Wait for old leases", help: "The fastest. No key is granted until the longest lease is over." },
+    { value: "durable", title: "Keep all locks", help: "For long leases and long holds. Each reply waits for the disk." },
   ];
   const PLACES = [
     { value: "shell", title: "Shell" },
@@ -126,11 +130,16 @@
 
   /** The fixed parts of the form. */
   const layOut = (root) => {
+    const crashQuestion = question(
+      "What happens after a crash?",
+      element("div", { class: "cards" }, ...choice("crash", DURABILITIES)),
+    );
     const where = element("fieldset");
     const questions = element(
       "form",
       {},
       question("How many servers?", element("div", { class: "cards" }, ...choice("count", COUNTS))),
+      crashQuestion,
       question("How do you run them?", element("div", { class: "places" }, ...choice("place", PLACES))),
       question("Are the connections encrypted?", element("div", { class: "cards" }, ...choice("transport", TRANSPORTS))),
       where,
@@ -140,20 +149,20 @@
     const output = element("div");
     const status = element("p", { class: "deployment-unseen", role: "status" });
     root.replaceChildren(questions, element("div", { class: "secrets" }, note, renew), output, status);
-    return { where, questions, note, renew, output, say: (text) => (status.textContent = text) };
+    return { crashQuestion, where, questions, note, renew, output, say: (text) => (status.textContent = text) };
   };
 
   const build = (root) => {
-    const { where, questions, note, renew, output, say } = layOut(root);
+    const { crashQuestion, where, questions, note, renew, output, say } = layOut(root);
     /** Typed values by field name. They are kept when a field disappears. */
     const typed = new Map();
     let fields = [];
     let secrets;
 
     const answers = () => {
-      const { count, place, transport, image } = questions.elements;
-      const hasTls = transport.value === "tls";
-      return { count: Number(count.value), place: place.value, hasTls, image: image?.value, version: root.dataset.version };
+      const { count, crash, place, transport, image } = questions.elements;
+      const switches = { hasTls: transport.value === "tls", isDurable: crash.value === "durable" };
+      return { count: Number(count.value), place: place.value, ...switches, image: image?.value, version: root.dataset.version };
     };
     const write = () => {
       const nodes = answeredNodes(answers(), fields);
@@ -167,6 +176,8 @@
     const ask = () => {
       const { title, help, fields: asked } = placeQuestion(answers(), typed);
       fields = asked;
+      // The nodes of a cluster always keep their locks.
+      crashQuestion.hidden = answers().count > 1;
       where.replaceChildren(element("legend", {}, title), element("p", {}, ...prose(help)), ...fields.map(({ row }) => row));
       write();
     };

@@ -180,7 +180,7 @@ ${plan.hasTls ? "        - name: tls\n          secret: { secretName: ticketing-
         name: state
       spec:
         accessModes: [ReadWriteOnce]
-        # The server needs only a few kilobytes, but many providers have this minimum.
+        # The server needs far less, but many providers have this minimum.
         resources: { requests: { storage: 1Gi } }
 `;
 

@@ -34,6 +34,7 @@
       }),
     }),
     ...(paths.state && { TICKETING_STATE_DIR: paths.state }),
+    ...(plan.isDurable && !isCluster(plan) && { TICKETING_DURABLE: "true" }),
     ...(paths.socket && { TICKETING_ADMIN_SOCKET: paths.socket }),
   });
 

@@ -46,6 +46,15 @@ const open = async (t, options = {}, prepare = () => {}) => {
 const answer = (page, name) => page.getByRole("radio", { name: new RegExp(`^${name}`) });
 const textOf = (page, title) => page.getByRole("region", { name: title, includeHidden: true }).textContent();
 
+/** Runs the text for a shell, and returns the server's start line. */
+const start = async (t, text, env) => {
+  const shell = spawn("sh", ["-c", text], { env, detached: true, stdio: ["ignore", "pipe", "inherit"] });
+  // The server is a child of the shell.
+  t.after(() => process.kill(-shell.pid, "SIGKILL"));
+  const [line] = await once(shell.stdout, "data");
+  return String(line);
+};
+
 /** Three shells with the page's texts are a cluster that grants locks. */
 const tryCluster = async (t, hasTls) => {
   const page = await open(t);
@@ -57,12 +66,8 @@ const tryCluster = async (t, hasTls) => {
   const { env } = standIns(t, {});
   if (hasTls) run("sh", ["-c", await textOf(page, "Certificates")], { env });
   for (const [at] of ports.entries()) {
-    const text = await textOf(page, `Node ${at + 1}`);
-    const shell = spawn("sh", ["-c", text], { env, detached: true, stdio: ["ignore", "pipe", "inherit"] });
-    // The server is a child of the shell.
-    t.after(() => process.kill(-shell.pid, "SIGKILL"));
-    const [line] = await once(shell.stdout, "data");
-    assert.match(String(line), new RegExp(`^ticketing-server listening on .* mode=cluster auth=on tls=${hasTls ? "on" : "off"}`));
+    const line = await start(t, await textOf(page, `Node ${at + 1}`), env);
+    assert.match(line, new RegExp(`^ticketing-server listening on .* mode=cluster auth=on tls=${hasTls ? "on" : "off"}`));
   }
 
   const client = await textOf(page, "Try it from a shell");
@@ -76,6 +81,19 @@ const tryCluster = async (t, hasTls) => {
 test("three shells with the page's text are a cluster that grants locks", { timeout: TEST_MS }, (t) => tryCluster(t, false));
 
 test("the same holds with TLS", { timeout: TEST_MS }, (t) => tryCluster(t, true));
+
+test("a single server keeps its locks over a crash if that is chosen", { timeout: TEST_MS }, async (t) => {
+  const page = await open(t);
+  const [port] = await freePorts();
+  await page.getByLabel("Address").fill(`127.0.0.1:${port}`);
+  assert.doesNotMatch(await textOf(page, "Server"), /durable/);
+  await answer(page, "Keep all locks").check();
+  assert.match(await start(t, await textOf(page, "Server"), standIns(t, {}).env), /mode=single .*durable=on/);
+
+  await answer(page, "Three").check();
+  assert.equal(await answer(page, "Keep all locks").count(), 0);
+  assert.doesNotMatch(await textOf(page, "Node 1"), /durable/);
+});
 
 test("no answer makes a phone scroll sideways", async (t) => {
   const page = await open(t, { viewport: PHONE });

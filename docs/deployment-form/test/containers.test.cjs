@@ -126,3 +126,12 @@ test("an image whose name YAML could read as another type stays a string", () =>
     assert.equal(spec.template.spec.containers[0].image, image.trim());
   }
 });
+
+test("every place sets durability, but only for a single server that asks for it", () => {
+  const setting = /--durable true|TICKETING_DURABLE(=true|: "true"|, value: "true")/;
+  for (const place of Object.keys(deployment.places)) {
+    const isSet = (count, isDurable) =>
+      setting.test(deployment.places[place]({ ...results(place, count).plan, isDurable }).parts[0].text);
+    assert.deepEqual([isSet(1, true), isSet(1, false), isSet(3, true)], [true, false, false], place);
+  }
+});

@@ -58,6 +58,9 @@ def test_objects_fit_the_schemas_of_the_operators_and_of_the_oldest_kubernetes()
         ("three", "serviceMonitor.enabled=true", "httpFrom: empty"),
         ("three", "tls.peers.caConfigMapName=a", "TLS between nodes is off"),
         ("three", "fullnameOverride=" + "a" * 53, "at most 52"),
+        ("three", "durable=true", "a cluster always keeps its locks"),
+        ("single", "durable=yes", "durable.*boolean"),
+        ("single", "settings.TICKETING_DURABLE=1", "the chart decides.*durable"),
         ("three", "replicas=1", "has no identity"),
         ("single", "tls.peers.secretName=a", "has no peers"),
         ("five-with-everything", "tls.peers.secretName=for-clients", "choose another name"),
@@ -66,6 +69,15 @@ def test_objects_fit_the_schemas_of_the_operators_and_of_the_oldest_kubernetes()
 def test_wrong_values_are_refused(values, change, message):
     with pytest.raises(CommandError, match=message):
         render(values, "--set", change)
+
+
+def test_a_single_server_is_durable_only_on_request():
+    def variables(*flags):
+        (server,) = spec("StatefulSet", render("single", *flags))["template"]["spec"]["containers"]
+        return {each["name"]: each["value"] for each in server["env"]}
+
+    assert "TICKETING_DURABLE" not in variables()
+    assert variables("--set", "durable=true") == {**variables(), "TICKETING_DURABLE": "true"}
 
 
 def test_an_empty_list_of_sources_opens_no_port():

@@ -161,6 +161,21 @@ def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
     assert [each["targetRef"]["name"] for each, _ in kubelet.endpoints()] == ["ticketing-0"]
 
 
+def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kubelet, single):
+    with connect(kubelet) as broker:
+        before = acquire(broker)
+        run("helm upgrade ticketing packaging/helm/ticketing --reuse-values --set durable=true")
+        wait_for_new_pods(kubelet, {single.address})
+        after = acquire(broker)
+        process = kubelet.pods["ticketing-0"].process
+        process.kill()
+        process.wait()
+        with acquire(broker) as later:
+            assert later.token > after.token
+        assert_held(kubelet, before)
+        assert_held(kubelet, after)
+
+
 def test_a_new_token_needs_no_restart(kubelet, single):
     def has_read_both():
         # By itself, the server would take up to a minute.

@@ -3,6 +3,10 @@
 # 1 for a single server, 3 or 5 for a cluster. An upgrade cannot change it.
 replicas: 3
 
+# Whether a single server keeps its locks over a crash. Each reply then waits for the volume. Otherwise it grants no key
+# after a crash until the longest lease is over. A cluster always keeps its locks.
+durable: false
+
 image:
   # Required, such as registry.example/ticketing-server.
   repository: ""

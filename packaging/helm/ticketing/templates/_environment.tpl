@@ -5,6 +5,9 @@
 - { name: TICKETING_LISTEN, value: "{{ $any }}:{{ include "ticketing.clientPort" . }}" }
 - { name: TICKETING_HTTP_LISTEN, value: "{{ $any }}:{{ include "ticketing.httpPort" . }}" }
 - { name: TICKETING_STATE_DIR, value: /var/lib/ticketing }
+{{- if .Values.durable }}
+- { name: TICKETING_DURABLE, value: "true" }
+{{- end }}
 - { name: TICKETING_ADMIN_SOCKET, value: /run/ticketing/admin }
 - { name: TICKETING_TOKEN_FILE, value: /run/secrets/ticketing/token }
 {{- if include "ticketing.tlsSecret" (list . "clients") }}

@@ -24,8 +24,8 @@
   {{- range $setting, $_ := .Values.settings }}
     {{- if not (regexMatch "^TICKETING_[A-Z_]+$" $setting) }}
     settings.{{ $setting }}: not a setting; write the name of its variable, such as TICKETING_MAX_KEYS
-    {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|HTTP_LISTEN|LISTEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
-    settings.{{ $setting }}: the chart decides it; remove it, and see the values cluster, tokens and tls
+    {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|DURABLE|HTTP_LISTEN|LISTEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
+    settings.{{ $setting }}: the chart decides it; remove it, and see the values cluster, durable, tokens and tls
     {{- end }}
   {{- end }}
   {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "ticketing-identity" }}
@@ -53,6 +53,9 @@
     {{- end }}
     {{- if not (regexMatch "^[0-9a-f]{64}$" .Values.cluster.fingerprint) }}
     cluster.fingerprint: it must have 64 hexadecimal digits; copy the one that was printed with cluster.id
+    {{- end }}
+    {{- if .Values.durable }}
+    durable: a cluster always keeps its locks; remove it, or set replicas to 1
     {{- end }}
   {{- else }}
     {{- if or .Values.cluster.id .Values.cluster.fingerprint }}
