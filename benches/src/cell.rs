@@ -49,6 +49,13 @@ pub(crate) enum Cell {
     /// Like `2cores`, with two I/O threads.
     #[value(name = "2threads")]
     TwoThreads,
+    /// Like `64x1`, with a server that syncs each change before it replies. TMPDIR chooses the
+    /// disk.
+    #[value(name = "synced-64x1")]
+    SyncedShallow,
+    /// The same for `64x16`.
+    #[value(name = "synced-64x16")]
+    SyncedPipelined,
     /// Like `64x1`, with the leader of a volatile cluster.
     #[value(name = "cluster-64x1")]
     ClusterShallow,
@@ -73,6 +80,8 @@ pub(crate) enum Setup {
     Held(usize),
     /// The server may use both cores, with this many I/O threads or with its default.
     TwoCores(Option<usize>),
+    /// A single server on one core that syncs each change before it replies.
+    Synced,
     Cluster {
         is_durable: bool,
     },
@@ -94,6 +103,7 @@ impl Cell {
             Self::HeldMost => Setup::Held(keys_max.min(4_000_000)),
             Self::TwoCores => Setup::TwoCores(None),
             Self::TwoThreads => Setup::TwoCores(Some(2)),
+            Self::SyncedShallow | Self::SyncedPipelined => Setup::Synced,
             _ if self.is_clustered() => Setup::Cluster { is_durable: self.is_durable() },
             _ => Setup::Plain,
         }
@@ -104,9 +114,11 @@ impl Cell {
             Self::HandOff => (64, 1, Keys::Shared(1)),
             Self::Shared => (64, 1, Keys::Shared(32)),
             Self::Lone => (1, 1, Keys::Private),
-            Self::Shallow | Self::TlsShallow | Self::ClusterShallow | Self::DurableShallow => {
-                (64, 1, Keys::Private)
-            }
+            Self::Shallow
+            | Self::TlsShallow
+            | Self::SyncedShallow
+            | Self::ClusterShallow
+            | Self::DurableShallow => (64, 1, Keys::Private),
             Self::Deep => (16, 64, Keys::Private),
             Self::HeldFew | Self::HeldMany | Self::HeldMost => (64, 16, Keys::Fresh),
             _ => (64, 16, Keys::Private),
@@ -128,6 +140,7 @@ impl Cell {
             (Setup::Held(keys), _) => format!("{} held keys", count(keys)),
             (Setup::TwoCores(None), _) => "2 cores".into(),
             (Setup::TwoCores(Some(threads)), _) => format!("2 cores and {threads} threads"),
+            (Setup::Synced, _) => "1 durable server".into(),
             (Setup::Cluster { is_durable: false }, _) => "3 volatile nodes".into(),
             (Setup::Cluster { is_durable: true }, _) => "3 durable nodes".into(),
         };
@@ -142,7 +155,7 @@ impl Cell {
             // It grants every request, so no worker would wait.
             System::Echo => setup == Setup::Plain && !self.is_contended(),
             System::Redis | System::Valkey => {
-                matches!(setup, Setup::Plain | Setup::Tls | Setup::Held(_))
+                matches!(setup, Setup::Plain | Setup::Tls | Setup::Held(_) | Setup::Synced)
             }
             System::Etcd => setup == Setup::Plain || self.is_durable(),
             System::Plain => setup != Setup::Plain,
@@ -168,11 +181,23 @@ impl Cell {
 
     /// Whether the workload is for clusters.
     pub(crate) const fn is_clustered(self) -> bool {
-        matches!(self, Self::ClusterShallow | Self::ClusterPipelined) || self.is_durable()
+        matches!(
+            self,
+            Self::ClusterShallow
+                | Self::ClusterPipelined
+                | Self::DurableShallow
+                | Self::DurablePipelined
+        )
     }
 
-    /// Whether the nodes of Ticketing have state directories. Those of etcd always have one.
+    /// Whether each reply waits for the disk. Those of etcd always do.
     pub(crate) const fn is_durable(self) -> bool {
-        matches!(self, Self::DurableShallow | Self::DurablePipelined)
+        matches!(
+            self,
+            Self::SyncedShallow
+                | Self::SyncedPipelined
+                | Self::DurableShallow
+                | Self::DurablePipelined
+        )
     }
 }

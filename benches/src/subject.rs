@@ -60,6 +60,10 @@ impl Subject {
             Setup::TwoCores(io_threads) => {
                 Servers::Single(system.start(program, allowed, Tuning { io_threads, ..tuning })?)
             }
+            Setup::Synced => {
+                let tuning = Tuning { is_durable: true, ..tuning };
+                Servers::Single(system.start(program, allowed, tuning)?)
+            }
             Setup::Held(keys) => {
                 let tuning = Tuning { keys: Some(keys + SPARE_KEYS), ..tuning };
                 let server = system.start(program, allowed, tuning)?;

@@ -53,6 +53,8 @@ pub(crate) struct Tuning<'a> {
     pub(crate) token: Option<&'a str>,
     /// State directory. Only for Ticketing.
     pub(crate) state: Option<&'a Path>,
+    /// Whether each change is synced to the working directory before its reply. etcd always does.
+    pub(crate) is_durable: bool,
     /// The certificate for TLS. Not for the echo server and etcd.
     pub(crate) certificate: Option<&'a Certificate>,
 }
@@ -151,8 +153,10 @@ fn ticketing_variables(address: SocketAddr, tuning: Tuning<'_>) -> Vec<(&'static
     let set = limits.into_iter().filter_map(|(name, limit)| Some((name, limit?.to_string())));
     variables.extend(set);
     variables.extend(tuning.token.map(|token| ("TICKETING_TOKEN", token.to_owned())));
+    variables.extend(tuning.is_durable.then(|| ("TICKETING_DURABLE", "true".to_owned())));
+    let state = tuning.state.or(tuning.is_durable.then_some(Path::new("state")));
     let paths = [
-        ("TICKETING_STATE_DIR", tuning.state.map(Path::to_owned)),
+        ("TICKETING_STATE_DIR", state.map(Path::to_owned)),
         ("TICKETING_TLS_CERT", tuning.certificate.map(Certificate::chain)),
         ("TICKETING_TLS_KEY", tuning.certificate.map(Certificate::key)),
     ];
@@ -162,7 +166,7 @@ fn ticketing_variables(address: SocketAddr, tuning: Tuning<'_>) -> Vec<(&'static
     variables
 }
 
-/// Without persistence, because the other servers keep locks in memory too.
+/// Without persistence, unless the other servers have it too.
 fn redis_arguments(address: SocketAddr, tuning: Tuning<'_>) -> Vec<OsString> {
     let port = address.port().to_string();
     let mut arguments = words(&["--bind", "127.0.0.1"]);
@@ -173,7 +177,8 @@ fn redis_arguments(address: SocketAddr, tuning: Tuning<'_>) -> Vec<OsString> {
     } else {
         arguments.extend(words(&["--port", &port]));
     }
-    arguments.extend(words(&["--save", "", "--appendonly", "no"]));
+    let has_log = if tuning.is_durable { "yes" } else { "no" };
+    arguments.extend(words(&["--save", "", "--appendonly", has_log, "--appendfsync", "always"]));
     if let Some(connections) = tuning.connections {
         arguments.extend(words(&["--maxclients", &connections.to_string()]));
     }
@@ -230,6 +235,20 @@ mod tests {
         assert_eq!(version_in("etcd Version: 3.4.23\nGit SHA: x").as_deref(), Some("3.4.23"));
         assert_eq!(version_in("ticketing-server 0.1.0\n").as_deref(), Some("0.1.0"));
         assert_eq!(version_in("no version at all."), None);
+    }
+
+    #[test]
+    fn only_durable_servers_write_to_the_disk() {
+        let address = ([127, 0, 0, 1], 10).into();
+        for (is_durable, log) in [(false, "no"), (true, "yes")] {
+            let tuning = Tuning { is_durable, ..Tuning::default() };
+            let expected = words(&["--appendonly", log, "--appendfsync", "always"]);
+            assert!(redis_arguments(address, tuning).ends_with(&expected));
+            let variables = ticketing_variables(address, tuning);
+            for name in ["TICKETING_DURABLE", "TICKETING_STATE_DIR"] {
+                assert_eq!(variables.iter().any(|(set, _)| *set == name), is_durable, "{name}");
+            }
+        }
     }
 
     #[test]

@@ -151,8 +151,9 @@ fn memory(report: &Report) -> String {
     if results.peak_bytes(System::Ticketing).is_some() {
         table.row("a single server's peak under load", |of| results.peak_bytes(of).map(megabytes));
     }
-    for result in results.cells.iter().filter(|result| result.cell.is_clustered()) {
-        let title = format!("the leader's peak: {}", result.title);
+    for result in results.cells.iter().filter(|r| r.cell.is_clustered() || r.cell.is_durable()) {
+        let owner = if result.cell.is_clustered() { "leader" } else { "server" };
+        let title = format!("the {owner}'s peak: {}", result.title);
         table.cell(&title, result, |sample| megabytes(sample.server_peak_bytes));
     }
     table.part(
