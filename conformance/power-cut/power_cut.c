@@ -2,7 +2,10 @@
 //
 //   POWER_CUT_DIRECTORY  the directory, as an absolute path without links. It has no subdirectories
 //   POWER_CUT_DISK       where the disk is kept. If it does not exist yet, the present files count as synced
-//   POWER_CUT_FAULT      a file that is read at each sync: `slow MILLISECONDS`, `hang`, `full`, or nothing
+//   POWER_CUT_FAULT      a file that is read at each step: `slow MILLISECONDS`, `hang` or `full` for syncs, `kill COUNT`
+//                        to kill the process after so many more steps, or nothing
+//
+// A step creates, changes, syncs, renames or removes a file in the directory, or syncs the directory.
 //
 // The process uses its files as always, so they are its page cache, which survives a kill. A sync of a file copies the
 // changed bytes to DISK/contents, and a sync of the directory links their names in DISK/synced. To cut the power, kill
@@ -16,7 +19,9 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -73,6 +78,38 @@ static int place_of(int fd) {
     return is_inside ? path[size] : -1;
 }
 
+static bool is_in_directory(const char *path) {
+    int error = errno;
+    int fd = directory == NULL ? -1 : openat(AT_FDCWD, path, O_PATH | O_CLOEXEC);
+    bool is_inside = fd >= 0 && place_of(fd) == '/';
+    if (fd >= 0) {
+        close(fd);
+    }
+    errno = error;
+    return is_inside;
+}
+
+static void read_fault(char fault[NAME_SIZE_BYTES]) {
+    int fd = fault_path == NULL ? -1 : openat(AT_FDCWD, fault_path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        require(read(fd, fault, NAME_SIZE_BYTES - 1) >= 0, "reading the fault");
+        close(fd);
+    }
+}
+
+// Kills the process if this was its last step.
+static void end_step(const char *what) {
+    static atomic_ulong step_count;
+    int error = errno;
+    char fault[NAME_SIZE_BYTES] = {0};
+    read_fault(fault);
+    if (strncmp(fault, "kill ", strlen("kill ")) == 0 && ++step_count >= strtoul(fault + strlen("kill "), NULL, 10)) {
+        (void)fprintf(stderr, "power-cut: killed after %s\n", what);
+        (void)raise(SIGKILL);
+    }
+    errno = error;
+}
+
 static bool identify(int at, const char *name, char id[NAME_SIZE_BYTES]) {
     struct statx status = {0};
     if (statx(at, name, AT_EMPTY_PATH, STATX_TYPE | STATX_INO | STATX_BTIME, &status) != 0 ||
@@ -112,6 +149,7 @@ static void note(int fd, off_t from, off_t size) {
         file->from = lower(file->from, from);
         file->to = file->to > to ? file->to : to;
         pthread_mutex_unlock(&mutex);
+        end_step("a write");
     }
     errno = error;
 }
@@ -129,8 +167,17 @@ static void copy_changes(int fd, const struct file *file) {
     // The process may have opened it only for writing.
     int source = openat(AT_FDCWD, path, O_RDONLY | O_CLOEXEC);
     require(source >= 0, "opening a file to copy it");
+    // Pages that are read ahead would count as data.
+    (void)posix_fadvise(source, 0, 0, POSIX_FADV_RANDOM);
     int content = open_content(file->id);
+    off_t old_size = lseek(content, 0, SEEK_END);
     for (off_t at = file->from; at < file->to;) {
+        // Reserved space is a hole. Beyond the old size, it need not be copied.
+        at = at < old_size ? at : lseek(source, at, SEEK_DATA);
+        if (at < 0 || at >= file->to) {
+            require(at >= 0 || errno == ENXIO, "skipping a hole");
+            break;
+        }
         ssize_t size = pread(source, chunk, (size_t)lower(sizeof chunk, file->to - at), at);
         require(size >= 0 && syscall(SYS_pwrite64, content, chunk, size, at) == size, "copying a file");
         at = size == 0 ? END : at + size;
@@ -203,11 +250,7 @@ static void sync_names(void) {
 static bool pass_fault(void) {
     for (;;) {
         char fault[NAME_SIZE_BYTES] = {0};
-        int fd = fault_path == NULL ? -1 : openat(AT_FDCWD, fault_path, O_RDONLY | O_CLOEXEC);
-        if (fd >= 0) {
-            require(read(fd, fault, sizeof fault - 1) >= 0, "reading the fault");
-            close(fd);
-        }
+        read_fault(fault);
         if (strncmp(fault, "slow ", strlen("slow ")) == 0) {
             usleep((useconds_t)strtoul(fault + strlen("slow "), NULL, 10) * 1000);
         }
@@ -233,6 +276,7 @@ static int sync_with(long call, int fd) {
     } else if (error == 0) {
         sync_names();
     }
+    end_step("a sync");
     errno = error;
     return error == 0 ? 0 : -1;
 }
@@ -310,7 +354,28 @@ int open(const char *path, int flags, ...) {
     mode_t mode = has_mode ? va_arg(rest, mode_t) : 0;
     va_end(rest);
     int fd = openat(AT_FDCWD, path, flags, mode);
-    note(fd, 0, fd >= 0 && (flags & O_TRUNC) != 0 ? END : 0);
+    if (fd >= 0 && (flags & O_TRUNC) != 0) {
+        note(fd, 0, END);
+    } else if (fd >= 0 && (flags & O_CREAT) != 0 && is_in_directory(path)) {
+        end_step("a creation");
+    }
     return fd;
 }
 int open64(const char *path, int flags, ...) __attribute__((alias("open")));
+
+int rename(const char *from, const char *to) {
+    int result = renameat(AT_FDCWD, from, AT_FDCWD, to);
+    if (result == 0 && is_in_directory(to)) {
+        end_step("a renaming");
+    }
+    return result;
+}
+
+int unlink(const char *path) {
+    bool is_inside = is_in_directory(path);
+    int result = unlinkat(AT_FDCWD, path, 0);
+    if (result == 0 && is_inside) {
+        end_step("a removal");
+    }
+    return result;
+}

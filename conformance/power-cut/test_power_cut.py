@@ -81,6 +81,13 @@ os.pwrite(fd, b"lost", 3)
         self.run_and_kill('fd = create("old", os.O_TRUNC); os.posix_fallocate(fd, 0, 3); os.fsync(fd)')
         self.assertEqual(self.cut(), {"old": b"\0\0\0"})
 
+    def test_writes_between_holes_stay(self):
+        self.run_and_kill("""
+fd = create("old"); os.posix_fallocate(fd, 0, 3 << 20); os.pwrite(fd, b"a", 1 << 20); os.fsync(fd)
+""")
+        cached = self.files()
+        self.assertEqual(self.cut(), cached)
+
     def test_names_need_a_sync_of_the_directory(self):
         replace = 'fd = create("new"); os.write(fd, b"a"); os.fsync(fd); os.rename("new", "old"); create("empty")'
         self.run_and_kill(replace)
@@ -99,6 +106,26 @@ except OSError as error: assert error.errno == errno.ENOSPC
 fault(""); os.fsync(fd)
 """)
         self.assertEqual(self.cut(), {"old": b"0123456789"})
+
+    def test_the_process_is_killed_after_any_step(self):
+        steps = """
+os.write(create("../state-of-another"), b"no step")
+fd = create("new"); os.write(fd, b"a"); os.fsync(fd); os.rename("new", "old"); sync_names(); os.unlink("old")
+raise AssertionError("it lives")
+"""
+        old = {"old": b"0123456789"}
+        cached_and_stored = [
+            (old | {"new": b""}, old),
+            (old | {"new": b"a"}, old),
+            (old | {"new": b"a"}, old),
+            ({"old": b"a"}, old),
+            ({"old": b"a"}, {"old": b"a"}),
+            ({}, {"old": b"a"}),
+        ]
+        for count, expected in enumerate(cached_and_stored, 1):
+            self.setUp()
+            self.run_and_kill(f'fault("kill {count}"){steps}')
+            self.assertEqual((self.files(), self.cut()), expected, count)
 
     def test_syncs_are_slow_or_hang_until_the_fault_ends(self):
         self.run_and_kill("""

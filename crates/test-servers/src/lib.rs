@@ -13,6 +13,8 @@ mod process;
 #[cfg(unix)]
 mod status;
 mod storage;
+#[cfg(unix)]
+mod tearing;
 
 pub use address::free_address;
 pub use client::{Client, connect};
@@ -25,3 +27,5 @@ pub use process::{Process, wait_until};
 #[cfg(unix)]
 pub use status::Status;
 pub use storage::{Storage, Syncs};
+#[cfg(unix)]
+pub use tearing::Sectors;

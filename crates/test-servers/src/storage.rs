@@ -75,11 +75,32 @@ impl Storage {
         at(&self.home, fs::write(self.home.join("fault"), text))
     }
 
+    /// Kills the present or the next process after this many further steps on its simulated disk.
+    /// It says so on standard error.
+    pub fn kill_after(&self, step_count: Option<usize>) -> Result<(), String> {
+        let text = step_count.map(|count| format!("kill {count}")).unwrap_or_default();
+        at(&self.home, fs::write(self.home.join("fault"), text))
+    }
+
     /// Leaves only what was synced. The process must have ended.
     pub fn cut_power(&self) -> Result<(), String> {
-        let disk = self.home.join("disk");
-        self.replace_by(&disk.join("synced"))?;
-        at(&disk, fs::remove_dir_all(&disk))
+        let synced = self.home.join("disk/synced");
+        self.remove()?;
+        at(&synced, fs::rename(&synced, self.directory()))?;
+        // Otherwise the next process would wait for these syncs.
+        self.files()?
+            .iter()
+            .try_for_each(|file| at(file, File::open(file).and_then(|f| f.sync_all())))?;
+        self.forget_disk()
+    }
+
+    /// Like [`Self::cut_power`], but about half of the sectors that were not synced have reached
+    /// the disk. The seed chooses them.
+    #[cfg(unix)]
+    pub fn cut_power_and_tear(&self, seed: u64) -> Result<crate::Sectors, String> {
+        let contents = self.home.join("disk/contents");
+        let sectors = at(&contents, crate::tearing::tear(&self.files()?, &contents, seed))?;
+        self.cut_power().map(|()| sectors)
     }
 
     pub fn remove(&self) -> Result<(), String> {
@@ -105,12 +126,16 @@ impl Storage {
     }
 
     pub fn restore(&self) -> Result<(), String> {
-        self.replace_by(&self.home.join("backup"))
+        let backup = self.home.join("backup");
+        self.remove()?;
+        at(&backup, copy(&backup, &self.directory()))?;
+        self.forget_disk()
     }
 
-    fn replace_by(&self, source: &Path) -> Result<(), String> {
-        self.remove()?;
-        at(source, copy(source, &self.directory()))
+    /// The next process takes the present files for synced.
+    fn forget_disk(&self) -> Result<(), String> {
+        let disk = self.home.join("disk");
+        if disk.exists() { at(&disk, fs::remove_dir_all(&disk)) } else { Ok(()) }
     }
 
     pub fn files(&self) -> Result<Vec<PathBuf>, String> {
