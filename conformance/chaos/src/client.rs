@@ -70,6 +70,10 @@ impl Connection {
         Ok(Self { client, nonce, request_id: 0, announced_leader: None, history: None })
     }
 
+    pub(crate) fn without_history(self) -> Self {
+        Self { history: None, ..self }
+    }
+
     pub(crate) fn into_client(self) -> Client {
         self.client
     }

@@ -40,7 +40,8 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Creates the identity of a cluster on loopback. No process is started.
+    /// Creates the identity of a cluster on loopback, or with one slot that of a single server. No
+    /// process is started.
     pub(crate) fn new(server: &Path, slot_count: usize) -> Result<Self, String> {
         Self::on_loopback(server, slot_count, &[])
     }
@@ -190,7 +191,8 @@ impl Cluster {
         let peers = self.behind_proxies.get(slot).copied();
         let peers = peers.unwrap_or(self.nodes.identity.slots[slot].peers).to_string();
         let environment = self.environment(slot);
-        let mut settings = vec![("TICKETING_PEER_LISTEN", peers.as_str())];
+        let mut settings = Vec::new();
+        settings.extend((!self.identity.is_single()).then_some(("TICKETING_PEER_LISTEN", &*peers)));
         settings
             .extend(self.memory.get(slot).map(|size| ("TICKETING_MEMORY_LIMIT", size.as_str())));
         settings.extend(environment.iter().map(|(name, value)| (*name, value.as_str())));

@@ -16,6 +16,7 @@ mod distance;
 mod etcd;
 mod history;
 mod kept;
+mod line;
 mod measurement;
 mod memory_limit;
 mod mixed;
@@ -31,6 +32,7 @@ mod stall;
 mod status;
 mod strangers;
 mod subject;
+mod switched;
 mod tools;
 mod vanished_host;
 mod workload;
@@ -54,10 +56,10 @@ struct Arguments {
     /// TICKETING_TEST_RELEASED names a directory with `COMMIT/ticketing-server` for each.
     #[arg(long)]
     server: Option<PathBuf>,
-    /// Rounds of each `recovery` scenario [default: 50, with --short 1].
+    /// Rounds of each `recovery` and `single-crash` scenario [default: 50, with --short 1 and 3].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     rounds: Option<u16>,
-    /// Measure the `recovery` scenarios on etcd too.
+    /// Measure the `recovery` scenarios and `single-crash-kill` on etcd too.
     #[arg(long)]
     etcd: bool,
     /// Test nothing, but print the path of a released commit's server, or those of all, one a line
@@ -84,6 +86,8 @@ pub(crate) struct Plan {
     long_rounds: usize,
     /// Number of rounds in which all nodes crash.
     crash_rounds: usize,
+    /// Of the crashes that can interrupt a start or a stop, one in so many is tried.
+    crash_stride: usize,
     /// How long clients hold each lock. Recovery and disks are always tried under full load.
     hold: Duration,
     /// How long each hostile load lasts in a round.
@@ -119,6 +123,7 @@ const FULL: Plan = Plan {
     slow_rounds: 20,
     long_rounds: 10,
     crash_rounds: 50,
+    crash_stride: 1,
     hold: workload::HOLD,
     attack: Duration::from_secs(6),
     round_trip_milliseconds: &[2, 100],
@@ -140,6 +145,7 @@ const SHORT: Plan = Plan {
     slow_rounds: 1,
     long_rounds: 1,
     crash_rounds: 1,
+    crash_stride: 151,
     hold: Duration::from_millis(8),
     attack: Duration::from_millis(700),
     round_trip_milliseconds: &[100],

@@ -5,6 +5,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::Command;
+use ticketing_auth::SINGLE_FINGERPRINT;
 
 /// The settings that all nodes share.
 const SHARED: [&str; 4] =
@@ -36,8 +37,13 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Lets this server program create an identity. `arguments` are added to the command.
+    /// Lets this server program create an identity. `arguments` are added to the command. One slot
+    /// is a single server, which has only a token.
     pub fn new(server: &Path, slots: Vec<Slot>, arguments: &[&str]) -> Result<Self, String> {
+        if slots.len() == 1 {
+            let variables = vec![("TICKETING_TOKEN", "the token of a single server".to_owned())];
+            return Ok(Self { slots, fingerprint: SINGLE_FINGERPRINT, variables });
+        }
         let addresses = slots.iter().map(|slot| format!("{}/{}", slot.clients, slot.peers));
         let addresses = addresses.collect::<Vec<_>>().join(",");
         let made = Command::new(server)
@@ -82,16 +88,26 @@ impl Identity {
         self.variable("TICKETING_TOKEN")
     }
 
+    /// Whether it is that of a single server.
+    pub fn is_single(&self) -> bool {
+        self.slots.len() == 1
+    }
+
     /// Returns what a client of the cluster has to know.
     pub fn login(&self) -> Login {
-        Login::single(Some(self.token())).in_cluster(self.fingerprint, self.slots.len() as u8)
+        let login = Login::single(Some(self.token()));
+        if self.is_single() {
+            login
+        } else {
+            login.in_cluster(self.fingerprint, self.slots.len() as u8)
+        }
     }
 
     /// Returns the settings of the node in this slot.
     pub fn settings(&self, slot: usize, admin_socket: &Path) -> Vec<(&'static str, String)> {
         let mut settings = self.variables.clone();
+        settings.extend((!self.is_single()).then(|| ("TICKETING_SLOT", slot.to_string())));
         settings.extend([
-            ("TICKETING_SLOT", slot.to_string()),
             ("TICKETING_LISTEN", self.slots[slot].clients.to_string()),
             ("TICKETING_ADMIN_SOCKET", admin_socket.display().to_string()),
         ]);

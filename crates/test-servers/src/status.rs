@@ -41,9 +41,10 @@ impl Status {
         self.value("ready") == Some("true")
     }
 
-    /// Whether the node is the leader.
+    /// Whether the node is the leader, or a single server that serves.
     pub fn is_leader(&self) -> bool {
-        self.is_ready() && self.value("role") == Some("leader")
+        self.is_ready()
+            && (self.value("role") == Some("leader") || self.value("mode") == Some("single"))
     }
 }
 

@@ -13,6 +13,8 @@ mod partition;
 pub(super) mod recovery;
 mod refusals;
 mod rolling;
+mod single_crashes;
+mod single_switches;
 mod small_node;
 mod stops;
 mod strangers;
@@ -101,6 +103,11 @@ pub(crate) const STORAGE: &[Scenario] = &[
     scenario("directories-bounded", disks::bounded).needs(Need::Compiler).long(),
     scenario("directories-large", disks::large_start).long(),
     scenario("upgrade-stopped", old_directories::stopped_release).long(),
+    scenario("single-crash-kill", single_crashes::killed),
+    scenario("single-crash-power-cut", single_crashes::power_cut).needs(Need::Compiler),
+    scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
+    scenario("single-switch-672a9c0", single_switches::to_second).needs(Need::Compiler).long(),
+    scenario("single-switch-8ddc834", single_switches::to_third).needs(Need::Compiler).long(),
 ];
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of

@@ -167,7 +167,7 @@ fn row(
     too_slow.map_or(Ok(cells.clone()), |error| Err(format!("{error}; the row is {cells}")))
 }
 
-fn cell(sorted: &[Duration]) -> String {
+pub(super) fn cell(sorted: &[Duration]) -> String {
     let [median, longest] = [sorted.len() / 2, sorted.len() - 1].map(|at| sorted[at].as_secs_f64());
     format!("{median:.2} s / {longest:.2} s")
 }
