@@ -81,7 +81,7 @@ enum Command {
         #[arg(long)]
         long: bool,
     },
-    /// Keep long holds for 18 s to a day, while the nodes of a cluster are killed and restarted.
+    /// Keep long holds for 18 s to a day, while durable servers are killed and restarted.
     Holds {
         #[arg(value_parser = value_parser!(u64).range(HOLD_SECONDS))]
         seconds: u64,

@@ -20,6 +20,7 @@ use crate::server_process::ServerProcess;
 use crate::tls::Authority;
 use contest::Contest;
 use proxy::Proxy;
+use server::{End, Server};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,6 +43,8 @@ const CANCELLATION_COUNT: usize = 400;
 pub(crate) async fn judge(languages: &[Language], rounds: usize, report: impl Fn(String)) -> Check {
     let watch = tokio::spawn(delay::watch());
     report(format!("leader killed {rounds} times: {}", killed_leaders(languages, rounds).await?));
+    let figures = killed_server(languages, rounds).await?;
+    report(format!("durable server killed {rounds} times: {figures}"));
     report(format!("3 nodes replaced {rounds} times: {}", rolling(languages, rounds).await?));
     report(format!("{} connections cut: {}", rounds * CUT_COUNT, cuts(languages, rounds).await?));
     for language in languages {
@@ -65,6 +68,18 @@ async fn killed_leaders(languages: &[Language], rounds: usize) -> Check<String> 
     for _ in 0..rounds {
         tokio::time::sleep(LOAD_TIME).await;
         cluster.replace_leader().await.map_err(server_failure)?;
+    }
+    tokio::time::sleep(LOAD_TIME).await;
+    contest.finish(GAP_MAX).await
+}
+
+async fn killed_server(languages: &[Language], rounds: usize) -> Check<String> {
+    let mut server = Server::start_durable().await?;
+    let options = format!("addrs={} mode=single", server.address);
+    let contest = Contest::start(languages, &options).await?;
+    for _ in 0..rounds {
+        tokio::time::sleep(restarts::RUN_TIME).await;
+        server.restart(End::Kill).await?;
     }
     tokio::time::sleep(LOAD_TIME).await;
     contest.finish(GAP_MAX).await

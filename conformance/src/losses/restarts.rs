@@ -31,7 +31,7 @@ const SHORT_LEASE: Duration = Duration::from_millis(1_125);
 /// A client's pause is at most twice the time since its connection was lost, which comes on top.
 const BACK_OFF_FACTOR: u32 = 3;
 /// Time between two restarts. Sessions are then long enough to reset the clients' back-off.
-const RUN_TIME: Duration = Duration::from_millis(1_500);
+pub(super) const RUN_TIME: Duration = Duration::from_millis(1_500);
 /// An operator restarts a server in order to change its settings.
 const SETTINGS: [&[&str]; 2] = [&["--threads", "2", "--max-keys", "1000"], &[]];
 /// Kills in quick succession, as if a service manager restarted a failing program.
@@ -50,8 +50,13 @@ pub(super) async fn judge(
     report: impl Fn(String),
 ) -> Check {
     let programs = drivers(languages)?;
-    report(format!("{count} orderly restarts: {}", orderly(&programs, count).await?));
+    let figures = keep_locks(&programs, Server::start(None).await?, End::Stop, count).await?;
+    report(format!("{count} orderly restarts: {figures}"));
     let rounds = count.div_ceil(4);
+    for end in [End::Stop, End::Kill] {
+        let figures = keep_locks(&programs, Server::start_durable().await?, end, rounds).await?;
+        report(format!("{rounds} restarts of a durable server, {end:?}: {figures}"));
+    }
     for series in [1, SERIES] {
         let figures = kills(&programs, rounds, series).await?;
         report(format!("{rounds} times killed, {series} in a row: {figures}"));
@@ -65,8 +70,13 @@ pub(super) async fn judge(
     Ok(())
 }
 
-async fn orderly(programs: &[(String, TestContext)], count: usize) -> Check<String> {
-    let mut server = Server::start(None).await?;
+/// Restarts a server that keeps its locks over such an end.
+async fn keep_locks(
+    programs: &[(String, TestContext)],
+    mut server: Server,
+    end: End,
+    count: usize,
+) -> Check<String> {
     let (begun, mut downtimes) = (server.started, Vec::new());
     let (clients, mut contest) = load(programs, &server, LONG_LEASE_SECONDS).await?;
     let kept = Key::new("kept", Duration::ZERO, LONG_LEASE_SECONDS);
@@ -76,7 +86,7 @@ async fn orderly(programs: &[(String, TestContext)], count: usize) -> Check<Stri
             tokio::time::sleep_until((server.started + RUN_TIME).into()).await;
             server.settings = SETTINGS[round % SETTINGS.len()];
             let pair = pair(&clients, round);
-            let restarted = restart_in_order(&mut server, pair, &kept, &left).await;
+            let restarted = restart_with_locks(&mut server, end, pair, &kept, &left).await;
             downtimes.push(in_round(round, restarted)?);
         }
         Ok(())
@@ -102,8 +112,9 @@ async fn orderly(programs: &[(String, TestContext)], count: usize) -> Check<Stri
 
 /// One lock stays held until its release, another one until its lease ends, whatever happens to the
 /// server. Returns for how long the server was down.
-async fn restart_in_order(
+async fn restart_with_locks(
     server: &mut Server,
+    end: End,
     (holder, waiter): (&Client, &Client),
     kept: &Key,
     left: &Key,
@@ -113,10 +124,9 @@ async fn restart_in_order(
     // A lease of 1 s may be used up by the time in the queue.
     let next_left = waiter.ask(left, LONG_LEASE_SECONDS);
     let mut next_kept = waiter.ask(kept, LONG_LEASE_SECONDS);
-    let end = clock::now();
-    server.end(End::Stop).await?;
-    server.start_again().await?;
-    let downtime = server.started - end;
+    let ended = clock::now();
+    server.restart(end).await?;
+    let downtime = server.started - ended;
     waiter.enter(left, next_left).await?.leave(left).await?;
     // This was longer than the clients need to come back.
     next_kept.still_open()?;
@@ -133,8 +143,7 @@ async fn kills(programs: &[(String, TestContext)], rounds: usize, series: usize)
     let mut series_time_max = Duration::ZERO;
     let work = async {
         // What an orderly stop leaves must not be used again after a crash.
-        server.end(End::Stop).await?;
-        server.start_again().await?;
+        server.restart(End::Stop).await?;
         refuse_long_lease(pair(&clients, 0), &held).await?;
         for round in 0..rounds {
             tokio::time::sleep(RUN_TIME).await;
@@ -186,8 +195,7 @@ async fn crash(
         if turn > 0 {
             tokio::time::sleep(SHORT_RUN_TIME_MAX * turn as u32 / ends.len() as u32).await;
         }
-        server.end(*end).await?;
-        server.start_again().await?;
+        server.restart(*end).await?;
         first_start.get_or_insert(server.started);
     }
     waiter.enter(key, next).await?.leave(key).await?;

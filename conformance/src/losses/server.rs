@@ -25,6 +25,7 @@ pub(super) struct Server {
     pub(super) settings: &'static [&'static str],
     /// The arguments for TLS.
     tls: Vec<String>,
+    is_durable: bool,
     process: Option<ServerProcess>,
     pub(super) started: Instant,
 }
@@ -32,21 +33,28 @@ pub(super) struct Server {
 impl Server {
     /// `program` is a server of an earlier version.
     pub(super) async fn start(program: Option<&Path>) -> Check<Self> {
-        Self::launch(program, Vec::new()).await
+        Self::launch(program, Vec::new(), false).await
+    }
+
+    /// It keeps its locks over a crash, and allows long holds.
+    pub(super) async fn start_durable() -> Check<Self> {
+        Self::launch(None, Vec::new(), true).await
     }
 
     pub(super) async fn start_with_tls(authority: &Authority) -> Check<Self> {
         let [certificate, key] = authority.server_files(&["127.0.0.1"])?;
         let certificate = format!("--tls-cert={}", certificate.display());
-        Self::launch(None, vec![certificate, format!("--tls-key={}", key.display())]).await
+        Self::launch(None, vec![certificate, format!("--tls-key={}", key.display())], false).await
     }
 
-    async fn launch(program: Option<&Path>, tls: Vec<String>) -> Check<Self> {
+    async fn launch(program: Option<&Path>, tls: Vec<String>, is_durable: bool) -> Check<Self> {
         let mut server = Self {
             address: free_address(Ipv4Addr::LOCALHOST)?,
-            directory: fast_directory()?,
+            // Its log needs more room than a container may have in memory.
+            directory: if is_durable { TempDir::new() } else { fast_directory() }?,
             settings: &[],
             tls,
+            is_durable,
             process: None,
             started: clock::now(),
         };
@@ -58,11 +66,19 @@ impl Server {
         self.run(None).await
     }
 
+    pub(super) async fn restart(&mut self, end: End) -> Check {
+        self.end(end).await?;
+        self.start_again().await
+    }
+
     pub(super) async fn run(&mut self, program: Option<&Path>) -> Check {
         let directory = self.directory.path().to_string_lossy();
         let socket = self.admin_socket().display().to_string();
         let mut arguments = vec!["--state-dir", &*directory, "--admin-socket", &socket];
         arguments.extend(self.tls.iter().map(String::as_str).chain(self.settings.iter().copied()));
+        if self.is_durable {
+            arguments.extend(["--durable", "--long-holds"]);
+        }
         let process = match program {
             Some(program) => ServerProcess::start_program(program, self.address, &arguments).await,
             None if self.tls.is_empty() => ServerProcess::start_at(self.address, &arguments).await,

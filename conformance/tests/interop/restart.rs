@@ -1,6 +1,6 @@
 //! The released client when its server is restarted or killed.
 
-use crate::{LEASE, NO_BUDGET, SOON, broker, hold, server};
+use crate::{LEASE, NO_BUDGET, SOON, broker, hold, server, try_once};
 use std::net::Ipv4Addr;
 use std::time::Duration;
 use ticketing::TicketError;
@@ -25,6 +25,29 @@ async fn the_client_reconnects_and_tokens_still_grow() {
     assert!(matches!(waited, Err(TicketError::Timeout)), "the new grant is still held");
     again.release().await.expect("released");
     server.stop().await.expect("the server stops in order");
+}
+
+#[tokio::test]
+async fn a_ticket_outlasts_the_crashes_of_a_durable_server() {
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    let directory = tempfile::tempdir().expect("a directory");
+    let arguments = ["--durable", "--state-dir", directory.path().to_str().expect("text")];
+    let mut server = ServerProcess::start_at(address, &arguments).await.expect("starts");
+    let holder = broker(address).await;
+    let mut last_token = 0;
+    for _ in 0..3 {
+        let ticket = hold(&holder, "k").await;
+        assert!(ticket.token() > last_token);
+        last_token = ticket.token();
+        server.kill().await.expect("killed");
+        server = ServerProcess::start_at(address, &arguments).await.expect("starts again");
+        let rival = broker(address).await;
+        hold(&rival, "free").await.release().await.expect("released");
+        assert!(matches!(try_once(&rival, "k").await, Err(TicketError::Timeout)), "still held");
+        assert!(holder.wait_ready(SOON).await, "the released client reconnects");
+        ticket.release().await.expect("released");
+    }
+    try_once(&holder, "k").await.expect("the old token has released the key");
 }
 
 #[tokio::test]

@@ -79,6 +79,7 @@ fn line_parts(all: Programs, stopped: Programs, choice: &Choice<'_>) -> Vec<Part
     let seconds = Duration::from_secs;
     let mut parts = vec![
         part("crash of a single server", order::crash(all.clone())),
+        part("crash of a durable server", order::single(all.clone(), Fault::Kill)),
         part("orderly restart", order::single(all.clone(), Fault::Stop)),
         part("cut connections", order::single(all.clone(), Fault::Cut)),
         part("hand-over", order::cluster(all.clone(), Fault::Stop)),

@@ -32,9 +32,13 @@ fn tolerance(fault: Instant) -> Duration {
     delay::worst_since(fault) * DELAY_COUNT_MAX
 }
 
-/// The holder holds until all are back. [`Fault::Cut`] hits every third waiter.
+/// The holder holds until all are back. [`Fault::Cut`] hits every third waiter, and
+/// [`Fault::Kill`] a durable server.
 pub(super) async fn single(programs: Programs, fault: Fault) -> Check<String> {
-    let mut server = Server::start(None).await?;
+    let mut server = match fault {
+        Fault::Kill => Server::start_durable().await?,
+        _ => Server::start(None).await?,
+    };
     let (proxy, socket) = (Proxy::start(server.address).await?, server.admin_socket());
     let target = Target::single(server.address);
     let behind = if fault == Fault::Cut { proxy.address } else { server.address };
@@ -55,8 +59,9 @@ pub(super) async fn single(programs: Programs, fault: Fault) -> Check<String> {
             client.connected(target.connection_count + 1).await?;
         }
     } else {
-        server.end(End::Stop).await?;
-        server.start_again().await?;
+        server.restart(if fault == Fault::Kill { End::Kill } else { End::Stop }).await?;
+        // Until its first grant, a server may still show the waiters in its log.
+        others[0].hold("61", LONG_LEASE_SECONDS).await?;
     }
     let back = status_shows(&socket, "waiters", queue.len()).await? - begun;
     let tolerance = tolerance(begun);
@@ -105,8 +110,7 @@ pub(super) async fn crash(programs: Programs) -> Check<String> {
     let mut queue = Queue::new(HOLD, LEASE_SECONDS);
     queue.line_up(&clients, &server.admin_socket(), SPACING).await?;
     let begun = clock::now();
-    server.end(End::Kill).await?;
-    server.start_again().await?;
+    server.restart(End::Kill).await?;
     let order = queue.drain().await?.without_first_grant();
     Ok(format!("after the first grant, {}", order.check(tolerance(begun))?))
 }

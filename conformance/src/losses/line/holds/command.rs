@@ -1,6 +1,6 @@
 //! `ticketing lock --hold-max`, with a job that prints its token and runs until its input ends.
 
-use super::{COMMAND_LINE, HOLD_MAX_SECONDS, LEASE_SECONDS};
+use super::{COMMAND_LINE, HOLD_MAX_SECONDS, LEASE_SECONDS, Server};
 use crate::cluster_process::ClusterProcess;
 use crate::failure::{Check, fail, hex};
 use crate::limits::STEP_LIMIT;
@@ -24,7 +24,7 @@ pub(super) async fn program() -> Check<PathBuf> {
 }
 
 impl LockCommand {
-    pub(super) fn start(program: &Path, settings: &[(&str, String)], lease: u32) -> Check<Self> {
+    fn start(program: &Path, settings: &[(&str, String)], lease: u32) -> Check<Self> {
         let mut command = Command::new(program);
         command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.envs(settings.iter().cloned()).args(["lock", COMMAND_LINE]);
@@ -32,6 +32,10 @@ impl LockCommand {
         command.args(["--", "sh", "-c", JOB]).process_group(0).kill_on_drop(true);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         Ok(Self(command.spawn()?))
+    }
+
+    pub(super) fn on_server(program: &Path, server: &Server, lease: u32) -> Check<Self> {
+        Self::start(program, &[("TICKETING_ADDRESSES", server.address.to_string())], lease)
     }
 
     pub(super) fn on_cluster(program: &Path, cluster: &ClusterProcess) -> Check<Self> {

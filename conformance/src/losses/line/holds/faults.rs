@@ -1,15 +1,14 @@
-//! Holds outlast the faults of a durable cluster, against rivals and in front of waiters.
+//! Holds outlast the faults of durable servers, against rivals and in front of waiters.
 
-use super::super::client::{Client, Programs, Target};
+use super::super::client::{Client, Programs};
 use super::super::queue::status_shows;
-use super::command::LockCommand;
-use super::{COMMAND_LINE, LEASE_SECONDS, LONG_HOLDS, ask, key_of};
+use super::servers::{Fault, Kind, Servers};
+use super::{COMMAND_LINE, LEASE_SECONDS, ask, key_of};
 use crate::clock;
-use crate::cluster_process::ClusterProcess;
 use crate::driver::Pending;
 use crate::failure::{Check, fail};
 use crate::limits::STEP_LIMIT;
-use crate::losses::{contest, server_failure};
+use crate::losses::contest;
 use crate::scenario::{Broker, one_of};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -32,11 +31,16 @@ struct Key<'c> {
     waiters: Vec<(&'c Client, Pending)>,
 }
 
-pub(super) async fn survive(all: Programs, program: PathBuf, time: Duration) -> Check<String> {
-    let mut cluster = ClusterProcess::start_durable(&[LONG_HOLDS]).await.map_err(server_failure)?;
-    let target = Target::cluster(&cluster);
+pub(super) async fn survive(
+    all: Programs,
+    program: PathBuf,
+    kind: Kind,
+    time: Duration,
+) -> Check<String> {
+    let mut servers = Servers::start(kind).await?;
+    let target = servers.target();
     let (holders, others) = (all.each(&target).await?, all.each(&target).await?);
-    let mut command = LockCommand::on_cluster(&program, &cluster)?;
+    let mut command = servers.lock_command(&program)?;
     let mut keys = vec![Key { name: COMMAND_LINE, token: command.token().await?, waiters: vec![] }];
     let mut holds = Vec::new();
     for holder in &holders {
@@ -50,10 +54,10 @@ pub(super) async fn survive(all: Programs, program: PathBuf, time: Duration) -> 
     for (key, other) in keys.iter().zip(others.iter().cycle()) {
         rivals.spawn(rival(other.broker.clone(), key.name.to_owned(), stopped.clone()));
     }
-    let kill_count = disturb(&mut cluster, time, &mut keys, &others).await?;
+    let kill_count = disturb(&mut servers, time, &mut keys, &others).await?;
     stop.send_replace(true);
     let try_count = rivals.join_all().await.into_iter().sum::<Check<usize>>()?;
-    all_wait(&cluster, keys.len() * WAITER_COUNT).await?;
+    all_wait(&servers, keys.len() * WAITER_COUNT).await?;
     for (holder, end, call) in &mut holds {
         if end.still_open().is_err() {
             return fail(format!("{}: a hold that lasts", holder.language), "its end was reported");
@@ -78,7 +82,7 @@ pub(super) async fn survive(all: Programs, program: PathBuf, time: Duration) -> 
 /// Spreads the faults over `time`, and lines the waiters up before the last two. Returns the number
 /// of killed leaders.
 async fn disturb<'c>(
-    cluster: &mut ClusterProcess,
+    servers: &mut Servers,
     time: Duration,
     keys: &mut [Key<'c>],
     others: &'c [Client],
@@ -87,20 +91,20 @@ async fn disturb<'c>(
     let (begun, step) = (clock::now(), time / (kill_count + 3));
     for number in 1..=kill_count {
         sleep_until(begun + step * number).await;
-        cluster.replace_leader().await.map_err(server_failure)?;
+        servers.suffer(Fault::KilledLeader).await?;
     }
     for place in 0..WAITER_COUNT {
         for (key, other) in keys.iter_mut().zip(others.iter().cycle().skip(place)) {
             let call = other.broker.acquire(&key_of(key.name), WAIT_MS, LEASE_SECONDS);
             key.waiters.push((other, call));
         }
-        all_wait(cluster, keys.len() * (place + 1)).await?;
+        all_wait(servers, keys.len() * (place + 1)).await?;
         tokio::time::sleep(WAITER_SPACING).await;
     }
     sleep_until(begun + step * (kill_count + 1)).await;
-    cluster.replace_all().await.map_err(server_failure)?;
+    servers.suffer(Fault::RollingRestart).await?;
     sleep_until(begun + step * (kill_count + 2)).await;
-    cluster.cut_power().await.map_err(server_failure)?;
+    servers.suffer(Fault::AllKilled).await?;
     sleep_until(begun + time).await;
     Ok(kill_count)
 }
@@ -109,9 +113,8 @@ async fn sleep_until(time: Instant) {
     tokio::time::sleep_until(time.into()).await;
 }
 
-async fn all_wait(cluster: &ClusterProcess, count: usize) -> Check {
-    let socket = cluster.leader().await.map_err(server_failure)?;
-    status_shows(&socket, "waiters", count).await.map(drop)
+async fn all_wait(servers: &Servers, count: usize) -> Check {
+    status_shows(&servers.admin_socket().await?, "waiters", count).await.map(drop)
 }
 
 /// Tries to take a key until it is stopped, and returns how often. The last try follows the stop,

@@ -2,6 +2,7 @@
 
 mod command;
 mod faults;
+mod servers;
 
 use super::client::{Client, LONG_LEASE_SECONDS, Programs, Target};
 use super::{Part, Server, part};
@@ -12,6 +13,7 @@ use crate::failure::{Check, fail, hex};
 use crate::limits::{EARLINESS_MAX, STEP_LIMIT};
 use crate::losses::{contest, extended, server_failure};
 use command::LockCommand;
+use servers::Kind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -35,8 +37,10 @@ pub(super) async fn parts(
 ) -> Check<Vec<Part>> {
     let program = command::program().await?;
     let name = format!("holds of {} s", time.as_secs());
+    let survive = |kind| faults::survive(all.clone(), program.clone(), kind, time);
     let mut parts = vec![
-        part(&name, faults::survive(all.clone(), program.clone(), time)),
+        part(&name, survive(Kind::Cluster)),
+        part(&format!("{name} at a durable server"), survive(Kind::Single)),
         part("killed holders", killed(all.clone(), doomed, program.clone())),
         part("holds at a default server", refused(all.clone(), program.clone(), None)),
     ];
@@ -105,8 +109,8 @@ async fn refused(all: Programs, program: PathBuf, server: Option<PathBuf>) -> Ch
 }
 
 async fn refused_command(program: &Path, server: &Server) -> Check {
-    let address = [("TICKETING_ADDRESSES", server.address.to_string())];
-    let output = LockCommand::start(program, &address, LONG_LEASE_SECONDS)?.end(STEP_LIMIT).await?;
+    let output =
+        LockCommand::on_server(program, server, LONG_LEASE_SECONDS)?.end(STEP_LIMIT).await?;
     let names_the_setting = String::from_utf8_lossy(&output.stderr).contains(LONG_HOLDS.0);
     if output.status.success() || !output.stdout.is_empty() || !names_the_setting {
         return fail("`ticketing lock` runs nothing, and names the setting", format!("{output:?}"));
