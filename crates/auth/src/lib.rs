@@ -17,6 +17,8 @@
 #![forbid(unsafe_code)]
 
 mod cluster_id;
+#[cfg(feature = "duration")]
+mod duration;
 mod error;
 mod identity;
 mod limits;
@@ -30,6 +32,9 @@ mod url;
 mod visible;
 
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
+#[cfg(feature = "duration")]
+#[doc(hidden)]
+pub use duration::parse_duration;
 pub use error::{TokenError, TokenFault};
 pub use identity::SINGLE_FINGERPRINT;
 pub use limits::{

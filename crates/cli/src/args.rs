@@ -1,6 +1,6 @@
 //! Commands and flags.
 
-use crate::duration::{parse, parse_whole_seconds};
+use crate::duration::{Given, parse};
 use crate::exit;
 use crate::settings::{Settings, has_foreign_url};
 use clap::builder::{ArgPredicate, Resettable};
@@ -79,34 +79,35 @@ pub(crate) struct Lock {
 
     /// Longest time to wait for the lock: 0s (one immediate try) to 255s. Fractions are rounded up.
     #[arg(
-        long, value_name = "DURATION", default_value = "30s", value_parser = parse,
+        long, value_name = "DURATION", default_value = "30s", value_parser = Given::parse,
         default_value_if("hold_min", ArgPredicate::IsPresent, "0s")
     )]
-    pub(crate) wait: Duration,
+    pub(crate) wait: Given,
 
     /// Time after which the lock ends by itself: 1s to 250s, whole seconds. It has to cover the
     /// command, the grace time, and up to 2s of the wait, unless --hold-max is given.
-    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = parse_whole_seconds)]
-    pub(crate) lease: Duration,
+    #[arg(long, value_name = "DURATION", default_value = "60s")]
+    #[arg(value_parser = Given::parse_whole_seconds)]
+    pub(crate) lease: Given,
 
     /// Least time that the command needs before it would get TERM. With less left, it is not run.
-    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = parse)]
-    pub(crate) budget: Duration,
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = Given::parse)]
+    pub(crate) budget: Given,
 
     /// Time between TERM and KILL, and time for processes that the command leaves behind to finish
     /// [default: a tenth of the lease, 5s at most]
-    #[arg(long, value_name = "DURATION", value_parser = parse)]
-    pub(crate) grace: Option<Duration>,
+    #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
+    pub(crate) grace: Option<Given>,
 
     /// Skip the run, with exit code 75, if another one with this flag began less than so long ago:
     /// 1s to 250s, whole seconds. For a job that several hosts start. Makes 0s the default wait.
-    #[arg(long, value_name = "DURATION", value_parser = parse_whole_seconds)]
-    pub(crate) hold_min: Option<Duration>,
+    #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
+    pub(crate) hold_min: Option<Given>,
 
     /// Restart the lease while the command runs, for this long at most: from the lease to 30days,
     /// whole seconds. The server must allow it with TICKETING_LONG_HOLDS.
-    #[arg(long, value_name = "DURATION", value_parser = parse_whole_seconds)]
-    pub(crate) hold_max: Option<Duration>,
+    #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
+    pub(crate) hold_max: Option<Given>,
 
     /// Hold the lock until all descendants of the command have ended, daemons too, or the lease
     /// does.

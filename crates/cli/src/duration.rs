@@ -1,27 +1,47 @@
 //! Durations with a unit: `500ms`, `30s`, `1m30s`, `1h`.
 
+use std::fmt;
 use std::time::Duration;
-use ticketing_auth::bare;
+use ticketing_auth::{bare, parse_duration};
 
 const FORMAT: &str = "give a number with a unit: ms, s, m or h, as in 30s or 1500ms";
 /// Longer times would overflow a clock. Each flag has its own, lower limit.
 const DURATION_MAX: Duration = Duration::from_millis(u64::MAX);
 
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    match humantime::parse_duration(bare(text)) {
-        Ok(duration) if duration <= DURATION_MAX => Ok(duration),
-        Ok(_) | Err(humantime::DurationError::NumberOverflow) => Err("it is too long".into()),
-        Err(_) => Err(FORMAT.into()),
+/// The value of a flag. Messages show it as it was typed.
+#[derive(Clone, Debug)]
+pub(crate) struct Given {
+    pub(crate) time: Duration,
+    text: String,
+}
+
+impl Given {
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        Ok(Self { time: parse(text)?, text: bare(text).to_owned() })
+    }
+
+    /// Parses whole seconds, at least 1.
+    pub(crate) fn parse_whole_seconds(text: &str) -> Result<Self, String> {
+        let given = Self::parse(text)?;
+        if given.time.subsec_nanos() == 0 && !given.time.is_zero() {
+            Ok(given)
+        } else {
+            Err("give whole seconds, at least 1s, as in 30s or 2m".into())
+        }
     }
 }
 
-/// Parses whole seconds, at least 1.
-pub(crate) fn parse_whole_seconds(text: &str) -> Result<Duration, String> {
-    let duration = parse(text)?;
-    if duration.subsec_nanos() == 0 && !duration.is_zero() {
-        Ok(duration)
-    } else {
-        Err("give whole seconds, at least 1s, as in 30s or 2m".into())
+impl fmt::Display for Given {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+    match parse_duration(text) {
+        Ok(duration) if duration <= DURATION_MAX => Ok(duration),
+        Ok(_) | Err(humantime::DurationError::NumberOverflow) => Err("it is too long".into()),
+        Err(_) => Err(FORMAT.into()),
     }
 }
 
@@ -48,11 +68,14 @@ mod tests {
             ("1h", 3_600_000),
             ("1m30s", 90_000),
             ("1.5s", 1500),
+            ("1S", 1000),
+            ("90M", 5_400_000),
+            ("1H30M", 5_400_000),
             (" 2 min\r", 120_000),
         ] {
             assert_eq!(parse(text), Ok(Duration::from_millis(millis)), "{text}");
         }
-        for text in ["", "30", "s", "-1s", "1,5s", "1S", "99999999999999999999s"] {
+        for text in ["", "30", "s", "-1s", "1,5s", "99999999999999999999s"] {
             assert!(parse(text).is_err(), "{text}");
         }
         assert!(parse("18446744073709551615s").is_err());
@@ -68,6 +91,7 @@ mod tests {
 
     #[test]
     fn fractions_of_seconds_are_refused_for_whole_seconds() {
+        let parse_whole_seconds = |text| Given::parse_whole_seconds(text).map(|given| given.time);
         assert_eq!(parse_whole_seconds("2000ms"), Ok(Duration::from_secs(2)));
         for text in ["1500ms", "0s", "0ms"] {
             assert!(

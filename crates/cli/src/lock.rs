@@ -29,7 +29,7 @@ pub(crate) async fn run(
     messages: &Messages,
 ) -> Result<Code, Failure> {
     let mut terms = Terms::of(&lock)?;
-    let marker = lock.hold_min.map(|time| Marker::of(&lock.keys(), time)).transpose()?;
+    let marker = lock.hold_min.as_ref().map(|time| Marker::of(&lock.keys(), time)).transpose()?;
     let (relay, front) = keeper.map(|keeper| (keeper.relay, keeper.front)).unzip();
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;

@@ -1,7 +1,7 @@
 //! The minimum hold: a second lock, the *marker*, which is left to its lease. While it is held,
 //! later calls skip their run.
 
-use crate::duration::write;
+use crate::duration::{Given, write};
 use crate::exit::{Failure, NOT_ACQUIRED, USAGE};
 use crate::terms::LEASE_MAX;
 use std::time::Duration;
@@ -17,11 +17,11 @@ pub(crate) struct Marker {
 }
 
 impl Marker {
-    pub(crate) fn of(keys: &[String], hold_min: Duration) -> Result<Self, Failure> {
+    pub(crate) fn of(keys: &[String], hold_min: &Given) -> Result<Self, Failure> {
         let usage = |problem| Err(Failure::new(USAGE, problem));
-        if hold_min > LEASE_MAX {
-            let (given, longest) = (write(hold_min), write(LEASE_MAX));
-            return usage(format!("--hold-min {given}: it must be 1s to {longest}"));
+        if hold_min.time > LEASE_MAX {
+            let longest = write(LEASE_MAX);
+            return usage(format!("--hold-min {hold_min}: it must be 1s to {longest}"));
         }
         let markers: Vec<String> = keys.iter().map(|key| format!("{key}{SUFFIX}")).collect();
         for (key, marker) in keys.iter().zip(&markers) {
@@ -36,7 +36,7 @@ impl Marker {
                 return usage(format!("key {marker:?}: --hold-min needs it; choose another"));
             }
         }
-        Ok(Self { keys: markers, lease: hold_min })
+        Ok(Self { keys: markers, lease: hold_min.time })
     }
 
     /// Takes the marker. The caller must hold the lock itself.

@@ -46,7 +46,7 @@ impl Progress {
         }
         let (begin, mut said) = (Instant::now(), None);
         // The protocol has whole seconds.
-        let seconds = lock.wait.as_millis().div_ceil(1000);
+        let seconds = lock.wait.time.as_millis().div_ceil(1000);
         loop {
             sleep(SILENT_WAIT).await;
             let states = self.0.borrow();
@@ -74,7 +74,7 @@ impl Progress {
         lock: &Lock,
         messages: &Messages,
     ) -> Infallible {
-        if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.is_zero()) {
+        if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.time.is_zero()) {
             let is_refusal =
                 |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
             let _ = self.0.subscribe().wait_for(|states| states.values().any(is_refusal)).await;

@@ -13,6 +13,9 @@ const GRACE_MAX: Duration = Duration::from_secs(5);
 const KILL_MARGIN: Duration = Duration::from_millis(100);
 /// A long hold that ends this close to `--hold-max` has ended because of it.
 const BOUND_TOLERANCE: Duration = Duration::from_millis(100);
+/// The longest wait of the protocol.
+const WAIT_MAX: Duration =
+    Duration::from_secs(ticketing_wire_codec::limits::WAIT_SECONDS_MAX as u64);
 /// The longest lease of the protocol.
 pub(crate) const LEASE_MAX: Duration =
     Duration::from_secs(ticketing_wire_codec::limits::LEASE_SECONDS_MAX as u64);
@@ -32,49 +35,43 @@ pub(crate) struct Terms {
 
 impl Terms {
     pub(crate) fn of(lock: &Lock) -> Result<Self, Failure> {
-        let Lock { wait, lease, budget, hold_max, .. } = *lock;
-        if lease > LEASE_MAX {
-            let (given, longest) = (write(lease), write(LEASE_MAX));
-            let problem = format!(
-                "--lease {given}: it must be 1s to {longest}; for a longer job, give --hold-max"
-            );
-            return Err(Failure::new(USAGE, problem));
-        }
-        let grace = lock.grace.unwrap_or((lease / 10).min(GRACE_MAX));
-        let waits_for_all = lock.wait_all;
-        let terms = Self { wait, lease, budget, hold_max, bound: None, grace, waits_for_all };
-        terms.check_hold().map_err(|problem| Failure::new(USAGE, problem))?;
-        if terms.needed() < lease {
-            return Ok(terms);
-        }
-        let mut problem = format!(
-            "--lease {}: it must be longer than --budget {} plus {} to end the command (--grace)",
-            write(lease),
-            write(budget),
-            write(grace.saturating_add(KILL_MARGIN))
-        );
-        if terms.needed() >= LEASE_MAX {
-            problem += &format!("; no lease is longer than {}, so shorten those", write(LEASE_MAX));
-        }
-        Err(Failure::new(USAGE, problem))
+        let lease = lock.lease.time;
+        let terms = Self {
+            wait: lock.wait.time,
+            lease,
+            budget: lock.budget.time,
+            hold_max: lock.hold_max.as_ref().map(|given| given.time),
+            bound: None,
+            grace: lock.grace.as_ref().map_or((lease / 10).min(GRACE_MAX), |given| given.time),
+            waits_for_all: lock.wait_all,
+        };
+        terms.check(lock).map_err(|problem| Failure::new(USAGE, problem))?;
+        Ok(terms)
     }
 
-    fn check_hold(&self) -> Result<(), String> {
-        let Some(hold_max) = self.hold_max else { return Ok(()) };
-        let (given, lease) = (write(hold_max), write(self.lease));
-        if hold_max > HOLD_MAX_LONGEST {
-            Err(format!("--hold-max {given}: it must be 30days at most"))
-        } else if hold_max < self.lease {
-            Err(format!("--hold-max {given}: it must be at least as long as --lease {lease}"))
-        } else if self.grace > self.lease / 3 {
-            // A healthy hold can be down to two thirds of its lease, and a renewal takes time.
-            Err(format!(
-                "--grace {}: with --hold-max it must be at most a third of --lease {lease}",
-                write(self.grace)
-            ))
-        } else {
-            Ok(())
+    fn check(&self, lock: &Lock) -> Result<(), String> {
+        let (Lock { wait, lease, budget, .. }, longest) = (lock, write(LEASE_MAX));
+        if self.wait > WAIT_MAX {
+            return Err(format!("--wait {wait}: it must be 0s to {}", write(WAIT_MAX)));
         }
+        if self.lease > LEASE_MAX {
+            return Err(format!(
+                "--lease {lease}: it must be 1s to {longest}; for a longer job, give --hold-max"
+            ));
+        }
+        check_hold(lock)?;
+        if self.needed() < self.lease {
+            return Ok(());
+        }
+        let mut problem = format!(
+            "--lease {lease}: it must be longer than --budget {budget} plus {} to end the command \
+             (--grace)",
+            write(self.grace.saturating_add(KILL_MARGIN))
+        );
+        if self.needed() >= LEASE_MAX {
+            problem += &format!("; no lease is longer than {longest}, so shorten those");
+        }
+        Err(problem)
     }
 
     pub(crate) fn options(&self) -> AcquireOptions {
@@ -138,6 +135,22 @@ impl Terms {
     /// The least time that must be left at the grant.
     fn needed(&self) -> Duration {
         self.budget.saturating_add(self.grace).saturating_add(KILL_MARGIN)
+    }
+}
+
+fn check_hold(lock: &Lock) -> Result<(), String> {
+    let Lock { hold_max: Some(hold_max), lease, grace, .. } = lock else { return Ok(()) };
+    if hold_max.time > HOLD_MAX_LONGEST {
+        Err(format!("--hold-max {hold_max}: it must be 30days at most"))
+    } else if hold_max.time < lease.time {
+        Err(format!("--hold-max {hold_max}: it must be at least as long as --lease {lease}"))
+    } else if let Some(grace) = grace.as_ref().filter(|grace| grace.time > lease.time / 3) {
+        // A healthy hold can be down to two thirds of its lease, and a renewal takes time.
+        Err(format!(
+            "--grace {grace}: with --hold-max it must be at most a third of --lease {lease}"
+        ))
+    } else {
+        Ok(())
     }
 }
 

@@ -101,3 +101,27 @@ async fn a_hold_that_cannot_work_is_refused_before_anything_is_sent() {
     }
     assert_eq!(server.opcodes(), "");
 }
+
+#[tokio::test]
+async fn a_capital_m_is_minutes_and_a_message_repeats_what_was_typed() {
+    let server = Server::start(grant).await;
+    let run = async |flags: &str| {
+        let line = format!("lock k {flags} -- true");
+        output(ticketing(server.address, &line.split(' ').collect::<Vec<_>>())).await
+    };
+    let accepted = run("--hold-max 90M --lease 2M --wait 1M").await;
+    assert_eq!((code(&accepted), stderr(&accepted)), (0, ""));
+    assert_eq!(server.requests()[0].terms, Some((60, 120)));
+    for (flags, text) in [
+        ("--hold-max 5weeks", "--hold-max 5weeks: "),
+        ("--hold-max 1m --lease 2m", "--hold-max 1m: it must be at least as long as --lease 2m"),
+        ("--hold-max 1h --grace 0.5m", "--grace 0.5m: "),
+        ("--hold-min 1h", "--hold-min 1h: "),
+        ("--lease 5M", "--lease 5M: "),
+        ("--lease 1m --budget 2min", "--lease 1m: it must be longer than --budget 2min "),
+        ("--wait 1h", "--wait 1h: "),
+    ] {
+        let output = run(flags).await;
+        assert!(code(&output) == 64 && stderr(&output).contains(text), "{output:?}");
+    }
+}

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::time::Duration;
-use ticketing_auth::bare;
+use ticketing_auth::{bare, parse_duration};
 
 /// The port for clients of an address that names none.
 pub(super) const CLIENT_PORT_DEFAULT: u16 = 5225;
@@ -47,9 +47,7 @@ pub(super) fn parse_slot_number(text: &str) -> Result<u8, &'static str> {
 
 /// Parses seconds, or a time with units: `90`, `90s`, `15m`, `1h30m`.
 pub(super) fn parse_time(text: &str) -> Result<Duration, String> {
-    // Otherwise `5M` would be five months.
-    let text = bare(text).to_ascii_lowercase();
-    let time = text.parse().map(Duration::from_secs).or_else(|_| humantime::parse_duration(&text));
+    let time = bare(text).parse().map(Duration::from_secs).or_else(|_| parse_duration(text));
     time.map_err(|_| "not a time; write a number with its unit, such as 30s, 5m or 1h".to_owned())
 }
 
