@@ -1,6 +1,7 @@
 //! Exit codes. Those below 100 have the meaning that `sysexits.h` gives them.
 
 use crate::sys::ending_signal;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::process::{ExitCode, ExitStatus};
 use ticketing_client::Error;
@@ -13,7 +14,7 @@ pub(crate) const SUCCESS: Code = Code(0);
 /// A flag, a variable or a value is wrong.
 pub(crate) const USAGE: Code = Code(64);
 /// The server rejected the request.
-pub(crate) const REJECTED: Code = Code(65);
+const REJECTED: Code = Code(65);
 /// No server could be reached, or none grants locks.
 pub(crate) const UNREACHABLE: Code = Code(69);
 /// An error on this machine.
@@ -67,6 +68,19 @@ pub(crate) struct Failure {
 impl Failure {
     pub(crate) fn new(code: Code, problem: impl Display) -> Self {
         Self { code, problem: problem.to_string() }
+    }
+
+    /// The server has refused keys that follow the key rule.
+    pub(crate) fn of_rights(keys: &[String]) -> Self {
+        let keys = BTreeSet::from_iter(keys);
+        let quoted: Vec<String> = keys.iter().map(|key| format!("\"{key}\"")).collect();
+        let (noun, part) = if keys.len() == 1 { ("key", "it") } else { ("keys", "all of them") };
+        let problem = format!(
+            "the server refused the {noun} {}: the rights of this client token do not cover \
+             {part}; check the application's prefixes in the server's rights file",
+            quoted.join(", ")
+        );
+        Self::new(REJECTED, problem)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
-use ticketing_client::{Broker, Error, ReleaseOutcome, TicketSet};
+use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
 
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
@@ -85,6 +85,9 @@ impl Held {
             Err(Error::InsufficientLease) => return Err(Failure::new(NOT_ACQUIRED, TOO_LATE)),
             Err(Error::Timeout) if marker.is_some() => {
                 return Err(Failure::new(NOT_ACQUIRED, "skipped: another run holds the lock"));
+            }
+            Err(Error::Rejected(ErrorCode::BadKey)) => {
+                return Err(Failure::of_rights(&lock.keys()));
             }
             Err(error) => return Err(lock.settings.explain(error)),
         };

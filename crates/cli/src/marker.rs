@@ -5,7 +5,7 @@ use crate::duration::{Given, write};
 use crate::exit::{Failure, NOT_ACQUIRED, USAGE};
 use crate::terms::LEASE_MAX;
 use std::time::Duration;
-use ticketing_client::{AcquireOptions, Broker, Error, TicketSet};
+use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode, TicketSet};
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 /// Appended to each key.
@@ -46,6 +46,7 @@ impl Marker {
             Error::Timeout => {
                 Failure::new(NOT_ACQUIRED, "skipped: the --hold-min of the last run is not over")
             }
+            Error::Rejected(ErrorCode::BadKey) => Failure::of_rights(&self.keys),
             error => error.into(),
         })
     }

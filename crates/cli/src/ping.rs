@@ -2,7 +2,7 @@
 
 use crate::args::Ping;
 use crate::clock;
-use crate::exit::{Code, Failure, INTERNAL, NOT_ACQUIRED, REJECTED, SEVERAL_SERVERS, SUCCESS};
+use crate::exit::{Code, Failure, INTERNAL, NOT_ACQUIRED, SEVERAL_SERVERS, SUCCESS};
 use crate::messages::Messages;
 use crate::replicas;
 use std::io::{self, ErrorKind, Write};
@@ -35,10 +35,11 @@ async fn check_and_measure(ping: &Ping, brokers: &[Broker]) -> Result<(), Failur
         Error::Timeout => {
             Failure::new(NOT_ACQUIRED, format!("{key} is held; give a --key that is not in use"))
         }
-        Error::Rejected(ErrorCode::BadKey) => Failure::new(
-            REJECTED,
-            format!("the server refused the key {key}; give a --key that the token may lock"),
-        ),
+        Error::Rejected(ErrorCode::BadKey) => {
+            let mut failure = Failure::of_rights(std::slice::from_ref(&key));
+            failure.problem += ", or give a --key that the token may lock";
+            failure
+        }
         error => ping.settings.explain(error),
     };
     let connected = replicas::connected(brokers).await.map_err(explain)?;

@@ -1,5 +1,6 @@
 //! The error type.
 
+use std::fmt;
 use ticketing_wire_codec::ErrorCode;
 
 /// Why a call failed, and whether the lock is held.
@@ -78,14 +79,11 @@ pub enum Error {
         /// The address, and why its connection failed.
         reason: String,
     },
-    /// The server rejected values that the client considers valid, such as a key to which its token
-    /// has no rights.
+    /// The server rejected values that the client considers valid. The client has checked the key
+    /// rule, so [`ErrorCode::BadKey`] means that the rights of its token do not cover a key.
     ///
     /// After an acquire, the lock is not held. After a release, it is not released.
-    #[error(
-        "the server rejected the request's values: {0}; check the token's rights to the key, and \
-         the server's version"
-    )]
+    #[error(fmt = rejection)]
     Rejected(ErrorCode),
     /// A release got no definite answer within 5 s.
     ///
@@ -139,5 +137,29 @@ impl Error {
 
     pub(crate) fn invalid(problem: impl Into<String>) -> Self {
         Self::InvalidInput { problem: problem.into() }
+    }
+}
+
+fn rejection(code: &ErrorCode, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    if *code == ErrorCode::BadKey {
+        f.write_str(
+            "the server refused the key: the rights of this client token do not cover it; check \
+             the application's prefixes in the server's rights file",
+        )
+    } else {
+        write!(f, "the server rejected the request's values: {code}; check the server's version")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_key_is_blamed_on_the_rights_and_other_values_on_the_version() {
+        let message = Error::Rejected(ErrorCode::BadKey).to_string();
+        assert!(message.contains("the rights of this client token do not cover it"), "{message}");
+        let message = Error::Rejected(ErrorCode::BadLease).to_string();
+        assert!(message.contains("BadLease") && message.ends_with("version"), "{message}");
     }
 }

@@ -169,7 +169,7 @@ async fn without_the_lock_the_command_does_not_run() {
         (
             |r| Act::Reply(Reply::Refused { request_id: r.id, code: ErrorCode::BadKey }),
             65,
-            "BadKey",
+            "rights",
         ),
     ];
     for (script, expected, text) in cases {

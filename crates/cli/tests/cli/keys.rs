@@ -1,6 +1,6 @@
-//! Keys with a hyphen, and the markers of `--hold-min`.
+//! Keys with a hyphen or without rights, and the markers of `--hold-min`.
 
-use crate::command::servers::{ONE, Servers};
+use crate::command::servers::{ONE, Servers, Setup};
 use crate::command::{code, output, program, stderr, stdout, ticketing};
 use ticketing_test_models::servers::{Act, Request, Server};
 use ticketing_wire_codec::Reply;
@@ -26,6 +26,24 @@ async fn a_key_may_begin_with_a_hyphen() {
     let server = Server::start(grant).await;
     let refused = output(ticketing(server.address, &["lock", "-x", "--", "true"])).await;
     assert!(code(&refused) == 64 && stderr(&refused).contains("use '--key KEY'"), "{refused:?}");
+}
+
+#[tokio::test]
+async fn a_key_outside_the_rights_is_named() {
+    let servers = Servers::start(Setup { prefix: "shop/", ..ONE }).await;
+    let cases: [(&[&str], &str, &str); 2] = [
+        (&["a", "a"], r#"key "a""#, "it"),
+        (&["shop/b", "a"], r#"keys "a", "shop/b""#, "all of them"),
+    ];
+    for (keys, named, part) in cases {
+        let arguments = [&["lock"], keys, &["--", "true"]].concat();
+        let output = output(ticketing(servers.address, &arguments)).await;
+        let expected = format!(
+            "ticketing: the server refused the {named}: the rights of this client token do not \
+             cover {part}; check the application's prefixes in the server's rights file\n"
+        );
+        assert_eq!((code(&output), stderr(&output)), (65, &*expected));
+    }
 }
 
 #[tokio::test]
