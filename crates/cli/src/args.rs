@@ -6,7 +6,7 @@ use crate::settings::{Settings, has_foreign_url};
 use clap::builder::{ArgPredicate, Resettable};
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
+use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use std::ffi::OsString;
 use std::time::Duration;
 use ticketing_auth::visible;
@@ -58,9 +58,9 @@ pub(crate) enum Command {
 /// database with every write. TICKETING_VALID_BEFORE is the time until which the command may rely
 /// on the lock, in milliseconds of Unix time. It is not set with --hold-max.
 ///
-/// TERM, INT, HUP, QUIT, USR1 and USR2 are forwarded. Before the lease ends, the command and its
-/// descendants get TERM, then KILL. Processes that the command leaves behind get the grace time to
-/// finish, and are then ended too, except daemons. After that, the lock is released.
+/// TERM, INT, HUP, QUIT, USR1 and USR2 are forwarded as --signal says. Before the lease ends, the
+/// command and its descendants get TERM, then KILL. Processes that the command leaves behind get
+/// the grace time to finish, and are then ended too, except daemons. Then the lock is released.
 #[derive(Args, Debug)]
 #[command(
     after_help = exit::HELP,
@@ -114,6 +114,10 @@ pub(crate) struct Lock {
     #[arg(long)]
     pub(crate) wait_all: bool,
 
+    /// To whom signals are forwarded. The end of the lease reaches all descendants in any case.
+    #[arg(long, value_name = "WHOM", default_value = "all", ignore_case = true)]
+    pub(crate) signal: Recipients,
+
     /// Leave the token of TICKETING_TOKEN or of the URL in the command's environment, so that it
     /// can take locks itself.
     #[arg(long)]
@@ -125,6 +129,17 @@ pub(crate) struct Lock {
     /// Command to run, with its arguments.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
+}
+
+/// To whom signals are forwarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Recipients {
+    /// The command and its descendants.
+    All,
+    /// The command alone, which stops its children itself.
+    Command,
+    /// Nobody, because the caller signals every process itself, as systemd does.
+    None,
 }
 
 impl Lock {

@@ -5,6 +5,7 @@ use crate::exit::{CANNOT_START, Failure, NOT_FOUND};
 use crate::signals::Received;
 use crate::sys::{self, Reaped};
 use crate::terminal::Terminal;
+use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, IsTerminal};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -16,6 +17,8 @@ pub(crate) type Variable = (&'static str, Option<String>);
 /// A part of the command's processes. Without a keeper, only its group can be reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reach {
+    /// The command alone.
+    Command,
     /// Those in its process group.
     Group,
     /// All but daemons, which have a session of their own.
@@ -32,6 +35,8 @@ pub(crate) struct Processes {
     job: Option<i32>,
     /// The terminal, if it was given to the command's own group.
     terminal: Option<Terminal>,
+    /// The processes that lived when a stop brought TERM to all. Without a keeper, none is listed.
+    stopped: Option<HashSet<i32>>,
 }
 
 impl Processes {
@@ -60,7 +65,7 @@ impl Processes {
             // The kernel stops a command that reads before it has the terminal.
             sys::signal_group(command, libc::SIGCONT);
         }
-        Ok(Self { command, status: None, front, job, terminal })
+        Ok(Self { command, status: None, front, job, terminal, stopped: None })
     }
 
     /// The command's own status, once [`reap`](Self::reap) has found it.
@@ -111,6 +116,13 @@ impl Processes {
     pub(crate) fn forward(&self, signal: Received, reach: Reach) {
         let served = match self.job {
             Some(job) => signal.has_reached_job.then_some(job),
+            None if reach == Reach::Command => {
+                // Once it is reaped, its id may be another's.
+                if self.status.is_none() {
+                    sys::signal_process(self.command, signal.number);
+                }
+                return;
+            }
             None => {
                 sys::signal_group(self.command, signal.number);
                 Some(self.command)
@@ -122,6 +134,20 @@ impl Processes {
         }
     }
 
+    /// Notes that a stop brings TERM to all present processes.
+    pub(crate) fn note_stop(&mut self) {
+        self.stopped = Some(self.within(Reach::All).map(|process| process.id).collect());
+    }
+
+    /// Sends TERM to the processes within the reach that a stop has not brought one. Many programs
+    /// give up their cleaning at a second one.
+    pub(crate) fn complete_stop(&mut self, reach: Reach) {
+        let Some(stopped) = &self.stopped else { return self.signal(libc::SIGTERM, reach) };
+        for process in self.within(reach).filter(|process| !stopped.contains(&process.id)) {
+            sys::signal_process(process.id, libc::SIGTERM);
+        }
+    }
+
     fn within(&self, reach: Reach) -> impl Iterator<Item = Process> {
         let found = if self.front.is_some() { descendants::list() } else { Vec::new() };
         found.into_iter().filter(move |process| self.is_within(process, reach))
@@ -130,6 +156,7 @@ impl Processes {
     fn is_within(&self, process: &Process, reach: Reach) -> bool {
         let is_in_group = process.group == self.command || Some(process.group) == self.job;
         match reach {
+            Reach::Command => process.id == self.command && self.status.is_none(),
             Reach::Group => is_in_group,
             Reach::Session => {
                 is_in_group || self.front.is_some_and(|front| front.session == process.session)

@@ -7,9 +7,11 @@ use std::future::poll_fn;
 use std::os::unix::net;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::UnixStream;
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::time::Instant;
 
 pub(crate) use libc::{SIGCONT, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 
@@ -19,6 +21,8 @@ pub(crate) type Children = Signal;
 const FORWARDED: [i32; 6] = [SIGTERM, SIGINT, SIGHUP, SIGQUIT, libc::SIGUSR1, libc::SIGUSR2];
 /// Marks [`Received::has_reached_job`] in the byte that the front sends.
 const REACHED_BIT: u8 = 0x80;
+/// A signal that reaches both front and keeper within this time was sent once, to every process.
+const COPY_WINDOW: Duration = Duration::from_secs(5);
 
 /// Returns the forwarded signals. Those that were ignored when this process started stay ignored,
 /// also by the command.
@@ -49,29 +53,63 @@ impl Received {
     }
 }
 
+/// The process that a signal was sent to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Target {
+    Front,
+    Keeper,
+}
+
+/// Recent signals that have reached only one of the two processes.
+#[derive(Default)]
+struct Unpaired(Vec<(i32, Target, Instant)>);
+
+impl Unpaired {
+    /// Notes a signal. Returns whether it is the copy of one that the other process has got.
+    fn is_copy(&mut self, number: i32, target: Target, now: Instant) -> bool {
+        self.0.retain(|(_, _, at)| now - *at < COPY_WINDOW);
+        let original = self.0.iter().position(|(n, other, _)| *n == number && *other != target);
+        match original {
+            Some(index) => drop(self.0.remove(index)),
+            None => self.0.push((number, target, now)),
+        }
+        original.is_some()
+    }
+}
+
 /// Listens to the forwarded signals of this process and of its front.
 pub(crate) struct Signals {
     listeners: Vec<(i32, Signal)>,
     relay: Option<UnixStream>,
+    unpaired: Unpaired,
 }
 
 impl Signals {
     pub(crate) fn listen(relay: Option<net::UnixStream>) -> Result<Self, Failure> {
         let listeners = forwarded().map(|number| Ok((number, listen(number)?)));
         let relay = relay.map(UnixStream::from_std).transpose().map_err(failure)?;
-        Ok(Self { listeners: listeners.collect::<Result<_, Failure>>()?, relay })
+        let listeners = listeners.collect::<Result<_, Failure>>()?;
+        Ok(Self { listeners, relay, unpaired: Unpaired::default() })
     }
 
+    /// Returns the next signal. One that was sent to both processes counts once.
     pub(crate) async fn next(&mut self) -> Received {
-        poll_fn(|cx| {
-            for (number, listener) in &mut self.listeners {
-                if listener.poll_recv(cx).is_ready() {
-                    return Poll::Ready(Received { number: *number, has_reached_job: false });
-                }
+        loop {
+            let (signal, target) = poll_fn(|cx| self.poll_both(cx)).await;
+            if !self.unpaired.is_copy(signal.number, target, Instant::now()) {
+                return signal;
             }
-            self.poll_relay(cx)
-        })
-        .await
+        }
+    }
+
+    fn poll_both(&mut self, cx: &mut Context<'_>) -> Poll<(Received, Target)> {
+        for (number, listener) in &mut self.listeners {
+            if listener.poll_recv(cx).is_ready() {
+                let signal = Received { number: *number, has_reached_job: false };
+                return Poll::Ready((signal, Target::Keeper));
+            }
+        }
+        self.poll_relay(cx).map(|signal| (signal, Target::Front))
     }
 
     fn poll_relay(&mut self, cx: &mut Context<'_>) -> Poll<Received> {
@@ -98,4 +136,26 @@ fn listen(number: i32) -> Result<Signal, Failure> {
 
 fn failure(error: impl Display) -> Failure {
     Failure::new(INTERNAL, format!("cannot handle signals: {error}; raise the limit of open files"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_same_signal_to_the_other_process_soon_after_is_a_copy() {
+        let (mut unpaired, begin) = (Unpaired::default(), Instant::now());
+        for (second, number, target, is_copy) in [
+            (0, SIGTERM, Target::Front, false),
+            (0, SIGTERM, Target::Front, false),
+            (0, SIGHUP, Target::Keeper, false),
+            (1, SIGTERM, Target::Keeper, true),
+            (1, SIGTERM, Target::Keeper, true),
+            (1, SIGTERM, Target::Keeper, false),
+            (6, SIGTERM, Target::Front, false),
+        ] {
+            let now = begin + Duration::from_secs(second);
+            assert_eq!(unpaired.is_copy(number, target, now), is_copy, "{second} {target:?}");
+        }
+    }
 }

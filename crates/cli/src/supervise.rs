@@ -1,5 +1,6 @@
 //! Watches the command and ends its processes before the lock ends.
 
+use crate::args::Recipients;
 use crate::exit::{self, CUT_OFF, Code, SUCCESS};
 use crate::messages::Messages;
 use crate::processes::{Processes, Reach};
@@ -112,21 +113,23 @@ impl<'a> Supervisor<'a> {
         if cause.is_some() {
             self.reach = Reach::All;
         }
-        let may_finish = cause.is_none() || status.success();
+        // What was not forwarded to them may have reached them in another way.
+        let recipients = self.terms.recipients;
+        let may_finish = cause.is_none() || status.success() || recipients != Recipients::All;
         let begin = Instant::now();
         while !self.processes.have_ended(self.reach) {
             let is_due = !self.terms.waits_for_all && begin.elapsed() >= self.terms.grace;
-            if !may_finish || self.interruption.is_some() {
-                let code = self.interruption.map(exit::of_signal);
-                self.terminate().await;
+            let code = self.interruption.map(exit::of_signal);
+            if !may_finish || code.is_some() && recipients != Recipients::None {
+                self.terminate(Processes::complete_stop).await;
                 return code;
             } else if is_due {
                 self.messages.say(
                     "the command left processes behind: terminating them; make it wait for them, \
                      or add --wait-all",
                 );
-                self.terminate().await;
-                return None;
+                self.terminate(Processes::complete_stop).await;
+                return code;
             } else if self.terms.until_term(self.ticket).is_zero() {
                 self.cut_off("the command left processes behind: terminating them").await;
                 return Some(CUT_OFF);
@@ -144,15 +147,16 @@ impl<'a> Supervisor<'a> {
         self.messages.say(format_args!("{cause}: {action}; {advice}"));
         // No grace time would help a hold that is over already.
         let is_lost = self.terms.is_long_hold() && self.ticket.remaining().is_zero();
-        if !is_lost && !self.terminate().await {
+        let tell_all = |processes: &mut Processes, reach| processes.signal(SIGTERM, reach);
+        if !is_lost && !self.terminate(tell_all).await {
             self.messages.say(format_args!("{cause}: killing the command; give a longer --grace"));
         }
     }
 
     /// Sends TERM and waits for the grace time. Returns whether the processes have ended.
-    async fn terminate(&mut self) -> bool {
+    async fn terminate(&mut self, send_term: fn(&mut Processes, Reach)) -> bool {
         if !self.terms.until_kill(self.ticket).is_zero() {
-            self.processes.signal(SIGTERM, self.reach);
+            send_term(&mut self.processes, self.reach);
             // A stopped process handles TERM only after CONT.
             self.processes.signal(SIGCONT, self.reach);
         }
@@ -205,11 +209,16 @@ impl<'a> Supervisor<'a> {
             self.reach = Reach::All;
         }
         self.is_killing |= signal.number == SIGKILL;
-        let reach = match signal.number {
-            SIGTERM | SIGKILL => Reach::All,
+        if signal.number == SIGTERM && self.terms.recipients != Recipients::Command {
+            self.processes.note_stop();
+        }
+        let reach = match (signal.number, self.terms.recipients) {
+            (SIGKILL, _) | (SIGTERM, Recipients::All) => Reach::All,
+            (_, Recipients::None) => return,
+            (_, Recipients::Command) => Reach::Command,
             // The command may handle these and go on, and then needs its daemons.
-            SIGINT | SIGHUP | SIGQUIT => Reach::Session,
-            _ => Reach::Group,
+            (SIGINT | SIGHUP | SIGQUIT, Recipients::All) => Reach::Session,
+            (_, Recipients::All) => Reach::Group,
         };
         self.processes.forward(signal, reach);
     }

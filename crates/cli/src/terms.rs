@@ -1,6 +1,6 @@
 //! How the lease of `ticketing lock` is divided between the command and its ending.
 
-use crate::args::Lock;
+use crate::args::{Lock, Recipients};
 use crate::clock;
 use crate::duration::write;
 use crate::exit::{Failure, USAGE};
@@ -31,6 +31,7 @@ pub(crate) struct Terms {
     pub(crate) grace: Duration,
     /// Whether the lock is held until all descendants have ended.
     pub(crate) waits_for_all: bool,
+    pub(crate) recipients: Recipients,
 }
 
 impl Terms {
@@ -44,6 +45,7 @@ impl Terms {
             bound: None,
             grace: lock.grace.as_ref().map_or((lease / 10).min(GRACE_MAX), |given| given.time),
             waits_for_all: lock.wait_all,
+            recipients: lock.signal,
         };
         terms.check(lock).map_err(|problem| Failure::new(USAGE, problem))?;
         Ok(terms)

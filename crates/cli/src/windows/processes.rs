@@ -1,7 +1,7 @@
 //! The command and its descendants: starts them, asks them to end, kills them.
 
 use super::job::Job;
-use super::signals::{Received, SIGCONT, SIGKILL};
+use super::signals::{Received, SIGCONT, SIGKILL, SIGTERM};
 use crate::exit::{CANNOT_START, Failure, INTERNAL, NOT_FOUND};
 use std::convert::Infallible;
 use std::ffi::OsString;
@@ -20,6 +20,7 @@ pub(crate) type Variable = (&'static str, Option<String>);
 /// A part of the command's processes. Each is the whole job here, so no daemon stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reach {
+    Command,
     Group,
     Session,
     All,
@@ -81,6 +82,13 @@ impl Processes {
 
     pub(crate) fn forward(&mut self, signal: Received, reach: Reach) {
         self.signal(signal.number, reach);
+    }
+
+    /// A console has no event that means TERM, so there is nothing to note.
+    pub(crate) const fn note_stop(&mut self) {}
+
+    pub(crate) fn complete_stop(&mut self, reach: Reach) {
+        self.signal(SIGTERM, reach);
     }
 }
 

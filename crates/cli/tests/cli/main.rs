@@ -12,6 +12,8 @@ mod keys;
 #[cfg(target_os = "linux")]
 mod messages;
 mod ping;
+#[cfg(target_os = "linux")]
+mod signals;
 mod supervision;
 mod system_roots;
 #[cfg(target_os = "linux")]

@@ -79,7 +79,7 @@ pub(crate) fn is_gone(process: &str) -> bool {
 }
 
 /// By the shell, because slim machines have no program `kill`.
-fn kill(signal: &str, process: &str) -> bool {
+pub(crate) fn kill(signal: &str, process: &str) -> bool {
     let command = format!("kill -{signal} {process}");
     Command::new("sh")
         .args(["-c", &command])
