@@ -11,8 +11,12 @@ use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
+use std::time::Duration;
 use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
+use tokio::time::Instant;
 
+/// Time for the holder of the lock to give it up, when a waiting call has taken its marker.
+const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
 
@@ -80,7 +84,13 @@ impl Held {
         terms: &mut Terms,
         marker: Option<Marker>,
     ) -> Result<&TicketSet, Failure> {
-        let ticket = match broker.acquire_set(&lock.keys(), terms.options()).await {
+        let acquired = match &marker {
+            Some(marker) if !lock.wait.time.is_zero() => {
+                self.wait_under_marker(broker, lock, terms, marker).await?
+            }
+            _ => broker.acquire_set(&lock.keys(), terms.options()).await,
+        };
+        let ticket = match acquired {
             Ok(ticket) => self.lock.insert(ticket),
             Err(Error::InsufficientLease) => return Err(Failure::new(NOT_ACQUIRED, TOO_LATE)),
             Err(Error::Timeout) if marker.is_some() => {
@@ -93,6 +103,10 @@ impl Held {
         };
         terms.granted(ticket);
         if let Some(marker) = marker {
+            // The minimum counts from the start of the command, not from that of the wait.
+            if let Some(earlier) = self.marker.take() {
+                earlier.release().await?;
+            }
             self.marker = Some(marker.acquire(broker).await?);
         }
         if terms.has_budget(ticket) {
@@ -100,6 +114,36 @@ impl Held {
         } else {
             Err(Failure::new(NOT_ACQUIRED, TOO_LATE))
         }
+    }
+
+    /// Takes the marker before it waits for a held lock: afterwards, the minimum in which this call
+    /// began could be over. A holder of the lock that thus misses the marker leaves its run to this
+    /// call. Fails without the marker, and otherwise returns the result for the lock.
+    async fn wait_under_marker(
+        &mut self,
+        broker: &Broker,
+        lock: &Lock,
+        terms: &Terms,
+        marker: &Marker,
+    ) -> Result<Result<TicketSet, Error>, Failure> {
+        let (keys, begin) = (lock.keys(), Instant::now());
+        let left = || lock.wait.time.saturating_sub(begin.elapsed());
+        // An immediate try has a time of its own to find a server. Here the wait sets that.
+        loop {
+            let result = tokio::select! {
+                biased;
+                result = broker.acquire_set(&keys, terms.options().wait(Duration::ZERO)) => result,
+                Err(error) = broker.ready(left()) => Err(error),
+            };
+            match result {
+                Err(Error::Timeout) => break,
+                Err(Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized)
+                    if !left().is_zero() => {}
+                result => return Ok(result),
+            }
+        }
+        self.marker = Some(marker.acquire(broker).await?);
+        Ok(broker.acquire_set(&keys, terms.options().wait(left().max(WAIT_MIN))).await)
     }
 }
 

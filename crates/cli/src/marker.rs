@@ -39,7 +39,7 @@ impl Marker {
         Ok(Self { keys: markers, lease: hold_min.time })
     }
 
-    /// Takes the marker. The caller must hold the lock itself.
+    /// Takes the marker. The caller must hold the lock itself, or go on to wait for it.
     pub(crate) async fn acquire(&self, broker: &Broker) -> Result<TicketSet, Failure> {
         let options = AcquireOptions::new().wait(Duration::ZERO).lease(self.lease);
         broker.acquire_set(&self.keys, options).await.map_err(|error| match error {

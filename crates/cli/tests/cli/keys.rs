@@ -2,8 +2,9 @@
 
 use crate::command::servers::{ONE, Servers, Setup};
 use crate::command::{code, output, program, stderr, stdout, ticketing};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use ticketing_test_models::servers::{Act, Request, Server};
-use ticketing_wire_codec::Reply;
+use ticketing_wire_codec::{ErrorCode, Reply};
 
 fn grant(_: &Request) -> Act {
     Act::Grant(41)
@@ -71,7 +72,70 @@ async fn a_held_marker_skips_the_run_and_frees_the_lock() {
     assert!(stderr(&output).starts_with("ticketing: skipped: "), "{output:?}");
     assert_eq!(server.opcodes(), "AAR");
     let requests = server.requests();
-    assert_eq!((requests[0].terms, &*requests[2].keys[0]), (Some((7, 60)), "k"));
+    assert_eq!((requests[0].terms, &*requests[2].keys[0]), (Some((0, 60)), "k"));
+}
+
+/// The lock is held, and is granted to a call that waits.
+fn grant_after_a_wait(request: &Request) -> Act {
+    match (&*request.keys[0], request.terms) {
+        ("k", Some((0, _))) => Act::Reply(Reply::TimedOut { request_id: request.id }),
+        _ => Act::Grant(41),
+    }
+}
+
+const WAITING: [&str; 9] = ["lock", "k", "--hold-min", "3s", "--wait", "200s", "--", "echo", "ran"];
+
+#[tokio::test]
+async fn a_start_within_the_minimum_of_another_is_skipped_however_long_it_would_wait() {
+    static LOCK_COUNT: AtomicUsize = AtomicUsize::new(0);
+    // The other run's marker ends before its lock.
+    let server = Server::start(|request| {
+        if matches!(request.terms, Some((0, _))) && LOCK_COUNT.load(Ordering::Relaxed) == 0 {
+            return Act::Reply(Reply::TimedOut { request_id: request.id });
+        }
+        LOCK_COUNT.fetch_add(1, Ordering::Relaxed);
+        Act::Grant(41)
+    })
+    .await;
+    let output = output(ticketing(server.address, &WAITING)).await;
+    assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
+    assert!(stderr(&output).starts_with("ticketing: skipped: "), "{output:?}");
+}
+
+#[tokio::test]
+async fn a_later_start_waits_under_the_marker_and_its_minimum_begins_with_its_command() {
+    let server = Server::start(grant_after_a_wait).await;
+    let output = output(ticketing(server.address, &WAITING)).await;
+    assert_eq!((code(&output), stdout(&output)), (0, "ran\n"), "{output:?}");
+    assert_eq!(server.opcodes(), "AAARAR");
+    let requests = server.requests();
+    let keys: Vec<_> = requests.iter().map(|request| &*request.keys[0]).collect();
+    assert_eq!(keys, ["k", "k#min", "k", "k#min", "k#min", "k"]);
+    assert!(matches!(requests[2].terms, Some((100..=200, 60))), "{requests:?}");
+}
+
+#[tokio::test]
+async fn a_wait_in_vain_frees_the_marker() {
+    let server = Server::start(|request| match &*request.keys[0] {
+        "k" => Act::Reply(Reply::TimedOut { request_id: request.id }),
+        _ => Act::Grant(41),
+    })
+    .await;
+    assert_eq!(code(&output(ticketing(server.address, &WAITING)).await), 75);
+    assert_eq!((&*server.opcodes(), &*server.requests()[3].keys[0]), ("AAAR", "k#min"));
+}
+
+#[tokio::test]
+async fn the_wait_of_a_run_with_a_minimum_covers_an_outage() {
+    static TRY_COUNT: AtomicUsize = AtomicUsize::new(0);
+    // More than an immediate try makes in its 5 s.
+    let server = Server::start(|request| match TRY_COUNT.fetch_add(1, Ordering::Relaxed) {
+        ..60 => Act::Reply(Reply::Refused { request_id: request.id, code: ErrorCode::NotActive }),
+        _ => Act::Grant(41),
+    })
+    .await;
+    let output = output(ticketing(server.address, &WAITING)).await;
+    assert_eq!((code(&output), stdout(&output)), (0, "ran\n"), "{output:?}");
 }
 
 #[tokio::test]
