@@ -99,10 +99,15 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
     pub(crate) grace: Option<Given>,
 
-    /// Skip the run, with exit code 75, if another one with this flag began less than so long ago:
-    /// 1s to 250s, whole seconds. For a job that several hosts start. Makes 0s the default wait.
+    /// Skip the run if another one with this flag began less than so long ago: 1s to 250s, whole
+    /// seconds. For a job that several hosts start. Makes 0s the default wait.
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_min: Option<Given>,
+
+    /// Exit code, 0 to 255, if another run has the lock until the wait ends, or if --hold-min
+    /// skips this one. Failures keep their codes.
+    #[arg(long, value_name = "CODE", default_value = "75")]
+    pub(crate) skip_exit_code: u8,
 
     /// Restart the lease while the command runs, for this long at most: from the lease to 30days,
     /// whole seconds. The server must allow it with TICKETING_LONG_HOLDS.

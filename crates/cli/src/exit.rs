@@ -47,7 +47,8 @@ Exit codes:
          leader, or the service waits for old leases to end after a crash
   70     an error on this machine
   75     the lock was not granted within --wait, or too late for --budget, or the
-         server was at capacity, or the run was skipped for --hold-min
+         server was at capacity, or the run was skipped for --hold-min;
+         see --skip-exit-code
   76     indeterminate: the acquire got no definite answer, so the command was not
          run; the lock may be held until its lease ends
   77     the server refused the token, or its cluster has another fingerprint
@@ -97,6 +98,12 @@ impl From<Error> for Failure {
             _ => INTERNAL,
         };
         Self::new(code, error)
+    }
+}
+
+impl From<u8> for Code {
+    fn from(number: u8) -> Self {
+        Self(number)
     }
 }
 

@@ -33,7 +33,8 @@ pub(crate) async fn run(
     messages: &Messages,
 ) -> Result<Code, Failure> {
     let mut terms = Terms::of(&lock)?;
-    let marker = lock.hold_min.as_ref().map(|time| Marker::of(&lock.keys(), time)).transpose()?;
+    let marker = |time| Marker::of(&lock.keys(), time, lock.skip_exit_code.into());
+    let marker = lock.hold_min.as_ref().map(marker).transpose()?;
     let (relay, front) = keeper.map(|keeper| (keeper.relay, keeper.front)).unzip();
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;
@@ -90,12 +91,14 @@ impl Held {
             }
             _ => broker.acquire_set(&lock.keys(), terms.options()).await,
         };
+        let skipped = lock.skip_exit_code.into();
         let ticket = match acquired {
             Ok(ticket) => self.lock.insert(ticket),
             Err(Error::InsufficientLease) => return Err(Failure::new(NOT_ACQUIRED, TOO_LATE)),
             Err(Error::Timeout) if marker.is_some() => {
-                return Err(Failure::new(NOT_ACQUIRED, "skipped: another run holds the lock"));
+                return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
+            Err(Error::Timeout) => return Err(Failure::new(skipped, Error::Timeout)),
             Err(Error::Rejected(ErrorCode::BadKey)) => {
                 return Err(Failure::of_rights(&lock.keys()));
             }

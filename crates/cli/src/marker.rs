@@ -2,7 +2,7 @@
 //! later calls skip their run.
 
 use crate::duration::{Given, write};
-use crate::exit::{Failure, NOT_ACQUIRED, USAGE};
+use crate::exit::{Code, Failure, USAGE};
 use crate::terms::LEASE_MAX;
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode, TicketSet};
@@ -14,10 +14,12 @@ const SUFFIX: &str = "#min";
 pub(crate) struct Marker {
     keys: Vec<String>,
     lease: Duration,
+    /// The exit code if the marker is held.
+    skipped: Code,
 }
 
 impl Marker {
-    pub(crate) fn of(keys: &[String], hold_min: &Given) -> Result<Self, Failure> {
+    pub(crate) fn of(keys: &[String], hold_min: &Given, skipped: Code) -> Result<Self, Failure> {
         let usage = |problem| Err(Failure::new(USAGE, problem));
         if hold_min.time > LEASE_MAX {
             let longest = write(LEASE_MAX);
@@ -36,7 +38,7 @@ impl Marker {
                 return usage(format!("key {marker:?}: --hold-min needs it; choose another"));
             }
         }
-        Ok(Self { keys: markers, lease: hold_min.time })
+        Ok(Self { keys: markers, lease: hold_min.time, skipped })
     }
 
     /// Takes the marker. The caller must hold the lock itself, or go on to wait for it.
@@ -44,7 +46,7 @@ impl Marker {
         let options = AcquireOptions::new().wait(Duration::ZERO).lease(self.lease);
         broker.acquire_set(&self.keys, options).await.map_err(|error| match error {
             Error::Timeout => {
-                Failure::new(NOT_ACQUIRED, "skipped: the --hold-min of the last run is not over")
+                Failure::new(self.skipped, "skipped: the --hold-min of the last run is not over")
             }
             Error::Rejected(ErrorCode::BadKey) => Failure::of_rights(&self.keys),
             error => error.into(),

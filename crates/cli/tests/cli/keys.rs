@@ -178,6 +178,29 @@ async fn a_run_beside_another_is_skipped_without_advice_to_try_again() {
 }
 
 #[tokio::test]
+async fn the_exit_code_of_a_skipped_run_can_be_chosen_and_failures_keep_theirs() {
+    let server = Server::start(|request| match &*request.keys[0] {
+        "held" | "recent#min" => Act::Reply(Reply::TimedOut { request_id: request.id }),
+        "busy" => Act::Reply(Reply::Busy { request_id: request.id }),
+        _ => Act::Grant(41),
+    })
+    .await;
+    for (flags, expected) in [
+        ("recent --hold-min 9s --skip-exit-code 0", 0),
+        ("held --hold-min 9s --skip-exit-code 255", 255),
+        ("held --hold-min 9s --wait 1s --skip-exit-code 3", 3),
+        ("held --wait 0s --skip-exit-code 0", 0),
+        ("busy --hold-min 9s --skip-exit-code 0", 75),
+        ("free --hold-min 9s --skip-exit-code 0", 1),
+        ("free --skip-exit-code 256", 64),
+    ] {
+        let line = format!("lock {flags} -- false");
+        let output = output(ticketing(server.address, &line.split(' ').collect::<Vec<_>>())).await;
+        assert_eq!(code(&output), expected, "{flags}: {output:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_crontab_of_the_handbook_runs_its_job_once_on_three_hosts() {
     let page = include_str!("../../../../docs/src/command-line.md");
     let line = page.lines().find_map(|line| line.strip_prefix("*/5 * * * * ")).expect("a line");
