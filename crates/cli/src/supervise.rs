@@ -1,6 +1,7 @@
 //! Watches the command and ends its processes before the lock ends.
 
 use crate::args::Recipients;
+use crate::clock::Jumps;
 use crate::exit::{self, CUT_OFF, Code, SUCCESS};
 use crate::messages::Messages;
 use crate::processes::{Processes, Reach};
@@ -41,6 +42,7 @@ pub(crate) struct Supervisor<'a> {
     interruption: Option<i32>,
     /// Whether KILL is sent. It is repeated, because a process may fork while it is being found.
     is_killing: bool,
+    jumps: Jumps,
 }
 
 impl<'a> Supervisor<'a> {
@@ -64,6 +66,7 @@ impl<'a> Supervisor<'a> {
             reach,
             interruption,
             is_killing,
+            jumps: Jumps::new(),
         }
     }
 
@@ -143,10 +146,12 @@ impl<'a> Supervisor<'a> {
     /// confirmed again.
     async fn cut_off(&mut self, action: &str) {
         self.reach = Reach::All;
-        let (cause, advice) = self.terms.ending(self.ticket);
+        let jump = self.jumps.within(self.terms.lease);
+        let (cause, advice) = self.terms.ending(self.ticket, jump);
         self.messages.say(format_args!("{cause}: {action}; {advice}"));
-        // No grace time would help a hold that is over already.
-        let is_lost = self.terms.is_long_hold() && self.ticket.remaining().is_zero();
+        // No grace time would help a lock that has ended without notice.
+        let is_sudden = self.terms.is_long_hold() || jump.is_some();
+        let is_lost = is_sudden && self.ticket.remaining().is_zero();
         let tell_all = |processes: &mut Processes, reach| processes.signal(SIGTERM, reach);
         if !is_lost && !self.terminate(tell_all).await {
             self.messages.say(format_args!("{cause}: killing the command; give a longer --grace"));
@@ -201,6 +206,7 @@ impl<'a> Supervisor<'a> {
             () = sleep(time) => {}
         }
         self.processes.reap();
+        self.jumps.look();
     }
 
     fn forward(&mut self, signal: Received) {

@@ -23,7 +23,7 @@ pub(crate) const LEASE_MAX: Duration =
 #[derive(Clone, Copy)]
 pub(crate) struct Terms {
     wait: Duration,
-    lease: Duration,
+    pub(crate) lease: Duration,
     budget: Duration,
     hold_max: Option<Duration>,
     /// The Unix time at which `hold_max` is reached, once the lock is granted.
@@ -103,8 +103,23 @@ impl Terms {
         ticket.remaining().saturating_sub(KILL_MARGIN)
     }
 
-    /// Returns why the command is cut off, and what to do about it.
-    pub(crate) fn ending(&self, ticket: &TicketSet) -> (&'static str, String) {
+    /// Returns why the command is cut off, and what to do about it. `jump` is a recent one of the
+    /// wall clock.
+    pub(crate) fn ending(
+        &self,
+        ticket: &TicketSet,
+        jump: Option<Duration>,
+    ) -> (&'static str, String) {
+        if let Some(jump) = jump {
+            let advice = format!(
+                "the wall clock jumped {:.0}s ahead, which counts as a suspension of this machine: \
+                 have the clock slewed instead of stepped, or give a longer --lease",
+                jump.as_secs_f64()
+            );
+            let cause =
+                if self.is_long_hold() { "the hold is given up" } else { "the lease is ending" };
+            return (cause, advice);
+        }
         match self.bound {
             None => ("the lease is ending", self.advice()),
             Some(bound) if unix_end(ticket) + BOUND_TOLERANCE >= bound => {

@@ -125,3 +125,29 @@ async fn a_capital_m_is_minutes_and_a_message_repeats_what_was_typed() {
         assert!(code(&output) == 64 && stderr(&output).contains(text), "{output:?}");
     }
 }
+
+/// Debian's libfaketime shows the command line a wall clock whose offset is in a file.
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[tokio::test]
+async fn a_jump_of_the_wall_clock_is_named() {
+    let library =
+        format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
+    assert!(std::fs::exists(&library).is_ok_and(|is_there| is_there), "install libfaketime");
+    // The offset is replaced in one step. The pause lets the watch begin.
+    let script = "sleep 1; echo +300 >next; mv next offset; exec sleep 90";
+    for flags in [&["--hold-max", "1h"][..], &["--hold-max", "2m"], &[]] {
+        let server = Server::start(grant).await;
+        let directory = tempfile::tempdir().expect("a directory");
+        let offset = directory.path().join("offset");
+        std::fs::write(&offset, "+0\n").expect("written");
+        let mut command = ticketing(server.address, &["lock", "k"]);
+        command.args(flags).args(["--", "env", "-u", "LD_PRELOAD", "sh", "-c", script]);
+        command.current_dir(&directory).env("LD_PRELOAD", &library);
+        command.env("FAKETIME_TIMESTAMP_FILE", offset).env("FAKETIME_NO_CACHE", "1");
+        command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        let output = output(command).await;
+        assert_eq!(code(&output), 128 + 9, "{output:?}");
+        assert!(stderr(&output).contains("the wall clock jumped 300s ahead"), "{output:?}");
+        assert!(!stderr(&output).contains("--grace"), "{output:?}");
+    }
+}
