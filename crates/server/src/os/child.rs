@@ -5,7 +5,7 @@ use libc::{SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
 use rustix::process::{self, Pid, Resource, Rlimit, Signal};
 use std::io::{self, PipeWriter, Write};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::Relaxed;
 use std::{mem, ptr};
@@ -17,6 +17,8 @@ const SIGNAL_BASE: u8 = 128;
 /// Reads whom to kill, and does so when its input ends. No system call does that on every Unix.
 const WATCH_SCRIPT: &str = r#"read -r target || exit; read -r _; kill -s KILL -- "$target" &&
 echo 'ticketing-server: `dev` was killed, so its command is killed too' >&2"#;
+/// Ends with its input or by a signal. Some shells ignore QUIT, and others would dump core.
+const WITNESS_SCRIPT: &str = "trap 'exit 131' QUIT; read -r _";
 
 // The signals that have come and were not yet taken, as one bit each.
 static FROM_TERMINAL: AtomicU32 = AtomicU32::new(0);
@@ -83,7 +85,10 @@ impl Launcher {
         };
         // SAFETY: the closure makes system calls, and neither allocates nor locks.
         unsafe { command.pre_exec(prepare) };
-        Ok(Child { process: command.spawn()?, has_own_group, _watcher: watcher })
+        let process = command.spawn()?;
+        // It starts after the command, so the command gets all that it gets.
+        let witness = if has_own_group { None } else { Witness::start() };
+        Ok(Child { process, has_own_group, witness, witnessed: 0, _watcher: watcher })
     }
 }
 
@@ -91,6 +96,9 @@ impl Launcher {
 pub(crate) struct Child {
     process: std::process::Child,
     has_own_group: bool,
+    witness: Option<Witness>,
+    /// The signals to the job that a witness has shown, and that were not yet taken.
+    witnessed: u32,
     _watcher: Option<Watcher>,
 }
 
@@ -98,13 +106,29 @@ impl Child {
     /// Passes on the signals that have come. Returns the exit code once the command has ended.
     pub(crate) fn poll(&mut self) -> io::Result<Option<u8>> {
         if let Some(status) = self.process.try_wait()? {
-            return Ok(Some(status.signal().map_or(status.code().unwrap_or(1) as u8, code_of)));
+            return Ok(Some(code_of_status(status)));
         }
         let from_terminal = FROM_TERMINAL.swap(0, Relaxed);
+        let from_others = FROM_OTHERS.swap(0, Relaxed);
+        if from_terminal | from_others == 0 {
+            return Ok(None);
+        }
         let missed = if self.has_own_group { from_terminal } else { 0 };
-        let signals = signals_in(missed | FROM_OTHERS.swap(0, Relaxed));
+        self.witnessed |= self.ask_witness().map_or(0, |signal| 1 << signal);
+        let signals = signals_in((missed | from_others) & !self.witnessed);
+        self.witnessed &= !(from_terminal | from_others);
         signals.filter_map(Signal::from_named_raw).for_each(|signal| self.send(signal));
         Ok(None)
+    }
+
+    /// Replaces the witness. Returns the signal that it got, if the command is in the same job.
+    fn ask_witness(&mut self) -> Option<i32> {
+        let witness = self.witness.take()?;
+        self.witness = Witness::start();
+        // SAFETY: reads two numbers.
+        let is_in_job =
+            unsafe { libc::getpgid(self.process.id().cast_signed()) == libc::getpgrp() };
+        witness.end().filter(|_| is_in_job)
     }
 
     /// The command must not have been reaped, because its id could then be another's.
@@ -144,6 +168,32 @@ impl Drop for Watcher {
     }
 }
 
+/// A shell in the caller's job. A process is not told whether a signal was sent to it or to its
+/// whole job, as by `kill %1`. Only the second ends the witness.
+struct Witness(std::process::Child);
+
+impl Witness {
+    fn start() -> Option<Self> {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", WITNESS_SCRIPT]).env_clear().stdin(Stdio::piped());
+        shell.stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok().map(Self)
+    }
+
+    /// Ends its input, and returns the signal that has come before, if any.
+    fn end(mut self) -> Option<i32> {
+        // It may have been stopped with the job.
+        let _ = process::kill_process(Pid::from_child(&self.0), Signal::CONT);
+        let code = code_of_status(self.0.wait().ok()?);
+        FORWARDED.into_iter().find(|signal| code_of(*signal) == code)
+    }
+}
+
+impl Drop for Witness {
+    fn drop(&mut self) {
+        let _ = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
 extern "C" fn note(signal: i32, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
     // SAFETY: with `SA_SIGINFO`, the kernel passes a valid structure.
     let is_for_job = has_reached_job(signal, unsafe { &*info });
@@ -169,6 +219,10 @@ fn has_reached_job(signal: i32, info: &libc::siginfo_t) -> bool {
 
 fn signals_in(bits: u32) -> impl Iterator<Item = i32> {
     FORWARDED.into_iter().filter(move |signal| bits & (1 << signal) != 0)
+}
+
+fn code_of_status(status: ExitStatus) -> u8 {
+    status.signal().map_or(status.code().unwrap_or(1) as u8, code_of)
 }
 
 fn code_of(signal: i32) -> u8 {

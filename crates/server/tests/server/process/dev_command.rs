@@ -125,14 +125,37 @@ fn a_signal_reaches_the_command_once_and_the_server_goes_on() {
     running.finish();
 }
 
-#[test]
-fn on_a_terminal_the_command_reads_it_and_gets_ctrl_c_once() {
+/// Both ends of a new terminal: the one of a window, and the one of its programs.
+fn terminal() -> (File, File) {
     let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-    let mut window = File::from(pty::openpt(flags).expect("a terminal"));
+    let window = File::from(pty::openpt(flags).expect("a terminal"));
     pty::unlockpt(&window).expect("it is new");
     let terminal = pty::ioctl_tiocgptpeer(&window, flags).expect("its other end");
+    (window, terminal.into())
+}
+
+#[test]
+fn on_a_terminal_a_signal_to_the_job_reaches_the_command_once() {
+    let (_window, terminal) = terminal();
+    let mut running = Running::start(ECHO_SIGNALS, Some(terminal));
+    for (signal, name) in [(Signal::TERM, "TERM"), (Signal::HUP, "HUP")] {
+        // Once this is forwarded, `dev` has done all that it does for earlier signals.
+        running.process.signal("INT").expect("it runs");
+        assert_eq!(running.line(), "INT");
+        // While `dev` is stopped, its signal cannot merge with the direct one.
+        running.process.signal("STOP").expect("it runs");
+        running.signal_job(signal);
+        assert_eq!(running.line(), name);
+        running.process.signal("CONT").expect("it runs");
+    }
+    running.finish();
+}
+
+#[test]
+fn on_a_terminal_the_command_reads_it_and_gets_ctrl_c_once() {
+    let (mut window, terminal) = terminal();
     window.write_all(b"typed\n").expect("it is open");
-    let mut running = Running::start(&format!("read -r _; {ECHO_SIGNALS}"), Some(terminal.into()));
+    let mut running = Running::start(&format!("read -r _; {ECHO_SIGNALS}"), Some(terminal));
     window.write_all(b"\x03").expect("it is open");
     assert_eq!(running.line(), "INT");
     running.process.signal("TERM").expect("it runs");
