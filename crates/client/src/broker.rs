@@ -122,7 +122,8 @@ impl Broker {
     /// and for pending releases, and closes the connections. It can be called more than once.
     ///
     /// Pending acquires fail at once: with [`Error::Indeterminate`] if the request may have been
-    /// sent, otherwise with [`Error::Closed`].
+    /// sent, otherwise with [`Error::Closed`]. A long hold is not renewed any more, and its
+    /// [`lease_end`](Ticket::lease_end) comes with the last confirmed lease.
     pub async fn close(&self) {
         self.anchor.shared.close().await;
     }

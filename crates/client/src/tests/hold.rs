@@ -168,3 +168,17 @@ async fn release_drop_and_close_stop_the_renewals() {
     assert_eq!(ticket.remaining(), seconds(20));
     assert_quiet(&mut peer).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn closing_tells_the_work_when_the_last_confirmed_lease_ends() {
+    let (broker, _peer, ticket) = held(600).await;
+    let (begin, asked_before) = (Instant::now(), tokio::spawn(ticket.lease_end()));
+    sleep(seconds(5)).await;
+    broker.close().await;
+    for end in [asked_before, tokio::spawn(ticket.lease_end())] {
+        ended(end).await;
+        assert_eq!(begin.elapsed(), seconds(30));
+    }
+    let work = ticket.hold_while(async { Ok::<(), Error>(()) });
+    assert_eq!(work.await, Err(Error::LeaseEnded));
+}
