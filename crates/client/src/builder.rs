@@ -11,6 +11,7 @@ use crate::limits::{PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX, SINGLE_CONNECTION_
 use crate::pool::Pool;
 use crate::settings::{FLAGS, METHODS, Names, Settings, TokenSource, VARIABLES};
 use crate::shared::{Anchor, Shared};
+use crate::stand_in::StandIn;
 use crate::tls::{self, Tls, TlsTarget};
 use crate::url;
 use crate::worker::Worker;
@@ -261,15 +262,21 @@ impl BrokerBuilder {
     fn start(&self, targets: Vec<Target>, rules: ReplyRules, runtime: Handle) -> Broker {
         let of_url = self.url.as_ref().and_then(|url| url.fingerprint);
         let domain = of_url.or(self.given.fingerprint).map_or(Domain::Single, Domain::Cluster);
-        let pool = Pool::new(targets.iter().map(|target| target.address.to_string()).collect());
-        let listener = self.listener.clone();
-        let shared = Arc::new(Shared::new(domain, pool, self.pending_count, listener, runtime));
-        for (lane, target) in targets.into_iter().enumerate() {
-            let worker_shared = Arc::clone(&shared);
+        let pending_count = self.pending_count;
+        let connect = move |listener, stand_in, runtime| {
+            let addresses = targets.iter().map(|target| target.address.to_string());
+            let pool = Pool::new(addresses.collect());
+            let shared = Shared::new(domain, pool, pending_count, listener, stand_in, runtime);
+            let shared = Arc::new(shared);
+            for (lane, target) in targets.iter().cloned().enumerate() {
+                let owner = Arc::clone(&shared);
+                shared.spawn(|stage| Worker { shared: owner, lane, rules, target, stage }.run());
+            }
             shared
-                .spawn(|stage| Worker { shared: worker_shared, lane, rules, target, stage }.run());
-        }
-        Broker::new(Anchor { shared })
+        };
+        let again = connect.clone();
+        let stand_in = StandIn::of(&runtime, move |other| again(Listener::default(), None, other));
+        Broker::new(Anchor { shared: connect(self.listener.clone(), stand_in, runtime) })
     }
 
     /// Returns all settings, after the checks that need no file.

@@ -48,8 +48,10 @@ impl Hold {
     /// Handles `G` for the renewal that began at this moment. Returns whether another is needed.
     pub(crate) fn confirm(&self, begin: Moment) -> bool {
         let mut state = lock(&self.state);
-        if state.time_to_renew().is_some() {
-            state.confirmed = Span::new(begin, self.lease);
+        let confirmed = Span::new(begin, self.lease);
+        // The stand-in may have confirmed a later one meanwhile.
+        if state.time_to_renew().is_some() && confirmed.end() >= state.confirmed.end() {
+            state.confirmed = confirmed;
             state.is_stopped = state.confirmed.end() >= state.bound.end();
         }
         !state.is_stopped

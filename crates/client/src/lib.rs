@@ -60,6 +60,7 @@ mod settings;
 mod shared;
 mod silence;
 mod span;
+mod stand_in;
 mod sync;
 pub mod testing;
 #[cfg(test)]

@@ -12,6 +12,10 @@ pub const HOLD_MAX_LONGEST: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Renewals of a long hold within one lease.
 pub(crate) const RENEWAL_COUNT_PER_LEASE: u32 = 3;
+/// The stand-in takes a renewal for late once the lease divided by this is left.
+pub(crate) const STAND_IN_LEASE_DIVISOR: u32 = 2;
+/// Times within one lease that the stand-in then looks whether the runtime is blocked.
+pub(crate) const STAND_IN_LOOK_COUNT_PER_LEASE: u32 = 20;
 /// Port of an address that names none.
 pub(crate) const PORT_DEFAULT: u16 = 5225;
 /// Time to look up a name. A resolver asks its next name server after 5 s.

@@ -2,13 +2,14 @@
 
 use crate::attempts::{Attempts, End};
 use crate::call::Operation;
-use crate::clock::Moment;
+use crate::clock::{self, Moment};
 use crate::error::Error;
 use crate::event::ReleaseOutcome;
 use crate::hold::Hold;
 use crate::keys::Keys;
 use crate::limits::{RELEASE_WINDOW, RENEWAL_COUNT_PER_LEASE};
 use crate::shared::Shared;
+use crate::stand_in::Watched;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_wire_codec::Token;
@@ -45,6 +46,11 @@ impl Renewals {
             End::Closed { .. } | End::Late => return Err(Error::Indeterminate),
         }
         let hold = Arc::new(Hold::new(begin, lease, hold_max));
+        // Another thread would not see a faked clock.
+        if let Some(stand_in) = shared.stand_in.as_ref().filter(|_| !clock::is_faked()) {
+            let (hold, keys, token) = (Arc::clone(&hold), self.keys.clone(), self.token);
+            stand_in.watch(Watched { hold, keys, token }, shared.subscribe());
+        }
         let kept = Arc::clone(&hold);
         shared.spawn(|stage| async move {
             tokio::select! {
@@ -61,16 +67,28 @@ impl Renewals {
 
     /// Renews the lease until a renewal fails.
     async fn keep(&self, hold: &Hold, mut begin: Moment) {
-        let operation = Operation::Renew { token: self.token, is_first: false };
         loop {
             sleep_until(begin.at + hold.lease / RENEWAL_COUNT_PER_LEASE).await;
             begin = Moment::now();
-            let (keys, deadline) = (self.keys.clone(), hold.valid_before());
-            match Attempts::new(&self.shared, keys, operation, begin.at, deadline).run().await {
-                End::Answered(Ok(ReleaseOutcome::Released)) if hold.confirm(begin) => {}
-                End::Answered(Ok(ReleaseOutcome::NotHeld)) => return hold.lose(),
-                _ => return,
+            if !self.renew(hold, begin).await {
+                return;
             }
+        }
+    }
+
+    /// Makes one of the later renewals. Returns whether another is needed.
+    pub(crate) async fn renew(&self, hold: &Hold, begin: Moment) -> bool {
+        let operation = Operation::Renew { token: self.token, is_first: false };
+        let (keys, deadline) = (self.keys.clone(), hold.valid_before());
+        match Attempts::new(&self.shared, keys, operation, begin.at, deadline).run().await {
+            End::Answered(Ok(ReleaseOutcome::Released)) => hold.confirm(begin),
+            End::Answered(Ok(ReleaseOutcome::NotHeld)) => {
+                hold.lose();
+                false
+            }
+            // The runtime and the stand-in may each have renewed it for the other.
+            End::Late => !hold.remaining().is_zero(),
+            End::Answered(Err(_)) | End::Closed { .. } => false,
         }
     }
 }

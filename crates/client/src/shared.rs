@@ -6,6 +6,7 @@ use crate::farewell::Farewell;
 use crate::limits::CLOSE_WINDOW;
 use crate::note::LineClock;
 use crate::pool::{Pool, Stage};
+use crate::stand_in::StandIn;
 use crate::sync::Quota;
 use crate::unwanted::Unwanted;
 use std::sync::Arc;
@@ -24,6 +25,7 @@ pub(crate) struct Shared {
     pub(crate) line_clock: LineClock,
     pub(crate) farewell: Farewell,
     pub(crate) listener: Listener,
+    pub(crate) stand_in: Option<StandIn>,
     /// Every background task holds a receiver. `close` waits until all are dropped.
     stage: watch::Sender<Stage>,
     runtime: Handle,
@@ -41,6 +43,7 @@ impl Shared {
         pool: Pool,
         pending_count: usize,
         listener: Listener,
+        stand_in: Option<StandIn>,
         runtime: Handle,
     ) -> Self {
         Self {
@@ -52,6 +55,7 @@ impl Shared {
             line_clock: LineClock::new(),
             farewell: Farewell::default(),
             listener,
+            stand_in,
             stage: watch::Sender::new(Stage::Open),
             runtime,
         }
@@ -62,7 +66,12 @@ impl Shared {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.runtime.spawn(task(self.stage.subscribe()));
+        self.runtime.spawn(task(self.subscribe()));
+    }
+
+    /// Returns a receiver for work in the background. `close` waits until it is dropped.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Stage> {
+        self.stage.subscribe()
     }
 
     pub(crate) async fn close(&self) {

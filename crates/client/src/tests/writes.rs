@@ -55,7 +55,7 @@ impl AsyncWrite for Failing {
 /// Returns the outcome of a call if writing fails after `size` bytes.
 async fn outcome(size: usize, is_failed_write_unsent: bool) -> Outcome {
     let (pool, listener) = (Pool::new(vec!["here".into()]), Listener::default());
-    let shared = Shared::new(Domain::Single, pool, 1, listener, Handle::current());
+    let shared = Shared::new(Domain::Single, pool, 1, listener, None, Handle::current());
     let shared = Arc::new(shared);
     let (sender, requests) = mpsc::unbounded_channel();
     let nonce = [7; 16];

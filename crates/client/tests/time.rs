@@ -1,0 +1,142 @@
+//! Programs whose time is odd: work that blocks the runtime's only thread.
+
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::Duration;
+use ticketing_client::{AcquireOptions, Broker, ReleaseOutcome};
+use ticketing_test_models::servers::Peer;
+use ticketing_wire_codec::Reply;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::yield_now;
+use tokio::time::sleep;
+
+/// Time that the server takes for each step, as over a network.
+const DELAY: Duration = Duration::from_millis(20);
+const LEASE: Duration = Duration::from_secs(6);
+/// As 8 s are to a lease of 30 s.
+const STEP: Duration = Duration::from_millis(1_600);
+
+/// A server with a thread and a clock of its own. The key `taken` is never granted, and the hold of
+/// `lost` ends at its second renewal.
+struct Server {
+    address: SocketAddr,
+    counts: Arc<Counts>,
+    runtime: Option<Runtime>,
+}
+
+#[derive(Default)]
+struct Counts {
+    connections: AtomicUsize,
+    renewals: AtomicUsize,
+}
+
+impl Server {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        listener.set_nonblocking(true).expect("set");
+        let (address, counts) = (listener.local_addr().expect("bound"), Arc::<Counts>::default());
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+        let (runtime, shared) = (runtime.expect("a runtime"), Arc::clone(&counts));
+        runtime.spawn(async move {
+            let listener = tokio::net::TcpListener::from_std(listener).expect("a runtime");
+            while let Ok((stream, _)) = listener.accept().await {
+                tokio::spawn(serve(stream, Arc::clone(&shared)));
+            }
+        });
+        Self { address, counts, runtime: Some(runtime) }
+    }
+
+    fn broker(&self) -> Broker {
+        Broker::builder().address(self.address.to_string()).build().expect("valid settings")
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        self.runtime.take().expect("it runs").shutdown_background();
+    }
+}
+
+async fn serve(stream: tokio::net::TcpStream, counts: Arc<Counts>) {
+    counts.connections.fetch_add(1, Ordering::Relaxed);
+    sleep(DELAY).await;
+    let mut peer = Peer::accept(stream).await;
+    while let Some(request) = peer.next().await {
+        sleep(DELAY).await;
+        let is_again = request.is_renewal() && counts.renewals.fetch_add(1, Ordering::Relaxed) > 0;
+        let reply = match (request.kind.is_acquire(), request.keys.last().map(String::as_str)) {
+            (true, Some("taken")) => Reply::TimedOut { request_id: request.id },
+            (true, _) => request.granted(1),
+            (false, Some("lost")) if is_again => Reply::NotHeld { request_id: request.id },
+            (false, _) => request.released(),
+        };
+        peer.reply(reply).await;
+    }
+}
+
+fn long() -> AcquireOptions {
+    AcquireOptions::new().lease(LEASE).hold_max(Duration::from_secs(3_600))
+}
+
+async fn work_in_steps(step: Duration, count: usize) {
+    let server = Server::start();
+    let broker = server.broker();
+    let ticket = broker.acquire("k", long()).await.expect("granted");
+    let work = async {
+        for _ in 0..count {
+            thread::sleep(step);
+            yield_now().await;
+        }
+    };
+    tokio::select! {
+        () = work => {}
+        () = ticket.lease_end() => panic!("the hold is lost"),
+    }
+    // The runtime renews the hold again.
+    sleep(LEASE / 2).await;
+    assert!(!ticket.remaining().is_zero());
+    assert_eq!(ticket.release().await, Ok(ReleaseOutcome::Released));
+    broker.close().await;
+}
+
+#[tokio::test]
+async fn a_hold_goes_on_while_work_blocks_the_only_thread_in_steps() {
+    work_in_steps(STEP, 6).await;
+}
+
+#[tokio::test]
+async fn a_hold_goes_on_while_work_blocks_the_only_thread_for_longer_than_the_lease() {
+    work_in_steps(LEASE + STEP, 1).await;
+}
+
+#[tokio::test]
+async fn blocking_work_sees_that_its_hold_is_lost() {
+    let server = Server::start();
+    let ticket = server.broker().acquire("lost", long()).await.expect("granted");
+    let lease_end = ticket.valid_before();
+    while !ticket.remaining().is_zero() {
+        thread::sleep(DELAY);
+    }
+    assert!(ticket.valid_before() < lease_end);
+}
+
+#[test]
+fn a_hold_ends_with_its_runtime() {
+    let server = Server::start();
+    let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
+    let ticket = runtime.block_on(async { server.broker().acquire("k", long()).await });
+    let ticket = ticket.expect("granted");
+    drop(runtime);
+    thread::sleep(LEASE);
+    assert!(ticket.remaining().is_zero());
+}
+
+#[tokio::test]
+async fn a_runtime_that_runs_needs_no_more_connections() {
+    let server = Server::start();
+    let _ticket = server.broker().acquire("k", long().lease(2 * LEASE)).await.expect("granted");
+    sleep(LEASE + STEP).await;
+    assert_eq!(server.counts.connections.load(Ordering::Relaxed), 2);
+}
