@@ -10,6 +10,7 @@ use crate::keys::Keys;
 use crate::lease::Lease;
 use crate::limits::SEARCH_WINDOW;
 use crate::options::Terms;
+use crate::pace::Pace;
 use crate::renewal::Renewals;
 use crate::shared::Shared;
 use crate::span::Span;
@@ -127,6 +128,7 @@ pub(crate) async fn acquire(
         tell(shared, &keys, begun_at, Some(&Error::ClientCapacity));
         return Err(Error::ClientCapacity);
     };
+    let _pace = Pace::begin(begun_at);
     let is_immediate = terms.wait_seconds == 0;
     let window =
         if is_immediate { SEARCH_WINDOW } else { Duration::from_secs(terms.wait_seconds.into()) };

@@ -6,6 +6,7 @@ use crate::domain::Domain;
 use crate::error::Error;
 use crate::keys::Keys;
 use crate::options::AcquireOptions;
+use crate::pace::Pace;
 use crate::pool::Stage;
 use crate::shared::{Anchor, Shared};
 use crate::ticket::{Ticket, TicketSet};
@@ -44,6 +45,7 @@ impl Broker {
     /// [`Error::Closed`] if the broker is closed.
     pub async fn ready(&self, limit: Duration) -> Result<(), Error> {
         let pool = &self.anchor.shared.pool;
+        let _pace = Pace::begin(clock::now());
         // `limit` may be too large to add.
         let deadline = clock::now().checked_add(limit);
         let deadline = deadline.unwrap_or_else(|| clock::now() + Duration::from_secs(86_400 * 365));

@@ -5,6 +5,7 @@ use crate::clock::{self, Instant};
 use crate::dial::{Resolver, first_to_connect};
 use crate::directory::{SPEAKS_FIRST, Step};
 use crate::limits::{HANDSHAKE_TIMEOUT, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL};
+use crate::pace::Pace;
 use crate::pool::{Nonce, Pool};
 use crate::tls::{TlsTarget, explain};
 use socket2::{SockRef, TcpKeepalive};
@@ -68,6 +69,7 @@ pub(crate) async fn connect(
     pool: &Pool,
     lane: usize,
 ) -> Result<(Transport, Nonce), ConnectError> {
+    let _pace = Pace::begin(clock::now());
     for token in &target.identity.tokens {
         match connect_with(token, target, resolver, pool, lane).await {
             Err(ConnectError::Refused) => {}

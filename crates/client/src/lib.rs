@@ -52,6 +52,7 @@ mod limits;
 mod note;
 mod options;
 mod output;
+mod pace;
 mod pool;
 mod release;
 mod renewal;

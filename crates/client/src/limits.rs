@@ -72,6 +72,10 @@ pub(crate) const TIMER_DELAY_MAX: Duration = Duration::from_millis(500);
 pub(crate) const SUSPENSION_MIN: Duration = Duration::from_millis(50);
 /// Time between two looks for a suspension while a task waits for the end of a lease.
 pub(crate) const SUSPENSION_PERIOD: Duration = Duration::from_secs(1);
+/// Step by which a paused clock follows the real one while the client waits for a server.
+pub(crate) const PACE_STEP: Duration = Duration::from_millis(10);
+/// Tokio rounds a timer up to this.
+pub(crate) const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
 /// Time to shut down a connection.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time that `close` waits for releases and withdrawals.

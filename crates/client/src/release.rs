@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::event::{Event, ReleaseOutcome};
 use crate::keys::Keys;
 use crate::limits::{RELEASE_WINDOW, UNWANTED_WINDOW};
+use crate::pace::Pace;
 use crate::pool::Stage;
 use crate::shared::{Shared, closed};
 use crate::sync::Permit;
@@ -128,6 +129,7 @@ impl Job {
     }
 
     pub(crate) async fn run(&mut self) -> Result<ReleaseOutcome, Error> {
+        let _pace = Pace::begin(clock::now());
         let end = self.attempts.run().await;
         self.is_over |= !matches!(end, End::Closed { .. });
         let outcome = match end {

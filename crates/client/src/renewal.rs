@@ -8,6 +8,7 @@ use crate::event::ReleaseOutcome;
 use crate::hold::Hold;
 use crate::keys::Keys;
 use crate::limits::{RELEASE_WINDOW, RENEWAL_COUNT_PER_LEASE};
+use crate::pace::Pace;
 use crate::shared::Shared;
 use crate::stand_in::Watched;
 use std::sync::Arc;
@@ -78,6 +79,7 @@ impl Renewals {
 
     /// Makes one of the later renewals. Returns whether another is needed.
     pub(crate) async fn renew(&self, hold: &Hold, begin: Moment) -> bool {
+        let _pace = Pace::begin(begin.at);
         let operation = Operation::Renew { token: self.token, is_first: false };
         let (keys, deadline) = (self.keys.clone(), hold.valid_before());
         match Attempts::new(&self.shared, keys, operation, begin.at, deadline).run().await {

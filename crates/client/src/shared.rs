@@ -1,10 +1,12 @@
 //! The state shared by a broker's callers, connections and background releases.
 
+use crate::clock;
 use crate::domain::Domain;
 use crate::event::Listener;
 use crate::farewell::Farewell;
 use crate::limits::CLOSE_WINDOW;
 use crate::note::LineClock;
+use crate::pace::Pace;
 use crate::pool::{Pool, Stage};
 use crate::stand_in::StandIn;
 use crate::sync::Quota;
@@ -75,6 +77,7 @@ impl Shared {
     }
 
     pub(crate) async fn close(&self) {
+        let _pace = Pace::begin(clock::now());
         self.advance(Stage::Draining);
         // Locks that are not released in time end with their lease.
         let _ = timeout(CLOSE_WINDOW, self.unfinished.empty()).await;

@@ -1,11 +1,12 @@
-//! Programs whose time is odd: work that blocks the runtime's only thread.
+//! Programs whose time is odd: work that blocks the runtime's only thread, and tests that pause
+//! Tokio's clock.
 
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
-use ticketing_client::{AcquireOptions, Broker, ReleaseOutcome};
+use ticketing_client::{AcquireOptions, Broker, Error, ReleaseOutcome};
 use ticketing_test_models::servers::Peer;
 use ticketing_wire_codec::Reply;
 use tokio::runtime::{Builder, Runtime};
@@ -139,4 +140,36 @@ async fn a_runtime_that_runs_needs_no_more_connections() {
     let _ticket = server.broker().acquire("k", long().lease(2 * LEASE)).await.expect("granted");
     sleep(LEASE + STEP).await;
     assert_eq!(server.counts.connections.load(Ordering::Relaxed), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_work_under_paused_time() {
+    let server = Server::start();
+    let broker = server.broker();
+    let options = AcquireOptions::new().lease(Duration::from_secs(200));
+    let ticket = broker.acquire("k", options).await.expect("granted");
+    assert_eq!(broker.acquire("taken", options).await.err(), Some(Error::Timeout));
+    // Between calls, time jumps as the test expects.
+    ticket.lease_end().await;
+    assert_eq!(ticket.release().await, Ok(ReleaseOutcome::Released));
+    broker.close().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_hold_outlasts_a_sleep_under_paused_time() {
+    let server = Server::start();
+    let broker = server.broker();
+    assert_eq!(broker.ready(Duration::from_secs(60)).await, Ok(()));
+    let ticket = broker.acquire("k", long().lease(Duration::from_secs(60))).await.expect("granted");
+    sleep(Duration::from_secs(600)).await;
+    assert!(!ticket.remaining().is_zero());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_without_an_answer_ends_under_paused_time() {
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let broker = Broker::builder().address(silent.local_addr().expect("bound").to_string()).build();
+    let options = AcquireOptions::new().wait(Duration::from_secs(1));
+    let result = broker.expect("valid settings").acquire("k", options).await;
+    assert!(matches!(result, Err(Error::NotConnected { .. })), "{result:?}");
 }
