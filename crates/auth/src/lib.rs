@@ -22,6 +22,7 @@ mod duration;
 mod error;
 mod identity;
 mod limits;
+mod lookalike;
 mod peer;
 mod pem;
 mod text;
@@ -37,9 +38,13 @@ pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId,
 pub use duration::parse_duration;
 pub use error::{TokenError, TokenFault};
 pub use identity::SINGLE_FINGERPRINT;
+#[doc(hidden)]
+pub use limits::TOKEN_FILE_SIZE_BYTES_MAX;
 pub use limits::{
     PEM_FILE_SIZE_BYTES_MAX, TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN,
 };
+#[doc(hidden)]
+pub use lookalike::Lookalike;
 pub use peer::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 pub use pem::{Pem, PemFault};
 pub use text::{bare, trimmed_lines};
@@ -48,4 +53,6 @@ pub use token_list::{TokenForms, TokenList};
 pub use token_set::TokenSet;
 #[doc(hidden)]
 pub use url::{is_url, without_url_tokens};
+#[doc(hidden)]
+pub use visible::excerpt;
 pub use visible::{path_warning, visible, visible_path};

@@ -5,6 +5,7 @@
 
 use crate::error::{TokenError, TokenFault};
 use crate::limits::{TOKEN_COUNT_MAX, TOKEN_FILE_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN};
+use crate::lookalike::Lookalike;
 use crate::text::{bare, from_utf16, is_blank, lines, read_bounded, trim, without_line_end};
 use crate::token::check_size;
 use crate::visible::{is_invisible, visible, visible_path};
@@ -23,13 +24,22 @@ pub struct TokenList {
 
 /// One token in its valid forms. `Debug` does not show them.
 #[derive(Clone)]
-pub struct TokenForms(Vec<Vec<u8>>);
+pub struct TokenForms {
+    forms: Vec<Vec<u8>>,
+    line: usize,
+}
 
 impl TokenForms {
     /// Returns one or two forms in the order in which to try them: the literal one, then the
     /// cleaned one.
     pub fn forms(&self) -> impl Iterator<Item = &[u8]> {
-        self.0.iter().map(Vec::as_slice)
+        self.forms.iter().map(Vec::as_slice)
+    }
+
+    /// Returns the number of its line, from 1.
+    #[doc(hidden)]
+    pub const fn line(&self) -> usize {
+        self.line
     }
 }
 
@@ -47,7 +57,7 @@ impl TokenList {
     pub fn from_value(name: &str, value: &str) -> Result<Self, TokenError> {
         let text = without_line_end(value.as_bytes());
         let mut list = Self { tokens: Vec::new(), warnings: Vec::new() };
-        list.push(name, Line { literal: text, text })
+        list.push(name, 1, Line { literal: text, text })
             .map_err(|fault| TokenError::Value { name: name.to_owned(), fault })?;
         Ok(list)
     }
@@ -95,7 +105,7 @@ impl TokenList {
             } else if list.tokens.len() == TOKEN_COUNT_MAX {
                 return Err(TokenError::FileTooLarge { path: path.to_owned() });
             } else {
-                list.push(&place(), *line).map_err(|fault| bad_line(index, fault))?;
+                list.push(&place(), index + 1, *line).map_err(|fault| bad_line(index, fault))?;
             }
         }
         match lines.iter().position(|line| line.is_comment()) {
@@ -116,7 +126,7 @@ impl TokenList {
         &self.warnings
     }
 
-    fn push(&mut self, place: &str, line: Line<'_>) -> Result<(), TokenFault> {
+    fn push(&mut self, place: &str, number: usize, line: Line<'_>) -> Result<(), TokenFault> {
         let (literal, cleaned) = (line.literal, line.cleaned());
         let forms = match (check(literal), check(cleaned)) {
             (Err(_), Err(fault)) => return Err(fault),
@@ -145,7 +155,15 @@ impl TokenList {
                  meant, write only the token"
             ));
         }
-        self.tokens.push(TokenForms(forms.into_iter().map(<[u8]>::to_vec).collect()));
+        if let Some(lookalike) = Lookalike::of(cleaned) {
+            self.warnings.push(format!(
+                "{place}: the token looks like {}, but this very text is the token, and others \
+                 can guess it; use a random one",
+                lookalike.name()
+            ));
+        }
+        let forms = forms.into_iter().map(<[u8]>::to_vec).collect();
+        self.tokens.push(TokenForms { forms, line: number });
         Ok(())
     }
 }

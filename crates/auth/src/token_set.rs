@@ -10,6 +10,8 @@ use std::path::Path;
 pub struct TokenSet {
     /// The forms of each token, the literal one first. Neither list is empty.
     tokens: Vec<Vec<ClientToken>>,
+    /// The line of each token.
+    lines: Vec<usize>,
     warnings: Vec<String>,
     is_required: bool,
 }
@@ -17,7 +19,8 @@ pub struct TokenSet {
 impl TokenSet {
     /// Disables authentication. Only for loopback addresses.
     pub fn none() -> Self {
-        Self { tokens: vec![vec![ClientToken::none()]], warnings: Vec::new(), is_required: false }
+        let tokens = vec![vec![ClientToken::none()]];
+        Self { tokens, lines: vec![1], warnings: Vec::new(), is_required: false }
     }
 
     /// Reads one token from a variable or argument. Messages call it `name`.
@@ -49,7 +52,8 @@ impl TokenSet {
         let key = |form| ClientToken::new(form).expect("the list has only valid forms");
         let tokens = list.tokens().iter().map(TokenForms::forms);
         let tokens = tokens.map(|forms| forms.map(key).collect()).collect();
-        Self { tokens, warnings: list.warnings().to_vec(), is_required: true }
+        let lines = list.tokens().iter().map(TokenForms::line).collect();
+        Self { tokens, lines, warnings: list.warnings().to_vec(), is_required: true }
     }
 
     /// Returns the newest token in its literal form.
@@ -92,6 +96,12 @@ impl TokenSet {
     /// Returns for each token the [ids](ClientToken::id) of its forms.
     pub fn ids(&self) -> Vec<Vec<[u8; PROOF_SIZE_BYTES]>> {
         self.tokens.iter().map(|forms| forms.iter().map(ClientToken::id).collect()).collect()
+    }
+
+    /// Returns for each token the number of its line, from 1.
+    #[doc(hidden)]
+    pub fn lines(&self) -> &[usize] {
+        &self.lines
     }
 }
 
@@ -180,6 +190,19 @@ mod tests {
             error(&format!("{FIRST}\n{SECOND}")),
             TokenError::Value { name: "TICKETING_TOKEN".into(), fault: TokenFault::LineBreak }
         );
+    }
+
+    #[test]
+    fn a_path_or_a_placeholder_is_a_token_with_a_warning() {
+        for (text, kind) in [("/run/secrets/token", "path"), ("'{{secret_token}}'", "placeholder")]
+        {
+            for set in [TokenSet::from_value("TICKETING_TOKEN", text), parse(text)] {
+                let set = set.expect("a token");
+                let warnings = set.warnings().concat();
+                assert!(warnings.contains(&format!("looks like a {kind}")), "{warnings}");
+                assert!(!warnings.contains("secret") && set.verify(b"m", &token(text).prove(b"m")));
+            }
+        }
     }
 
     #[test]

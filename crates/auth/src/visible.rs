@@ -3,6 +3,9 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+/// Most characters that a message quotes of a wrong value.
+const EXCERPT_CHARACTER_COUNT_MAX: usize = 80;
+
 /// Returns the text with its control, bidi and other invisible characters escaped, as in `\u{1b}`,
 /// and bytes that are not UTF-8 as in `\xff`. All else stays, also spaces and backslashes.
 ///
@@ -24,6 +27,14 @@ pub fn visible(text: impl AsRef<[u8]>) -> String {
         }
     }
     shown
+}
+
+/// Returns the beginning of a text as [`visible`] shows it, and its size if that is not all.
+pub fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT_CHARACTER_COUNT_MAX) {
+        Some((end, _)) => format!("{}… ({} bytes)", visible(&text[..end]), text.len()),
+        None => visible(text),
+    }
 }
 
 /// Returns a path as [`visible`] shows it, and in quotes if it has outer spaces.

@@ -1,21 +1,36 @@
 //! The tokens that open sessions have authenticated with, and the rights of each.
 
+use super::Engine;
+use super::locks::Locks;
 use super::rights::Rights;
 use slab::Slab;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, SessionId};
 
-/// Tells one token from all others, and does not reveal it.
+/// Tells one token from all others. It is never shown, because it would confirm a guess.
 pub type TokenId = [u8; 32];
 
 /// What a connection has authenticated with.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Login {
     /// The token.
     pub token: TokenId,
     /// `None` if the token may do everything.
     pub rights: Option<Arc<Rights>>,
+}
+
+impl Login {
+    /// The name of the token's application, if it has one.
+    pub fn application(&self) -> Option<&str> {
+        self.rights.as_deref().map(Rights::name)
+    }
+
+    /// Whether a session with this login may go on with the one that its token has now. A token that
+    /// has left its application may still be accepted for every key, but only for new sessions.
+    pub const fn may_become(&self, present: &Self) -> bool {
+        self.rights.is_none() || present.rights.is_some()
+    }
 }
 
 /// Why a session is not opened.
@@ -50,7 +65,7 @@ struct InUse {
     removed_at: Option<Instant>,
 }
 
-/// One entry for each token that has an open session.
+/// The logins of the open sessions. Those with the same token and rights share an entry.
 #[derive(Debug, Default)]
 pub(crate) struct Logins {
     in_use: Slab<InUse>,
@@ -62,20 +77,19 @@ impl Logins {
     pub(crate) fn admit(&self, login: &Login) -> Result<(), LoginRefusal> {
         let Some(rights) = &login.rights else { return Ok(()) };
         let Some(count_max) = rights.connection_count_max() else { return Ok(()) };
-        let is_same = |other: &InUse| {
-            other.login.rights.as_ref().is_some_and(|other| other.name() == rights.name())
-        };
-        let own = self.in_use.iter().filter(|(_, other)| is_same(other));
+        let own = self
+            .in_use
+            .iter()
+            .filter(|(_, other)| other.login.application() == Some(rights.name()));
         let count: u32 = own.map(|(_, other)| other.session_count).sum();
         if count < count_max { Ok(()) } else { Err(LoginRefusal::Application(Arc::clone(rights))) }
     }
 
-    /// Counts a new session.
+    /// Counts a new session. It changes the rights of no other.
     pub(crate) fn enter(&mut self, login: Login) -> LoginIndex {
-        let known = self.in_use.iter_mut().find(|(_, other)| other.login.token == login.token);
+        let known = self.in_use.iter_mut().find(|(_, other)| other.login == login);
         let index = match known {
             Some((index, known)) => {
-                known.login = login;
                 known.session_count += 1;
                 index
             }
@@ -97,8 +111,8 @@ impl Logins {
         self.in_use[index as usize].login.rights.as_ref()
     }
 
-    /// Gives each token the rights that it has now. A token that is no longer accepted keeps those
-    /// that it had. Returns the tokens that have been removed for at least the grace.
+    /// Gives each token the rights that it has now. A token that was removed, if only from its
+    /// application, keeps those that it had. Returns those removed for at least the grace.
     pub(crate) fn review(
         &mut self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
@@ -107,7 +121,8 @@ impl Logins {
     ) -> Vec<LoginIndex> {
         let mut overdue = Vec::new();
         for (index, in_use) in &mut self.in_use {
-            if let Some(login) = accepted(&in_use.login.token) {
+            let present = accepted(&in_use.login.token);
+            if let Some(login) = present.filter(|present| in_use.login.may_become(present)) {
                 in_use.login = login;
                 in_use.removed_at = None;
                 continue;
@@ -118,6 +133,16 @@ impl Logins {
             }
         }
         overdue
+    }
+}
+
+#[expect(private_bounds, reason = "`Locks` is internal to this crate")]
+impl<L: Locks> Engine<L> {
+    /// The logins in use, each with a number of open sessions. One may occur several times.
+    #[doc(hidden)]
+    pub fn logins(&self) -> Vec<(Login, u32)> {
+        let in_use = self.sessions.logins.in_use.iter();
+        in_use.map(|(_, in_use)| (in_use.login.clone(), in_use.session_count)).collect()
     }
 }
 

@@ -67,6 +67,11 @@ impl Rights {
         self.connection_count_max
     }
 
+    /// The prefixes, without those that begin with another.
+    pub fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
+        self.prefixes.iter().map(|prefix| &**prefix)
+    }
+
     /// The first of these keys that begins with none of the prefixes.
     #[inline]
     pub(crate) fn foreign<'a>(&self, keys: Keys<'a>) -> Option<&'a [u8]> {
@@ -91,8 +96,9 @@ impl Rights {
         }
     }
 
+    /// Whether the key begins with one of the prefixes.
     #[inline]
-    fn allows(&self, key: &[u8]) -> bool {
+    pub fn allows(&self, key: &[u8]) -> bool {
         let candidate = match &self.prefixes[..] {
             [only] => Some(only),
             all => all[..all.partition_point(|prefix| **prefix <= *key)].last(),

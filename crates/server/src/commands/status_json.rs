@@ -9,10 +9,14 @@ const TEXTS: [&str; 2] = ["checksum", "version"];
 pub(crate) fn status_json(text: &str) -> Value {
     let (mut fields, mut files) = (Map::new(), Map::new());
     let (mut faults, mut members) = (Vec::new(), Vec::new());
+    let (mut applications, mut tokens, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     for (name, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
         match name {
             "fault" => faults.push(rest),
             "member" => members.push(pairs(rest)),
+            "application" => applications.push(pairs(rest)),
+            "token" => tokens.push(pairs(rest)),
+            "warning" => warnings.push(rest),
             "leader_slot" if rest == "none" => drop(fields.insert(name.into(), Value::Null)),
             _ if name.starts_with("TICKETING_") => drop(files.insert(name.into(), pairs(rest))),
             _ if TEXTS.contains(&name) => drop(fields.insert(name.into(), rest.into())),
@@ -22,6 +26,9 @@ pub(crate) fn status_json(text: &str) -> Value {
     fields.insert("faults".into(), faults.into());
     fields.insert("files".into(), files.into());
     fields.insert("members".into(), members.into());
+    fields.insert("applications".into(), applications.into());
+    fields.insert("tokens".into(), tokens.into());
+    fields.insert("warnings".into(), warnings.into());
     fields.into()
 }
 
@@ -30,6 +37,7 @@ fn pairs(text: &str) -> Value {
     let pairs = text.split(' ').filter_map(|word| word.split_once('='));
     let field = |(name, value): (&str, &str)| match name {
         "names" => (name.to_owned(), value.split_terminator(',').collect()),
+        "application" | "name" => (name.to_owned(), value.into()),
         _ => (name.to_owned(), typed(value)),
     };
     Value::Object(pairs.map(field).collect())
@@ -53,13 +61,16 @@ mod tests {
             member slot=0 voter=true\nmember slot=1 voter=false lag=3\n\
             memory_left_for_locks_megabytes 18446744073709551615\nversion 1.0\n\
             fault one \"thing\"\nfault 2\nTICKETING_TOKEN_FILE tokens=2\n\
-            TICKETING_TLS_CERT ended=2020-01-01 days_left=-3 names=a.example,::1\n";
+            TICKETING_TLS_CERT ended=2020-01-01 days_left=-3 names=a.example,::1\n\
+            warning odd\napplication name=7 connections=2\ntoken application=7 connections=2\n";
         let expected = json!({
             "mode": "cluster", "ready": false, "term": 7, "leader_slot": null,
             "checksum": "1234567890123e45", "waiting_for": "the election of a leader",
             "members": [{"slot": 0, "voter": true}, {"slot": 1, "voter": false, "lag": 3}],
             "memory_left_for_locks_megabytes": u64::MAX, "version": "1.0",
             "faults": ["one \"thing\"", "2"],
+            "warnings": ["odd"], "applications": [{"name": "7", "connections": 2}],
+            "tokens": [{"application": "7", "connections": 2}],
             "files": {
                 "TICKETING_TOKEN_FILE": {"tokens": 2},
                 "TICKETING_TLS_CERT":
@@ -67,7 +78,10 @@ mod tests {
             },
         });
         assert_eq!(status_json(text), expected);
-        let bare = json!({"mode": "single", "faults": [], "files": {}, "members": []});
+        let bare = json!({
+            "mode": "single", "faults": [], "files": {}, "members": [],
+            "applications": [], "tokens": [], "warnings": [],
+        });
         assert_eq!(status_json("mode single\n"), bare);
     }
 }

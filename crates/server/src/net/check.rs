@@ -3,7 +3,7 @@
 use super::observe::admin;
 use super::observe::http;
 use super::transport::credentials::{
-    Files, applications, client_tls, client_tokens, peer_tls, peer_tokens,
+    Files, applications, client_tls, client_tokens, combine, peer_tls, peer_tokens,
 };
 use super::transport::listener;
 use crate::clock::unix_milliseconds;
@@ -117,8 +117,12 @@ impl Findings {
 
     fn check_credentials(&mut self, settings: &Settings) {
         let mut files = Files::default();
-        self.check(client_tokens(settings, &mut files));
-        self.check(applications(settings, &mut files));
+        let unlimited = self.check(client_tokens(settings, &mut files));
+        if let Some((unlimited, limited)) =
+            unlimited.zip(self.check(applications(settings, &mut files)))
+        {
+            combine(settings, &mut files, unlimited, limited);
+        }
         self.check(client_tls(settings, &mut files));
         if settings.peer_token.is_some() || settings.peer_token_file.is_some() {
             self.check(peer_tokens(settings, &mut files));

@@ -4,6 +4,7 @@ use super::*;
 use crate::requests::command::nonce;
 use crate::requests::logins::{Login, LoginRefusal};
 use crate::requests::rights::Rights;
+use std::slice;
 use std::sync::Arc;
 use ticketing_lock_core::QueuePlace;
 use ticketing_test_models::network::Random;
@@ -232,4 +233,18 @@ fn the_sessions_of_a_removed_token_end_after_the_grace() {
     assert_eq!(rig.send(kept, &[]), []);
     let table = rig.engine.table();
     assert_eq!((table.grant_count(), table.waiter_count()), (1, 0));
+}
+
+#[test]
+fn a_token_that_leaves_its_application_widens_no_open_session() {
+    let mut rig = Rig::new();
+    let shop = rig.log_in(login(1, "shop", &["shop/"], None));
+    let unlimited = Login { token: [1; 32], rights: None };
+    let newer = rig.log_in(unlimited.clone());
+    assert_eq!(rig.send(shop, &acquire(1, 0, 9, "bank/a")), [refused(1)]);
+    rig.review(slice::from_ref(&unlimited), None);
+    assert_eq!(rig.send(shop, &acquire(2, 0, 9, "bank/a")), [refused(2)]);
+    rig.review(&[unlimited], Some(0));
+    assert_eq!(rig.turn(shop, &[]).0, Turn::End(EndReason::Withdrawn));
+    granted(&rig.send(newer, &acquire(1, 0, 9, "bank/a")), 1);
 }

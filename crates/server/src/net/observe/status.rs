@@ -4,7 +4,7 @@
 use crate::clock::unix_milliseconds;
 use crate::net::shared::outcomes::Outcome;
 use crate::net::shared::{NO_SPACE, Shared};
-use crate::net::transport::credentials::{CredentialFacts, CredentialStatus};
+use crate::net::transport::credentials::{CredentialFacts, CredentialStatus, Usage};
 use crate::os::{log, memory};
 use std::fmt;
 use std::sync::atomic::Ordering;
@@ -29,6 +29,7 @@ pub(crate) struct Status {
     pub(crate) outcomes: Vec<(Outcome, u64)>,
     pub(crate) memory: memory::Usage,
     pub(crate) dropped_line_count: u64,
+    pub(crate) tokens: Usage,
     grant_count: usize,
     /// How long a single server still waits for its predecessor's leases.
     time_to_active: Duration,
@@ -79,6 +80,7 @@ impl Status {
             outcomes: shared.outcomes.counts().collect(),
             memory: memory::usage(),
             dropped_line_count: log::dropped_line_count(),
+            tokens: credentials.usage(&shared.logins()),
             grant_count,
             time_to_active: shared.time_to_active(),
             lease_limit: shared.lease_limit(),
@@ -168,7 +170,7 @@ impl fmt::Display for Status {
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
             writeln!(f, "{} {count}", outcome.name())?;
         }
-        f.write_str(&self.credentials.text)
+        write!(f, "{}{}", self.credentials.text, self.tokens)
     }
 }
 

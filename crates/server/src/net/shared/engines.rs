@@ -48,6 +48,10 @@ impl Engines {
         either!(self, engine => engine.review_logins(accepted, grace, now))
     }
 
+    pub(crate) fn logins(&self) -> Vec<(Login, u32)> {
+        either!(self, engine => engine.logins())
+    }
+
     pub(crate) fn rights(&self, session: SessionId) -> Option<&Rights> {
         either!(self, engine => engine.rights(session))
     }

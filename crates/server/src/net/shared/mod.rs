@@ -194,6 +194,11 @@ impl Shared {
         })
     }
 
+    /// The logins in use, each with a number of open sessions.
+    pub(crate) fn logins(&self) -> Vec<(Login, u32)> {
+        self.lock().engine.logins()
+    }
+
     /// The name of an open session's application, if it has one.
     pub(crate) fn application(&self, session: SessionId) -> Option<String> {
         Clients(&self.lock().engine).application(session)

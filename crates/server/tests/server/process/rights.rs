@@ -1,10 +1,12 @@
 //! Applications that share a server: the rights file, and tokens that are removed.
 
+use super::http::metric;
 use super::rig::{Server, fail, run};
 use crate::support::{Client, acquire, connect, eventually, handshake, id, release};
 use std::fs::{self, File};
 use std::path::PathBuf;
 use tempfile::TempDir;
+use ticketing_test_servers::Http;
 use ticketing_wire_codec::{ErrorCode, Reply, VERDICT_ACCEPTED, VERDICT_REFUSED};
 
 const OPERATOR: &str = "secret-of-the-operator";
@@ -50,6 +52,20 @@ impl Rig {
     fn admin(&self, arguments: &[&str]) -> String {
         let socket = self.path("admin").display().to_string();
         run(arguments, &[("TICKETING_ADMIN_SOCKET", socket)]).output
+    }
+
+    fn wait_for_status(&self, words: &str) {
+        eventually(words, || self.admin(&["status"]).contains(words));
+    }
+
+    /// The warnings of `check`.
+    fn check(&self) -> String {
+        let path = |name| self.path(name).display().to_string();
+        let files =
+            [("TICKETING_RIGHTS_FILE", path("rights")), ("TICKETING_TOKEN_FILE", path("tokens"))];
+        let checked = run(&["check", "--listen", "127.0.0.1:0"], &files);
+        assert!(checked.status.success(), "{}", checked.errors);
+        checked.errors
     }
 
     fn replace(&self, name: &str, content: &str) {
@@ -130,6 +146,79 @@ fn with_a_grace_the_connections_of_removed_tokens_end() {
     shop.take(1, "shop/a", 60);
     rig.wait_for_log("its token was removed");
     assert!(rig.admin(&["locks"]).contains("bank/a"), "the lock ends with its lease");
+}
+
+#[test]
+fn a_token_in_both_files_is_warned_of_and_its_deletion_widens_no_connection() {
+    let rig = Rig::new(Some(SHOP), &[]);
+    let (mut shop, mut bank) = (rig.client(SHOP), rig.client(BANK));
+    let held = bank.take(1, "bank/a", 60);
+    let both = "TICKETING_TOKEN_FILE:1: application shop has this token too";
+    let warnings = (rig.check(), rig.admin(&["status"]));
+
+    let locked_out = "application shop\nprefix shop/\n";
+    rig.replace("rights", &[locked_out, &OF_BANK.replace("bank/", "bank/a")].concat());
+    eventually("the review is over", || is_refused(&mut bank, &acquire(9, 0, 60, "bank/b")));
+    rig.client(SHOP).take(1, "anything", 60);
+    assert!(is_refused(&mut shop, &release(9, held, "bank/a")));
+
+    assert!(warnings.0.contains(both) && warnings.1.contains(both), "{warnings:?}");
+    let fallen = "TICKETING_TOKEN_FILE:1: this token has left application shop";
+    [both, fallen].into_iter().for_each(|warning| rig.wait_for_log(warning));
+    rig.wait_for_status(&format!("\nwarning {fallen}"));
+    assert!(rig.check().contains("application shop has no token, but may use every key"));
+    rig.replace("rights", OF_BANK);
+    rig.replace("tokens", OPERATOR);
+    eventually("all is well", || !rig.admin(&["status"]).contains("warning"));
+}
+
+#[test]
+fn a_token_file_of_an_application_is_read_again() {
+    let rig = Rig::new(None, &[]);
+    let verdicts = || [SHOP, OPERATOR].map(|token| rig.verdict(Some(token)).expect("a verdict"));
+    rig.replace("rights", "application shop\ntoken-file secret-by-mistake\nprefix shop/\n");
+    rig.wait_for_log("line 2: its token file cannot be read");
+    assert_eq!(verdicts(), [VERDICT_ACCEPTED, VERDICT_REFUSED]);
+    rig.replace("secret-by-mistake", OPERATOR);
+    eventually("the file is read", || verdicts() == [VERDICT_REFUSED, VERDICT_ACCEPTED]);
+    assert!(is_refused(&mut rig.client(OPERATOR), &acquire(9, 0, 60, "bank/a")));
+    rig.replace("secret-by-mistake", SHOP);
+    eventually("it is read again", || verdicts() == [VERDICT_ACCEPTED, VERDICT_REFUSED]);
+}
+
+#[test]
+fn a_comment_or_a_placeholder_is_no_token_and_a_path_is_warned_of() {
+    let rig = Rig::new(None, &[]);
+    for (text, kind) in [("#rotated-out-in-may", "comment"), ("{{token_of_shop}}", "placeholder")] {
+        rig.replace("rights", &OF_SHOP.replace(SHOP, text));
+        rig.wait_for_status(&format!("line 2: this is a {kind}"));
+        assert_eq!(rig.verdict(Some(text)), Some(VERDICT_REFUSED));
+    }
+    rig.replace("rights", &OF_SHOP.replace(SHOP, "secrets/shop.token"));
+    rig.wait_for_log("line 2: the token looks like a path");
+}
+
+#[test]
+fn connections_are_counted_by_application_and_by_the_place_of_their_token() {
+    let rig = Rig::new(Some(&format!("# ours\n{OPERATOR}")), &["--http-listen", "127.0.0.1:0"]);
+    let _old = [SHOP, BANK, BANK, OPERATOR].map(|token| rig.client(token));
+    fs::write(rig.path("shop"), format!("new-secret-of-the-shop\n{SHOP}")).expect("written");
+    let of_shop = "application shop\ntoken-file shop\nprefix shop/\nconnections 9\n";
+    rig.replace("rights", &[of_shop, &OF_BANK.replace(BANK, "new-secret-of-the-bank")].concat());
+    rig.wait_for_status("applications=2 tokens=3");
+    let _new = [(); 2].map(|()| rig.client("new-secret-of-the-shop"));
+    let status = rig.admin(&["status"]);
+    let lines = "token place=TICKETING_TOKEN_FILE:2 connections=1\n\
+                 application name=bank connections=2\n\
+                 token place=TICKETING_RIGHTS_FILE:6 application=bank connections=0\n\
+                 token place=removed application=bank connections=2\n\
+                 application name=shop connections=3 limit=9\n\
+                 token place=TICKETING_RIGHTS_FILE:2:1 application=shop connections=2\n\
+                 token place=TICKETING_RIGHTS_FILE:2:2 application=shop connections=1\n";
+    assert!(status.ends_with(lines), "{status}");
+    let old = r#"token_connections{application="shop",token="TICKETING_RIGHTS_FILE:2:2"}"#;
+    let http = Http::of(rig.server.line()).expect("an address");
+    eventually(old, || metric(http, old) == Some(1.0));
 }
 
 #[test]

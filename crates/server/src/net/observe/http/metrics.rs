@@ -57,6 +57,11 @@ impl Metrics {
     fn usage(&mut self, status: &Status) {
         self.gauge("connections", "Authenticated connections.")
             .set(status.counters.sessions as u64);
+        let mut tokens =
+            self.gauge("token_connections", "Connections by the place of their token.");
+        for (application, token, count) in status.tokens.by_token() {
+            tokens.series(&[("application", application), ("token", token)], count.into());
+        }
         self.gauge("held_keys", "Keys that are held, or reserved for a set that waits.")
             .set(status.key_count as u64);
         self.gauge("long_holds", "Grants whose lease was restarted.")

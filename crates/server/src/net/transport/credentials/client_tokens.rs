@@ -8,18 +8,29 @@ use ticketing_engine::requests::logins::{Login, TokenId};
 
 /// The tokens of the settings, and those of the rights file. One that is in both has the rights of
 /// its application.
+#[derive(Clone)]
 pub(crate) struct ClientTokens {
     /// These may do everything.
     unlimited: Arc<Current<TokenSet>>,
+    /// Whether they are those of a file rather than of a variable.
+    has_file: bool,
     applications: Option<Arc<Current<Applications>>>,
+}
+
+/// A token of the settings.
+pub(super) struct Unlimited {
+    /// Where it is written.
+    pub(super) place: String,
+    pub(super) forms: Vec<TokenId>,
 }
 
 impl ClientTokens {
     pub(super) const fn new(
         unlimited: Arc<Current<TokenSet>>,
+        has_file: bool,
         applications: Option<Arc<Current<Applications>>>,
     ) -> Self {
-        Self { unlimited, applications }
+        Self { unlimited, has_file, applications }
     }
 
     /// Whether clients must authenticate.
@@ -53,6 +64,23 @@ impl ClientTokens {
         }
     }
 
+    /// The tokens of the settings. Without authentication, that is the empty one.
+    pub(super) fn of_settings(&self) -> Vec<Unlimited> {
+        let Some(all) = self.unlimited() else { return Vec::new() };
+        let place = |line| match (all.is_required(), self.has_file) {
+            (false, _) => "none".to_owned(),
+            (true, false) => "TICKETING_TOKEN".to_owned(),
+            (true, true) => format!("TICKETING_TOKEN_FILE:{line}"),
+        };
+        let tokens = all.lines().iter().zip(all.ids());
+        tokens.map(|(line, forms)| Unlimited { place: place(line), forms }).collect()
+    }
+
+    /// Without a rights file, there are none.
+    pub(super) fn applications(&self) -> Arc<Applications> {
+        self.applications.as_ref().map(|all| all.get()).unwrap_or_default()
+    }
+
     /// With a rights file, a client without a token must not get more than those with one.
     fn unlimited(&self) -> Option<Arc<TokenSet>> {
         Some(self.unlimited.get()).filter(|all| all.is_required() || self.applications.is_none())
@@ -61,6 +89,7 @@ impl ClientTokens {
 
 #[cfg(test)]
 mod tests {
+    use super::super::applications::tests::parse;
     use super::*;
     use std::path::Path;
     use ticketing_auth::ClientToken;
@@ -72,7 +101,8 @@ mod tests {
         let rights = format!("application shop\ntoken {shop}\nprefix shop/\n");
         let tokens = ClientTokens::new(
             Current::new(TokenSet::from_content(path, file.as_bytes()).expect("tokens")),
-            Some(Current::new(Applications::parse(path, rights.as_bytes()).expect("rights"))),
+            true,
+            Some(Current::new(parse(rights).expect("rights").value)),
         );
         for (token, is_limited) in [(shop, true), (other, false)] {
             for form in [token.to_owned(), format!("'{token}'")] {

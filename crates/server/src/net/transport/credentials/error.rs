@@ -1,6 +1,6 @@
 //! Why a token or a certificate cannot be used.
 
-use super::applications::RightsError;
+use super::rights_file::RightsError;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{TokenError, visible_path};

@@ -2,6 +2,8 @@
 //! mounted secret may change without a new file time.
 
 use super::certificate::Certificate;
+use super::client_tokens::ClientTokens;
+use super::overlap::Overlap;
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
 use crate::os::files::open_without_waiting;
@@ -10,7 +12,7 @@ use std::io::{self, Read};
 use std::mem;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_auth::visible_path;
+use ticketing_auth::{TOKEN_FILE_SIZE_BYTES_MAX, visible_path};
 use tracing::{error, info, warn};
 
 /// A file as it was read.
@@ -60,6 +62,9 @@ impl Facts {
 /// Makes a value of files, in the order of their paths.
 type Make<T> = dyn Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send;
 
+/// Finds the paths of the token files that other files name.
+type Follow = fn(&[ReadFile]) -> Vec<PathBuf>;
+
 /// Why files are read again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Occasion {
@@ -72,7 +77,10 @@ pub(crate) enum Occasion {
 
 /// All files in use.
 #[derive(Default)]
-pub(crate) struct Files(Vec<Box<dyn Watch>>);
+pub(crate) struct Files {
+    watched: Vec<Box<dyn Watch>>,
+    overlap: Option<Overlap>,
+}
 
 impl Files {
     /// Reads the files of a setting. The value follows later changes of them.
@@ -85,14 +93,27 @@ impl Files {
         paths: &[&Path],
         make: impl Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send + 'static,
     ) -> Result<Arc<Current<T>>, CredentialError> {
-        let read_first = |path: &&Path| ReadFile::new(path, File::open(path).and_then(read));
-        let files: Vec<_> = paths.iter().map(read_first).collect();
+        self.open_following(setting, paths, |_| Vec::new(), make)
+    }
+
+    /// The same for files that name token files. `make` gets these after the others.
+    pub(super) fn open_following<T: Send + Sync + 'static>(
+        &mut self,
+        setting: &'static str,
+        paths: &[&Path],
+        follow: Follow,
+        make: impl Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send + 'static,
+    ) -> Result<Arc<Current<T>>, CredentialError> {
+        let read_first = |path| read(File::open(path)?, CREDENTIAL_FILE_SIZE_BYTES_MAX);
+        let files = paths.iter().map(|path| ReadFile::new(path, read_first(path)));
+        let files = with_token_files(files.collect(), follow);
         let Made { value, facts, warnings } = make(&files)?;
         let current = Current::new(value);
         let hash = hash(&files);
-        self.0.push(Box::new(Watched {
+        self.watched.push(Box::new(Watched {
             paths: paths.iter().map(|path| (*path).to_owned()).collect(),
             is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
+            follow,
             make: Box::new(make),
             current: Arc::clone(&current),
             last_used: Some(hash),
@@ -102,33 +123,44 @@ impl Files {
         Ok(current)
     }
 
+    /// Compares the sources of these tokens, now and after each check.
+    pub(super) fn compare(&mut self, tokens: ClientTokens) {
+        self.overlap = Some(Overlap::new(tokens));
+    }
+
+    pub(super) fn client_tokens(&self) -> Option<ClientTokens> {
+        self.overlap.as_ref().map(|overlap| overlap.tokens().clone())
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.watched.is_empty()
     }
 
     /// Logs what is in use from the start.
     pub(super) fn announce(&mut self, now_unix_seconds: u64) {
-        for watched in &mut self.0 {
+        for watched in &mut self.watched {
             watched.condition().announce(now_unix_seconds);
         }
+        self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| warn!("{warning}"));
     }
 
     /// Reads all files again, and replaces the values of those that have changed. Logs changes, and
     /// certificates that end soon.
     pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
-        for watched in &mut self.0 {
+        for watched in &mut self.watched {
             if watched.check(occasion, now_unix_seconds) {
                 watched.condition().announce(now_unix_seconds);
             } else {
                 watched.condition().announce_end(now_unix_seconds);
             }
         }
+        self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| warn!("{warning}"));
     }
 
     /// A line for each setting, and one for each fault.
     pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> String {
         let mut text = String::new();
-        for watched in &mut self.0 {
+        for watched in &mut self.watched {
             text += &watched.condition().status(now_unix_seconds);
         }
         text
@@ -136,12 +168,13 @@ impl Files {
 
     /// What is odd about the files.
     pub(crate) fn warnings(&mut self) -> Vec<String> {
-        self.0.iter_mut().flat_map(|watched| watched.condition().warnings.clone()).collect()
+        let own = self.watched.iter_mut().flat_map(|watched| watched.condition().warnings.clone());
+        own.chain(self.overlap.iter().flat_map(Overlap::warnings).cloned()).collect()
     }
 
     /// Why other nodes refuse a certificate that is in use.
     pub(crate) fn flaws(&mut self) -> Vec<String> {
-        self.0.iter_mut().filter_map(|watched| watched.condition().flaw()).collect()
+        self.watched.iter_mut().filter_map(|watched| watched.condition().flaw()).collect()
     }
 
     /// The setting of each certificate, and its end.
@@ -152,7 +185,7 @@ impl Files {
             }
             Facts::Rights { .. } | Facts::Tokens(_) => None,
         };
-        self.0.iter_mut().filter_map(|watched| end(watched.condition())).collect()
+        self.watched.iter_mut().filter_map(|watched| end(watched.condition())).collect()
     }
 }
 
@@ -167,6 +200,7 @@ struct Watched<T> {
     paths: Vec<PathBuf>,
     /// A pipe, as in `--token-file <(command)`, gives its content only once.
     is_pipe: bool,
+    follow: Follow,
     make: Box<Make<T>>,
     current: Arc<Current<T>>,
     /// Hash of the content that was last made into a value, or can never be.
@@ -195,8 +229,9 @@ impl<T: Send + Sync> Watch for Watched<T> {
             }
             return false;
         }
-        let files = self.paths.iter().map(|path| ReadFile::new(path, read_again(path)));
-        let files: Vec<_> = files.collect();
+        let files =
+            self.paths.iter().map(|path| read_regular(path, CREDENTIAL_FILE_SIZE_BYTES_MAX));
+        let files = with_token_files(files.collect(), self.follow);
         let hash = hash(&files);
         let is_settled = mem::replace(&mut self.last_seen, hash) == hash;
         if occasion == Occasion::Routine && (Some(hash) == self.last_used || !is_settled) {
@@ -311,23 +346,27 @@ enum Notice {
     EndsSoon(String),
 }
 
-/// Reads a file that was none of the special ones before. A pipe in its place is refused: waiting
-/// for its writer would keep all other files from being read.
-fn read_again(path: &Path) -> io::Result<Vec<u8>> {
-    let file = open_without_waiting(path)?;
-    if !file.metadata()?.is_file() {
-        return Err(io::Error::other("not a regular file"));
-    }
-    read(file)
+fn with_token_files(mut files: Vec<ReadFile>, follow: Follow) -> Vec<ReadFile> {
+    let paths = follow(&files);
+    files.extend(paths.iter().map(|path| read_regular(path, TOKEN_FILE_SIZE_BYTES_MAX as u64)));
+    files
 }
 
-fn read(file: File) -> io::Result<Vec<u8>> {
+/// Refuses a pipe: waiting for its writer would keep all other files from being read.
+fn read_regular(path: &Path, size_bytes_max: u64) -> ReadFile {
+    let content = open_without_waiting(path).and_then(|file| match file.metadata()?.is_file() {
+        true => read(file, size_bytes_max),
+        false => Err(io::Error::other("not a regular file")),
+    });
+    ReadFile::new(path, content)
+}
+
+fn read(file: File, size_bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
     // One byte more shows that the file is too large.
-    file.take(CREDENTIAL_FILE_SIZE_BYTES_MAX + 1).read_to_end(&mut content)?;
-    if content.len() as u64 > CREDENTIAL_FILE_SIZE_BYTES_MAX {
-        let size = CREDENTIAL_FILE_SIZE_BYTES_MAX;
-        return Err(io::Error::other(format!("larger than {size} bytes")));
+    file.take(size_bytes_max + 1).read_to_end(&mut content)?;
+    if content.len() as u64 > size_bytes_max {
+        return Err(io::Error::other(format!("larger than {size_bytes_max} bytes")));
     }
     Ok(content)
 }

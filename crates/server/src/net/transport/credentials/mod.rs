@@ -6,8 +6,13 @@ mod certificate;
 mod client_tokens;
 mod error;
 mod files;
+mod overlap;
 mod reload;
+mod rights_file;
 mod sources;
+#[cfg(test)]
+mod tests;
+mod usage;
 mod x509;
 
 use crate::net::transport::peer_tls::PeerTls;
@@ -16,12 +21,13 @@ use rustls::ServerConfig;
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::PeerTokens;
 
-pub use applications::RightsError;
 pub(crate) use certificate::Certificate;
 pub use error::{CredentialError, TlsError};
 pub(crate) use files::{Facts, Files, Made, ReadFile};
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub(crate) use sources::{applications, client_tls, client_tokens, peer_tls, peer_tokens};
+pub use rights_file::RightsError;
+pub(crate) use sources::{applications, client_tls, client_tokens, combine, peer_tls, peer_tokens};
+pub(crate) use usage::Usage;
 
 /// For the connections of clients.
 pub(crate) type ClientCredentials = Credentials<ClientTokens, ServerConfig>;

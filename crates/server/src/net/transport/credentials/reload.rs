@@ -1,12 +1,15 @@
 //! Reads the files of tokens and certificates again, on request and regularly.
 
+use super::client_tokens::ClientTokens;
 use super::files::{Files, Occasion};
+use super::usage::Usage;
 use crate::clock::unix_milliseconds;
 use crate::limits::{CREDENTIAL_CHECK_PAUSE, CREDENTIAL_READ_TIME_MAX};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
+use ticketing_engine::requests::logins::Login;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time;
@@ -39,8 +42,11 @@ struct Reader {
 }
 
 /// What `ticketing-server status` shows about tokens and certificates.
-#[derive(Debug, Default)]
-pub(crate) struct CredentialStatus(Mutex<Condition>);
+#[derive(Default)]
+pub(crate) struct CredentialStatus {
+    condition: Mutex<Condition>,
+    tokens: Option<ClientTokens>,
+}
 
 #[derive(Debug, Default)]
 struct Condition {
@@ -63,7 +69,8 @@ impl Reload {
     /// # Errors
     /// If the system refuses another thread.
     pub(crate) fn start(files: Files) -> io::Result<Self> {
-        let status = Arc::new(CredentialStatus::default());
+        let status =
+            Arc::new(CredentialStatus { tokens: files.client_tokens(), ..Default::default() });
         let reader = match files.is_empty() {
             true => None,
             false => Some(Reader::start(files, Arc::clone(&status))?),
@@ -140,13 +147,19 @@ impl CredentialStatus {
         facts
     }
 
+    /// Sorts the connections with these logins by application and by token.
+    pub(crate) fn usage(&self, logins: &[(Login, u32)]) -> Usage {
+        self.tokens.as_ref().map(|tokens| Usage::new(tokens, logins)).unwrap_or_default()
+    }
+
     fn update(&self, files: &mut Files, now_unix_seconds: u64) {
-        let text = files.describe(now_unix_seconds);
+        let mut text = files.describe(now_unix_seconds);
+        text.extend(files.warnings().iter().map(|warning| format!("warning {warning}\n")));
         self.lock().files = CredentialFacts { text, ends_unix_seconds: files.ends_unix_seconds() };
     }
 
     fn lock(&self) -> MutexGuard<'_, Condition> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.condition.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

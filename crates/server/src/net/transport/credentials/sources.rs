@@ -1,7 +1,8 @@
 //! Which files the settings name, and what is made of them.
 
-use super::applications::{Applications, RightsError};
+use super::applications::Applications;
 use super::client_tokens::ClientTokens;
+use super::rights_file::RightsFile;
 use super::{
     ClientCredentials, CredentialError, Current, Facts, Files, Made, PeerCredentials, ReadFile,
 };
@@ -9,6 +10,7 @@ use crate::config::Settings;
 use crate::net::transport::peer_tls::PeerTls;
 use crate::net::transport::tls;
 use rustls::ServerConfig;
+use std::cell::RefCell;
 use std::sync::Arc;
 use ticketing_auth::{PeerTokens, TokenError, TokenSet};
 
@@ -19,7 +21,8 @@ impl ClientCredentials {
     /// If it cannot be used. The message says what to do.
     pub(crate) fn read(settings: &Settings, files: &mut Files) -> Result<Self, CredentialError> {
         let unlimited = client_tokens(settings, files)?;
-        let tokens = ClientTokens::new(unlimited, applications(settings, files)?);
+        let applications = applications(settings, files)?;
+        let tokens = combine(settings, files, unlimited, applications);
         Ok(Self::new(Current::new(tokens), client_tls(settings, files)?))
     }
 }
@@ -56,16 +59,30 @@ pub(crate) fn applications(
     files: &mut Files,
 ) -> Result<Option<Arc<Current<Applications>>>, CredentialError> {
     let Some(path) = &settings.rights_file else { return Ok(None) };
-    let make = |files: &[ReadFile]| {
-        let ReadFile { path, content } = &files[0];
-        let content = content.as_ref().map_err(|reason| {
-            RightsError::new(path, format!("{reason}; check the path, and who may read the file"))
-        })?;
-        let value = Applications::parse(path, content)?;
-        let facts = Facts::Rights { applications: value.count(), tokens: value.token_count() };
-        Ok(Made::new(value, facts))
+    // A fault of the file is reported when its value is made.
+    let follow = |files: &[ReadFile]| {
+        RightsFile::read(&files[0]).map(|file| file.token_paths()).unwrap_or_default()
     };
-    files.open("TICKETING_RIGHTS_FILE", &[path], make).map(Some)
+    let in_force = RefCell::new(Applications::default());
+    let make = move |files: &[ReadFile]| {
+        let file = RightsFile::read(&files[0])?;
+        let made = Applications::new(&file, &files[1..], &in_force.borrow())?;
+        in_force.replace(made.value.clone());
+        Ok(made)
+    };
+    files.open_following("TICKETING_RIGHTS_FILE", &[path], follow, make).map(Some)
+}
+
+/// The tokens of both sources. From here on, `files` warns of those that are in both.
+pub(crate) fn combine(
+    settings: &Settings,
+    files: &mut Files,
+    unlimited: Arc<Current<TokenSet>>,
+    applications: Option<Arc<Current<Applications>>>,
+) -> ClientTokens {
+    let tokens = ClientTokens::new(unlimited, settings.token.is_none(), applications);
+    files.compare(tokens.clone());
+    tokens
 }
 
 pub(crate) fn client_tls(

@@ -1,0 +1,184 @@
+//! Texts that stand where a token belongs, but were not meant as one. Others can guess them.
+//!
+//! A generated password may have any character at any place. So no single character decides here,
+//! but a shape that random text practically never has.
+
+/// What template engines and manuals put around a name.
+const BRACKETS: [(&str, &str); 11] = [
+    ("#{", "}"),
+    ("$(", ")"),
+    ("%(", ")s"),
+    ("((", "))"),
+    ("<%=", "%>"),
+    ("__", "__"),
+    ("%", "%"),
+    ("@", "@"),
+    ("<", ">"),
+    ("[", "]"),
+    ("{", "}"),
+];
+/// What examples ask their readers to replace, in lower case and without separators.
+const PHRASES: [&str; 7] =
+    ["changeme", "changethis", "placeholder", "replaceme", "replacewith", "tokenhere", "yourtoken"];
+const EXTENSIONS: [&str; 4] = [".key", ".secret", ".token", ".txt"];
+/// So many hexadecimal digits in a row are no accident.
+const HEX_DIGIT_COUNT_MIN: usize = 32;
+
+/// What a text seems to be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookalike {
+    /// Words after a `#`, or a token after a `#`.
+    Comment,
+    /// The path of a file.
+    Path,
+    /// What a template or an example has in the place of a token.
+    Placeholder,
+}
+
+impl Lookalike {
+    /// `None` if the text may well be a token.
+    pub fn of(text: &[u8]) -> Option<Self> {
+        let text = str::from_utf8(text).ok()?;
+        if is_placeholder(text) {
+            Some(Self::Placeholder)
+        } else if is_comment(text) {
+            Some(Self::Comment)
+        } else {
+            is_path(text).then_some(Self::Path)
+        }
+    }
+
+    /// For messages.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Comment => "a comment",
+            Self::Path => "a path",
+            Self::Placeholder => "a placeholder",
+        }
+    }
+}
+
+fn is_placeholder(text: &str) -> bool {
+    let between = |(open, close): (&str, &str)| text.strip_prefix(open)?.strip_suffix(close);
+    let is_name = |name| has_only(name, |word| is_word(word) || is_camel_case(word));
+    let letters = text.replace(['-', '_'], "").to_ascii_lowercase();
+    between(("{{", "}}")).is_some()
+        || between(("${", "}")).is_some_and(|inner| inner.contains('_') || is_name(inner))
+        || BRACKETS.into_iter().filter_map(between).any(is_name)
+        || text.strip_prefix('$').is_some_and(is_words)
+        || PHRASES.iter().any(|phrase| letters.contains(phrase))
+        || !letters.is_empty() && letters.chars().all(|each| matches!(each, 'x' | '*'))
+}
+
+fn is_comment(text: &str) -> bool {
+    let rest = text.trim_start_matches('#');
+    let is_hex =
+        rest.len() >= HEX_DIGIT_COUNT_MIN && rest.bytes().all(|byte| byte.is_ascii_hexdigit());
+    text.starts_with('#') && (rest.is_empty() || is_hex || is_words(rest))
+}
+
+fn is_path(text: &str) -> bool {
+    let has_directory = text.contains(['/', '\\']);
+    // Base64 has slashes too, but no dots, and capitals all over.
+    let is_no_base64 = text.contains(['.', '\\']) || text.to_lowercase() == text || is_words(text);
+    let has_extension = EXTENSIONS.iter().any(|extension| text.ends_with(extension));
+    text.chars().all(|each| each.is_alphanumeric() || is_separator(each))
+        && (has_extension || has_directory && is_no_base64)
+}
+
+fn is_words(text: &str) -> bool {
+    has_only(text, is_word)
+}
+
+/// Such as `shop`, `Shop` and `SHOP`.
+fn is_word(word: &str) -> bool {
+    word.chars().all(char::is_alphabetic)
+        && (word.chars().skip(1).all(char::is_lowercase) || word.to_uppercase() == word)
+}
+
+/// Such as `shopToken`.
+fn is_camel_case(word: &str) -> bool {
+    let mut syllables = word.split(char::is_uppercase).skip(1);
+    word.chars().all(char::is_alphabetic) && syllables.all(|syllable| syllable.len() > 1)
+}
+
+/// Whether only numbers and such words stand between the separators of a text.
+fn has_only(text: &str, is_word: impl Fn(&str) -> bool) -> bool {
+    let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
+    !text.is_empty() && text.split(is_separator).all(|word| is_number(word) || is_word(word))
+}
+
+fn is_separator(character: char) -> bool {
+    "-_.:/\\~".contains(character)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClientToken;
+
+    #[test]
+    fn what_people_write_in_the_place_of_a_token_is_recognised() {
+        let old = format!("#{}", "9f86d081".repeat(8));
+        let comments = ["#", "#rotated-out", "#Removed_on_2026-12-27", "##TODO", &old];
+        let paths = [
+            "secrets/shop.token",
+            "./shop.token",
+            "shop-production.token",
+            "/run/secrets/k8s_shop",
+            "/Users/Ana/Secrets/Shop",
+            "~/tokens/shop",
+            r"C:\ProgramData\shop",
+            "op://vault/shop/token",
+        ];
+        let placeholders = [
+            "{{shop_token}}",
+            "{{.Values.s3Token|quote}}",
+            "${SHOP_TOKEN:-}",
+            "$SHOP_TOKEN",
+            "%SHOP_TOKEN%",
+            "<shopTokenValue>",
+            "__SHOP_TOKEN__",
+            "CHANGE_ME_BEFORE_THE_START",
+            "put-your-token-here",
+            "xxxxxxxx-xxxx-xxxx",
+        ];
+        for (texts, kind) in [
+            (&comments[..], Lookalike::Comment),
+            (&paths, Lookalike::Path),
+            (&placeholders, Lookalike::Placeholder),
+        ] {
+            for text in texts {
+                assert_eq!(Lookalike::of(text.as_bytes()), Some(kind), "{text}");
+            }
+        }
+    }
+
+    #[test]
+    fn random_tokens_are_tokens_whatever_they_begin_and_end_with() {
+        let letters: String = ('a'..='z').chain('A'..='Z').chain('0'..='9').collect();
+        let alphabets = [
+            "0123456789abcdef".to_owned(),
+            format!("{letters}+/"),
+            format!("{letters}-_"),
+            format!("{letters}!@#$%^&*"),
+            ('!'..='~').collect(),
+        ];
+        let random = ClientToken::none();
+        for alphabet in alphabets.iter().map(String::as_bytes) {
+            let ends = [*b"##", *b"//", *b"<>", *b"{}", *b"%%", *b"@@"].into_iter();
+            let ends: Vec<_> = ends.filter(|[first, _]| alphabet.contains(first)).collect();
+            for number in 0..2_000_usize {
+                let bytes = random.prove(&(number as u64).to_be_bytes());
+                let mut token = bytes.map(|byte| alphabet[usize::from(byte) % alphabet.len()]);
+                if let Some([first, last]) = ends.get(number % (ends.len() + 1)) {
+                    (token[0], token[token.len() - 1]) = (*first, *last);
+                }
+                assert_eq!(Lookalike::of(&token), None, "{}", token.escape_ascii());
+            }
+        }
+        for token in ["{3F2504E0-4F89-11D3-9A0C-0305E82C3301}", "correct-horse-battery-staple"] {
+            assert_eq!(Lookalike::of(token.as_bytes()), None, "{token}");
+        }
+    }
+}

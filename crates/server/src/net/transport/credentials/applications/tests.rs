@@ -1,0 +1,188 @@
+//! Rights files as people write them.
+
+use super::*;
+use crate::limits::{APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX};
+use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
+
+const SHOP: &str = "the-secret-of-the-shop";
+const CLEAN: &str = "application shop\ntoken the-secret-of-the-shop\nprefix shop/\n\
+                     prefix größe:\nconnections 7\napplication all\n\
+                     token #an0tHer-secret-t0ken\nall-keys\n";
+
+/// Every token file that the content names has the text `tokens`.
+fn reload(
+    content: &[u8],
+    tokens: &str,
+    before: &Applications,
+) -> Result<Made<Applications>, String> {
+    let file = ReadFile { path: "rights".into(), content: Ok(content.into()) };
+    let file = RightsFile::read(&file).map_err(|error| error.to_string())?;
+    let read = |path| ReadFile { path, content: Ok(tokens.into()) };
+    let token_files: Vec<_> = file.token_paths().into_iter().map(read).collect();
+    Applications::new(&file, &token_files, before).map_err(|error| error.to_string())
+}
+
+pub(in super::super) fn parse(content: impl AsRef<[u8]>) -> Result<Made<Applications>, String> {
+    reload(content.as_ref(), "", &Applications::default())
+}
+
+fn fault(content: impl AsRef<[u8]>) -> String {
+    parse(content).err().expect("a fault")
+}
+
+fn rights(applications: &Applications, token: &str) -> Option<Arc<Rights>> {
+    let proof = ClientToken::new(token.as_bytes()).expect("valid").prove(b"message");
+    applications.find(b"message", &proof)?.rights
+}
+
+#[test]
+fn every_usual_way_to_save_the_file_gives_the_same_rights() {
+    let utf_16 = |to_bytes: fn(u16) -> [u8; 2]| {
+        format!("\u{feff}{CLEAN}").encode_utf16().flat_map(to_bytes).collect::<Vec<_>>()
+    };
+    let forms = [
+        CLEAN.into(),
+        CLEAN.trim_end().into(),
+        CLEAN.replace('\n', "\r\n").into(),
+        CLEAN.replace('\n', "\r").into(),
+        CLEAN.replace('\n', " \n\n\t").into(),
+        CLEAN.replace('\n', " # why\n  # a comment\n").into(),
+        CLEAN.replace(' ', "\t").into(),
+        CLEAN.replace(' ', "\u{a0}").into(),
+        format!("\u{feff}# a comment\n{CLEAN}").into(),
+        [b"# gr\xf6\xdfe\n", CLEAN.as_bytes()].concat(),
+        utf_16(u16::to_le_bytes),
+        utf_16(u16::to_be_bytes),
+    ];
+    for form in forms {
+        let read = parse(&form).expect("valid").value;
+        let of = |token| rights(&read, token);
+        assert_eq!(of(SHOP), Some(Rights::new("shop", ["shop/", "größe:"], Some(7)).into()));
+        assert_eq!(of("#an0tHer-secret-t0ken"), Some(Rights::new("all", [""], None).into()));
+        assert_eq!((of("a-token-of-no-application"), read.all.len()), (None, 2));
+    }
+}
+
+#[test]
+fn the_last_token_of_an_application_can_be_removed() {
+    let read = parse(CLEAN.replace("token the", "# token the")).expect("valid").value;
+    assert_eq!((rights(&read, SHOP), read.all.len(), read.tokens.len()), (None, 2, 1));
+}
+
+#[test]
+fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
+    let long = format!("prefix {}", "k".repeat(KEY_SIZE_BYTES_MAX + 1));
+    let cases = [
+        ("application shop\n", "", "line 1: it belongs to no application"),
+        ("application shop", "application sh/op", "line 1: the name sh/op is invalid"),
+        ("application all", "application shop", "line 6: shop is in line 1 too"),
+        ("token the", "the", "line 2: unknown line"),
+        ("token the", "token=the", "line 2: unknown line"),
+        ("token the", "token = the", "line 2: `token` takes one value"),
+        (SHOP, "${SECRET_OF_THE_SHOP}", "line 2: this is a variable or a file"),
+        (SHOP, env!("CARGO_MANIFEST_DIR"), "line 2: this is a variable or a file"),
+        (SHOP, "\"the-secret-of-the-shop\"", "line 2: the token has quotes"),
+        (SHOP, "the-secret\u{200b}-of-the-shop", "line 2: the token has quotes or invisible"),
+        (SHOP, "{{secret_of_the_shop}}", "line 2: this is a placeholder"),
+        (SHOP, "#secret-is-rotated-out", "line 2: this is a comment"),
+        (SHOP, "#secret", "line 2: this is a comment"),
+        (SHOP, "# the secret is gone", "line 2: `token` has only a comment"),
+        (SHOP, "./secret.token", "line 2: this is a path"),
+        ("token the", "token-file the", "line 2: its token file is empty"),
+        ("token the-secret-of-the-shop", "token-file", "line 2: `token-file` needs a path"),
+        ("token the-secret-of-the-shop", "token-file 'secret'", "line 2: the path has quotes"),
+        (SHOP, "secret", "line 2: the token has 6 bytes"),
+        ("#an0tHer-secret-t0ken", SHOP, "line 7: a token of all is listed for shop"),
+        ("shop/", "shop/*", "line 3: the prefix shop/* ends with *"),
+        ("shop/", "shop/,bank/", "line 3: the prefix shop/,bank/ has a comma"),
+        ("shop/", "'shop/'", "line 3: the prefix 'shop/' has quotes"),
+        ("shop/", "sh\u{202e}op/", r"line 3: the prefix sh\u{202e}op/ has quotes or"),
+        ("shop/", "shop/ bank/", "line 3: `prefix` takes one value"),
+        ("prefix shop/", "prefix", "line 3: `prefix` takes one value"),
+        ("prefix shop/", &long, "is longer than any key"),
+        ("connections 7", "connections 0", "line 5: `connections` needs a whole number"),
+        ("prefix shop/", "connections 1", "line 5: shop has `connections` twice"),
+        ("all-keys\n", "", "line 6: all has no keys"),
+        (CLEAN, "# nothing\n", "rights: it has no application"),
+    ];
+    for (right, wrong, expected) in cases {
+        let message = fault(CLEAN.replacen(right, wrong, 1));
+        assert!(message.contains(expected) && !message.contains("secret"), "{message}");
+    }
+    let large = fault("\n".repeat(RIGHTS_FILE_SIZE_BYTES_MAX + 1));
+    assert!(large.contains("larger than 1048576 bytes"), "{large}");
+    let latin_1 = fault(b"application shop\nprefix gr\xf6\xdfe");
+    assert!(latin_1.contains("line 2: not valid UTF-8"), "{latin_1}");
+    let tokens = (0..=APPLICATION_TOKEN_COUNT_MAX).map(|at| format!("token {at:020}\n"));
+    let too_many = fault(CLEAN.to_owned() + &tokens.collect::<String>());
+    assert!(too_many.contains("more than 256 tokens"), "{too_many}");
+}
+
+#[test]
+fn what_may_be_a_mistake_is_used_with_a_warning() {
+    for (right, odd, expected) in [
+        (SHOP, "secrets/shop.token", "line 2: the token looks like a path"),
+        (SHOP, "/run/secrets/not-mounted", "line 2: the token looks like a path"),
+        ("shop/", "{{prefix}}", "line 3: the prefix {{prefix}} looks like a placeholder"),
+        ("shop/", "#none", "line 3: the prefix #none looks like a comment"),
+    ] {
+        let made = parse(CLEAN.replacen(right, odd, 1)).expect(odd);
+        let warnings = made.warnings.concat();
+        assert!(warnings.contains(expected) && !warnings.contains("secret"), "{warnings}");
+        assert!(rights(&made.value, if right == SHOP { odd } else { SHOP }).is_some());
+    }
+    let warnings = parse(CLEAN.replace("shop/", "{shop}")).expect("valid").warnings;
+    assert!(matches!(&warnings[..], [only] if only.contains("line 7: the token begins with #")));
+}
+
+#[test]
+fn a_token_file_gives_its_tokens_to_the_application() {
+    let content = b"application shop\ntoken-file my secrets/shop # why\nprefix shop/\n";
+    let read = |tokens: &str| reload(content, tokens, &Applications::default());
+    let made = read(&format!("# new\n{SHOP}\n'the-old-secret-of-it'\n")).expect("valid");
+    for token in [SHOP, "the-old-secret-of-it", "'the-old-secret-of-it'"] {
+        assert_eq!(rights(&made.value, token), Some(Rights::new("shop", ["shop/"], None).into()));
+    }
+    assert!(matches!(made.facts, Facts::Rights { applications: 1, tokens: 2 }));
+    assert!(made.warnings[0].contains("token file my secrets/shop: line 3: the token has a quote"));
+    for (tokens, expected) in [
+        ("{{secret_of_the_shop}}", "line 2: line 1 of its token file is a placeholder"),
+        ("secret", "line 2: line 1 of its token file: the token has 6 bytes"),
+    ] {
+        let message = read(tokens).err().expect(tokens);
+        assert!(message.contains(expected) && !message.contains("secret"), "{message}");
+    }
+}
+
+#[test]
+fn a_reload_refuses_lines_that_have_lost_their_application() {
+    let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
+    for lines in ["prefix bank/\n", "token the-secret-of-the-bank\nprefix shop/bank/\n"] {
+        let before = parse(format!("{shop}application bank\n{lines}")).expect("valid").value;
+        let after = |content: String| reload(content.as_bytes(), "", &before).err();
+        let message = after(format!("{shop}{lines}")).expect("a fault");
+        assert!(message.contains("line 1: shop has taken over lines of bank"), "{message}");
+        assert_eq!(after(shop.clone()), None);
+        assert_eq!(after(format!("{shop}application renamed\n{lines}")), None);
+        assert_eq!(after(format!("{shop}{lines}application bank\nprefix bank/\n")), None);
+    }
+}
+
+#[test]
+fn a_message_quotes_little_of_a_long_value() {
+    let long = "é".repeat(RIGHTS_FILE_SIZE_BYTES_MAX / 3);
+    for line in ["application", "prefix", "token", "token-file", "connections", ""] {
+        let message = fault(format!("{CLEAN}{line} {long}"));
+        assert!(message.contains("line 9: ") && message.len() < 400, "{line}: {}", message.len());
+    }
+}
+
+#[test]
+fn a_file_full_of_applications_is_read_and_reloaded() {
+    let names = (0..55_000).map(|number| format!("application {number}\n"));
+    assert!(fault(names.clone().collect::<String>()).contains("line 1: 0 has no keys"));
+    let content: String = names.take(30_000).map(|line| line + "prefix #a\n").collect();
+    let before = parse(&content).expect("valid").value;
+    let made = reload(content.as_bytes(), "", &before).expect("valid");
+    assert_eq!((made.value.all.len(), made.warnings.len()), (30_000, WARNING_COUNT_MAX));
+}

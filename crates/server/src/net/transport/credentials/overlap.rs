@@ -1,0 +1,68 @@
+//! Tokens that are both in the settings and in the rights file. If one is deleted from the rights
+//! file alone, it is not locked out, but may use every key.
+
+use super::client_tokens::{ClientTokens, Unlimited};
+use std::collections::BTreeMap;
+use std::mem;
+use ticketing_engine::requests::logins::TokenId;
+
+/// Warns of such tokens.
+pub(super) struct Overlap {
+    tokens: ClientTokens,
+    /// The application that each token had last. A token is forgotten when it is not accepted.
+    applications: BTreeMap<TokenId, String>,
+    warnings: Vec<String>,
+}
+
+impl Overlap {
+    pub(super) fn new(tokens: ClientTokens) -> Self {
+        let mut overlap = Self { tokens, applications: BTreeMap::new(), warnings: Vec::new() };
+        overlap.update();
+        overlap
+    }
+
+    pub(super) const fn tokens(&self) -> &ClientTokens {
+        &self.tokens
+    }
+
+    pub(super) fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// Looks at the tokens in force. Returns the warnings that are new.
+    pub(super) fn update(&mut self) -> Vec<String> {
+        let (unlimited, listed) = (self.tokens.of_settings(), self.tokens.applications());
+        self.applications.retain(|id, _| unlimited.iter().any(|token| token.forms.contains(id)));
+        for token in listed.tokens() {
+            self.applications.extend(token.ids().map(|id| (*id, token.rights.name().to_owned())));
+        }
+        let before = mem::take(&mut self.warnings);
+        let mut has_unknown = false;
+        for Unlimited { place, forms } in &unlimited {
+            if let Some(token) = forms.iter().find_map(|id| listed.listed(id)) {
+                self.warnings.push(format!(
+                    "{place}: application {} has this token too, at {}, and deleting it there \
+                     would give it every key; remove it from {place}",
+                    token.rights.name(),
+                    token.place
+                ));
+            } else if let Some(name) = forms.iter().find_map(|id| self.applications.get(id)) {
+                self.warnings.push(format!(
+                    "{place}: this token has left application {name}, so new connections with it \
+                     may use every key; to lock it out, remove it from {place} too"
+                ));
+            } else {
+                has_unknown = true;
+            }
+        }
+        // A process that has just started does not know what the file had before.
+        if let Some(name) = listed.without_token().filter(|_| has_unknown) {
+            self.warnings.push(format!(
+                "TICKETING_RIGHTS_FILE: application {name} has no token, but may use every key if \
+                 it knows one of TICKETING_TOKEN or TICKETING_TOKEN_FILE; make sure that it does \
+                 not, and delete its other lines"
+            ));
+        }
+        self.warnings.iter().filter(|warning| !before.contains(warning)).cloned().collect()
+    }
+}

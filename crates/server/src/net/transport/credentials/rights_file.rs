@@ -1,0 +1,255 @@
+//! The lines of `TICKETING_RIGHTS_FILE`. No message shows a word that could be a token.
+
+use super::ReadFile;
+use crate::limits::{
+    APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
+};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use ticketing_auth::{
+    ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, excerpt,
+    trimmed_lines, visible, visible_path,
+};
+use ticketing_wire_codec::check_key;
+use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
+
+const NAME_A_FILE: &str = "to name a file, write `token-file PATH`";
+
+/// The rights file cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct RightsError(String);
+
+/// A file whose every line is valid by itself.
+#[derive(Default)]
+pub(super) struct RightsFile {
+    path: PathBuf,
+    pub(super) sections: Vec<Section>,
+    /// Lines that may be mistakes, and why.
+    pub(super) oddities: Vec<(usize, String)>,
+    /// The line in which each application begins.
+    names: BTreeMap<String, usize>,
+    token_line_count: usize,
+}
+
+/// The lines of one application.
+#[derive(Default)]
+pub(super) struct Section {
+    pub(super) line: usize,
+    pub(super) name: String,
+    /// Each with its line.
+    pub(super) tokens: Vec<(usize, TokenLine)>,
+    pub(super) prefixes: Vec<String>,
+    pub(super) connection_count_max: Option<u32>,
+}
+
+pub(super) enum TokenLine {
+    File(PathBuf),
+    Token(Box<ClientToken>),
+}
+
+impl RightsFile {
+    /// # Errors
+    /// If the file cannot be read, has an invalid line, or has no application.
+    pub(super) fn read(ReadFile { path, content }: &ReadFile) -> Result<Self, RightsError> {
+        let fault = |fault: &str| {
+            RightsError(format!("TICKETING_RIGHTS_FILE: {}: {fault}", visible_path(path)))
+        };
+        let content = content.as_ref().map_err(|reason| {
+            fault(&format!("{reason}; check the path, and who may read the file"))
+        })?;
+        if content.len() > RIGHTS_FILE_SIZE_BYTES_MAX {
+            let size = RIGHTS_FILE_SIZE_BYTES_MAX;
+            return Err(fault(&format!("larger than {size} bytes; check the path")));
+        }
+        let mut file = Self { path: path.clone(), ..Self::default() };
+        for (line, text) in (1..).zip(trimmed_lines(content)) {
+            file.read_line(line, &text).map_err(|fault| file.fault(line, &fault))?;
+        }
+        if file.sections.is_empty() {
+            return Err(fault("it has no application; begin one with the line `application NAME`"));
+        }
+        Ok(file)
+    }
+
+    /// The paths of the `token-file` lines, in order.
+    pub(super) fn token_paths(&self) -> Vec<PathBuf> {
+        let lines = self.sections.iter().flat_map(|section| &section.tokens);
+        let paths = lines.filter_map(|(_, line)| match line {
+            TokenLine::File(path) => Some(path.clone()),
+            TokenLine::Token(_) => None,
+        });
+        paths.collect()
+    }
+
+    pub(super) fn fault(&self, line: usize, fault: &str) -> RightsError {
+        RightsError(self.message(line, fault))
+    }
+
+    pub(super) fn message(&self, line: usize, text: &str) -> String {
+        format!("TICKETING_RIGHTS_FILE: {}, line {line}: {text}", visible_path(&self.path))
+    }
+
+    fn read_line(&mut self, line: usize, text: &[u8]) -> Result<(), String> {
+        if text.is_empty() || text.starts_with(b"#") {
+            return Ok(());
+        }
+        let text = str::from_utf8(text).map_err(|_| "not valid UTF-8; save the file as UTF-8")?;
+        let words: Vec<_> = text.split_whitespace().collect();
+        // A value may begin with `#`.
+        let value_count = usize::from(words[0] != "all-keys");
+        let comment = words.iter().skip(1 + value_count).position(|word| word.starts_with('#'));
+        match words[..comment.map_or(words.len(), |at| 1 + value_count + at)] {
+            ["application", name] => self.begin(line, name)?,
+            ["all-keys"] => self.section()?.prefixes.push(String::new()),
+            ["prefix", value] => {
+                self.section()?.prefixes.push(prefix(value)?);
+                self.oddities.extend(prefix_oddity(value).map(|oddity| (line, oddity)));
+            }
+            ["token", value] => {
+                self.add_tokens(line, TokenLine::Token(Box::new(token(value)?)))?;
+                self.oddities.extend(token_oddity(value).map(|oddity| (line, oddity)));
+            }
+            [word @ "token-file", ..] => {
+                let path = token_path(&text[word.len()..])?;
+                let directory = self.path.parent().unwrap_or(Path::new(""));
+                self.add_tokens(line, TokenLine::File(directory.join(path)))?;
+            }
+            ["connections", value] => {
+                let count = value.parse().ok().filter(|count| *count > 0);
+                let count =
+                    count.ok_or("`connections` needs a whole number from 1, such as 100")?;
+                let section = self.section()?;
+                if section.connection_count_max.replace(count).is_some() {
+                    return Err(format!("{} has `connections` twice; remove one", section.name));
+                }
+            }
+            [word @ ("application" | "prefix" | "token" | "connections"), "#", ..] => {
+                return Err(format!("`{word}` has only a comment; add its value, or delete it"));
+            }
+            [word @ ("application" | "prefix" | "token" | "connections"), ..] => {
+                return Err(format!("`{word}` takes one value, without spaces and without `=`"));
+            }
+            _ => {
+                let known = "`application NAME`, `token TOKEN`, `token-file PATH`, \
+                             `prefix PREFIX`, `all-keys` or `connections COUNT`";
+                return Err(format!("unknown line; write {known}, or begin a comment with #"));
+            }
+        }
+        Ok(())
+    }
+
+    fn section(&mut self) -> Result<&mut Section, &'static str> {
+        let fault = "it belongs to no application; put `application NAME` before it";
+        self.sections.last_mut().ok_or(fault)
+    }
+
+    fn begin(&mut self, line: usize, name: &str) -> Result<(), String> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        if name.len() > APPLICATION_NAME_SIZE_BYTES_MAX || !name.bytes().all(is_plain) {
+            return Err(format!(
+                "the name {} is invalid; use at most {APPLICATION_NAME_SIZE_BYTES_MAX} ASCII \
+                 letters, digits, dots, underscores and hyphens",
+                excerpt(name)
+            ));
+        }
+        if let Some(earlier) = self.names.insert(name.into(), line) {
+            return Err(format!("{name} is in line {earlier} too; join the two"));
+        }
+        self.sections.push(Section { line, name: name.into(), ..Section::default() });
+        Ok(())
+    }
+
+    fn add_tokens(&mut self, line: usize, tokens: TokenLine) -> Result<(), String> {
+        self.section()?.tokens.push((line, tokens));
+        self.token_line_count += 1;
+        check_token_count(self.token_line_count)
+    }
+}
+
+pub(super) fn check_token_count(count: usize) -> Result<(), String> {
+    if count > APPLICATION_TOKEN_COUNT_MAX {
+        return Err(format!("more than {APPLICATION_TOKEN_COUNT_MAX} tokens; remove old ones"));
+    }
+    Ok(())
+}
+
+fn is_plain(value: &str) -> bool {
+    bare(value) == value && visible(value) == value
+}
+
+fn prefix(value: &str) -> Result<String, String> {
+    let fault = if !is_plain(value) {
+        "has quotes or invisible characters; remove them".into()
+    } else if value.ends_with('*') {
+        "ends with *, but a prefix is no pattern; remove the *, or write `all-keys`".into()
+    } else if value.contains(',') {
+        "has a comma; give each prefix a line of its own".into()
+    } else if check_key(value.as_bytes()).is_err() {
+        format!("is longer than any key; use at most {KEY_SIZE_BYTES_MAX} bytes")
+    } else {
+        return Ok(value.into());
+    };
+    Err(format!("the prefix {} {fault}", excerpt(value)))
+}
+
+/// Keys may well have paths and brackets.
+fn prefix_oddity(value: &str) -> Option<String> {
+    let lookalike = match value {
+        _ if value.contains("{{") || value.contains("${") => Lookalike::Placeholder,
+        _ if value.starts_with('#') => Lookalike::Comment,
+        _ => return None,
+    };
+    let (value, kind) = (excerpt(value), lookalike.name());
+    Some(format!("the prefix {value} looks like {kind}; it is used as it is"))
+}
+
+fn token(value: &str) -> Result<ClientToken, String> {
+    if !is_plain(value) {
+        return Err("the token has quotes or invisible characters; remove them".into());
+    }
+    // Others could guess these.
+    if value.starts_with('$') || value.starts_with('/') && Path::new(value).exists() {
+        return Err(format!(
+            "this is a variable or a file; write the token itself, or {NAME_A_FILE}"
+        ));
+    }
+    match (Lookalike::of(value.as_bytes()), ClientToken::new(value.as_bytes())) {
+        (Some(kind @ (Lookalike::Comment | Lookalike::Placeholder)), _) => Err(format!(
+            "this is {}, not a token; write a random token, or delete the line",
+            kind.name()
+        )),
+        (_, Ok(token)) => Ok(token),
+        (Some(Lookalike::Path), Err(_)) => Err(format!("this is a path; {NAME_A_FILE}")),
+        (None, Err(_)) => Err(format!(
+            "the token has {} bytes; use {TOKEN_SIZE_BYTES_MIN} to {TOKEN_SIZE_BYTES_MAX}, such as \
+             the output of `openssl rand -hex 32`",
+            value.len()
+        )),
+    }
+}
+
+fn token_oddity(value: &str) -> Option<String> {
+    if value.starts_with('#') {
+        let remedy = "to remove it, delete the line, and otherwise use a token without #";
+        return Some(format!("the token begins with #, which counts as a part of it; {remedy}"));
+    }
+    (Lookalike::of(value.as_bytes()) == Some(Lookalike::Path)).then(|| {
+        format!("the token looks like a path, but this very text is the token; {NAME_A_FILE}")
+    })
+}
+
+/// A path may have spaces, so it is all up to a comment.
+fn token_path(rest: &str) -> Result<&str, &'static str> {
+    let mut hashes = rest.match_indices('#').map(|(at, _)| &rest[..at]);
+    let path = hashes.find(|before| before.ends_with(char::is_whitespace)).unwrap_or(rest).trim();
+    if path.is_empty() {
+        Err("`token-file` needs a path")
+    } else if !is_plain(path) {
+        Err("the path has quotes or invisible characters; remove them")
+    } else if path.starts_with(['~', '$', '=']) {
+        Err("the path begins with ~, $ or =; write the path itself")
+    } else {
+        Ok(path)
+    }
+}

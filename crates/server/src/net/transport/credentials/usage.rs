@@ -1,0 +1,78 @@
+//! The number of connections of each application and token. A token is called by the place where it
+//! is written: whatever is computed from it, even a hash, would let a reader test guesses.
+
+use super::client_tokens::ClientTokens;
+use std::collections::BTreeMap;
+use std::fmt;
+use ticketing_engine::requests::logins::Login;
+
+/// The place of all tokens that have none any more.
+const REMOVED: &str = "removed";
+
+/// Has a row for each token that is accepted or in use.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Usage {
+    /// By application, which may be empty, and place.
+    connection_counts: BTreeMap<(String, String), u32>,
+    /// The limits of applications.
+    connection_counts_max: BTreeMap<String, u32>,
+    has_tokens: bool,
+}
+
+impl Usage {
+    pub(super) fn new(tokens: &ClientTokens, logins: &[(Login, u32)]) -> Self {
+        let mut usage = Self { has_tokens: tokens.is_required(), ..Self::default() };
+        let (unlimited, applications) = (tokens.of_settings(), tokens.applications());
+        for token in applications.tokens() {
+            let name = token.rights.name();
+            usage.count(name, &token.place, 0);
+            let limit = token.rights.connection_count_max();
+            usage.connection_counts_max.extend(limit.map(|limit| (name.to_owned(), limit)));
+        }
+        let listed = |forms: &[_]| forms.iter().find_map(|id| applications.listed(id));
+        for token in unlimited.iter().filter(|token| listed(&token.forms).is_none()) {
+            usage.count("", &token.place, 0);
+        }
+        for (login, count) in logins {
+            let of_settings = unlimited.iter().find(|token| token.forms.contains(&login.token));
+            let listed = applications.listed(&login.token).or_else(|| listed(&of_settings?.forms));
+            match (listed, of_settings, login.application()) {
+                (Some(token), ..) => usage.count(token.rights.name(), &token.place, *count),
+                (None, Some(token), None) => usage.count("", &token.place, *count),
+                (None, _, name) => usage.count(name.unwrap_or_default(), REMOVED, *count),
+            }
+        }
+        usage
+    }
+
+    fn count(&mut self, application: &str, place: &str, count: u32) {
+        *self.connection_counts.entry((application.into(), place.into())).or_default() += count;
+    }
+
+    /// The application, which may be empty, the place and the number of connections.
+    pub(crate) fn by_token(&self) -> impl Iterator<Item = (&str, &str, u32)> {
+        self.connection_counts.iter().map(|((name, place), count)| (&**name, &**place, *count))
+    }
+}
+
+/// The lines of the status. There are none without authentication.
+impl fmt::Display for Usage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rows: Vec<_> = self.by_token().filter(|_| self.has_tokens).collect();
+        for rows in rows.chunk_by(|one, other| one.0 == other.0) {
+            let name = rows[0].0;
+            let mut application = String::new();
+            if !name.is_empty() {
+                let count: u32 = rows.iter().map(|(_, _, count)| count).sum();
+                let limit = self.connection_counts_max.get(name);
+                let limit = limit.map(|limit| format!(" limit={limit}")).unwrap_or_default();
+                writeln!(f, "application name={name} connections={count}{limit}")?;
+                application = format!(" application={name}");
+            }
+            for (_, place, count) in rows {
+                writeln!(f, "token place={place}{application} connections={count}")?;
+            }
+        }
+        Ok(())
+    }
+}
