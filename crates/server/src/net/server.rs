@@ -3,6 +3,7 @@
 use super::clients::connection::{Connection, Ended};
 use super::clients::handshake::{ClientAcceptor, Refusal};
 use super::clients::logins;
+use super::clients::lost::LostConnections;
 use super::engine_settings::{engine_settings, random};
 use super::observe::admin::Admin;
 use super::observe::http::{self, Http};
@@ -155,6 +156,7 @@ impl Server {
             shared,
             credentials,
             removed_token_grace: settings.removed_token_grace,
+            lost: LostConnections::default(),
             threads,
             random: SystemRandom::new(),
             lingering: Lingering::new(limits.lingering),
@@ -251,6 +253,8 @@ impl Server {
         }
         workers.spawn(outcomes::log_refusals(Arc::clone(&shared)));
         workers.spawn(logins::review(Arc::clone(&acceptor)));
+        let searcher = Arc::clone(&acceptor);
+        workers.spawn(async move { searcher.lost.search(&searcher.shared).await });
         drop(open);
         workers.spawn(run_timers(Arc::clone(&shared)));
         workers.spawn(report_active(Arc::clone(&shared)));

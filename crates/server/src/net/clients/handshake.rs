@@ -1,6 +1,7 @@
 //! Client handshake: optional TLS, then hello, proof and verdict. Protocol, "Connection".
 
 use super::connection::Session;
+use super::lost::LostConnections;
 use crate::limits::TLS_PLACE_COUNT;
 use crate::net::shared::Shared;
 use crate::net::shared::outcomes::Outcome;
@@ -33,6 +34,7 @@ pub(crate) struct ClientAcceptor {
     pub(crate) credentials: ClientCredentials,
     /// When the connections of a removed token end.
     pub(crate) removed_token_grace: Option<Duration>,
+    pub(crate) lost: LostConnections,
     /// Compute the TLS handshakes.
     pub(crate) threads: Background,
     pub(crate) random: SystemRandom,
@@ -173,10 +175,14 @@ impl ClientAcceptor {
             return Ok(None);
         };
         // At the limit the connection closes without a verdict: a refusal would mean a wrong token.
-        session.open(peer, login).map_err(|refusal| match refusal {
-            LoginRefusal::Application(rights) => Refusal::Application(rights),
-            LoginRefusal::Server => Refusal::TooMany,
-        })?;
+        if let Err(refusal) = session.open(peer, login) {
+            let application = match refusal {
+                LoginRefusal::Application(rights) => Some(rights),
+                LoginRefusal::Server => None,
+            };
+            self.lost.note_refusal(application.clone(), self.shared.now());
+            return Err(application.map_or(Refusal::TooMany, Refusal::Application));
+        }
         stream.write_all(&[VERDICT_ACCEPTED]).await?;
         stream.flush().await?;
         Ok(Some(session))

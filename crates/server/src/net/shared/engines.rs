@@ -52,6 +52,14 @@ impl Engines {
         either!(self, engine => engine.logins())
     }
 
+    pub(crate) fn sessions_of(&mut self, application: Option<&str>) -> Vec<(SessionId, bool)> {
+        either!(self, engine => engine.sessions_of(application))
+    }
+
+    pub(crate) fn end_lost(&mut self, session: SessionId, now: Instant) -> bool {
+        either!(self, engine => engine.end_lost(session, now))
+    }
+
     pub(crate) fn rights(&self, session: SessionId) -> Option<&Rights> {
         either!(self, engine => engine.rights(session))
     }

@@ -3,6 +3,7 @@
 pub(crate) mod engines;
 pub(crate) mod link_faults;
 pub(crate) mod outcomes;
+pub(crate) mod silence;
 pub(crate) mod turns;
 
 use super::shared::engines::Engines;
@@ -66,6 +67,8 @@ struct State {
     engine: Engines,
     /// The waker of each connection's task, by session index.
     session_wakers: Vec<Option<Waker>>,
+    /// When each connection last had input, by session index.
+    heard_at: Vec<Instant>,
     /// No deadline expires before this.
     due_at: Instant,
     /// When expired deadlines were last handled.
@@ -118,8 +121,8 @@ pub(crate) fn with_scratch<T>(use_them: impl FnOnce(&mut Scratch) -> T) -> T {
 impl Shared {
     pub(crate) fn new(engine: Engines, clock: Clock) -> Self {
         let due_at = clock.now();
-        let session_wakers = Vec::new();
-        let state = State { engine, session_wakers, due_at, timeouts_handled_at: due_at };
+        let (session_wakers, heard_at) = (Vec::new(), Vec::new());
+        let state = State { engine, session_wakers, heard_at, due_at, timeouts_handled_at: due_at };
         Self {
             state: Mutex::new(state),
             clock,
@@ -170,10 +173,12 @@ impl Shared {
         login: Login,
     ) -> Result<(), LoginRefusal> {
         let mut state = self.lock();
-        let index = session.index() as usize;
+        let (index, now) = (session.index() as usize, self.clock.now());
         if state.session_wakers.len() <= index {
             state.session_wakers.resize(index + 1, None);
+            state.heard_at.resize(index + 1, now);
         }
+        state.heard_at[index] = now;
         state.engine.note_client(session, peer, memory::left_for_locks_bytes() == 0);
         state.engine.open_as(session, login)?;
         self.turns.note_opened();
@@ -242,6 +247,9 @@ impl Shared {
         // Under full load the timer task may run late, so every turn handles expired deadlines too.
         self.handle_due(&mut state, now);
         state.engine.set_memory_left(memory::left_for_locks_bytes());
+        if input_size > 0 {
+            state.heard_at[session.index() as usize] = now;
+        }
         let turn = state.engine.turn(session, &input[..input_size], now, out);
         let excess_bytes = memory::excess_bytes();
         if excess_bytes > 0 {
@@ -468,8 +476,13 @@ mod tests {
             active_from: START,
         });
         let engine = Engines::Single(Box::new(engine));
-        let mut state =
-            State { engine, session_wakers: vec![], due_at: START, timeouts_handled_at: START };
+        let mut state = State {
+            engine,
+            session_wakers: vec![],
+            heard_at: vec![],
+            due_at: START,
+            timeouts_handled_at: START,
+        };
         state.handle_timeouts(START);
         turn(&mut state, &acquire(1)[..5]);
         state

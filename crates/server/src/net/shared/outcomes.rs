@@ -24,6 +24,7 @@ pub(crate) enum Outcome {
     EndedDrainTime,
     EndedFrameTime,
     EndedMemory,
+    EndedSilent,
     EndedTokenRemoved,
     EndedViolation,
     ForeignKey,
@@ -40,7 +41,7 @@ pub(crate) enum Outcome {
 }
 
 impl Outcome {
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::BusyKeys,
         Self::BusyMemory,
         Self::BusyRequests,
@@ -48,6 +49,7 @@ impl Outcome {
         Self::EndedDrainTime,
         Self::EndedFrameTime,
         Self::EndedMemory,
+        Self::EndedSilent,
         Self::EndedTokenRemoved,
         Self::EndedViolation,
         Self::ForeignKey,
@@ -73,6 +75,7 @@ impl Outcome {
             Self::EndedDrainTime => "ended_unread_replies",
             Self::EndedFrameTime => "ended_incomplete_request",
             Self::EndedMemory => "ended_for_memory",
+            Self::EndedSilent => "ended_silent_at_limit",
             Self::EndedTokenRemoved => "ended_token_removed",
             Self::EndedViolation => "ended_violation",
             Self::ForeignKey => "foreign_key",
@@ -99,6 +102,7 @@ impl Outcome {
             Self::EndedDrainTime => "connections ended: replies were not read",
             Self::EndedFrameTime => "connections ended: a request was not completed",
             Self::EndedMemory => "connections ended for lack of memory",
+            Self::EndedSilent => "connections ended: silent, while others were refused",
             Self::EndedViolation => "connections ended: the protocol was violated",
             Self::EndedTokenRemoved => "connections ended: their token was removed",
             Self::ForeignKey => "requests refused: the key is not the application's",
@@ -239,6 +243,7 @@ const fn subject(outcome: Outcome) -> &'static str {
         Outcome::EndedDrainTime
         | Outcome::EndedFrameTime
         | Outcome::EndedMemory
+        | Outcome::EndedSilent
         | Outcome::EndedTokenRemoved
         | Outcome::EndedViolation => "connection ended",
         Outcome::ForeignKey => "request refused",

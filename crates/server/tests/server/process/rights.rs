@@ -2,11 +2,13 @@
 
 use super::http::metric;
 use super::rig::{Server, fail, run};
-use crate::support::{Client, acquire, connect, eventually, handshake, id, release};
+use crate::support::{Client, acquire, connect, eventually, handshake, id, release, renewal};
 use std::fs::{self, File};
 use std::path::PathBuf;
+use std::thread::sleep;
+use std::time::Duration;
 use tempfile::TempDir;
-use ticketing_test_servers::Http;
+use ticketing_test_servers::{Http, Login};
 use ticketing_wire_codec::{ErrorCode, Reply, VERDICT_ACCEPTED, VERDICT_REFUSED};
 
 const OPERATOR: &str = "secret-of-the-operator";
@@ -118,6 +120,46 @@ fn an_application_at_its_limit_leaves_connections_for_others() {
     rig.wait_for_log("application shop has its 2 connections");
     drop(first);
     eventually("there is room again", || rig.verdict(Some(SHOP)) == Some(VERDICT_ACCEPTED));
+}
+
+/// To the server, a connection that the network has forgotten is one that sends nothing.
+fn a_hold_outlasts_forgotten_connections(token: &str, more: &[&str]) {
+    let rig = Rig::new(None, &[&["--long-holds"], more].concat());
+    let key = if token == SHOP { "shop/a" } else { "bank/a" };
+    let mut forgotten = [token; 2].map(|token| rig.client(token));
+    let held = forgotten[0].take(1, key, 15);
+    let renew = |client: &mut Client| {
+        client.send(&renewal(2, held, key));
+        assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(2) });
+    };
+    renew(&mut forgotten[0]);
+    assert_eq!(rig.verdict(Some(token)), None);
+    let reconnect = || {
+        let mut accepted = None;
+        eventually("there is room", || {
+            sleep(Duration::from_millis(100));
+            let mut stream = connect(rig.server.address());
+            accepted = handshake(&mut stream, Some(token)).ok().map(|_| stream);
+            accepted.is_some()
+        });
+        Client::authenticated(accepted.expect("just seen"), Login::single(Some(token)).rules)
+    };
+    let mut new = reconnect();
+    renew(&mut new);
+    forgotten.iter_mut().for_each(Client::expect_end);
+    let _second = reconnect();
+    assert_eq!(rig.verdict(Some(token)), None, "the limit still holds");
+    rig.wait_for_log("it is silent while a long hold is overdue");
+}
+
+#[test]
+fn forgotten_connections_make_room_at_the_limit_of_an_application() {
+    a_hold_outlasts_forgotten_connections(SHOP, &[]);
+}
+
+#[test]
+fn forgotten_connections_make_room_at_the_limit_of_the_server() {
+    a_hold_outlasts_forgotten_connections(BANK, &["--max-connections", "2"]);
 }
 
 #[test]

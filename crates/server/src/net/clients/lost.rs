@@ -1,0 +1,240 @@
+//! Makes room at a limit of connections by ending those that the network has lost.
+//!
+//! The client of such a connection opens another one within seconds, but the kernel needs 25 s to
+//! notice, and behind a proxy it never does. Silence proves nothing, because the protocol has no
+//! heartbeat. A long hold has one, though: its renewals. So while connections are refused, an
+//! overdue renewal costs its host the connections that have been silent since.
+
+use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
+use crate::net::shared::Shared;
+use crate::net::shared::outcomes::Outcome;
+use crate::net::shared::silence::Heard;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use ticketing_engine::requests::rights::Rights;
+use ticketing_lock_core::{Instant, KeyState, SessionId, lease_time};
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+/// How often a client renews a lease within its length.
+const RENEWALS_PER_LEASE: u32 = 3;
+/// A renewal is overdue after this time. Its client waits 2.5 s before it connects again.
+const LATENESS_MAX: Duration = Duration::from_secs(1);
+/// Longest time from reading a renewal to its effect, in a cluster that is well.
+const COMMIT_TIME_MAX: Duration = Duration::from_millis(200);
+/// Most connections that one search ends for an overdue hold: those of one client.
+const CONNECTIONS_PER_HOLD_MAX: usize = 2;
+/// How long the search goes on after a refusal. A client tries again within 3.2 s.
+const SEARCH_TIME: Duration = Duration::from_secs(4);
+/// Shortest pause between two searches.
+const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(250);
+/// With very many locks, the pause is this many times as long as the search.
+const PAUSE_PER_SEARCH_TIME: u32 = 4;
+
+/// The application whose limit is reached, or `None` for the limit of the server.
+type Limit = Option<Arc<Rights>>;
+
+/// The limits at which connections were refused lately.
+#[derive(Default)]
+pub(crate) struct LostConnections {
+    /// By the name of the application, with the time of the last refusal.
+    refusals: Mutex<BTreeMap<Option<String>, (Limit, Instant)>>,
+    refused: Notify,
+}
+
+/// A long hold at one moment.
+struct Hold {
+    key: Vec<u8>,
+    /// The session that acquired it, which may have ended.
+    owner: SessionId,
+    /// In a cluster, only the node of that session knows it.
+    host: Option<IpAddr>,
+    renewed_at: Instant,
+    due_at: Instant,
+    is_overdue: bool,
+}
+
+/// The overdue holds of one host.
+#[derive(Default)]
+struct Overdue {
+    owners: HashSet<SessionId>,
+    renewed_at: BTreeSet<Instant>,
+    last_due_at: Option<Instant>,
+    /// How many more connections may be ended for them.
+    allowance: usize,
+}
+
+impl LostConnections {
+    pub(crate) fn note_refusal(&self, limit: Limit, now: Instant) {
+        let name = limit.as_ref().map(|rights| rights.name().to_owned());
+        self.refusals().insert(name, (limit, now));
+        self.refused.notify_one();
+    }
+
+    /// Runs for ever.
+    pub(crate) async fn search(&self, shared: &Shared) {
+        loop {
+            let begun = shared.now();
+            let limits = self.reached(begun);
+            if limits.is_empty() {
+                self.refused.notified().await;
+                continue;
+            }
+            let holds = long_holds(shared).await;
+            limits.iter().for_each(|limit| make_room(shared, limit.as_deref(), &holds));
+            sleep(SEARCH_PAUSE_MIN.max(PAUSE_PER_SEARCH_TIME * begun.until(shared.now()))).await;
+        }
+    }
+
+    fn reached(&self, now: Instant) -> Vec<Limit> {
+        let mut refusals = self.refusals();
+        refusals.retain(|_, (_, at)| at.until(now) < SEARCH_TIME);
+        refusals.values().map(|(limit, _)| limit.clone()).collect()
+    }
+
+    fn refusals(&self) -> MutexGuard<'_, BTreeMap<Option<String>, (Limit, Instant)>> {
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Reads the locks in pieces, between which clients have their turns. If the table shrinks
+/// meanwhile, the next search finds what this one misses.
+async fn long_holds(shared: &Shared) -> Vec<Hold> {
+    let (mut by_token, mut place) = (BTreeMap::new(), Some(0));
+    while let Some(from) = place {
+        place = shared.read_locks(|table, clients, now| {
+            if by_token.len() >= table.long_hold_count() {
+                return None;
+            }
+            table.visit_keys(&[], from, ADMIN_STEP_COUNT_PER_TURN, now, |state| {
+                let KeyState { key, holder, .. } = state;
+                let Some(holder) = holder.filter(|holder| holder.is_long_hold) else { return };
+                let Some(lease) = table.lease(holder.token, key) else { return };
+                let age = lease_time(lease.seconds).saturating_sub(holder.lease_left);
+                let period = Duration::from_secs(lease.seconds.into()) / RENEWALS_PER_LEASE;
+                let renewed_at =
+                    Instant::from_nanos(now.as_nanos().saturating_sub(age.as_nanos() as u64));
+                let hold = Hold {
+                    key: key.to_vec(),
+                    owner: holder.owner.session,
+                    host: clients.address(holder.owner.session).map(|address| address.ip()),
+                    renewed_at,
+                    due_at: renewed_at.after(period),
+                    is_overdue: age >= period + LATENESS_MAX,
+                };
+                by_token.insert(holder.token, hold);
+            })
+        });
+        shared.turns.wait().await;
+    }
+    by_token.into_values().collect()
+}
+
+fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
+    let is_own = |hold: &&Hold| application.is_none_or(|rights| rights.allows(&hold.key));
+    let holds: Vec<_> = holds.iter().filter(is_own).collect();
+    if !holds.iter().any(|hold| hold.is_overdue) {
+        return;
+    }
+    let name = application.map(Rights::name);
+    let whose = name.map(|name| format!("application {name}: ")).unwrap_or_default();
+    let reason = format_args!(
+        "{whose}it is silent while a long hold is overdue and new connections are refused; look \
+         for a NAT, firewall or proxy that forgets connections"
+    );
+    for lost in choose(&holds, &shared.heard(name)) {
+        if shared.end_silent(&lost) {
+            shared.outcomes.refuse(Outcome::EndedSilent, lost.address, &reason);
+        }
+    }
+}
+
+/// The connections to end: first those that have carried an overdue hold, then those of the same
+/// host that have been silent for the longest.
+fn choose(holds: &[&Hold], connections: &[Heard]) -> Vec<Heard> {
+    let (mut hosts, mut punctual) = (BTreeMap::<_, Overdue>::new(), HashMap::new());
+    for hold in holds {
+        if hold.is_overdue {
+            let overdue = hosts.entry(hold.host).or_default();
+            overdue.owners.insert(hold.owner);
+            overdue.renewed_at.insert(hold.renewed_at);
+            overdue.last_due_at = overdue.last_due_at.max(Some(hold.due_at));
+            overdue.allowance += CONNECTIONS_PER_HOLD_MAX;
+        } else {
+            punctual.insert(hold.owner, hold.renewed_at);
+        }
+    }
+    let suspect = |heard: &Heard| {
+        let own_host = heard.address.map(|address| address.ip());
+        let (host, overdue) = hosts.get_key_value(&own_host).or(hosts.get_key_value(&None))?;
+        let (session, committed_at) = (heard.session, heard.at.after(COMMIT_TIME_MAX));
+        let is_owner = overdue.owners.contains(&session);
+        let has_carried = overdue.renewed_at.range(heard.at..=committed_at).next().is_some();
+        let is_needed =
+            heard.has_waiters || punctual.get(&session).is_some_and(|at| *at <= committed_at);
+        let is_lost = Some(heard.at) < overdue.last_due_at && (is_owner || !is_needed);
+        is_lost.then_some(((!is_owner, !has_carried, heard.at), *host, *heard))
+    };
+    let mut suspects: Vec<_> = connections.iter().filter_map(suspect).collect();
+    suspects.sort_unstable_by_key(|(rank, ..)| *rank);
+    let mut lost = Vec::new();
+    for (_, host, heard) in suspects {
+        if let Some(overdue) = hosts.get_mut(&host).filter(|overdue| overdue.allowance > 0) {
+            overdue.allowance -= 1;
+            lost.push(heard);
+        }
+    }
+    lost
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOST: [u8; 4] = [192, 0, 2, 1];
+    const NOW_SECONDS: u64 = 100;
+
+    fn at(seconds: u64) -> Instant {
+        Instant::from_nanos(seconds * 1_000_000_000)
+    }
+
+    /// With a lease of 15 s.
+    fn hold(owner: u64, renewed: u64) -> Hold {
+        let (renewed_at, due_at) = (at(renewed), at(renewed + 5));
+        let (host, is_overdue) = (Some(HOST.into()), renewed + 6 <= NOW_SECONDS);
+        let owner = SessionId::from_u64(owner);
+        Hold { key: Vec::new(), owner, host, renewed_at, due_at, is_overdue }
+    }
+
+    fn heard(session: u64, seconds: u64) -> Heard {
+        let (session, address) = (SessionId::from_u64(session), Some((HOST, 1).into()));
+        Heard { session, address, at: at(seconds), has_waiters: false }
+    }
+
+    fn chosen(holds: &[Hold], connections: &[Heard]) -> Vec<u64> {
+        let lost = choose(&holds.iter().collect::<Vec<_>>(), connections);
+        lost.iter().map(|heard| heard.session.get()).collect()
+    }
+
+    #[test]
+    fn an_overdue_hold_ends_its_connection_and_the_most_silent_one_of_its_host() {
+        let connections = [heard(1, 50), heard(2, 10), heard(3, 90), heard(4, 92)];
+        assert_eq!(chosen(&[hold(4, 90)], &connections), [4, 3]);
+        assert_eq!(chosen(&[hold(9, 90)], &connections), [3, 2], "the owner was replaced before");
+        assert_eq!(chosen(&[Hold { host: None, ..hold(9, 91) }], &connections), [2, 1]);
+        assert_eq!(chosen(&[hold(4, 95)], &connections), [0; 0], "it is not overdue");
+    }
+
+    #[test]
+    fn connections_stay_that_are_heard_that_wait_that_renew_or_that_are_of_another_host() {
+        let waiting = Heard { has_waiters: true, ..heard(2, 10) };
+        let other = Heard { address: Some(([192, 0, 2, 2], 1).into()), ..heard(3, 10) };
+        let renewing = Hold { is_overdue: false, ..hold(4, 80) };
+        let connections = [heard(1, 96), waiting, other, heard(4, 80)];
+        assert_eq!(chosen(&[hold(1, 90), renewing], &connections), [0; 0]);
+        assert_eq!(chosen(&[hold(2, 90)], &[waiting]), [2], "it waits, but does not renew");
+        assert_eq!(chosen(&[hold(9, 90), hold(4, 99)], &[heard(4, 80)]), [4], "another renews");
+    }
+}
