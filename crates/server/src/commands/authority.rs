@@ -1,5 +1,6 @@
 //! A certificate authority for the nodes of one cluster.
 
+use crate::config::Host;
 use crate::net::Certificate;
 use crate::os::calendar::{DAY_SECONDS, date};
 use base16ct::lower::encode_string as hex;
@@ -7,13 +8,12 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, date_time_ymd,
 };
+use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
 use std::fmt::Display;
-use std::net::Ipv6Addr;
 use std::path::Path;
 use std::time::Duration;
-use ticketing_auth::{Pem, visible, visible_path};
+use ticketing_auth::{Pem, visible_path};
 
 /// How long the certificate of an authority is valid.
 const AUTHORITY_DAYS: u64 = 3_650;
@@ -28,39 +28,6 @@ const NAME_HASH_SIZE_BYTES: usize = 8;
 pub(crate) struct Certified {
     pub(crate) certificate: String,
     pub(crate) key: String,
-}
-
-/// A name or an IP address, in the form in which a certificate has it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Host(String);
-
-impl Host {
-    /// Reads `HOST` or `HOST:PORT`.
-    ///
-    /// # Errors
-    /// If no client would find the host in a certificate.
-    pub(crate) fn of_address(address: &str) -> Result<Self, String> {
-        let address = address.trim();
-        let host = match address.rsplit_once(':') {
-            Some((host, port)) if address.parse::<Ipv6Addr>().is_err() => {
-                port.parse::<u16>().map_or(address, |_| host)
-            }
-            _ => address,
-        };
-        let inner = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-        let host = inner.or(host.strip_suffix('.')).unwrap_or(host).to_ascii_lowercase();
-        if ServerName::try_from(host.as_str()).is_err() {
-            return Err(format!(
-                "a certificate cannot name \"{}\"; write a host name in ASCII, or an IP address",
-                visible(address)
-            ));
-        }
-        Ok(Self(host))
-    }
-
-    pub(crate) fn as_str(&self) -> &str {
-        &self.0
-    }
 }
 
 /// Signs the certificates of nodes, at one moment.
@@ -138,7 +105,7 @@ impl Authority {
     /// Makes a key and a certificate. A node can present it to clients, and to other nodes on both
     /// ends of a link.
     pub(crate) fn certify(&self, slot: usize, hosts: &[Host]) -> Result<Certified, String> {
-        let hosts: Vec<_> = hosts.iter().map(|host| host.0.clone()).collect();
+        let hosts: Vec<_> = hosts.iter().map(|host| host.as_str().to_owned()).collect();
         let mut fields = CertificateParams::new(hosts).map_err(explain)?;
         fields.distinguished_name = name(format!("Ticketing slot {slot}"));
         fields.is_ca = IsCa::ExplicitNoCa;
@@ -192,31 +159,13 @@ mod tests {
     const NOW: u64 = 1_800_000_000;
 
     #[test]
-    fn a_host_is_read_from_any_form_of_an_address() {
-        for (address, host) in [
-            (" A.Example.:5225", "a.example"),
-            ("node_1", "node_1"),
-            ("10.0.0.1:1", "10.0.0.1"),
-            ("[2001:db8::1]:5225", "2001:db8::1"),
-            ("[::1]", "::1"),
-            ("2001:db8::1", "2001:db8::1"),
-        ] {
-            assert_eq!(Host::of_address(address), Ok(Host(host.into())));
-        }
-        for address in ["", "5225", "a b:1", "a:", "a:65536", "*.example", "é.example", "a..b"] {
-            let error = Host::of_address(address).expect_err(address);
-            assert!(error.contains("write a host name"), "{error}");
-        }
-    }
-
-    #[test]
     fn no_certificate_outlasts_its_authority() {
         let home = tempfile::tempdir().expect("a directory");
         let (file, new) = (home.path().join("both.pem"), Authority::new(NOW).expect("made"));
         fs::write(&file, new.key() + new.certificate()).expect("written");
         let end_if_renewed = |day| {
             let authority = Authority::open(&file, &file, NOW + day * DAY_SECONDS)?;
-            let pem = authority.certify(0, &[Host("a".into())])?.certificate;
+            let pem = authority.certify(0, &Host::all_of("a")?)?.certificate;
             let der = CertificateDer::from_pem_slice(pem.as_bytes()).expect("PEM");
             let end = Certificate::read(&[der]).expect("usable").end_unix_seconds;
             Ok::<_, String>((end - NOW) / DAY_SECONDS)

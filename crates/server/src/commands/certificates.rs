@@ -1,9 +1,10 @@
 //! `ticketing-server certificates`: makes the certificates of servers, and their authority.
 
 use crate::clock::unix_milliseconds;
-use crate::commands::authority::{Authority, Host};
+use crate::commands::authority::Authority;
 use crate::commands::new_directory::NewDirectory;
 use crate::commands::output::print;
+use crate::config::Host;
 use crate::os::calendar::date;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -19,11 +20,8 @@ pub(crate) const KEY_FILE: &str = "key.pem";
 pub(crate) struct Arguments {
     /// The name or IP address of each server, in slot order and separated by commas. Separate
     /// several of one server by /. Ports are ignored, so TICKETING_CLUSTER_SLOTS fits.
-    #[arg(
-        long, value_name = "HOSTS", value_delimiter = ',', required = true,
-        value_parser = hosts_of_server
-    )]
-    hosts: Vec<Hosts>,
+    #[arg(long, value_name = "HOSTS", required = true, value_parser = hosts_of_servers)]
+    hosts: Vec<Servers>,
     /// Directory for the files. It must not exist.
     #[arg(long, value_name = "PATH", default_value = "ticketing-certificates")]
     out: PathBuf,
@@ -36,25 +34,31 @@ pub(crate) struct Arguments {
 /// The hosts of one server.
 pub(crate) type Hosts = Vec<Host>;
 
+/// Those of several servers, in slot order.
+type Servers = Vec<Hosts>;
+
 /// Reads addresses with `/` between them.
 ///
 /// # Errors
-/// If a certificate cannot name one of them.
+/// If there is none, or if a certificate cannot name one of them.
 pub(crate) fn hosts_of_server(text: &str) -> Result<Hosts, String> {
-    let mut hosts = Hosts::new();
-    for host in text.split('/').map(Host::of_address) {
-        let host = host?;
-        if !hosts.contains(&host) {
-            hosts.push(host);
-        }
+    let hosts = Some(Host::all_of(text)?).filter(|hosts| !hosts.is_empty());
+    hosts.ok_or_else(|| "a server has no host; write a host name or an IP address".into())
+}
+
+fn hosts_of_servers(list: &str) -> Result<Servers, String> {
+    let mut items: Vec<_> = list.split(',').collect();
+    // A final comma, as the slots may have.
+    if items.len() > 1 {
+        items.pop_if(|last| Host::all_of(last).is_ok_and(|hosts| hosts.is_empty()));
     }
-    Ok(hosts)
+    items.into_iter().map(hosts_of_server).collect()
 }
 
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let Arguments { hosts, out, authority } = arguments;
-    let directory = NewDirectory::create(out)?;
-    let end_unix_seconds = issue(&directory, hosts, authority.as_deref())?;
+    let (hosts, directory) = (hosts.concat(), NewDirectory::create(out)?);
+    let end_unix_seconds = issue(&directory, &hosts, authority.as_deref())?;
     directory.keep();
     let mut text = String::new();
     for (slot, hosts) in hosts.iter().enumerate() {

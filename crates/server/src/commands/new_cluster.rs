@@ -7,7 +7,7 @@ use crate::commands::certificates::{
 use crate::commands::new_directory::NewDirectory;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
-use crate::config::{SlotAddress, listen_address, parse_slots, seconds};
+use crate::config::{Host, SlotAddress, listen_address, parse_slots, seconds};
 use base16ct::lower::encode_string as hex;
 use std::error::Error;
 use std::path::{self, Path, PathBuf};
@@ -84,6 +84,9 @@ struct NewCluster {
 
 impl NewCluster {
     fn new(arguments: &Arguments) -> Result<Self, Box<dyn Error>> {
+        for slot in &arguments.slots {
+            Host::all_of(slot).map_err(|reason| format!("--slots: {reason}"))?;
+        }
         let slots = parse_slots(&arguments.slots)?;
         // Without spaces and with all ports, so that a shell and nodes of any version read it.
         let clean = |(slot, typed): (&SlotAddress, &String)| match typed.contains('/') {
@@ -141,8 +144,7 @@ impl NewCluster {
 
     fn write_files(&self, out: &Path, authority: &str) -> Result<(), Box<dyn Error>> {
         let hosts = self.slot_texts.iter().map(|text| hosts_of_server(text));
-        let hosts: Vec<_> =
-            hosts.collect::<Result<_, _>>().map_err(|reason| format!("--slots: {reason}"))?;
+        let hosts: Vec<_> = hosts.collect::<Result<_, _>>()?;
         let directory = NewDirectory::create(out)?;
         certificates::issue(&directory, &hosts, None)?;
         directory.write_secret(URL_FILE, &format!("{}\n", self.url(Some(authority))))?;

@@ -1,9 +1,9 @@
 //! The settings of a cluster node.
 
-use super::Settings;
 use super::values::{CLIENT_PORT_DEFAULT, list_item};
+use super::{Host, Settings};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use ticketing_auth::{ClusterId, visible};
+use ticketing_auth::{ClusterId, excerpt};
 
 /// The default peer port is the client port plus this.
 const PEER_PORT_OFFSET: u16 = 1_000;
@@ -50,7 +50,7 @@ pub enum ClusterError {
     #[error(
         "TICKETING_CLUSTER_SLOTS: {}: not an address; write HOST:PORT, or HOST:PORT/HOST:PORT \
          with the peer address second, with commas between slots and brackets around IPv6",
-        if .0.is_empty() { "an empty slot".into() } else { visible(.0) }
+        if .0.is_empty() { "an empty slot".into() } else { excerpt(.0) }
     )]
     Slot(String),
     /// The slot does not exist.
@@ -70,7 +70,10 @@ pub enum ClusterError {
     )]
     SlotCount(usize),
     /// Two slots have the same address.
-    #[error("TICKETING_CLUSTER_SLOTS: {0} is listed twice; give every slot its own address")]
+    #[error(
+        "TICKETING_CLUSTER_SLOTS: {} is listed twice; give every slot its own address",
+        excerpt(.0)
+    )]
     SlotTwice(String),
     /// An invalid peer token. No function returns it.
     #[deprecated(note = "a start fails with `StartError::Credentials`")]
@@ -122,6 +125,13 @@ impl Settings {
             || self.peer_listen.is_some();
         let missing = needed.into_iter().filter(move |(_, is_set)| is_node && !is_set);
         missing.map(|(name, _)| name)
+    }
+
+    /// The slots that `cluster new` would refuse. A node still starts, because its cluster may be
+    /// running: it never looks up the addresses for clients, nor its own.
+    pub(crate) fn slot_warnings(&self) -> impl Iterator<Item = String> {
+        let faults = self.cluster_slots.iter().filter_map(|slot| Host::all_of(slot).err());
+        faults.map(|fault| format!("TICKETING_CLUSTER_SLOTS: {fault}; the identity stays the same"))
     }
 
     /// The cluster configuration. `None` for a single server.

@@ -5,6 +5,7 @@ mod cluster;
 mod dev;
 mod env_file;
 mod former;
+mod host;
 mod misplaced_url;
 mod reading;
 mod secret;
@@ -30,6 +31,7 @@ pub(crate) use dev::ignored_by_dev;
 pub(crate) use env_file::env_file_flag;
 #[expect(deprecated, reason = "it stays for programs of the first release")]
 pub use former::hex;
+pub(crate) use host::Host;
 pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;

@@ -88,6 +88,7 @@ impl Findings {
             && let Some(Some(config)) = self.check(settings.cluster())
         {
             self.check_window(settings, &config);
+            self.warnings.extend(settings.slot_warnings());
             if let Some(path) = settings.state_dir.as_deref().filter(|path| path.is_dir()) {
                 self.check(Names::new(path, &config.fingerprint()).check_version());
             }

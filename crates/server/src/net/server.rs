@@ -372,6 +372,7 @@ fn cluster_node(
     clock: Clock,
 ) -> Result<(Arc<Shared>, ClusterNode), StartError> {
     let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
+    settings.slot_warnings().for_each(|warning| warn!("{warning}"));
     start_lookup_thread();
     let listener = ports
         .bind(config.peer_listen)

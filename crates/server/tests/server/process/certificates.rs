@@ -113,9 +113,9 @@ fn a_refused_command_leaves_no_files() {
     fs::copy(home.path().join("one/ca.pem"), home.path().join("mixed/ca.pem")).expect("copied");
     let renew = |authority| vec!["certificates", "--hosts", "a", "--authority", authority];
     for (arguments, words) in [
-        ([&NEW[..], &["a,b,*.example:1"]].concat(), "--slots: a certificate cannot name"),
+        ([&NEW[..], &["a,b,*.example:1"]].concat(), "--slots: \"*.example:1\" has the character *"),
         (vec!["cluster", "new", "--slots", "a,b,c", "--out", "x"], "--tls"),
-        (vec!["certificates", "--hosts", "a,,b"], "a certificate cannot name \"\""),
+        (vec!["certificates", "--hosts", "a,,b"], "a server has no host"),
         (vec!["certificates", "--hosts", "a", "--out", "no/parent"], "--out: no/parent: "),
         (renew("one/slot-0"), "--authority: one/slot-0/ca-key.pem: "),
         (renew("mixed"), "has not made it for the key beside it"),
@@ -123,5 +123,42 @@ fn a_refused_command_leaves_no_files() {
         let ended = run_in(home.path(), &arguments);
         assert!(!ended.status.success() && ended.errors.contains(words), "{}", ended.errors);
         assert_eq!(fs::read_dir(&home).expect("a directory").count(), 2);
+    }
+}
+
+#[test]
+fn a_new_cluster_refuses_what_is_no_host_and_a_node_only_warns() {
+    let home = tempfile::tempdir().expect("a directory");
+    let new = |slots: &str| run_in(home.path(), &["cluster", "new", "--slots", slots]);
+    fs::write(home.path().join("env"), new("a,b,c").output).expect("written");
+    let node = |command: &[&str], slots: &str| {
+        let listen = format!("--peer-listen={}", free_address(Ipv4Addr::LOCALHOST).expect("free"));
+        let settings = ["--env-file", "env", "--slot", "0", &listen, "--cluster-slots", slots];
+        run_in(home.path(), &[command, &settings].concat())
+    };
+    let fingerprint = |slots: &str| {
+        let shown = node(&["cluster", "show"], slots).output;
+        shown.lines().find(|line| line.starts_with("fingerprint=")).expect("a line").to_owned()
+    };
+    for (host, cause) in [("root@a", "a user's"), ("$NODE_A", "a variable"), ("node a", "a space")]
+    {
+        let slots = format!("{host}:5225,b,c");
+        let refused = new(&slots);
+        assert!(!refused.status.success() && refused.errors.contains(cause), "{}", refused.errors);
+        assert_eq!(fingerprint(&slots), fingerprint("a,b,c"));
+        let listen = format!("--listen={}", free_address(Ipv4Addr::LOCALHOST).expect("free"));
+        let checked = node(&["check", &listen], &slots);
+        assert!(checked.status.success() && checked.errors.contains(cause), "{}", checked.errors);
+    }
+}
+
+#[test]
+fn certificates_take_every_list_that_a_new_cluster_takes() {
+    for slots in ["a,b,c,", "\"a:1, b / b:2, c\"", "'a','b','c'\r", "a,\u{200b}b,c\u{a0}, "] {
+        let home = tempfile::tempdir().expect("a directory");
+        succeed(home.path(), &[&NEW[..], &[slots]].concat());
+        let printed = succeed(home.path(), &["certificates", "--hosts", slots]);
+        let names: Vec<_> = printed.lines().filter_map(|line| line.split_once("names=")).collect();
+        assert!(matches!(names[..], [(_, "a"), (_, "b"), (_, "c")]), "{printed}");
     }
 }

@@ -70,7 +70,10 @@ fn an_invalid_identity_is_refused_with_a_reason() {
         assert!(ended.errors.contains(part), "{part:?} in {}", ended.errors);
     };
     refused(&["cluster", "new", "--slots", "a:1,b:1"], "lists 2 slots; a cluster has 3 or 5");
-    refused(&["cluster", "new", "--slots", "a:1,b:1,7"], "7: not an address");
+    refused(
+        &["cluster", "new", "--slots", "a:1,b:1,7"],
+        "\"7\" is neither a name nor an IP address",
+    );
     refused(&["cluster", "new", "--slots", "a:1,b:1,c:1", "--window", "0"], "--window");
     refused(&["cluster", "show"], "TICKETING_CLUSTER_ID: not set");
 }

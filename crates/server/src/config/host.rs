@@ -1,0 +1,124 @@
+//! The host of an address, as `--slots` and `--hosts` name it.
+
+use super::values::list_item;
+use rustls::pki_types::ServerName;
+use std::net::Ipv6Addr;
+use ticketing_auth::excerpt;
+
+/// A name or an IP address, in the form in which a certificate has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Host(String);
+
+impl Host {
+    /// Reads the different hosts of one item of a list: addresses with `/` between them. An empty
+    /// item has none.
+    ///
+    /// # Errors
+    /// If a client could not look one of them up, or not find it in a certificate.
+    pub(crate) fn all_of(item: &str) -> Result<Vec<Self>, String> {
+        let (item, mut hosts) = (list_item(item), Vec::new());
+        if item.contains("://") {
+            return Err("this is a URL; write only HOST or HOST:PORT".into());
+        }
+        for address in item.split('/').filter(|_| !item.is_empty()) {
+            let host = Self::of_address(address.trim())?;
+            if !hosts.contains(&host) {
+                hosts.push(host);
+            }
+        }
+        Ok(hosts)
+    }
+
+    /// Reads `HOST` or `HOST:PORT`.
+    fn of_address(address: &str) -> Result<Self, String> {
+        // What stands before it may have a password.
+        if let Some((_, rest)) = address.rsplit_once('@') {
+            return Err(format!("\"…@{}\" has a user's name; write only the host", excerpt(rest)));
+        }
+        let host = match address.rsplit_once(':') {
+            Some((host, port)) if address.parse::<Ipv6Addr>().is_err() => {
+                port.parse::<u16>().map_or(address, |_| host)
+            }
+            _ => address,
+        };
+        let bare = bracketed(host).or(host.strip_suffix('.')).unwrap_or(host).to_ascii_lowercase();
+        match ServerName::try_from(bare.as_str()) {
+            Ok(_) => Ok(Self(bare)),
+            Err(_) => Err(format!(
+                "\"{}\" {}; write a host name in ASCII, or an IP address",
+                excerpt(address),
+                cause(host)
+            )),
+        }
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+/// The IPv6 address in brackets, without the number of its interface.
+fn bracketed(host: &str) -> Option<&str> {
+    let inner = host.strip_prefix('[')?.strip_suffix(']')?;
+    let scoped = inner.split_once('%').filter(|(_, scope)| scope.parse::<u32>().is_ok());
+    Some(scoped.map_or(inner, |(address, _)| address)).filter(|it| it.parse::<Ipv6Addr>().is_ok())
+}
+
+/// Why a text is no host.
+fn cause(host: &str) -> String {
+    let is_plain = |each: &char| each.is_ascii_alphanumeric() || "-._".contains(*each);
+    match host.chars().find(|each| !is_plain(each)) {
+        _ if host.is_empty() => "has no host".into(),
+        Some('$' | '%' | '{' | '<') => "has a variable or a placeholder in it".into(),
+        Some('[') => "has no IPv6 address in its brackets, or more than a port after them".into(),
+        Some(':') => "has no port from 1 to 65535 after its colon".into(),
+        Some(';') => "has a semicolon where a comma belongs".into(),
+        Some(' ') => "has a space in it".into(),
+        Some(other) => format!("has the character {}", excerpt(&other.to_string())),
+        None if !host.contains(char::is_alphabetic) => "is neither a name nor an IP address".into(),
+        None => "has a part that is empty, too long, a final number, or has an outer hyphen".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_host_is_read_from_any_form_of_an_address() {
+        for (item, host) in [
+            (" A.Example.:5225", "a.example"),
+            ("'node_1 / node_1:2\u{a0}", "node_1"),
+            ("10.0.0.1:1", "10.0.0.1"),
+            ("[2001:db8::1]:5225", "2001:db8::1"),
+            ("[::1]", "::1"),
+            ("[fe80::1%3]:5225", "fe80::1"),
+            ("2001:db8::1", "2001:db8::1"),
+        ] {
+            assert_eq!(Host::all_of(item), Ok(vec![Host(host.into())]));
+        }
+    }
+
+    #[test]
+    fn what_is_no_host_is_refused_with_the_cause() {
+        for (item, cause) in [
+            ("root:secret@a:5225", "\"…@a:5225\" has a user's name"),
+            ("tcp://secret@a:5225", "is a URL"),
+            ("$NODE_A:5225", "has a variable"),
+            ("{{node}}:5225", "or a placeholder"),
+            ("node a:5225", "has a space"),
+            ("a;b:5225", "has a semicolon"),
+            ("a:1/", "has no host"),
+            ("a:65536", "has no port"),
+            ("[a]:1", "has no IPv6 address"),
+            ("*.example", "has the character *"),
+            ("a\u{200b}b:1", r"has the character \u{200b}"),
+            ("10.0.0.256:1", "is neither a name nor an IP address"),
+            ("a..b:1", "has a part that is empty"),
+            (&"a".repeat(100_000), "… (100000 bytes)\" has a part"),
+        ] {
+            let error = Host::all_of(item).expect_err(cause);
+            assert!(error.contains(cause) && !error.contains("secret"), "{error}");
+        }
+    }
+}
