@@ -16,6 +16,8 @@ use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
 /// Longest window for the first start.
 const WINDOW_SECONDS_MAX: u32 = 7 * 24 * 60 * 60;
 const URL_FILE: &str = "url";
+/// For clients that have the token of an application.
+const TOKENLESS_URL_FILE: &str = "url-without-token";
 // In the directory of each node, beside its certificates.
 const SETTINGS_FILE: &str = "node.env";
 const TOKEN_FILE: &str = "token";
@@ -148,6 +150,8 @@ impl NewCluster {
         let directory = NewDirectory::create(out)?;
         certificates::issue(&directory, &hosts, None)?;
         directory.write_secret(URL_FILE, &format!("{}\n", self.url(Some(authority))))?;
+        let tokenless = Url { token: None, ..self.url(Some(authority)) };
+        directory.write(TOKENLESS_URL_FILE, &format!("{tokenless}\n"))?;
         for (slot, address) in self.slots.iter().enumerate() {
             let (own, listen) = (slot_directory(slot), listen_address(&address.client)?);
             let settings = self.settings_with_files()

@@ -45,6 +45,8 @@ fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
     );
     let cluster = home.path().join("ticketing-cluster");
     assert_eq!(fs::read_to_string(cluster.join("url")).expect("a file"), format!("{url}\n"));
+    let tokenless = fs::read_to_string(cluster.join("url-without-token")).expect("a file");
+    assert_eq!(tokenless, format!("ticketings://{}\n", url.split_once('@').expect("a token").1));
 
     let renew = ["certificates", "--hosts", &slots, "--authority", "ticketing-cluster"];
     succeed(home.path(), &renew);
