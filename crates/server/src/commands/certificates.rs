@@ -3,7 +3,7 @@
 use crate::clock::unix_milliseconds;
 use crate::commands::authority::Authority;
 use crate::commands::new_directory::NewDirectory;
-use crate::commands::output::print;
+use crate::commands::output::{print, print_warnings};
 use crate::config::Host;
 use crate::os::calendar::date;
 use std::path::{Path, PathBuf};
@@ -113,5 +113,7 @@ pub(crate) fn issue(
         directory.write(own.join(CERTIFICATE_FILE), &certified.certificate)?;
         directory.write_secret(own.join(KEY_FILE), &certified.key)?;
     }
+    let hosts = servers.iter().flatten();
+    print_warnings(&hosts.filter_map(Host::certificate_warning).collect::<Vec<_>>());
     Ok(authority.node_end_unix_seconds())
 }

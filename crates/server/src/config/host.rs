@@ -52,6 +52,17 @@ impl Host {
         }
     }
 
+    /// Why some clients refuse a certificate for this host.
+    pub(crate) fn certificate_warning(&self) -> Option<String> {
+        self.0.contains('_').then(|| {
+            format!(
+                "{}: Java refuses a name with an underscore in TLS; give the server a name without \
+                 one too, and let Java clients use that",
+                self.0
+            )
+        })
+    }
+
     pub(crate) fn as_str(&self) -> &str {
         &self.0
     }

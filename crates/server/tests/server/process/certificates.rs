@@ -164,3 +164,15 @@ fn certificates_take_every_list_that_a_new_cluster_takes() {
         assert!(matches!(names[..], [(_, "a"), (_, "b"), (_, "c")]), "{printed}");
     }
 }
+
+#[test]
+fn a_name_that_java_refuses_gets_its_certificate_and_a_warning() {
+    let home = tempfile::tempdir().expect("a directory");
+    for command in [&["certificates", "--hosts"][..], &NEW] {
+        let ended = run_in(home.path(), &[command, &["shop_locks,shop-locks,10.0.0.1"]].concat());
+        let warning =
+            "ticketing-server: warning: shop_locks: Java refuses a name with an underscore";
+        assert!(ended.status.success() && ended.errors.starts_with(warning), "{}", ended.errors);
+        assert_eq!(ended.errors.lines().count(), 1, "{}", ended.errors);
+    }
+}
