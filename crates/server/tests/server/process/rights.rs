@@ -124,7 +124,7 @@ fn an_application_at_its_limit_leaves_connections_for_others() {
 
 /// To the server, a connection that the network has forgotten is one that sends nothing.
 fn a_hold_outlasts_forgotten_connections(token: &str, more: &[&str]) {
-    let rig = Rig::new(None, &[&["--long-holds"], more].concat());
+    let rig = Rig::new(None, &[&["--long-holds", "true"], more].concat());
     let key = if token == SHOP { "shop/a" } else { "bank/a" };
     let mut forgotten = [token; 2].map(|token| rig.client(token));
     let held = forgotten[0].take(1, key, 15);
