@@ -120,13 +120,13 @@ mod tests {
     #[test]
     fn what_people_write_in_the_place_of_a_token_is_recognised() {
         let old = format!("#{}", "9f86d081".repeat(8));
-        let comments = ["#", "#rotated-out", "#Removed_on_2026-12-27", "##TODO", &old];
+        let comments = ["#", "#rotated-out", "#Removed_on_2026-12-27", "##OLD", &old];
         let paths = [
             "secrets/shop.token",
             "./shop.token",
             "shop-production.token",
             "/run/secrets/k8s_shop",
-            "/Users/Ana/Secrets/Shop",
+            "/Volumes/Secrets/Shop",
             "~/tokens/shop",
             r"C:\ProgramData\shop",
             "op://vault/shop/token",

@@ -1,8 +1,8 @@
 //! The tokens that open sessions have authenticated with, and the rights of each.
 
-use super::locks::Locks;
+pub mod open;
+
 use super::rights::Rights;
-use super::{EndReason, Engine};
 use slab::Slab;
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,8 @@ impl Login {
         self.rights.as_deref().map(Rights::name)
     }
 
-    /// Whether a session with this login may go on with the one that its token has now. A token that
-    /// has left its application may still be accepted for every key, but only for new sessions.
+    /// Whether a session with this login may go on with the one that its token has now. A token
+    /// that has left its application may still be accepted for every key, but only in new sessions.
     pub const fn may_become(&self, present: &Self) -> bool {
         self.rights.is_none() || present.rights.is_some()
     }
@@ -133,38 +133,6 @@ impl Logins {
             }
         }
         overdue
-    }
-}
-
-#[expect(private_bounds, reason = "`Locks` is internal to this crate")]
-impl<L: Locks> Engine<L> {
-    /// The logins in use, each with a number of open sessions. One may occur several times.
-    #[doc(hidden)]
-    pub fn logins(&self) -> Vec<(Login, u32)> {
-        let in_use = self.sessions.logins.in_use.iter();
-        in_use.map(|(_, in_use)| (in_use.login.clone(), in_use.session_count)).collect()
-    }
-
-    /// The open sessions of an application, or all, and whether each has waiters.
-    #[doc(hidden)]
-    pub fn sessions_of(&mut self, application: Option<&str>) -> Vec<(SessionId, bool)> {
-        let mut sessions = self.sessions.ids();
-        if application.is_some() {
-            sessions.retain(|session| self.rights(*session).map(Rights::name) == application);
-        }
-        let waits = |session| (session, self.sessions.waiting_count(session) > 0);
-        sessions.into_iter().map(waits).collect()
-    }
-
-    /// Ends a session that its client is taken to have replaced. Returns `false` if it has ended
-    /// already.
-    #[doc(hidden)]
-    pub fn end_lost(&mut self, session: SessionId, now: Instant) -> bool {
-        let goes_on = self.sessions.is_open(session) && self.sessions.get(session).ending.is_none();
-        if goes_on {
-            self.end(session, EndReason::Withdrawn, now);
-        }
-        goes_on
     }
 }
 

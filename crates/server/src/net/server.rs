@@ -36,7 +36,6 @@ use crate::os::memory;
 use crate::os::open_files::ConnectionLimits;
 use crate::storage::node_files::Names;
 use base16ct::lower::encode_string as hex;
-use ring::rand::SystemRandom;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -158,7 +157,6 @@ impl Server {
             removed_token_grace: settings.removed_token_grace,
             lost: LostConnections::default(),
             threads,
-            random: SystemRandom::new(),
             lingering: Lingering::new(limits.lingering),
             mode,
             fingerprint,

@@ -37,7 +37,6 @@ pub(crate) struct ClientAcceptor {
     pub(crate) lost: LostConnections,
     /// Compute the TLS handshakes.
     pub(crate) threads: Background,
-    pub(crate) random: SystemRandom,
     pub(crate) lingering: Lingering,
     /// The mode in the hello.
     pub(crate) mode: Mode,
@@ -162,7 +161,7 @@ impl ClientAcceptor {
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        let random = self.random()?;
+        let random = random()?;
         let mut session = Session::reserve(&self.shared, random[0]).ok_or(Refusal::TooMany)?;
         let hello = Hello { mode: self.mode, nonce: nonce(session.id(), random[1]) };
         stream.write_all(&hello.encode()).await?;
@@ -205,13 +204,13 @@ impl ClientAcceptor {
         };
         self.shared.outcomes.refuse(outcome, Some(peer), refusal);
     }
+}
 
-    fn random(&self) -> io::Result<[u64; 2]> {
-        let mut bytes = [0; 16];
-        self.random
-            .fill(&mut bytes)
-            .map_err(|_| io::Error::other("no random bytes; check that getrandom(2) is allowed"))?;
-        let number = u128::from_ne_bytes(bytes);
-        Ok([number as u64, (number >> 64) as u64])
-    }
+fn random() -> io::Result<[u64; 2]> {
+    let mut bytes = [0; 16];
+    SystemRandom::new()
+        .fill(&mut bytes)
+        .map_err(|_| io::Error::other("no random bytes; check that getrandom(2) is allowed"))?;
+    let number = u128::from_ne_bytes(bytes);
+    Ok([number as u64, (number >> 64) as u64])
 }

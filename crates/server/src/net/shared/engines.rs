@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::logins::open::OpenSessions;
 use ticketing_engine::requests::logins::{ForeignKeys, Login, LoginRefusal, TokenId};
 use ticketing_engine::requests::rights::Rights;
 use ticketing_engine::requests::{
@@ -48,16 +49,16 @@ impl Engines {
         either!(self, engine => engine.review_logins(accepted, grace, now))
     }
 
-    pub(crate) fn logins(&self) -> Vec<(Login, u32)> {
-        either!(self, engine => engine.logins())
+    pub(crate) fn logins(&mut self) -> Vec<(Login, u32)> {
+        either!(self, engine => OpenSessions::of(engine).logins())
     }
 
     pub(crate) fn sessions_of(&mut self, application: Option<&str>) -> Vec<(SessionId, bool)> {
-        either!(self, engine => engine.sessions_of(application))
+        either!(self, engine => OpenSessions::of(engine).list(application))
     }
 
     pub(crate) fn end_lost(&mut self, session: SessionId, now: Instant) -> bool {
-        either!(self, engine => engine.end_lost(session, now))
+        either!(self, engine => OpenSessions::of(engine).end_lost(session, now))
     }
 
     pub(crate) fn rights(&self, session: SessionId) -> Option<&Rights> {

@@ -1,7 +1,7 @@
 //! The applications of a rights file, with the tokens of its lines and of the files that it names.
 
-use super::rights_file::{RightsError, RightsFile, Section, TokenLine, check_token_count};
-use super::{Facts, Made, ReadFile};
+use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
+use super::{Facts, Made, ReadFile, RightsError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList};
@@ -94,18 +94,17 @@ impl Applications {
     }
 
     fn add(&mut self, token: Listed) -> Result<(), String> {
-        let mut same = token.ids().filter_map(|id| self.listed(id));
-        if let Some(other) = same.find(|other| other.rights.name() != token.rights.name()) {
+        let is_foreign = |other: &&Listed| other.rights.name() != token.rights.name();
+        if let Some(other) = token.ids().filter_map(|id| self.listed(id)).find(is_foreign) {
             let (name, other) = (token.rights.name(), other.rights.name());
             return Err(format!("a token of {name} is listed for {other} already; remove one"));
         }
-        drop(same);
         self.tokens.push(token);
         check_token_count(self.tokens.len())
     }
 
     /// If only the line `application` is deleted, the lines after it join the application before,
-    /// and each of the two gets the keys of the other. Returns the index of that one, and the fault.
+    /// and each of the two gets the keys of the other. Returns that one's index and the fault.
     fn takeover(&self, before: &Self) -> Option<(usize, String)> {
         let indexes: BTreeMap<_, _> = self.all.iter().map(|it| it.name()).zip(0..).collect();
         let mut previous = None;

@@ -1,6 +1,5 @@
 //! Why a token or a certificate cannot be used.
 
-use super::rights_file::RightsError;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{TokenError, visible_path};
@@ -19,6 +18,11 @@ pub enum CredentialError {
     #[error(transparent)]
     Token(#[from] TokenError),
 }
+
+/// The rights file cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct RightsError(pub(super) String);
 
 /// The TLS files cannot be used.
 #[derive(Debug, thiserror::Error)]

@@ -1,8 +1,8 @@
 //! Files with tokens and certificates, and what is made of them. They are compared by content: a
 //! mounted secret may change without a new file time.
 
-use super::certificate::Certificate;
 use super::client_tokens::ClientTokens;
+use super::made::{Facts, Made, ReadFile};
 use super::overlap::Overlap;
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
@@ -14,50 +14,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use ticketing_auth::{TOKEN_FILE_SIZE_BYTES_MAX, visible_path};
 use tracing::{error, info, warn};
-
-/// A file as it was read.
-pub(crate) struct ReadFile {
-    pub(crate) path: PathBuf,
-    /// The bytes, or why the file cannot be read.
-    pub(crate) content: Result<Vec<u8>, String>,
-}
-
-impl ReadFile {
-    fn new(path: &Path, content: io::Result<Vec<u8>>) -> Self {
-        Self { path: path.to_owned(), content: content.map_err(|error| error.to_string()) }
-    }
-}
-
-/// A value made of files.
-pub(crate) struct Made<T> {
-    pub(crate) value: T,
-    pub(crate) facts: Facts,
-    /// What is odd about the files.
-    pub(crate) warnings: Vec<String>,
-}
-
-impl<T> Made<T> {
-    /// A value without warnings.
-    pub(crate) const fn new(value: T, facts: Facts) -> Self {
-        Self { value, facts, warnings: Vec::new() }
-    }
-}
-
-/// What may be said about a value in the log.
-pub(crate) enum Facts {
-    Certificate(Certificate),
-    Rights { applications: usize, tokens: usize },
-    Tokens(usize),
-}
-
-impl Facts {
-    fn refusal(&self, now_unix_seconds: u64) -> Option<&str> {
-        match self {
-            Self::Certificate(certificate) => certificate.refusal(now_unix_seconds),
-            Self::Rights { .. } | Self::Tokens(_) => None,
-        }
-    }
-}
 
 /// Makes a value of files, in the order of their paths.
 type Make<T> = dyn Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send;
@@ -386,6 +342,7 @@ fn hash(files: &[ReadFile]) -> blake3::Hash {
 
 #[cfg(test)]
 mod tests {
+    use super::super::certificate::Certificate;
     use super::*;
     use Occasion::{Request, Routine};
     use rustix::fs::{CWD, Mode, mkfifoat};

@@ -6,6 +6,7 @@ mod certificate;
 mod client_tokens;
 mod error;
 mod files;
+mod made;
 mod overlap;
 mod reload;
 mod rights_file;
@@ -22,10 +23,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_auth::PeerTokens;
 
 pub(crate) use certificate::Certificate;
-pub use error::{CredentialError, TlsError};
-pub(crate) use files::{Facts, Files, Made, ReadFile};
+pub use error::{CredentialError, RightsError, TlsError};
+pub(crate) use files::Files;
+pub(crate) use made::{Facts, Made, ReadFile};
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub use rights_file::RightsError;
 pub(crate) use sources::{applications, client_tls, client_tokens, combine, peer_tls, peer_tokens};
 pub(crate) use usage::Usage;
 

@@ -1,6 +1,6 @@
 //! The lines of `TICKETING_RIGHTS_FILE`. No message shows a word that could be a token.
 
-use super::ReadFile;
+use super::{ReadFile, RightsError};
 use crate::limits::{
     APPLICATION_NAME_SIZE_BYTES_MAX, APPLICATION_TOKEN_COUNT_MAX, RIGHTS_FILE_SIZE_BYTES_MAX,
 };
@@ -14,11 +14,6 @@ use ticketing_wire_codec::check_key;
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 const NAME_A_FILE: &str = "to name a file, write `token-file PATH`";
-
-/// The rights file cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct RightsError(String);
 
 /// A file whose every line is valid by itself.
 #[derive(Default)]
