@@ -43,7 +43,8 @@ pub(crate) async fn measure(language: &Language, pair_count: u64) -> Check<Figur
     let server_failure = |seen| Failure { expected: "a running server".into(), seen };
     let server = ServerProcess::start_for_measuring().await.map_err(server_failure)?;
     let driver = Arc::new(Driver::start(&language.run, &language.directory)?);
-    let context = TestContext::new(Arc::clone(&driver), Arc::new(Authority::new()?), "bench");
+    let context =
+        TestContext::new(Arc::clone(&driver), Arc::new(Authority::new()?), &language.name, "bench");
     let broker = context.open(&format!("addrs={} mode=single", server.address)).await?;
     broker.ready().await?;
     let part = pair_count.div_ceil(PART_COUNT as u64);

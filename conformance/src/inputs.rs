@@ -3,6 +3,7 @@
 use crate::failure::Check;
 use crate::tls::Authority;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use std::net::IpAddr;
 use std::path::Path;
 
@@ -40,7 +41,7 @@ pub(crate) enum Kind {
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
-enum Expect {
+pub(crate) enum Expect {
     Ok,
     Reject,
 }
@@ -56,7 +57,7 @@ enum Encoding {
     Utf16Be,
 }
 
-pub(crate) fn load(path: &Path) -> Result<Vec<Input>, String> {
+pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, String> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let inputs =
         text.and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string()));

@@ -3,6 +3,7 @@
 //! the protocol and of `clients/BEHAVIOUR.md`.
 
 mod bench;
+mod certificates;
 mod clock;
 mod cluster_process;
 mod command;

@@ -102,7 +102,7 @@ async fn clients(
     let mut clients = Vec::new();
     for language in languages {
         let driver = Arc::new(Driver::start(&language.run, &language.directory)?);
-        let context = TestContext::new(driver, Arc::clone(&authority), "live");
+        let context = TestContext::new(driver, Arc::clone(&authority), &language.name, "live");
         let broker = context.open(options).await?;
         broker.ready().await?;
         clients.push(Client { name: language.name.clone(), broker, may_release_twice });

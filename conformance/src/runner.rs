@@ -130,7 +130,9 @@ async fn run_scenario(
         };
         let prefix = format!("s{number}r{run}");
         driver.record(&prefix);
-        let context = TestContext::new(Arc::clone(&driver), Arc::clone(authority), &prefix);
+        let language = &drivers.language.name;
+        let context =
+            TestContext::new(Arc::clone(&driver), Arc::clone(authority), language, &prefix);
         let limited =
             tokio::time::timeout(scenario.time_max, (scenario.run)(context.clone())).await;
         let check = limited.unwrap_or_else(|_| {
@@ -159,10 +161,12 @@ async fn end(drivers: Arc<Drivers>, authority: Option<&Arc<Authority>>) -> Check
     let start = clock::now();
     let driver = drivers.get()?;
     let lives = drivers.check_none_has_died();
+    let language = drivers.language.name.clone();
     drop(drivers);
     let opened = match authority {
         Some(authority) => {
-            let context = TestContext::new(Arc::clone(&driver), Arc::clone(authority), "end");
+            let context =
+                TestContext::new(Arc::clone(&driver), Arc::clone(authority), &language, "end");
             context.single().await.map(|(server, _)| Some(server))
         }
         None => Ok(None),

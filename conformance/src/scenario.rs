@@ -68,6 +68,8 @@ impl Scenario {
 pub(crate) struct TestContext {
     driver: Arc<Driver>,
     authority: Arc<Authority>,
+    /// The client's name in `drivers.txt`.
+    pub(crate) language: Arc<str>,
     prefix: Arc<str>,
     next: Arc<AtomicU32>,
     brokers: Arc<Mutex<Vec<String>>>,
@@ -82,10 +84,16 @@ pub(crate) struct Broker {
 
 impl TestContext {
     /// `prefix` must be unique within the driver process.
-    pub(crate) fn new(driver: Arc<Driver>, authority: Arc<Authority>, prefix: &str) -> Self {
+    pub(crate) fn new(
+        driver: Arc<Driver>,
+        authority: Arc<Authority>,
+        language: &str,
+        prefix: &str,
+    ) -> Self {
         Self {
             driver,
             authority,
+            language: language.into(),
             prefix: prefix.into(),
             next: Arc::default(),
             brokers: Arc::default(),
@@ -107,7 +115,8 @@ impl TestContext {
     }
 
     pub(crate) fn with_another_driver(&self) -> Check<Self> {
-        Ok(Self::new(Arc::new(self.driver.another()?), Arc::clone(&self.authority), &self.prefix))
+        let driver = Arc::new(self.driver.another()?);
+        Ok(Self::new(driver, Arc::clone(&self.authority), &self.language, &self.prefix))
     }
 
     /// Ends the input of a driver that nothing else uses. It must then exit.

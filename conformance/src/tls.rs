@@ -2,7 +2,7 @@
 
 use crate::failure::{Check, Failure, fail};
 use rcgen::{BasicConstraints, Certificate, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{ServerConfig, SupportedProtocolVersion};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -62,16 +62,23 @@ impl Authority {
     ) -> Check<TlsAcceptor> {
         let (certificate, key) = self.certificate(names)?;
         let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(key.serialize_der()));
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config = ServerConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[version])
-            .and_then(|builder| {
-                builder.with_no_client_auth().with_single_cert(vec![certificate.der().clone()], key)
-            });
-        match config {
-            Ok(config) => Ok(TlsAcceptor::from(Arc::new(config))),
-            Err(error) => fail("a valid TLS configuration", error.to_string()),
-        }
+        acceptor(vec![certificate.der().clone()], key, version)
+    }
+}
+
+/// Returns an acceptor for one TLS version.
+pub(crate) fn acceptor(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+    version: &'static SupportedProtocolVersion,
+) -> Check<TlsAcceptor> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[version])
+        .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
+    match config {
+        Ok(config) => Ok(TlsAcceptor::from(Arc::new(config))),
+        Err(error) => fail("a valid TLS configuration", error.to_string()),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Reads the golden vectors in `vectors/`.
 
+use crate::certificates::{self, TlsCase};
 use crate::failure::unhex;
 use crate::inputs::{self, Input};
 use serde::Deserialize;
@@ -15,6 +16,7 @@ pub(crate) struct Vectors {
     /// In the order of the files.
     pub(crate) cases: Vec<Case>,
     pub(crate) inputs: Vec<Input>,
+    pub(crate) tls_cases: Vec<TlsCase>,
 }
 
 #[derive(Deserialize)]
@@ -86,7 +88,8 @@ impl Vectors {
         if cases.is_empty() {
             return Err(format!("{}: no vectors", directory.display()));
         }
-        Ok(Self { cases, inputs: inputs::load(&directory.join("inputs/clients.json"))? })
+        let inputs = inputs::load(&directory.join("inputs/clients.json"))?;
+        Ok(Self { cases, inputs, tls_cases: certificates::load(&directory.join("inputs"))? })
     }
 
     /// Returns the cases of a topic that scenarios can replay.

@@ -23,6 +23,14 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
         scenario("ipv6-address", ipv6),
         scenario("hello-byte-by-byte", hello_byte_by_byte),
         scenario("refused-then-accepted", refused_then_accepted),
+        scenario("refused-token-with-colon", |context| {
+            refusal_explained(context, "default:s3cr3t-0123456789")
+        }),
+        // Their errors have fixed texts, which always name the colon.
+        scenario("refused-token-without-colon", |context| {
+            refusal_explained(context, "s3cr3t-0123456789")
+        })
+        .except(&["rust", "c", "cpp"]),
         scenario("verdict-with-first-frame", verdict_with_first_frame),
         scenario("silence-ends-after-10s", silence),
         scenario("end-before-verdict", end_before_verdict),
@@ -159,13 +167,7 @@ async fn refused_then_accepted(context: TestContext) -> Check {
     let (mut ready_seen, mut acquire_seen) = (None, None);
     while ready_seen.is_none() || acquire_seen.is_none() {
         tokio::select! {
-            conn = server.accept(0) => {
-                let mut conn = conn?;
-                conn.write(&server.identity.hello(0, &NONCE)).await?;
-                take_proof(&server, &mut conn).await?;
-                conn.write(&[0]).await?;
-                conn.closed_by_client(STEP_LIMIT).await?;
-            }
+            conn = server.accept(0) => refuse_token(&mut conn?, &server).await?,
             seen = ready.outcome(), if ready_seen.is_none() => ready_seen = Some(seen?),
             seen = acquire.outcome(), if acquire_seen.is_none() => acquire_seen = Some(seen?),
         }
@@ -177,6 +179,32 @@ async fn refused_then_accepted(context: TestContext) -> Check {
         }
     }
     recovers(&mut server, &broker).await
+}
+
+/// A URL as for Redis, with `name:TOKEN@`, gives a token with a colon.
+async fn refusal_explained(context: TestContext, token: &'static str) -> Check {
+    let mut server = MockServer::listen(Identity::single().with_token(token.as_bytes())).await?;
+    let broker = context.open_on(&server, "").await?;
+    for _ in 0..2 {
+        refuse_token(&mut server.accept(0).await?, &server).await?;
+    }
+    server.pause(0, true);
+    for (verb, rest) in [("ready", "timeout_ms=300"), ("acquire", "key=61 wait_ms=1000 lease=30")] {
+        let mut call = broker.send(verb, &format!("{rest} explain=yes"));
+        let message = call.explains("Unauthorized", &["the server refused the token"]).await?;
+        let has_hint = message.contains("colon") && message.contains("ticketing://TOKEN@HOST");
+        if has_hint != token.contains(':') || message.contains("s3cr3t") {
+            return fail("the colon and the form of a URL if the token has one; no token", message);
+        }
+    }
+    Ok(())
+}
+
+async fn refuse_token(conn: &mut Conn, server: &MockServer) -> Check {
+    conn.write(&server.identity.hello(0, &NONCE)).await?;
+    take_proof(server, conn).await?;
+    conn.write(&[0]).await?;
+    conn.closed_by_client(STEP_LIMIT).await.map(drop)
 }
 
 /// The verdict and the first frame may arrive together.

@@ -56,7 +56,7 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
         hold::scenarios(),
         events::scenarios(),
         limits::scenarios(vectors),
-        tls::scenarios(),
+        tls::scenarios(vectors),
         close::scenarios(),
     ]
     .into_iter()

@@ -1,17 +1,20 @@
 //! Group `tls`: which certificates a client accepts, over TLS 1.2 and 1.3.
 
+use crate::certificates::TlsCase;
 use crate::failure::{Check, fail};
 use crate::frame::Identity;
+use crate::isolation::ANSWERED_NAME;
 use crate::mock_server::MockServer;
-use crate::scenario::{Group, Scenario, TestContext};
+use crate::scenario::{Broker, Group, Scenario, TestContext, options_of};
 use crate::tls::Authority;
+use crate::vectors::Vectors;
 use rustls::SupportedProtocolVersion;
 use rustls::version::{TLS12, TLS13};
 
 /// Names in a valid certificate.
 const NAMES: [&str; 2] = ["localhost", "127.0.0.1"];
 
-pub(super) fn scenarios() -> Vec<Scenario> {
+pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all = Vec::new();
     for (version, tls) in [(&TLS12, "1.2"), (&TLS13, "1.3")] {
         let mut add = |name: &str, case: Case| {
@@ -39,7 +42,30 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         );
     }
     all.push(Scenario::new(Group::Tls, "plain-server", plain_server));
+    all.extend(vectors.tls_cases.iter().map(|case| {
+        let given = case.clone();
+        let name = format!("table-{}", case.id);
+        let scenario =
+            Scenario::new(Group::Tls, name, move |context| replay(context, given.clone()));
+        let needs_name_server = case.host.iter().any(|host| host.starts_with(ANSWERED_NAME));
+        if needs_name_server { scenario.isolated() } else { scenario }
+    }));
     all
+}
+
+/// With a token, a test covers the whole order: TCP, TLS, proof, frames.
+fn identity() -> Identity {
+    Identity::single().with_token(b"a token for TLS tests")
+}
+
+async fn replay(context: TestContext, case: TlsCase) -> Check {
+    let server = MockServer::listen(identity()).await?.with_tls(case.acceptor()?);
+    let ca = tempfile::NamedTempFile::new()?;
+    std::fs::write(&ca, case.authorities()?)?;
+    let host = case.host.as_deref().unwrap_or("127.0.0.1");
+    let tls = format!("ca:{}", ca.path().display());
+    let broker = open(&context, &server, host, case.server_name.as_deref(), &tls).await?;
+    judge(server, &broker, case.is_accepted_by(&context.language)).await
 }
 
 #[derive(Clone, Copy)]
@@ -78,10 +104,8 @@ async fn run(
     case: Case,
     version: &'static SupportedProtocolVersion,
 ) -> Check {
-    // With a token, the test covers the whole order: TCP, TLS, proof, frames.
-    let identity = Identity::single().with_token(b"a token for TLS tests");
     let acceptor = context.authority().acceptor(case.names, version)?;
-    let mut server = MockServer::listen(identity).await?.with_tls(acceptor);
+    let server = MockServer::listen(identity()).await?.with_tls(acceptor);
     let other = Authority::new()?;
     let tls = match case.trust {
         Trust::Authority => format!("ca:{}", context.authority().ca_file().display()),
@@ -89,14 +113,26 @@ async fn run(
         Trust::System => "system".to_owned(),
         Trust::All => "insecure".to_owned(),
     };
-    let mut options = crate::scenario::options_of(&server.identity);
-    if !case.name.is_empty() {
-        options += &format!(" server_name={}", case.name);
-    }
-    let broker = context
-        .open(&format!("addrs={}:{} {options} tls={tls}", case.host, server.port(0)))
-        .await?;
-    if case.accepted {
+    let name = Some(case.name).filter(|name| !name.is_empty());
+    let broker = open(&context, &server, case.host, name, &tls).await?;
+    judge(server, &broker, case.accepted).await
+}
+
+async fn open(
+    context: &TestContext,
+    server: &MockServer,
+    host: &str,
+    server_name: Option<&str>,
+    tls: &str,
+) -> Check<Broker> {
+    let mut options = options_of(&server.identity);
+    options.extend(server_name.map(|name| format!(" server_name={name}")));
+    context.open(&format!("addrs={host}:{} {options} tls={tls}", server.port(0))).await
+}
+
+/// Checks that the broker gets a lock, or that it refuses the server.
+async fn judge(mut server: MockServer, broker: &Broker, is_accepted: bool) -> Check {
+    if is_accepted {
         server.connected(2).await?;
         broker.ready().await?;
         return broker.acquire_and_release(&mut server).await;

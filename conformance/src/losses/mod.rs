@@ -131,7 +131,7 @@ fn drivers(languages: &[Language]) -> Check<Vec<(String, TestContext)>> {
 
 fn driver(language: &Language) -> Check<TestContext> {
     let driver = Arc::new(Driver::start(&language.run, &language.directory)?);
-    Ok(TestContext::new(driver, Arc::new(Authority::new()?), "losses"))
+    Ok(TestContext::new(driver, Arc::new(Authority::new()?), &language.name, "losses"))
 }
 
 /// Starts the client's driver and opens brokers.

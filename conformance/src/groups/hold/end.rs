@@ -4,8 +4,8 @@ use super::{Hold, TOKEN};
 use crate::clock;
 use crate::failure::{Check, fail, same};
 use crate::frame::answer;
-use crate::groups::{lateness_max, timing};
-use crate::limits::{QUIET_TIME, RELEASE_ATTEMPT};
+use crate::groups::{at_most, lateness_max, timing};
+use crate::limits::{LATENESS_MAX, QUIET_TIME, RELEASE_ATTEMPT};
 use crate::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 
@@ -21,6 +21,8 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "end-by-drop", |context| given_up(context, true)),
         Scenario::new(group, "end-by-release-during-a-restart", release_during),
         Scenario::new(group, "end-by-close", close),
+        Scenario::new(group, "end-told-after-close", |context| told_after_close(context, true)),
+        Scenario::new(group, "end-asked-after-close", |context| told_after_close(context, false)),
     ]
 }
 
@@ -128,4 +130,19 @@ async fn close(context: TestContext) -> Check {
     }
     same("the release was sent again", true, !requests.is_empty())?;
     close.expect("ok").await.map(drop)
+}
+
+/// Nothing renews the lease of a closed broker, so work that goes on must learn of its end.
+async fn told_after_close(context: TestContext, is_asked_before: bool) -> Check {
+    let mut hold = Hold::start(context.single().await?, 6).await?;
+    let before = is_asked_before.then(|| hold.broker.lease_end(&hold.call));
+    hold.server.quiet().await?;
+    hold.broker.close().expect("ok").await?;
+    let mut end = before.unwrap_or_else(|| hold.broker.lease_end(&hold.call));
+    at_most(
+        "the end of the hold",
+        hold.lease + LATENESS_MAX,
+        hold.begun.latest,
+        end.expect("ended").await?.at,
+    )
 }
