@@ -16,6 +16,15 @@ use tokio::sync::Mutex;
 /// Held while a scenario uses the default port.
 static DEFAULT_PORT_IN_USE: Mutex<()> = Mutex::const_new(());
 
+/// Parts of the messages for a key and for a set that the token has no right to.
+const REFUSALS: [&[&str]; 2] = [
+    &[
+        "the server refused the key \"a\": the rights of this client token do not cover it; check the \
+       application's prefixes in the server's rights file",
+    ],
+    &["\"a\"", "\"b\"", "the rights of this client token do not cover all of them"],
+];
+
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let replay = |input: &Input| {
         let given = input.clone();
@@ -25,6 +34,16 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     };
     let mut all: Vec<Scenario> = vectors.inputs.iter().map(replay).collect();
     all.push(Scenario::new(Group::Inputs, "key-in-messages", key_in_messages));
+    all.push(Scenario::new(Group::Inputs, "refused-key-names-rights", |context| {
+        refused_key(context, &[&["rights"], &["rights"]])
+    }));
+    // Their errors have fixed texts.
+    all.push(
+        Scenario::new(Group::Inputs, "refused-key-is-named", |context| {
+            refused_key(context, &REFUSALS)
+        })
+        .except(&["rust", "c"]),
+    );
     all
 }
 
@@ -161,4 +180,17 @@ async fn key_in_messages(context: TestContext) -> Check {
     messages.push(call.explains("Rejected 1", &[]).await?);
     let raw = messages.iter().find(|message| message.contains(CONTROLS));
     same("a message with control characters", "None", &format!("{raw:?}"))
+}
+
+/// The client has checked the key rule, so `BadKey` can only be about the token's rights.
+async fn refused_key(context: TestContext, parts: &[&[&str]; 2]) -> Check {
+    let (mut server, broker) = context.single().await?;
+    let calls = [("acquire", "key=61", 'A'), ("acquire-set", "keys=61,62", 'S')];
+    for ((verb, keys, op), parts) in calls.into_iter().zip(parts) {
+        let mut call = broker.send(verb, &format!("{keys} wait_ms=5000 lease=30 explain=yes"));
+        let request = server.request_of(op).await?;
+        server.reply(request.conn, &answer_byte('E', request.id(), 1)).await?;
+        call.explains("Rejected 1", parts).await?;
+    }
+    Ok(())
 }
