@@ -47,7 +47,7 @@ pub use limits::{
 pub use lookalike::Lookalike;
 pub use peer::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 pub use pem::{Pem, PemFault};
-pub use text::{bare, trimmed_lines};
+pub use text::{bare, is_blank, trimmed_lines};
 pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
 pub use token_set::TokenSet;

@@ -51,7 +51,8 @@ pub(crate) fn without_line_end(text: &[u8]) -> &[u8] {
 }
 
 /// Whether a character cannot be seen at the start or the end of a text.
-pub(crate) fn is_blank(character: char) -> bool {
+#[doc(hidden)]
+pub fn is_blank(character: char) -> bool {
     character == ' ' || is_invisible(character)
 }
 

@@ -1,15 +1,20 @@
 //! Recognises a URL of the clients where another value belongs. It may have a token.
 
-use crate::text::bare;
+use crate::text::{bare, is_blank};
+use crate::visible::QUOTES;
 
 const SCHEMES: [&str; 2] = ["ticketing://", "ticketings://"];
+/// What messages write where a token belongs. It is too short to be one.
+const PLACEHOLDER: &str = "TOKEN";
 
 /// For the programs: whether a value begins with a scheme of the clients.
 #[doc(hidden)]
 pub fn is_url(value: impl AsRef<std::ffi::OsStr>) -> bool {
     let value = value.as_ref().to_string_lossy().to_ascii_lowercase();
     // Of a list in quotes, the first item has only the opening one.
-    let value = bare(&value).trim_start_matches(['"', '\'']);
+    let is_before_scheme =
+        |one| is_blank(one) || QUOTES.iter().any(|(open, _)| open.starts_with(one));
+    let value = bare(&value).trim_start_matches(is_before_scheme);
     SCHEMES.iter().any(|scheme| value.starts_with(scheme))
 }
 
@@ -20,7 +25,9 @@ pub fn without_url_tokens(message: &str) -> String {
         let lower = word.to_ascii_lowercase();
         let ends = SCHEMES.iter().filter_map(|scheme| Some(lower.find(scheme)? + scheme.len()));
         match ends.min().zip(word.rfind('@')) {
-            Some((start, end)) if start < end => format!("{}...{}", &word[..start], &word[end..]),
+            Some((start, end)) if start < end && word[start..end] != *PLACEHOLDER => {
+                format!("{}...{}", &word[..start], &word[end..])
+            }
             _ => word.to_owned(),
         }
     };
@@ -33,7 +40,9 @@ mod tests {
 
     #[test]
     fn only_a_value_that_begins_with_a_scheme_is_a_url() {
-        for value in ["ticketing://a", " 'TICKETINGS://t@a'\r", "\"ticketing://a"] {
+        for value in
+            ["ticketing://a", " 'TICKETINGS://t@a'\r", "\"ticketing://a", "\u{201c} ticketing://a"]
+        {
             assert!(is_url(value), "{value}");
         }
         for value in ["", "ticketing", "ticketing:5225", "./ticketing://a", "file://token"] {
@@ -46,7 +55,7 @@ mod tests {
         let message = "é=Ticketings://t@é@a:1: no file\n'ticketing://u@b'";
         let hidden = "é=Ticketings://...@a:1: no file\n'ticketing://...@b'";
         assert_eq!(without_url_tokens(message), hidden);
-        let plain = "begin with ticketing://, and me@ticketing://a has an @";
+        let plain = "begin with ticketing://, me@ticketing://a has an @: ticketing://TOKEN@HOST";
         assert_eq!(without_url_tokens(plain), plain);
     }
 }

@@ -18,6 +18,9 @@ pub(crate) const TOKEN_VARIABLE: &str = "TICKETING_TOKEN";
 pub(crate) const URL_VARIABLE: &str = "TICKETING_URL";
 /// Set for the command of `ticketing lock`.
 pub(crate) const FENCING_TOKEN_VARIABLE: &str = "TICKETING_FENCING_TOKEN";
+/// The client's message without its words on a colon, which it cannot leave out.
+const REFUSED: &str = "the server refused the token, or its cluster has another fingerprint; check \
+                       the client's token and fingerprint";
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Connection")]
@@ -74,6 +77,11 @@ pub(crate) fn has_foreign_url() -> bool {
         let text = value.to_string_lossy();
         !is_url(&value) && without_url_tokens(&text) == text
     })
+}
+
+/// Returns the token and the hosts of a URL.
+fn authority(url: &str) -> &str {
+    url.split(['/', '?']).nth(2).unwrap_or_default()
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -152,8 +160,13 @@ impl Settings {
     /// The addresses as they were given, for a message.
     pub(crate) fn hosts(&self) -> String {
         let Some(url) = &self.url else { return self.addresses.join(",") };
-        let url = url_without_token(url).unwrap_or_else(|| bare(url).to_owned());
-        url.split(['/', '?']).nth(2).unwrap_or_default().to_owned()
+        authority(&url_without_token(url).unwrap_or_else(|| bare(url).to_owned())).to_owned()
+    }
+
+    /// Whether the URL has the form `name:TOKEN@` of other services.
+    fn has_colon_in_token(&self) -> bool {
+        let parts = self.url.as_deref().and_then(|url| authority(url).rsplit_once('@'));
+        parts.is_some_and(|(token, _)| token.contains(':'))
     }
 
     /// The message does not quote the value, because it may have a token.
@@ -209,6 +222,8 @@ impl Settings {
         let mut failure = Failure::from(error);
         if is_refused && let Some(problem) = self.missing_token() {
             failure.problem = problem;
+        } else if is_refused && !self.has_colon_in_token() {
+            failure.problem = REFUSED.into();
         } else if failure.problem.contains(" without a token: ") {
             // The client refuses an address beyond loopback before it connects.
             failure.problem.extend(self.outer_remedy().map(|remedy| format!("; {remedy}")));

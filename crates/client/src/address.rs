@@ -25,6 +25,12 @@ impl Address {
         let invalid = |why: &str| {
             Error::invalid(format!("address {text:?}: {why}; write it as host:port or [ipv6]:port"))
         };
+        if text.contains(';') {
+            return Err(Error::invalid(format!(
+                "address {text:?} has a semicolon; give each address by itself, or with commas in \
+                 a flag or a variable"
+            )));
+        }
         let trimmed = text.trim();
         let (host, port) = if let Some(rest) = trimmed.strip_prefix('[') {
             let (host, rest) =

@@ -102,7 +102,8 @@ pub enum Error {
     /// The lock is not held.
     #[error(
         "the server refused the token, or its cluster has another fingerprint; check the client's \
-         token and fingerprint"
+         token and fingerprint; in a URL, a colon before the @ is part of the token: write \
+         ticketing://TOKEN@HOST"
     )]
     Unauthorized,
     /// The acquire has [`hold_max`](crate::AcquireOptions::hold_max), but the server is too old for

@@ -3,9 +3,11 @@
 use crate::address::Address;
 use crate::error::Error;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
 };
@@ -19,8 +21,8 @@ use tokio_rustls::TlsConnector;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Tls {
-    /// The server's certificate must be valid for the server name and issued by an authority in
-    /// this PEM file of at most 4 MiB. Its other blocks and text are ignored.
+    /// The server's certificate must be valid for the server name and be in this PEM file of at
+    /// most 4 MiB, or issued by an authority in it. Its other blocks and text are ignored.
     CaFile(PathBuf),
     /// **Any** certificate is accepted, so an attacker on the network can read and change
     /// everything. For experiments only.
@@ -48,16 +50,18 @@ pub(crate) fn connector(tls: &Tls) -> Result<Option<TlsConnector>, Error> {
         .map_err(|error| Error::invalid(format!("TLS: {error}")))?;
     let config = match tls {
         Tls::Off => return Ok(None),
-        Tls::SystemRoots => builder.with_root_certificates(system_roots()?).with_no_client_auth(),
+        Tls::SystemRoots => builder.with_root_certificates(system_roots()?),
         Tls::CaFile(path) => {
-            builder.with_root_certificates(file_roots(path)?).with_no_client_auth()
+            let trust = Some(FileTrust::read(path, &provider)?);
+            builder
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(Verifier { provider, trust }))
         }
         Tls::InsecureAcceptAnyCertificate => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(AcceptAny { provider }))
-            .with_no_client_auth(),
+            .with_custom_certificate_verifier(Arc::new(Verifier { provider, trust: None })),
     };
-    Ok(Some(TlsConnector::from(Arc::new(config))))
+    Ok(Some(TlsConnector::from(Arc::new(config.with_no_client_auth()))))
 }
 
 /// Describes a failed TLS handshake and its remedy.
@@ -78,12 +82,9 @@ pub(crate) fn explain(error: &io::Error) -> String {
             CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 "; trust the authority that issued the server's certificate"
             }
-            // rustls reports this error only as text.
-            CertificateError::Other(other)
-                if format!("{other:?}").contains("CaUsedAsEndEntity") =>
-            {
-                "; the server uses an authority's certificate: create one with \
-                 basicConstraints=CA:FALSE"
+            reason if is_of_an_authority(reason) => {
+                "; the server uses an authority's certificate: put that in the CA file, or create \
+                 one with basicConstraints=CA:FALSE"
             }
             _ => "; use another certificate on the server",
         },
@@ -92,6 +93,11 @@ pub(crate) fn explain(error: &io::Error) -> String {
         _ => "; check that the server supports TLS 1.2 or 1.3",
     };
     format!("TLS: {error}{remedy}")
+}
+
+/// Whether the server's own certificate says `CA:TRUE`. rustls reports that only as text.
+fn is_of_an_authority(reason: &CertificateError) -> bool {
+    matches!(reason, CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity"))
 }
 
 /// Returns the name that the certificate must be valid for: by default the host of the address.
@@ -120,40 +126,75 @@ fn system_roots() -> Result<RootCertStore, Error> {
     Ok(roots)
 }
 
-fn file_roots(path: &Path) -> Result<RootCertStore, Error> {
-    let invalid = |why: String| {
-        Error::invalid(format!(
-            "TLS CA file {}: {why}; use a PEM file with CA certificates",
-            visible_path(path)
-        ))
-    };
-    let damaged = |why: &str| invalid(format!("a certificate in it is damaged ({why})"));
-    let text = Pem::from_file(path).and_then(|pem| pem.certificates());
-    let text = text.map_err(|fault| invalid(fault.to_string()))?;
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
-        let certificate = certificate.map_err(|_| damaged("not valid Base64"))?;
-        roots.add(certificate).map_err(|_| damaged("not valid X.509"))?;
-    }
-    if roots.is_empty() { Err(damaged("no valid BEGIN line")) } else { Ok(roots) }
-}
-
-/// Accepts any certificate, but checks that the server has its private key.
+/// The certificates of a CA file.
 #[derive(Debug)]
-struct AcceptAny {
-    provider: Arc<CryptoProvider>,
+struct FileTrust {
+    certificates: Vec<CertificateDer<'static>>,
+    /// Accepts what they have issued.
+    chains: Arc<WebPkiServerVerifier>,
 }
 
-impl ServerCertVerifier for AcceptAny {
+impl FileTrust {
+    fn read(path: &Path, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
+        let invalid = |why: String| {
+            Error::invalid(format!(
+                "TLS CA file {}: {why}; use a PEM file with CA certificates",
+                visible_path(path)
+            ))
+        };
+        let damaged = |why: &str| invalid(format!("a certificate in it is damaged ({why})"));
+        let text = Pem::from_file(path).and_then(|pem| pem.certificates());
+        let text = text.map_err(|fault| invalid(fault.to_string()))?;
+        let (mut certificates, mut roots) = (Vec::new(), RootCertStore::empty());
+        for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
+            let certificate = certificate.map_err(|_| damaged("not valid Base64"))?;
+            roots.add(certificate.clone()).map_err(|_| damaged("not valid X.509"))?;
+            certificates.push(certificate);
+        }
+        let chains =
+            WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(provider));
+        // This fails only without a certificate.
+        let chains = chains.build().map_err(|_| damaged("no valid BEGIN line"))?;
+        Ok(Self { certificates, chains })
+    }
+}
+
+/// Checks that the server has the private key of a trusted certificate.
+#[derive(Debug)]
+struct Verifier {
+    provider: Arc<CryptoProvider>,
+    /// `None` trusts any certificate.
+    trust: Option<FileTrust>,
+}
+
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
-        _end_entity: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _server_name: &ServerName<'_>,
-        _ocsp_response: &[u8],
-        _now: UnixTime,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
+        let Some(trust) = &self.trust else { return Ok(ServerCertVerified::assertion()) };
+        match trust.chains.verify_server_cert(
+            end_entity,
+            intermediates,
+            server_name,
+            ocsp_response,
+            now,
+        ) {
+            // A certificate of the file needs no issuer, and `openssl req -x509` gives it CA:TRUE.
+            // Both faults are found after the dates, and before the name.
+            Err(rustls::Error::InvalidCertificate(reason))
+                if (reason == CertificateError::UnknownIssuer || is_of_an_authority(&reason))
+                    && trust.certificates.contains(end_entity) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+                Ok(ServerCertVerified::assertion())
+            }
+            verdict => verdict,
+        }
     }
 
     fn verify_tls12_signature(

@@ -6,10 +6,12 @@ use crate::settings::{Settings, TokenSource};
 use crate::tls::Tls;
 use rustls::pki_types::ServerName;
 use std::net::Ipv6Addr;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use ticketing_auth::bare;
+use ticketing_auth::{bare, is_blank};
 
 const PARAMETERS: [&str; 4] = ["fingerprint", "token_file", "ca", "server_name"];
+const CURLY_QUOTES: RangeInclusive<char> = '\u{2018}'..='\u{201f}';
 const NO_SCHEME: &str = "it must begin with ticketing://, or with ticketings:// for TLS";
 const UNESCAPED: &str =
     "it has a #, a space or a control character; write them as %23, %20 and so on";
@@ -19,6 +21,7 @@ const UNKNOWN_PARAMETER: &str = "a parameter is unknown; give fingerprint, token
 const HOST: &str = "a host is empty or invalid; give a name of letters, digits, ., - and _, or an \
                     IP address";
 const BRACKETS: &str = "brackets must be around an IPv6 address, and only there, as in [::1]:5225";
+const SEMICOLON: &str = "it has a semicolon among the hosts; separate them with commas";
 const PORT: &str = "a port is not a number from 1 to 65535; correct it, or leave it out for 5225";
 
 /// The parts of a URL, as they are written.
@@ -68,12 +71,25 @@ pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
 
 /// Returns the settings of a URL, or its fault. They always have addresses and a TLS mode.
 pub(crate) fn parse(url: &str) -> Result<Settings, String> {
+    let is_odd = |one: &char| is_blank(*one) || CURLY_QUOTES.contains(one);
+    settings(url).map_err(|fault| match bare(url).chars().find(is_odd).map(u32::from) {
+        Some(code) => format!(
+            "{fault}; it has the character U+{code:04X}, which may come from pasting: remove it"
+        ),
+        None => fault,
+    })
+}
+
+fn settings(url: &str) -> Result<Settings, String> {
     let parts = Parts::of(url)?;
     let (path, query) = parts.tail.split_once('?').unwrap_or((parts.tail, ""));
     if !matches!(path, "" | "/") {
         return Err(PATH.into());
     }
     let token = parts.token.map(token).transpose()?;
+    if parts.hosts.contains(';') {
+        return Err(SEMICOLON.into());
+    }
     let addresses = parts.hosts.split(',').map(address).collect::<Result<Vec<_>, _>>()?;
     if !matches!(addresses.len(), 1 | 3 | 5) {
         let count = addresses.len();
@@ -86,6 +102,7 @@ pub(crate) fn parse(url: &str) -> Result<Settings, String> {
     if token.is_some() && token_file.is_some() {
         return Err("it has both a token and token_file; remove one of them".into());
     }
+    let tls_server_name = tls_server_name.map(|name| bare(&name).to_owned());
     if tls_server_name.as_deref().is_some_and(|name| ServerName::try_from(name).is_err()) {
         return Err("server_name must be a host name or IP address".into());
     }
@@ -114,6 +131,7 @@ fn token(text: &str) -> Result<TokenSource, String> {
 }
 
 fn address(text: &str) -> Result<Address, &'static str> {
+    let text = text.trim_matches(is_blank);
     let port = if let Some(rest) = text.strip_prefix('[') {
         let (host, port) = rest.split_once(']').ok_or(BRACKETS)?;
         host.parse::<Ipv6Addr>().map_err(|_| BRACKETS)?;

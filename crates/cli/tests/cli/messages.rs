@@ -186,9 +186,10 @@ async fn the_tls_handshake_fails() {
         ),
         unreachable(
             own,
-            &with_ours,
+            &with_theirs,
             "TLS: invalid peer certificate: Other(OtherError(CaUsedAsEndEntity)); the server \
-             uses an authority's certificate: create one with basicConstraints=CA:FALSE"
+             uses an authority's certificate: put that in the CA file, or create one with \
+             basicConstraints=CA:FALSE"
         ),
     );
     let missing = "64: ticketing: TLS CA file /no/such.pem: No such file or directory \

@@ -88,6 +88,19 @@ async fn a_url_connects_and_flags_count_like_variables() {
 }
 
 #[tokio::test]
+async fn a_refusal_names_the_colon_only_if_the_token_has_one() {
+    let servers = server().await;
+    for (before, has_colon) in [(":", true), ("default:", true), ("wrong-", false)] {
+        let url = format!("ticketing://{before}{TOKEN}@{}", servers.address);
+        let output = output(with_url(&url, &["ping", "--count", "1"])).await;
+        let shown = stderr(&output);
+        let has_hint = shown.contains("colon") && shown.contains("ticketing://TOKEN@HOST");
+        assert_eq!((code(&output), has_hint), (77, has_colon), "{output:?}");
+        assert!(!shown.contains(SECRET), "{shown}");
+    }
+}
+
+#[tokio::test]
 async fn a_token_file_beside_a_url_may_be_a_pipe() {
     let servers = server().await;
     let url = format!("ticketing://{}?token_file=/dev/stdin", servers.address);
