@@ -34,4 +34,6 @@ scripts/public-api.sh
 installed="$PWD/build-shared/installed"
 cmake --install build-shared --prefix "$installed" >/dev/null
 libraries="$(dirname "$(find "$installed" -name libticketing.so)")"
-PKG_CONFIG_PATH="$libraries/pkgconfig" LD_LIBRARY_PATH="$libraries" ../scripts/run_examples.py . released/*.md
+export PKG_CONFIG_PATH="$libraries/pkgconfig" LD_LIBRARY_PATH="$libraries"
+../scripts/run_examples.py . released/*.md
+tests/fake_time.sh

@@ -1,10 +1,13 @@
 #include "thread.h"
 
+#include <poll.h>
 #include <signal.h>
 #include <time.h>
 
 #include "bounds.h"
 #include "clock.h"
+
+#define EARLY_WAKE_PAUSE_MS 5
 
 int thread_start(pthread_t *thread, void *(*run)(void *context), void *context) {
     sigset_t all;
@@ -33,6 +36,16 @@ int thread_wait_until(pthread_cond_t *condition, pthread_mutex_t *lock, int64_t 
     return rest > 0 && pthread_cond_timedwait_relative_np(condition, lock, &left) == 0;
 #else
     struct timespec until = {(time_t)(deadline / MS(1000)), (long)(deadline % MS(1000))};
-    return pthread_cond_timedwait(condition, lock, &until) == 0;
+    if (pthread_cond_timedwait(condition, lock, &until) == 0) {
+        return 1;
+    }
+    if (clock_now() >= deadline) {
+        return 0;
+    }
+    /* libfaketime ends the wait at once if it fakes only the wall clock. The pause keeps the caller from spinning. */
+    pthread_mutex_unlock(lock);
+    poll(NULL, 0, EARLY_WAKE_PAUSE_MS);
+    pthread_mutex_lock(lock);
+    return 1;
 #endif
 }
