@@ -357,7 +357,7 @@ static void do_release(const command *command) {
 
 static void lease_ended(void *context, ticketing_status status) {
     char *tag = context;
-    if (status == TICKETING_ERROR_LEASE_ENDED) {
+    if (status != TICKETING_OK) {
         print(tag, "ended");
     }
     free(tag);
@@ -372,7 +372,9 @@ static void do_lease_end(const command *command) {
         return;
     }
     ticketing_status status = ticketing_ticket_on_lease_end(entry->ticket, lease_ended, tag);
-    if (status != TICKETING_OK) {
+    if (status == TICKETING_ERROR_CLOSED) {
+        lease_ended(tag, status);
+    } else if (status != TICKETING_OK) {
         print_error(tag, status);
         free(tag);
     }

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "merge.h"
+#include "pasted.h"
 #include "text.h"
 #include "url.h"
 
@@ -26,14 +27,14 @@ typedef ticketing_status (*variable_reader)(ticketing_options *options, char *va
 
 static ticketing_status read_addresses(ticketing_options *options, char *value) {
     ticketing_status status = TICKETING_OK;
-    for (char *rest = text_bare(value); status == TICKETING_OK && rest != NULL;) {
-        status = ticketing_options_add_address(options, text_take(&rest, ','));
+    for (char *rest = pasted_clean(value); status == TICKETING_OK && rest != NULL;) {
+        status = ticketing_options_add_address(options, pasted_trim(text_take(&rest, ',')));
     }
     return status;
 }
 
 static ticketing_status read_fingerprint(ticketing_options *options, char *value) {
-    if (ticketing_options_set_fingerprint(options, text_bare(value)) == TICKETING_OK) {
+    if (ticketing_options_set_fingerprint(options, pasted_clean(value)) == TICKETING_OK) {
         return TICKETING_OK;
     }
     return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
@@ -49,7 +50,7 @@ static ticketing_status read_token_file(ticketing_options *options, char *value)
 }
 
 static ticketing_status read_tls(ticketing_options *options, char *value) {
-    const char *mode = text_bare(value);
+    const char *mode = pasted_clean(value);
     if (strcasecmp(mode, "system") == 0) {
         return ticketing_options_set_tls_system_roots(options);
     }
@@ -69,7 +70,7 @@ static ticketing_status read_tls_ca(ticketing_options *options, char *value) {
 }
 
 static ticketing_status read_server_name(ticketing_options *options, char *value) {
-    return ticketing_options_set_server_name(options, text_bare(value));
+    return ticketing_options_set_server_name(options, pasted_clean(value));
 }
 
 static ticketing_status read_variable(ticketing_options *options, const char *name, variable_reader read) {

@@ -158,6 +158,11 @@ ticketing_status ticketing_options_add_address(ticketing_options *options, const
                             "an address is a URL, or has an @; write it as host:port, or give the URL to "
                             "ticketing_options_set_url, in C++ to Options::from_url, or in TICKETING_URL");
     }
+    if (strchr(address, ';') != NULL) {
+        return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                            "address \"%s\" has a semicolon; give each address by itself, or with commas in a variable",
+                            address);
+    }
     char *complete = complete_address(address);
     ticketing_status status = complete == NULL ? options_no_memory(options) : add_endpoint(options, complete, address);
     if (status != TICKETING_OK) {

@@ -17,8 +17,10 @@ static const struct {
     [TICKETING_ERROR_TIMEOUT] = {"Timeout", "the lock was not granted within the wait; wait longer or try again"},
     [TICKETING_ERROR_BUSY] = {"Busy", "the server is at capacity; try again later or raise its limits"},
     [TICKETING_ERROR_NOT_CONNECTED] = {"NotConnected", "no server could be reached; ticketing_broker_failure says why"},
-    [TICKETING_ERROR_UNAUTHORIZED] = {"Unauthorized", "the server refused the token, or its cluster has another "
-                                                      "fingerprint; check the client's token and fingerprint"},
+    [TICKETING_ERROR_UNAUTHORIZED] = {"Unauthorized",
+                                      "the server refused the token, or its cluster has another "
+                                      "fingerprint; check the client's token and fingerprint; in a URL, "
+                                      "a colon before the @ is part of the token: write ticketing://TOKEN@HOST"},
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
                                    "no server grants locks now: after a crash the service waits for old leases to end, "
                                    "a cluster needs a majority of its nodes; wait longer or try again"},

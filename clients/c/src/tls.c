@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "bounds.h"
@@ -21,6 +22,8 @@ SSL_CTX *tls_context_new(ticketing_options *options) {
     if (options->tls == TLS_SYSTEM_ROOTS) {
         is_ready = SSL_CTX_set_default_verify_paths(context);
     } else if (options->tls == TLS_CA_FILE) {
+        /* Otherwise only a self-signed certificate of the file is trusted. */
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
         problem = ca_file_load(SSL_CTX_get_cert_store(context), options->ca_file);
         is_ready = problem == NULL;
     }
@@ -53,11 +56,21 @@ static int set_name(SSL *ssl, const char *name, int verify) {
     return is_address ? X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) : SSL_set1_host(ssl, name);
 }
 
+/* Neither certificates nor SNI have the final dot of an absolute name. OpenSSL ignores the case itself. */
+static int set_name_without_dot(SSL *ssl, const char *name, int verify) {
+    size_t size = strlen(name);
+    char *relative = strndup(name, size > 1 && name[size - 1] == '.' ? size - 1 : size);
+    int is_set = relative != NULL && set_name(ssl, relative, verify);
+    free(relative);
+    return is_set;
+}
+
 int tls_start(tls *tls, SSL_CTX *context, const char *name, int verify) {
     tls->ssl = SSL_new(context);
     tls->incoming = BIO_new(BIO_s_mem());
     tls->outgoing = BIO_new(BIO_s_mem());
-    if (tls->ssl == NULL || tls->incoming == NULL || tls->outgoing == NULL || !set_name(tls->ssl, name, verify)) {
+    if (tls->ssl == NULL || tls->incoming == NULL || tls->outgoing == NULL ||
+        !set_name_without_dot(tls->ssl, name, verify)) {
         BIO_free(tls->incoming);
         BIO_free(tls->outgoing);
         SSL_free(tls->ssl);

@@ -2,11 +2,13 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 #include "keys.h"
+#include "pasted.h"
 #include "text.h"
 
 #define PLAIN_SCHEME "ticketing://"
@@ -92,8 +94,11 @@ static ticketing_status read_authority(ticketing_options *url, char *rest) {
         status = read_token(url, rest);
         rest = token_end + 1;
     }
+    if (status == TICKETING_OK && strchr(rest, ';') != NULL) {
+        return fail(url, "it has a semicolon among the hosts; separate them with commas");
+    }
     while (status == TICKETING_OK && rest != NULL) {
-        status = read_host(url, text_take(&rest, ','));
+        status = read_host(url, pasted_trim(text_take(&rest, ',')));
     }
     if (status == TICKETING_OK && url->endpoint_count % 2 == 0) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT,
@@ -118,8 +123,9 @@ static ticketing_status read_parameter(ticketing_options *url, char *value, cons
     if (value == NULL || value[0] == 0) {
         return options_fail(url, TICKETING_ERROR_INVALID_INPUT, "%s is empty; give it a value, or remove it", name);
     }
-    values[index] = value;
-    return decode(url, name, value);
+    ticketing_status status = decode(url, name, value);
+    values[index] = index == FINGERPRINT || index == SERVER_NAME ? pasted_clean(value) : value;
+    return status;
 }
 
 static ticketing_status read_query(ticketing_options *url, char *rest) {
@@ -135,6 +141,9 @@ static ticketing_status read_query(ticketing_options *url, char *rest) {
     }
     if (url->token != NULL && values[TOKEN_FILE] != NULL) {
         return fail(url, "it has both a token and token_file; remove one of them");
+    }
+    if (values[SERVER_NAME] != NULL && (values[SERVER_NAME][0] == 0 || pasted_has_blank(values[SERVER_NAME]))) {
+        return fail(url, "server_name must be a host name or IP address");
     }
     if (values[FINGERPRINT] != NULL && ticketing_options_set_fingerprint(url, values[FINGERPRINT]) != TICKETING_OK) {
         return fail(url, "fingerprint must be 64 hexadecimal digits, as the server prints it");
@@ -175,6 +184,19 @@ static ticketing_status parse(ticketing_options *url, char *rest) {
     return status == TICKETING_OK && rest != NULL && rest[0] != 0 ? read_query(url, rest) : status;
 }
 
+/* A fault may come from a character that the user cannot see. */
+static ticketing_status parse_pasted(ticketing_options *url, char *text) {
+    text = pasted_clean(text);
+    unsigned oddity = pasted_first_oddity(text);
+    ticketing_status status = parse(url, text);
+    if (status == TICKETING_ERROR_INVALID_INPUT && oddity != 0) {
+        size_t used = strlen(url->error);
+        snprintf(url->error + used, sizeof url->error - used,
+                 "; it has the character U+%04X, which may come from pasting: remove it", oddity);
+    }
+    return status;
+}
+
 ticketing_status url_set(ticketing_options *options, const char *url, const char *name) {
     if (url == NULL) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s is NULL; give one such as %s127.0.0.1", name,
@@ -183,7 +205,7 @@ ticketing_status url_set(ticketing_options *options, const char *url, const char
     char *text = strdup(url);
     ticketing_options *parsed = ticketing_options_new();
     int has_memory = text != NULL && parsed != NULL;
-    ticketing_status status = has_memory ? parse(parsed, text_bare(text)) : TICKETING_ERROR_RESOURCES;
+    ticketing_status status = has_memory ? parse_pasted(parsed, text) : TICKETING_ERROR_RESOURCES;
     if (status == TICKETING_ERROR_RESOURCES) {
         options_no_memory(options);
     } else if (status != TICKETING_OK) {

@@ -226,6 +226,14 @@ void release(const std::string &tag, const Arguments &arguments) {
     });
 }
 
+void await_lease_end(const std::string &tag, const Arguments &arguments) {
+    try {
+        tickets.find(arguments.at("ticket"))->on_lease_end([tag] { print(tag, "ended"); });
+    } catch (const ticketing::Closed &) {
+        print(tag, "ended");
+    }
+}
+
 std::string pairs(const Arguments &arguments) {
     const auto broker = brokers.find(arguments.at("broker"));
     const std::string prefix = unhex(arguments.at("key"));
@@ -280,7 +288,7 @@ void run(const std::string &verb, const std::string &tag, const Arguments &argum
         } else if (verb == "release") {
             release(tag, arguments);
         } else if (verb == "lease-end") {
-            tickets.find(arguments.at("ticket"))->on_lease_end([tag] { print(tag, "ended"); });
+            await_lease_end(tag, arguments);
         } else if (verb == "remaining") {
             print(tag, "remaining ms=" + std::to_string(tickets.find(arguments.at("ticket"))->remaining().count()));
         } else if (verb == "events") {

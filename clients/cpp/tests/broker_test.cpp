@@ -384,6 +384,15 @@ TEST_F(BrokerTest, ALongHoldOutlastsItsLeaseUntilItIsLost) {
     EXPECT_THROW(broker_.with_hold("k", {.lease = seconds(2)}, seconds(60), work), ticketing::LeaseEnded);
 }
 
+TEST_F(BrokerTest, ClosingDuringALongHoldTellsTheWork) {
+    ticketing::Ticket ticket = broker_.hold("k", times, seconds(60));
+    const auto ended = std::make_shared<std::promise<void>>();
+    ticket.on_lease_end([ended] { ended->set_value(); });
+    broker_.close();
+    EXPECT_EQ(ended->get_future().wait_for(seconds(20)), std::future_status::ready);
+    EXPECT_THROW(ticket.on_lease_end([] {}), ticketing::Closed);
+}
+
 TEST_F(BrokerTest, ARefusedOrInvalidLongHoldThrows) {
     server().restart_answer = 'E';
     EXPECT_THROW((void)broker_.hold_set({"a", "b"}, times, std::chrono::hours(1)), ticketing::HoldRefused);
