@@ -13,6 +13,7 @@
 #define PROOF_SIZE 32
 #define FINGERPRINT_SIZE 32
 #define NO_SLOT 255
+#define CODE_BAD_KEY 1
 #define CODE_NOT_ACTIVE 3
 #define CODE_NO_LEADER 4
 /* Largest request: G with sixteen keys of 128 bytes. */

@@ -2,6 +2,13 @@
 
 #include <stddef.h>
 
+#include "protocol.h"
+
+/* The client has checked the key rule, so only the rights remain. */
+#define KEY_REFUSED                                                                                                    \
+    "the server refused the key: the rights of this client token do not cover it; check the application's prefixes "   \
+    "in the server's rights file"
+
 static const struct {
     const char *name;
     const char *text;
@@ -24,9 +31,7 @@ static const struct {
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
                                    "no server grants locks now: after a crash the service waits for old leases to end, "
                                    "a cluster needs a majority of its nodes; wait longer or try again"},
-    [TICKETING_ERROR_REJECTED] =
-        {"Rejected",
-         "the server rejected the request's values; check the token's rights to the key, and the server's version"},
+    [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
     [TICKETING_ERROR_INSUFFICIENT_LEASE] = {"InsufficientLease",
                                             "the lock was granted with too little lease left and is being released; "
                                             "ask for a longer lease"},
@@ -56,6 +61,9 @@ const char *ticketing_status_name(ticketing_status status) {
 }
 
 const char *ticketing_strerror(ticketing_status status) {
+    if (ticketing_rejection_code(status) == CODE_BAD_KEY) {
+        return KEY_REFUSED;
+    }
     size_t kind = ticketing_kind(status);
     return kind < sizeof STATUSES / sizeof *STATUSES ? STATUSES[kind].text : "unknown status";
 }

@@ -195,15 +195,9 @@ void acquire(const std::string &tag, const Arguments &arguments) {
         }
     }
     const std::vector<std::string_view> views(keys.begin(), keys.end());
-    const std::weak_ptr<ticketing::Broker> explaining = arguments.count("explain") ? broker : nullptr;
-    auto report = [tag, explaining](ticketing_status status, std::unique_ptr<ticketing::Ticket> ticket) {
+    auto report = [tag](ticketing_status status, std::unique_ptr<ticketing::Ticket> ticket) {
         if (status != TICKETING_OK) {
-            std::string text = error_text(status);
-            if (const auto asked = explaining.lock()) {
-                text += explanation(status == TICKETING_ERROR_NOT_CONNECTED ? asked->failure()
-                                                                            : ticketing_strerror(status));
-            }
-            print(tag, text);
+            print(tag, error_text(status));
             return;
         }
         const std::string text = "granted token=" + std::to_string(ticket->token()) +
@@ -211,6 +205,14 @@ void acquire(const std::string &tag, const Arguments &arguments) {
         tickets.put(tag, std::move(ticket));
         print(tag, text);
     };
+    // Only the exceptions of blocking calls have messages.
+    if (arguments.count("explain")) {
+        report(TICKETING_OK, std::make_unique<ticketing::Ticket>(
+                                 arguments.count("hold_max")
+                                     ? broker->hold_set(views, options, seconds(std::stoll(arguments.at("hold_max"))))
+                                     : broker->acquire_set(views, options)));
+        return;
+    }
     ticketing::Operation operation =
         arguments.count("hold_max")
             ? broker->hold_async(views, options, seconds(std::stoll(arguments.at("hold_max"))), std::move(report))
@@ -349,7 +351,8 @@ int main() {
         const std::string &tag = words.at(1);
         if (!is_known(verb, arguments)) {
             print(tag, "error BadCommand");
-        } else if (verb == "ready" || verb == "close" || verb == "pairs") {
+        } else if (verb == "ready" || verb == "close" || verb == "pairs" ||
+                   (verb != "open" && arguments.count("explain"))) {
             start(verb, tag, arguments);
         } else {
             run(verb, tag, arguments);

@@ -8,10 +8,12 @@
 
 #include <chrono>
 #include <cstdint>
+#include <cstdio>
 #include <functional>
 #include <memory>
 #include <new>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -473,6 +475,8 @@ class Broker {
   private:
     // Enough for five host names of 255 bytes, each with a sentence.
     static constexpr std::size_t failure_size = 2048;
+    // The protocol's BadKey.
+    static constexpr int bad_key_code = 1;
 
     struct Free {
         void operator()(ticketing_broker *broker) const noexcept { ticketing_broker_free(broker); }
@@ -529,9 +533,53 @@ class Broker {
             throw_status(status, bound ? ticketing_hold_problem(keys.data(), keys.size(), &options, *bound)
                                        : ticketing_acquire_problem(keys.data(), keys.size(), &options));
         }
+        if (ticketing_rejection_code(status) == bad_key_code) {
+            throw_status(status, refusal_of(keys).c_str());
+        }
         if (status != TICKETING_OK) {
             fail(status);
         }
+    }
+
+    // The library has checked the key rule, so only the rights remain.
+    static std::string refusal_of(const std::vector<ticketing_key> &keys) {
+        std::set<std::string_view> distinct;
+        for (const ticketing_key &key : keys) {
+            distinct.emplace(static_cast<const char *>(key.bytes), key.size);
+        }
+        std::string names;
+        for (const std::string_view key : distinct) {
+            names += (names.empty() ? "\"" : ", \"") + visible(key) + '"';
+        }
+        const bool is_set = distinct.size() > 1;
+        return (is_set ? "the server refused the keys " : "the server refused the key ") + names +
+               ": the rights of this client token do not cover " + (is_set ? "all of them" : "it") +
+               "; check the application's prefixes in the server's rights file";
+    }
+
+    // Writes the control and bidi characters of a valid key as in \u001b.
+    static std::string visible(std::string_view key) {
+        std::string shown;
+        for (std::size_t at = 0; at < key.size();) {
+            const unsigned first = static_cast<unsigned char>(key[at]);
+            const std::size_t size = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+            unsigned code = size == 1 ? first : first & (0x7fu >> size);
+            for (const char next : key.substr(at + 1, size - 1)) {
+                code = code << 6 | (static_cast<unsigned char>(next) & 0x3fu);
+            }
+            const bool is_control = code < 0x20 || (code >= 0x7f && code <= 0x9f);
+            const bool is_bidi = code == 0x61c || code == 0x200e || code == 0x200f ||
+                                 (code >= 0x202a && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
+            if (is_control || is_bidi) {
+                char escape[sizeof "\\u10ffff"];
+                std::snprintf(escape, sizeof escape, "\\u%04x", code);
+                shown += escape;
+            } else {
+                shown += key.substr(at, size);
+            }
+            at += size;
+        }
+        return shown;
     }
 
     [[noreturn]] void fail(ticketing_status status) const {
