@@ -18,10 +18,8 @@ static DEFAULT_PORT_IN_USE: Mutex<()> = Mutex::const_new(());
 
 /// Parts of the messages for a key and for a set that the token has no right to.
 const REFUSALS: [&[&str]; 2] = [
-    &[
-        "the server refused the key \"a\": the rights of this client token do not cover it; check the \
-       application's prefixes in the server's rights file",
-    ],
+    &["the server refused the key \"a\": the rights of this client token do not cover it; check \
+       the application's prefixes in the server's rights file"],
     &["\"a\"", "\"b\"", "the rights of this client token do not cover all of them"],
 ];
 
