@@ -97,7 +97,8 @@ pub(crate) fn explain(error: &io::Error) -> String {
 
 /// Whether the server's own certificate says `CA:TRUE`. rustls reports that only as text.
 fn is_of_an_authority(reason: &CertificateError) -> bool {
-    matches!(reason, CertificateError::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity"))
+    let CertificateError::Other(other) = reason else { return false };
+    format!("{other:?}").contains("CaUsedAsEndEntity")
 }
 
 /// Returns the name that the certificate must be valid for: by default the host of the address.

@@ -26,13 +26,13 @@ key() {
 self_signed() {
   local extension options=()
   for extension in "${@:3}"; do options+=(-addext "$extension"); done
-  openssl req -x509 -key "$(key_of "$1")" -subj "/CN=$2" -days $DAYS "${options[@]}" -out "$1.pem"
+  openssl req -x509 -key "$(key_of "$1")" -subj "/CN=$2" -days "$DAYS" "${options[@]}" -out "$1.pem"
 }
 
 # issued FILE COMMON_NAME ISSUER [EXTENSION...]
 issued() {
   openssl req -new -key "$(key_of "$1")" -subj "/CN=$2" |
-    openssl x509 -req -CA "$3.pem" -CAkey "$(key_of "$3")" -days $DAYS -extfile <(printf '%s\n' "${@:4}") -out "$1.pem"
+    openssl x509 -req -CA "$3.pem" -CAkey "$(key_of "$3")" -days "$DAYS" -extfile <(printf '%s\n' "${@:4}") -out "$1.pem"
 }
 
 # Most servers share one key.
@@ -57,7 +57,7 @@ done
 self_signed other-root 'Test root' "${AUTHORITY[1]}"
 self_signed plain-root 'Test plain-root'
 self_signed bare-root 'Test bare-root' basicConstraints=CA:TRUE "${NO_IDENTIFIERS[@]}"
-openssl req -new -key v1-root.key -subj '/CN=Test v1-root' | openssl x509 -req -key v1-root.key -days $DAYS -out v1-root.pem
+openssl req -new -key v1-root.key -subj '/CN=Test v1-root' | openssl x509 -req -key v1-root.key -days "$DAYS" -out v1-root.pem
 for name in intermediate other-intermediate; do
   issued $name "Test $name" root "${AUTHORITY[@]}"
 done
