@@ -110,3 +110,37 @@ def test_an_async_with_block_reports_work_that_outlived_the_lease() -> None:
                 await serving
 
     asyncio.run(main())
+
+
+@pytest.mark.ticketing(long_holds=True)
+@pytest.mark.parametrize("hold_max", [None, 600])
+def test_work_that_outlives_its_broker_is_told(
+    ticketing_broker: ticketing.Broker, hold_max: int | None
+) -> None:
+    before, after, unwanted = (threading.Event() for _ in range(3))
+    done = ticketing_broker.acquire("done", wait=5, lease=2, hold_max=hold_max)
+    ticket = ticketing_broker.acquire("k", wait=5, lease=3, hold_max=hold_max)
+    ticket.on_lease_end(before.set)
+    ticketing_broker.close()
+    done.on_lease_end(unwanted.set)
+    was_in_time = done.remaining > 0.5
+    done.abandon()
+    assert before.wait(PATIENCE)
+    assert ticket.remaining <= 0
+    ticket.on_lease_end(after.set)
+    assert after.wait(PATIENCE)
+    assert not (was_in_time and unwanted.is_set())
+
+
+@pytest.mark.ticketing(long_holds=True)
+@pytest.mark.usefixtures("ticketing_server")
+def test_a_task_that_outlives_its_broker_is_told_in_the_loop() -> None:
+    async def main() -> None:
+        told: asyncio.Future[object] = asyncio.Future()
+        async with ticketing.AsyncBroker.from_env() as broker:
+            ticket = await broker.acquire("k", wait=5, lease=2, hold_max=600)
+            ticket.on_lease_end(lambda: told.set_result(asyncio.get_running_loop()))
+        assert await asyncio.wait_for(told, PATIENCE) is asyncio.get_running_loop()
+        assert ticket.remaining <= 0
+
+    asyncio.run(main())

@@ -19,6 +19,7 @@ from ._acquiring import AcquireCall
 from ._errors import ClientCapacityError, ClosedError, IndeterminateError, ReleaseUnconfirmedError
 from ._grant import Clocks
 from ._holding import Hold
+from ._lease_end import LeaseEnd
 from ._leftovers import Leftover
 from ._limits import CONNECTIONS_SINGLE, LEFTOVER_COUNT_MAX, Timing
 from ._link import Action, Link, Phase
@@ -169,6 +170,12 @@ class Engine:
             call.close(now)
         for link in self.links:
             link.close(now)
+        self._hand_over_notices()
+
+    def _hand_over_notices(self) -> None:
+        for owner in self.timers.owners():
+            if isinstance(owner, LeaseEnd):
+                owner.outlive_engine()
 
     def crash(self, error: BaseException, now: float) -> None:
         """End all calls after an unexpected error. It relies on as little state as possible."""
@@ -177,6 +184,7 @@ class Engine:
         acquires, self._acquires = self._acquires, set()
         releases, self._releases = self._releases, set()
         waiting, self.waiting = self.waiting, {}
+        self._hand_over_notices()
         self.timers = Timers()
         self.writable.clear()
         self.actions = [(Action.DISCONNECT, link) for link in self.links]

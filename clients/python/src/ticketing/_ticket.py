@@ -82,7 +82,7 @@ class BaseTicket:
         """Call a function at valid_before, unless the lock is released before that.
 
         With asyncio, it is called in the event loop, so it must return soon. Otherwise it is called
-        in a thread of its own, where sys.exit() does not end the program. It is not called after
+        in a thread of its own, where sys.exit() does not end the program. It is called even if
         the broker has closed. Thread-safe.
         """
         self._broker._owner.check()
@@ -103,7 +103,8 @@ class BaseTicket:
     def _watch_lease(self, callback: Callable[[], object]) -> None:
         if self._release is None:
             if self._lease_end is None:
-                self._lease_end = LeaseEnd(self._broker._engine, self._grant, self._run)
+                broker = self._broker
+                self._lease_end = LeaseEnd(broker._engine, self._grant, self._run, broker._post)
             self._lease_end.add(callback, monotonic())
 
     def _begin_release(self, promise: Promise[bool | TicketingError] | None) -> None:
@@ -117,7 +118,7 @@ class BaseTicket:
         if call is not None:
             call.supersede(monotonic())
         if self._lease_end is not None:
-            engine.timers.cancel(self._lease_end)
+            self._lease_end.cancel()
         call = self._release = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
         call.join(promise)
         engine.release(call, monotonic())
@@ -139,7 +140,7 @@ class BaseTicket:
         def release() -> None:
             grant.stop()
             if lease_end is not None:
-                engine.timers.cancel(lease_end)
+                lease_end.cancel()
             engine.release(call, monotonic())
 
         self._broker._post(release)

@@ -42,6 +42,10 @@ class Timers:
         """Remove the owner's deadline, if it has one."""
         self._deadlines.pop(owner, None)
 
+    def owners(self) -> list[TimerOwner]:
+        """Return all that have a deadline."""
+        return list(self._deadlines)
+
     def expire(self, now: float) -> None:
         """Call every owner whose deadline has passed, in the order of the deadlines."""
         if now < self.earliest:

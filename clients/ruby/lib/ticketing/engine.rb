@@ -124,6 +124,7 @@ module Ticketing
       @timers.cancel(@drain)
       (@releases.keys + @withdrawals.keys + @leftovers.keys).each { |call| call.close(now) }
       @links.each { |link| link.shut(now) }
+      @timers.owners.grep(Grant).each(&:outlive_engine)
     end
 
     # Goes on with a release or withdrawal that was not confirmed in time. Returns the Leftover, or nil.

@@ -56,12 +56,23 @@ module Ticketing
       return super if @deadline
       return watch_lease(@engine, now) if now < valid_before
 
-      @at_end.each { |block| @engine.callbacks.run(block) }
-      @at_end = nil
+      tell_of_end
+    end
+
+    # Waits for the end of the lease in a thread, because the work may go on after the broker has closed.
+    def outlive_engine
+      @engine.timers.cancel(self)
+      return if @began_at
+
+      # The thread inherits the worker's mask, which is not meant for the program's code.
+      Thread.new { Thread.handle_interrupt(Object => :immediate) { await_end } }.name = "ticketing lease end"
+    rescue ThreadError
+      tell_of_end if Thread.main.alive? # Otherwise the program ends.
     end
 
     # Ends the release before it has started.
     def refuse(error)
+      @at_end = nil
       tell(error)
     end
 
@@ -80,7 +91,23 @@ module Ticketing
     # It looks again soon, because a suspension of the machine can bring the end forward.
     def watch_lease(engine, now)
       @engine = engine
-      engine.timers.set(self, [valid_before, now + engine.timing.lease_watch].min) if @at_end && @outcome.nil?
+      return unless @at_end && @outcome.nil?
+      return outlive_engine if engine.closed?
+
+      engine.timers.set(self, [valid_before, now + engine.timing.lease_watch].min)
+    end
+
+    def await_end
+      while @at_end && (left = valid_before - @clocks.monotonic).positive?
+        sleep([left, @engine.timing.lease_watch].min)
+      end
+      tell_of_end
+    end
+
+    def tell_of_end
+      blocks = @at_end
+      @at_end = nil
+      blocks&.each { |block| @engine.callbacks.run(block) }
     end
 
     def report(outcome, now)

@@ -62,7 +62,7 @@ module Ticketing
     end
 
     # Calls the block when the lease ends, in a thread of the broker, so that the program can stop the work.
-    # It is not called if the lock is released or the broker is closed before.
+    # It is not called if the lock is released before. It is called even if the broker has closed.
     # @return [void]
     def on_lease_end(&block)
       raise InvalidInputError, "on_lease_end without a block: give one" unless block

@@ -49,6 +49,11 @@ module Ticketing
       end
     end
 
+    # Returns all that have a deadline.
+    def owners
+      @entries.filter_map(&:owner)
+    end
+
     # Calls the owners whose deadline has passed.
     def expire(now)
       while (at = self.next) && at <= now
