@@ -6,6 +6,7 @@ cd "$(dirname "$0")/.."
 export PATH="$PROGRAMS:$PATH"
 cd clients/ruby
 ../../.ci/install/ruby.sh
+export RUBYLIB="${CI_TOOLS:-$PWD/../../target/ci-tools}/timecop/lib"
 
 scripts/public-api.sh
 rake gem rubocop rbs test frameworks

@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Generator, Iterable
-from time import monotonic
 from types import TracebackType
 from typing import Any, TypeVar
 
 from ._acquiring import AcquireCall
 from ._broker import BaseBroker
+from ._clocks import monotonic
 from ._errors import TicketingError, unwrap
 from ._grant import Grant
 from ._keys import check_key, check_keys

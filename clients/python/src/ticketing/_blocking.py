@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
-from time import monotonic
 from types import TracebackType
 
 from ._acquiring import AcquireCall
 from ._broker import BaseBroker
 from ._cancellation import Cancellation
+from ._clocks import monotonic
 from ._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
 from ._grant import Grant
 from ._keys import check_key, check_keys

@@ -5,8 +5,8 @@ from __future__ import annotations
 import selectors
 import socket
 import ssl
-from time import monotonic
 
+from ._clocks import monotonic
 from ._link import Link, connect_failure, loss
 from ._settings import Settings
 from ._sockets import watch

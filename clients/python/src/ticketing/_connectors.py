@@ -9,8 +9,9 @@ import selectors
 import socket
 import sys
 from collections.abc import Callable, Coroutine
-from time import monotonic
 from typing import Any, TypeAlias
+
+from ._clocks import monotonic
 
 _Done: TypeAlias = Callable[[Exception | None, float], None]
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import NamedTuple, TypeAlias
 
+from . import _clocks
 from ._limits import SUSPENSION_SECONDS_MIN
 from ._timers import TimerOwner
 
@@ -16,8 +16,8 @@ Moment: TypeAlias = tuple[float, float]
 class Clocks(NamedTuple):
     """The monotonic clock can stand still while the machine is suspended, unlike the wall clock."""
 
-    monotonic: Callable[[], float] = time.monotonic
-    wall: Callable[[], float] = time.time
+    monotonic: Callable[[], float] = _clocks.monotonic
+    wall: Callable[[], float] = _clocks.wall
 
 
 class Grant:

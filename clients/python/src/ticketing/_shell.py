@@ -7,11 +7,11 @@ import contextlib
 import socket
 from collections.abc import Callable, Coroutine
 from math import inf
-from threading import get_ident
-from time import monotonic
+from threading import Timer, get_ident
 from typing import Any, cast
 
 from . import _names as names
+from ._clocks import faked_lead, monotonic
 from ._connectors import LoopConnector
 from ._dialing import Dialer
 from ._engine import Engine
@@ -92,7 +92,7 @@ class Shell:
         self._connecting: dict[Link, Callable[[], object]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         self._connector = LoopConnector(self._spawn, self.run)
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: asyncio.TimerHandle | Timer | None = None
         self._timer_at = inf
         self._pumping = False
         self._ended = asyncio.Event()
@@ -206,7 +206,16 @@ class Shell:
         if self._timer is not None:
             self._timer.cancel()
         self._timer_at = at
-        self._timer = self.loop.call_at(self.loop.time() + at - monotonic(), self._tick)
+        if faked_lead():  # The loop's timers may stand still.
+            self._timer = Timer(at - monotonic(), self._tick_soon)
+            self._timer.daemon = True
+            self._timer.start()
+        else:
+            self._timer = self.loop.call_later(at - monotonic(), self._tick)
+
+    def _tick_soon(self) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop has closed.
+            self.loop.call_soon_threadsafe(self._tick)
 
     def _tick(self) -> None:
         self._timer_at = inf

@@ -6,10 +6,10 @@ import inspect
 import logging
 import warnings
 from collections.abc import Callable
-from time import monotonic
 from typing import NoReturn
 
 from ._broker import BaseBroker
+from ._clocks import faked_lead, monotonic
 from ._errors import LeaseEndedError, TicketingError
 from ._grant import Grant
 from ._keys import decoded
@@ -70,7 +70,7 @@ class BaseTicket:
         It moves earlier when the wall clock shows that the machine was suspended. With
         hold_max, it moves later with each restart of the lease, until it has passed once.
         """
-        return self._grant.valid_before()
+        return self._grant.valid_before() + faked_lead()
 
     @property
     def remaining(self) -> float:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable
-from time import monotonic
 from typing import Generic, TypeVar
+
+from ._clocks import monotonic
 
 T = TypeVar("T")
 

@@ -11,9 +11,9 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from time import monotonic
 
 from . import _names as names
+from ._clocks import monotonic
 from ._connection import Connection
 from ._connectors import SelectorConnector
 from ._dialing import Dialer

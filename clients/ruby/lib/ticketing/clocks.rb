@@ -2,17 +2,30 @@
 
 module Ticketing
   # The clocks, in seconds. The monotonic one can stand still while the machine is suspended, unlike the wall
-  # clock.
+  # clock. Both are real even while a program's test fakes time, because the server's leases are.
   # @api private
   module Clocks
+    # Timecop replaces the method when it is loaded, and keeps the original under this name.
+    ORIGINAL = :clock_gettime_without_mock
+    READ = Process.method(Process.respond_to?(ORIGINAL) ? ORIGINAL : :clock_gettime)
+    private_constant :ORIGINAL, :READ
+
     module_function
 
     def monotonic
-      Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      READ.call(Process::CLOCK_MONOTONIC)
     end
 
     def wall
-      Process.clock_gettime(Process::CLOCK_REALTIME)
+      READ.call(Process::CLOCK_REALTIME)
+    end
+
+    # Returns how far a faked monotonic clock is ahead of the real one, or 0 if the program sees the real one.
+    def faked_lead
+      before = monotonic
+      seen = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      after = monotonic
+      seen.between?(before, after) ? 0 : seen - after
     end
   end
 end

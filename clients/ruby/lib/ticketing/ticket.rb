@@ -42,7 +42,7 @@ module Ticketing
     # later with each restart of the lease, until it has passed once.
     # @return [Float]
     def valid_before
-      @grant.valid_before
+      @grant.valid_before + Clocks.faked_lead
     end
 
     # @return [String] the key, or the first one of a set
@@ -58,7 +58,7 @@ module Ticketing
     # @return [Float] seconds until valid_before, negative afterwards
     def remaining
       now = Clocks.monotonic # First, so that a hold that seems to have ended stays so.
-      valid_before - now
+      @grant.valid_before - now
     end
 
     # Calls the block when the lease ends, in a thread of the broker, so that the program can stop the work.
