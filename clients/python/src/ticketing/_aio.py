@@ -13,6 +13,7 @@ from ._broker import BaseBroker
 from ._clocks import monotonic
 from ._errors import TicketingError, unwrap
 from ._grant import Grant
+from ._holding import Hold
 from ._keys import check_key, check_keys
 from ._readiness import ReadyCall
 from ._settings import check_terms
@@ -208,7 +209,10 @@ class AsyncBroker(BaseBroker):
         shell.engine.acquire(call, now)
         shell.pump_soon()
         try:
-            return AsyncTicket(checked, unwrap(await future), self)
+            grant = unwrap(await future)
+            if isinstance(grant, Hold):
+                shell.keep(grant)
+            return AsyncTicket(checked, grant, self)
         except asyncio.CancelledError:
             shell.run(lambda: call.discard(monotonic()))
             raise
@@ -239,6 +243,7 @@ class AsyncBroker(BaseBroker):
         if shell is None or shell.engine.closing or not self._owner.is_current():
             return
         self._post(shell.begin_close)  # The garbage collector can run in any thread.
+        shell.dismiss_stand_in()  # The loop may have closed.
         self._warn_of_drop()
 
     async def close(self) -> None:

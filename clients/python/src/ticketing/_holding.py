@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING
 
 from . import _wire as wire
@@ -51,13 +52,15 @@ class LaterRestart(Restart):
 
     __slots__ = ("_hold",)
 
-    def __init__(self, engine: Engine, hold: Hold) -> None:
-        super().__init__(engine, hold, hold.restarted)
+    def __init__(
+        self, engine: Engine, hold: Hold, ended: Callable[[bool | TicketingError, float], None]
+    ) -> None:
+        super().__init__(engine, hold, ended)
         self._hold = hold
 
     def dispatch(self, now: float) -> None:
-        """Queue the request, unless a suspension has ended the hold."""
-        if self._hold.valid_before() <= now:
+        """Queue the request, unless the hold has ended or stopped."""
+        if self._hold.is_stopped or self._hold.valid_before() <= now:
             self._time_out(now)
         else:
             super().dispatch(now)
@@ -77,7 +80,18 @@ class LaterRestart(Restart):
 class Hold(Grant):
     """A grant that lasts until its bound, as long as the server confirms restarts in time."""
 
-    __slots__ = ("_began", "_ended_at", "_engine", "_lease", "_restart", "_term", "_watcher", "key")
+    __slots__ = (
+        "_began",
+        "_ended_at",
+        "_engine",
+        "_lease",
+        "_restart",
+        "_term",
+        "_term_aside",
+        "_watcher",
+        "is_stopped",
+        "key",
+    )
 
     def __init__(self, engine: Engine, key: bytes, token: int, terms: Terms, now: float) -> None:
         """Create the hold of a grant that has just come. The key is its first."""
@@ -88,7 +102,10 @@ class Hold(Grant):
         self.key = key
         self._lease = terms.lease
         #: The lease that the last confirmed restart began. No caller sees it before the first.
-        self._term = self._new_term()
+        self._term = self._new_term(self._began)
+        #: The same for the restarts of a StandIn. Only its thread changes it.
+        self._term_aside = self._term
+        self.is_stopped = False
         self._ended_at: float | None = None
         self._restart: Restart | None = None
         self._watcher: TimerOwner | None = None
@@ -99,10 +116,16 @@ class Hold(Grant):
         A lock could be left locked by a fork or a signal handler, so the end is latched instead.
         """
         now = self._clocks.monotonic()
-        end = min(self._term.valid_before(), super().valid_before())
+        end = min(self._lease_end(), super().valid_before())
         if end <= now and self._ended_at is None:
             self._ended_at = end
         return end if self._ended_at is None else self._ended_at
+
+    @property
+    def overdue_at(self) -> float:
+        """When half of the lease is over. Never, if the lease reaches the bound already."""
+        end = self._lease_end()
+        return end - self._lease / 2 if end < super().valid_before() else inf
 
     def begin(self, ended: Callable[[bool | TicketingError, float], None], now: float) -> None:
         """Send the first restart, which shows whether the server allows long holds."""
@@ -116,18 +139,19 @@ class Hold(Grant):
 
     def expired(self, now: float) -> None:
         """Begin the next restart, unless the lease reaches the bound already."""
-        if self._term.valid_before() >= super().valid_before():
+        if self._lease_end() >= super().valid_before():
             self.stop()
             return
         self._began = (now, self._clocks.wall() - now)
-        self._restart = LaterRestart(self._engine, self)
+        self._restart = LaterRestart(self._engine, self, self.restarted)
         self._restart.begin(self.valid_before(), now)
 
     def restarted(self, outcome: bool | TicketingError, now: float) -> None:
         """Handle the end of a later restart."""
-        has_ended = self.valid_before() <= now
-        if outcome is True and not has_ended:
-            self._term = self._new_term()
+        # Without an answer, the hold has time left only if a StandIn has renewed it.
+        if outcome is not False and now < self.valid_before():
+            if outcome is True:
+                self._term = self._new_term(self._began)
             self.go_on()
             return
         if outcome is False and self._ended_at is None:
@@ -136,17 +160,30 @@ class Hold(Grant):
             self._engine.timers.set(self._watcher, now)
         self.stop()
 
+    def restarted_aside(self, began: Moment, outcome: bool | TicketingError, now: float) -> None:
+        """Handle the end of a StandIn's restart, in its thread."""
+        if self.is_stopped or self.valid_before() <= now:
+            return
+        if outcome is True:
+            self._term_aside = self._new_term(began)
+        elif outcome is False:
+            self._ended_at = now
+
     def watch(self, watcher: TimerOwner) -> None:
         """Wake the watcher at once if the hold is lost."""
         self._watcher = watcher
 
     def stop(self) -> None:
         """Restart the lease no more."""
+        self.is_stopped = True
         if self._restart is not None:
             self._restart.stop()
         self._restart = self._watcher = None
         self._engine.timers.cancel(self)
         self._engine.holds.discard(self)
 
-    def _new_term(self) -> Grant:
-        return Grant(self.token, self._began, self._lease, self.received_at, self._clocks)
+    def _lease_end(self) -> float:
+        return max(self._term.valid_before(), self._term_aside.valid_before())
+
+    def _new_term(self, began: Moment) -> Grant:
+        return Grant(self.token, began, self._lease, self.received_at, self._clocks)

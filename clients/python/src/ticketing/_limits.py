@@ -107,3 +107,5 @@ class Timing:
     caller_margin: float = 1.0
     #: Time between two looks for a suspension while a program waits for the end of a lease.
     lease_watch: float = 1.0
+    #: Time for an event loop to show that it runs, before a thread renews its overdue holds.
+    loop_answer: float = 0.25

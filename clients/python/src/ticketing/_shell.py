@@ -15,10 +15,12 @@ from ._clocks import faked_lead, monotonic
 from ._connectors import LoopConnector
 from ._dialing import Dialer
 from ._engine import Engine
+from ._holding import Hold
 from ._limits import Timing
 from ._link import Action, Link, Phase, connect_failure, loss
 from ._owner import Owner
 from ._settings import Settings
+from ._stand_in import StandIn
 
 
 class _Connection(asyncio.Protocol):
@@ -96,6 +98,7 @@ class Shell:
         self._timer_at = inf
         self._pumping = False
         self._ended = asyncio.Event()
+        self._stand_in: StandIn | None = None
 
     def start(self) -> None:
         """Start to connect."""
@@ -128,9 +131,22 @@ class Shell:
         self.engine.crash(error, monotonic())
         self.pump_soon()
 
+    def keep(self, hold: Hold) -> None:
+        """Have a hold renewed even while the loop runs long steps."""
+        if self._stand_in is None and not self.engine.closing:
+            self._stand_in = StandIn.start(self.engine, self.loop, self._owner)
+        if self._stand_in is not None:
+            self._stand_in.watch(hold)
+
+    def dismiss_stand_in(self) -> None:
+        """Let its thread end. Can be called in any thread."""
+        if self._stand_in is not None:
+            self._stand_in.worker.stop()
+
     def begin_close(self) -> None:
         """Close the engine without waiting for it."""
         self.engine.close(monotonic())
+        self.dismiss_stand_in()
         self.pump_soon()
 
     async def close(self) -> None:
@@ -139,6 +155,8 @@ class Shell:
         await self._ended.wait()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await self._none_live.wait()
+        if self._stand_in is not None:
+            self._stand_in.worker.close()  # It has no release to wait for.
         if self._timer is not None:
             self._timer.cancel()
 

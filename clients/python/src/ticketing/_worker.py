@@ -35,7 +35,9 @@ class Worker:
     loop cannot run.
     """
 
-    def __init__(self, settings: Settings, timing: Timing, owner: Owner) -> None:
+    def __init__(
+        self, settings: Settings, timing: Timing, owner: Owner, *, connects: bool = True
+    ) -> None:
         """Start the thread. Raises OSError without free file descriptors."""
         self._settings = settings
         self._owner = owner
@@ -59,7 +61,8 @@ class Worker:
                 self._descriptors.callback(end.close)
                 end.setblocking(False)
             self._selector.register(self._bell, selectors.EVENT_READ, self._silence)
-            self.engine.start(monotonic())
+            if connects:
+                self.engine.start(monotonic())
             self._thread.start()
         except BaseException:
             # A signal handler can raise an exception when the thread runs already.
