@@ -98,7 +98,7 @@ def random_url(dice: random.Random) -> tuple[str, dict[str, Any]]:
         "fingerprint": len(hosts) > 1 and dice.randbytes(32).hex(),
         "token_file": not token and text(),
         "ca": tls == "ca" and text(),
-        "server_name": tls != "off" and dice.random() < 0.5 and text(),
+        "server_name": tls != "off" and dice.random() < 0.5 and f"ä{dice.random()}%&",
     }
     values = {name: value for name, value in wanted.items() if value}
     pairs = [f"{name}={quote(value, safe='/+=@?:')}" for name, value in values.items()]

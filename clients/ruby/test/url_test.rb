@@ -161,7 +161,7 @@ class UrlTest < Minitest::Test
     { "addresses" => addresses, "tls" => tls, %w[token token_file].sample(random: dice) => SECRET + text.call,
       "fingerprint" => (dice.bytes(32).unpack1("H*") if addresses.size > 1),
       "ca" => (text.call if tls == "ca"),
-      "server_name" => (text.call if tls != "off" && dice.rand < 0.5) }.compact
+      "server_name" => ("ä#{dice.rand}%&" if tls != "off" && dice.rand < 0.5) }.compact
   end
 
   def random_address(dice)

@@ -39,6 +39,16 @@ def trusting(path: str | os.PathLike[str]) -> ssl.SSLContext:
         raise _refusal(
             path, "its certificate is damaged" if is_damaged else "it has no certificate"
         )
+    return lenient(context)
+
+
+def lenient(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Trust an intermediate authority by itself, and an authority without key usage.
+
+    The defaults of both depend on the version of Python.
+    """
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context
 
 

@@ -90,7 +90,7 @@ class Connection:
         """Replace the TCP socket by a TLS socket with the same descriptor."""
         self._selector.unregister(tcp)
         self._socket = None
-        name = self._settings.server_hostname or self._link.address.host
+        name = self._settings.server_name(self._link.address)
         try:
             tls = context.wrap_socket(tcp, server_hostname=name, do_handshake_on_connect=False)
         except BaseException:

@@ -97,7 +97,7 @@ class Engine:
         self._cause: str | None = None
         self._drain = _Drain(self)
         self.links = self._make_links()
-        self.router = Router(self.links)
+        self.router = Router(self.links, settings.token)
 
     def _make_links(self) -> list[Link]:
         fingerprint = self.settings.domain.fingerprint

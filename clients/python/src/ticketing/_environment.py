@@ -10,7 +10,7 @@ from ._errors import InvalidInputError
 from ._limits import PORT_DEFAULT
 from ._settings import Address, check_token
 from ._target import Target, Tls
-from ._text import trimmed
+from ._text import cleaned
 from ._url import parse_fingerprint, parse_hosts, parse_url
 
 URL: Final = "TICKETING_URL"
@@ -60,7 +60,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
     if text is None:
         return None
     if name not in (_TOKEN, _TOKEN_FILE, _CA):
-        text = trimmed(text)
+        text = cleaned(text)
     if not text:
         raise InvalidInputError(f"{name} is empty; give it a value, or unset it")
     if name not in (URL, _TOKEN) and "://" in text:
@@ -74,7 +74,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
 def _addresses(text: str) -> tuple[Address, ...]:
     if "@" in text:
         raise InvalidInputError(f"an address is host:port, not a URL; set {URL} instead")
-    return parse_hosts(part.strip() for part in text.split(","))
+    return parse_hosts(text)
 
 
 def _mode(text: str) -> Tls:

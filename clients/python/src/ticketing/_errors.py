@@ -164,6 +164,12 @@ class RejectionCode(IntEnum):
     BAD_TOKEN = 7
 
 
+def unauthorized(token: bytes) -> UnauthorizedError:
+    """Return the error for a token that the server has refused."""
+    hint = "; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST"
+    return UnauthorizedError(UnauthorizedError._message + (hint if b":" in token else ""))
+
+
 def stalled() -> NotConnectedError:
     """Return the error of a call that the broker has neither sent nor ended in time."""
     return NotConnectedError(

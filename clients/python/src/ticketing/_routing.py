@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from . import _wire as wire
-from ._errors import NoLeaderError, NotConnectedError, TicketingError, UnauthorizedError
+from ._errors import NoLeaderError, NotConnectedError, TicketingError, unauthorized
 from ._link import Link, Phase
 from ._requests import Request
 from ._session import Session
@@ -19,9 +19,10 @@ class Router:
     Requests stay on one link as long as it serves them, so that they keep their order.
     """
 
-    __slots__ = ("_current", "_last_failure", "_leader", "_links", "_turn", "refused")
+    __slots__ = ("_current", "_last_failure", "_leader", "_links", "_token", "_turn", "refused")
 
-    def __init__(self, links: Sequence[Link]) -> None:
+    def __init__(self, links: Sequence[Link], token: bytes) -> None:
+        self._token = token
         self._links = links
         self._leader: int | None = None
         #: The position of the link that took the last request, or of the next one in turn.
@@ -110,7 +111,7 @@ class Router:
     def unreachable(self) -> TicketingError:
         """Return the error of a call that found no usable link."""
         if self.refused:
-            return UnauthorizedError()
+            return unauthorized(self._token)
         delays = (f"{link.address}: {link.delay}" for link in self._links if link.delay)
         reasons = dict.fromkeys(filter(None, (self._last_failure, *delays)))
         return NotConnectedError(f"no server could be reached: {'; '.join(reasons) or _NO_ANSWER}")

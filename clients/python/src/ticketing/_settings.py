@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from . import _limits as limits
-from ._authorities import trusting
+from ._authorities import lenient, trusting
 from ._errors import InvalidInputError
 from ._listener import Listener
 
@@ -56,6 +56,10 @@ class Settings:
     def voters(self) -> int:
         """Number of slots; 0 in single mode."""
         return 0 if self.domain.fingerprint is None else len(self.addresses)
+
+    def server_name(self, address: Address) -> str:
+        """Return the name that the server's certificate must have."""
+        return (self.server_hostname or address.host).lower().removesuffix(".")
 
     @classmethod
     def check(
@@ -115,7 +119,15 @@ def _listed(addresses: str | Sequence[str]) -> list[str]:
             "an address is host:port, not a URL; give a URL to Broker.from_url or "
             "AsyncBroker.from_url"
         )
+    for text in listed:
+        refuse_semicolons(text)
     return list(listed)
+
+
+def refuse_semicolons(addresses: str) -> None:
+    """Raise InvalidInputError for a list with the wrong separator."""
+    if ";" in addresses:
+        raise InvalidInputError("separate addresses with commas, not with semicolons")
 
 
 def _bytes(name: str, value: object) -> bytes:
@@ -131,7 +143,7 @@ def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLCo
     if isinstance(ssl, _ssl.SSLContext):
         return ssl
     if isinstance(ssl, bool):
-        return _ssl.create_default_context() if ssl else None
+        return lenient(_ssl.create_default_context()) if ssl else None
     if not isinstance(ssl, (str, os.PathLike)):
         raise InvalidInputError(
             f"ssl must be True, False, the path of a CA file or an ssl.SSLContext, not {ssl!r}"

@@ -297,7 +297,7 @@ class Shell:
                     lambda: connection,
                     sock=tcp,
                     ssl=settings.ssl,
-                    server_hostname=settings.server_hostname or link.address.host,
+                    server_hostname=settings.server_name(link.address),
                     ssl_handshake_timeout=self.engine.timing.handshake,
                 )
         except (OSError, ValueError) as error:  # ValueError: invalid host name.

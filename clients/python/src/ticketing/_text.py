@@ -2,9 +2,20 @@
 
 from __future__ import annotations
 
+import re
 from typing import Final
 
 BOM: Final = "\ufeff"
+
+#: White space, controls and characters without a shape.
+_BLANK_RANGES: Final = (
+    "\x01-\x20\x7f-\xa0\xad\u034f\u061c\u115f\u1160\u1680\u180e\u2000-\u200f\u2028-\u202f"
+    "\u205f-\u206f\u3000\u3164\ufeff\uffa0\ufff9-\ufffb\U000e0000-\U000e007f"
+)
+BLANK: Final = re.compile(f"[{_BLANK_RANGES}]")
+_CORE: Final = re.compile(f"[^{_BLANK_RANGES}](?:.*[^{_BLANK_RANGES}])?", re.DOTALL)
+_PASTED: Final = re.compile(f"[{_BLANK_RANGES}\u2018-\u201f]")
+_QUOTE_PAIRS: Final = ('""', "''", "\u201c\u201d", "\u2018\u2019")
 
 
 def unquoted(text: str) -> str:
@@ -14,8 +25,23 @@ def unquoted(text: str) -> str:
 
 
 def trimmed(text: str) -> str:
-    """Remove a byte order mark, outer white space and one pair of quotes."""
-    return unquoted(text.removeprefix(BOM).strip())
+    """Remove outer blanks."""
+    core = _CORE.search(text)
+    return core[0] if core else ""
+
+
+def cleaned(text: str) -> str:
+    """Remove outer blanks, one pair of quotes, and the blanks inside it."""
+    text = trimmed(text)
+    return trimmed(text[1:-1]) if text[:1] + text[1:][-1:] in _QUOTE_PAIRS else text
+
+
+def pasting_hint(text: str) -> str:
+    """Return the end of a message that names the first blank or curly quote, if there is one."""
+    found = _PASTED.search(text)
+    if found is None:
+        return ""
+    return f"; it has the character U+{ord(found[0]):04X}, which may come from pasting: remove it"
 
 
 def decoded(data: bytes, encoding: str) -> str | None:

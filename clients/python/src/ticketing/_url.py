@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable
 from typing import Final
 from urllib.parse import unquote_to_bytes
 
 from ._errors import InvalidInputError
 from ._limits import FINGERPRINT_SIZE_BYTES, PORT_DEFAULT
-from ._settings import Address, check_token
+from ._settings import Address, check_token, refuse_semicolons
 from ._target import Target
-from ._text import decoded, trimmed
+from ._text import BLANK, cleaned, decoded, pasting_hint, trimmed
 
 _PARAMETERS: Final = ("fingerprint", "token_file", "ca", "server_name")
 _PORT_MAX: Final = 65_535
@@ -22,10 +21,11 @@ def parse_url(url: str, source: str = "URL") -> Target:
     """Return what a URL says. Messages begin with the source."""
     if not isinstance(url, str):
         raise InvalidInputError(f"the URL must be a str, not {type(url).__name__}")
+    url = cleaned(url)
     try:
-        return _parse(trimmed(url))
+        return _parse(url)
     except InvalidInputError as error:
-        raise InvalidInputError(f"{source}: {error}") from None
+        raise InvalidInputError(f"{source}: {error}{pasting_hint(url)}") from None
 
 
 def _parse(url: str) -> Target:
@@ -44,7 +44,7 @@ def _parse(url: str) -> Target:
     if at and not escaped:
         raise InvalidInputError("the token before the @ is empty; give it, or remove the @")
     token = check_token(_unescaped(escaped, "the token")) if at else None
-    addresses = parse_hosts(hosts.split(","))
+    addresses = parse_hosts(hosts)
     values = _parameters(query)
     has_tls = scheme.lower() == "ticketings"
     if not has_tls and ("ca" in values or "server_name" in values):
@@ -62,9 +62,10 @@ def _parse(url: str) -> Target:
     )
 
 
-def parse_hosts(texts: Iterable[str]) -> tuple[Address, ...]:
+def parse_hosts(hosts: str) -> tuple[Address, ...]:
     """Return the addresses of a server or a cluster."""
-    addresses = tuple(_address(text) for text in texts)
+    refuse_semicolons(hosts)
+    addresses = tuple(_address(trimmed(text)) for text in hosts.split(","))
     if len(addresses) not in (1, 3, 5):
         raise InvalidInputError(
             f"it has {len(addresses)} hosts; give 1 for a single server, or 3 or 5 for a cluster"
@@ -126,6 +127,14 @@ def _parameters(query: str) -> dict[str, str]:
         if not value:
             raise InvalidInputError(f"the parameter {name} is empty; give a value, or remove it")
         values[name] = _unescaped(value, f"the parameter {name}")
+    for name in values.keys() & ("fingerprint", "server_name"):
+        values[name] = cleaned(values[name])
+    if "server_name" in values and (
+        not values["server_name"] or BLANK.search(values["server_name"])
+    ):
+        raise InvalidInputError(
+            "the parameter server_name is empty or has a blank; give the name in the certificate"
+        )
     return values
 
 

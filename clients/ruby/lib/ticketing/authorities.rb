@@ -8,13 +8,16 @@ module Ticketing
   module Authorities
     CERTIFICATE = /-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END (?:X509 )?CERTIFICATE-----/
     UTF16_MARKS = ["\xFF\xFE".b, "\xFE\xFF".b].freeze
-    private_constant :CERTIFICATE, :UTF16_MARKS
+    # OpenSSL's flag that trusts a certificate which is no root. Older versions of Ruby have no name for it.
+    PARTIAL_CHAIN = 0x80000
+    private_constant :CERTIFICATE, :UTF16_MARKS, :PARTIAL_CHAIN
 
     class << self
       # @return [OpenSSL::X509::Store] with the certificates of the file
       def store(path)
         text = read(path)
         store = OpenSSL::X509::Store.new
+        store.flags = PARTIAL_CHAIN
         certificates = text.scan(CERTIFICATE).filter_map { |(body)| certificate(body) }
         certificates.each { |certificate| store.add_cert(certificate) }
         # Only OpenSSL's own reader knows the rules of trust in such a block.

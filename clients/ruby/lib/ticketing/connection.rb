@@ -98,7 +98,7 @@ module Ticketing
 
     # The name that the server's certificate must contain.
     def name
-      @settings.server_name || @link.address.host
+      (@settings.server_name || @link.address.host).downcase.delete_suffix(".")
     end
 
     def secure(now)

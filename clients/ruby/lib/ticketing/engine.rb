@@ -54,7 +54,7 @@ module Ticketing
       @closing = @closed = false
       @drain = Drain.new(self)
       @links = make_links
-      @router = Router.new(@links)
+      @router = Router.new(@links, settings.token)
     end
 
     # The default output would contain the token.

@@ -34,12 +34,12 @@ module Ticketing
       private
 
       def url(text)
-        check_present(URL, Text.trimmed(text))
+        check_present(URL, Text.cleaned(text))
         Url.parse(text, URL)
       end
 
       def value(key, text)
-        text = Text.trimmed(text) unless VERBATIM.include?(key)
+        text = Text.cleaned(text) unless VERBATIM.include?(key)
         check_present(NAMES[key], text)
         check_no_url(NAMES[key], text) unless key == :token
         Url.naming(NAMES[key]) do
@@ -63,7 +63,7 @@ module Ticketing
 
       def addresses(text)
         refuse("an address is host:port, not a URL; set #{URL} instead") if text.include?("@")
-        Url.hosts(text.split(",", -1).map(&:strip))
+        Url.hosts(text)
       end
 
       def mode(text)

@@ -11,7 +11,8 @@ module Ticketing
     # Whether the token was refused in the last handshake that got a verdict.
     attr_writer :refused
 
-    def initialize(links)
+    def initialize(links, token)
+      @token_has_colon = token.include?(":")
       @links = links
       @leader = nil
       @turn = 0 # The position of the link that took the last request, or of the next one in turn.
@@ -84,7 +85,7 @@ module Ticketing
 
     # Returns the error of a call that found no usable link.
     def unreachable
-      return UnauthorizedError.new if @refused
+      return unauthorized if @refused
 
       delays = @links.filter_map { |link| "#{link.address}: #{link.delay}" if link.delay }
       NotConnectedError.new("no server could be reached: #{joined([@last_failure, *delays])}")
@@ -104,6 +105,14 @@ module Ticketing
     end
 
     private
+
+    def unauthorized
+      error = UnauthorizedError.new
+      return error unless @token_has_colon
+
+      error.exception("#{error.message}; the token has a colon, and a URL takes no user name: " \
+                      "write ticketing://TOKEN@HOST")
+    end
 
     def with_slot(slot)
       @links.find { |link| link.slot == slot }

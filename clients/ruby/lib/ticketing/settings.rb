@@ -158,6 +158,12 @@ module Ticketing
         "[#{texts(keys).map { |key| quoted(key) }.join(", ")}]"
       end
 
+      def refuse_semicolons(addresses)
+        return unless addresses.include?(";")
+
+        raise InvalidInputError, "separate addresses with commas, not with semicolons"
+      end
+
       private
 
       def quoted(key)
@@ -240,6 +246,7 @@ module Ticketing
     end
 
     def address(text)
+      Settings.refuse_semicolons(text.to_s)
       host, port = split(text.strip) if text.is_a?(String)
       unless port&.between?(1, 65_535)
         raise InvalidInputError, "address #{text.inspect} is invalid; write it as host:port, and an IPv6 " \

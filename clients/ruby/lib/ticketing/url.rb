@@ -15,19 +15,21 @@ module Ticketing
       # @return [Target]
       def parse(url, source = "URL")
         refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
-        naming(source) { target(Text.trimmed(url)) }
+        text = Text.cleaned(url)
+        naming(source, Text.pasting_hint(text)) { target(text) }
       end
 
-      # Begins the messages of the block's errors with the name.
-      def naming(name)
+      # Begins the messages of the block's errors with the name, and ends them with the hint.
+      def naming(name, hint = nil)
         yield
       rescue InvalidInputError => e
-        raise InvalidInputError, "#{name}: #{e.message}", cause: nil
+        raise InvalidInputError, "#{name}: #{e.message}#{hint}", cause: nil
       end
 
       # @return [Array<Address>] of a server or a cluster
-      def hosts(texts)
-        addresses = (texts.empty? ? [""] : texts).map { |text| address(text) }
+      def hosts(list)
+        Settings.refuse_semicolons(list)
+        addresses = (list.empty? ? [""] : list.split(",", -1)).map { |text| address(Text.trimmed(text)) }
         return addresses if [1, 3, 5].include?(addresses.size)
 
         refuse("it has #{addresses.size} hosts; give 1 for a single server, or 3 or 5 for a cluster")
@@ -47,14 +49,21 @@ module Ticketing
         has_tls, authority, query = split(url)
         escaped, at, names = authority.rpartition("@")
         token = token(escaped) unless at.empty?
-        addresses = hosts(names.split(",", -1))
+        addresses = hosts(names)
         values = parameters(query)
         if !has_tls && (values[:ca] || values[:server_name])
           refuse("ca and server_name need TLS; begin with ticketings://")
         end
         refuse("it has a token and a token_file; remove one of them") if token && values[:token_file]
-        values[:fingerprint] &&= fingerprint(values[:fingerprint])
+        values[:fingerprint] &&= fingerprint(Text.cleaned(values[:fingerprint]))
+        values[:server_name] &&= server_name(Text.cleaned(values[:server_name]))
         Target.new(addresses: addresses, token: token, tls: mode(has_tls, values[:ca]), **values)
+      end
+
+      def server_name(text)
+        return Text.utf8(text) unless text.empty? || Text.characters(text).any? { |one| Text.blank?(one) }
+
+        refuse("the parameter server_name is empty or has a blank; give the name in the certificate")
       end
 
       def mode(has_tls, authority)
