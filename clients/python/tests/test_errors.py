@@ -12,6 +12,7 @@ import pytest
 
 import ticketing
 from scripted import QuickAsyncBroker, QuickBroker, serve
+from support import World
 from ticketing import RejectedError, RejectionCode, TicketingError
 
 
@@ -85,3 +86,20 @@ def test_an_error_takes_several_arguments_like_its_base_classes() -> None:
     refused = ticketing.NotConnectedError(111, "refused")
     assert (refused.errno, refused.strerror) == (111, "refused")
     assert pickle.loads(pickle.dumps(refused)).args == (111, "refused")
+
+
+@pytest.mark.parametrize(
+    ("keys", "beginning"),
+    [
+        (["ä\u202e"], 'key "ä\\u202e": the rights of this client token do not cover it;'),
+        (["b", "a"], 'keys "a", "b": the rights of this client token do not cover all of them;'),
+    ],
+)
+def test_a_refused_key_is_named_with_the_rights(keys: list[str], beginning: str) -> None:
+    world = World().up()
+    call = world.acquire(*keys)
+    link, request = world.one()
+    world.reply(link, "E", request.request_id, 1)
+    error = pickle.loads(pickle.dumps(call.outcome))
+    assert error.code is ticketing.RejectionCode.BAD_KEY
+    assert str(error).startswith(f"the server refused the {beginning}")

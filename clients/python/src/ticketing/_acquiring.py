@@ -15,9 +15,9 @@ from ._errors import (
     InsufficientLeaseError,
     NotConnectedError,
     RejectedError,
-    RejectionCode,
     TicketingError,
     TimeoutError,
+    rejected,
     stalled,
 )
 from ._grant import Grant, Moment
@@ -154,7 +154,7 @@ class AcquireCall:
         elif op == wire.BUSY:
             self._finish(BusyError(), now)
         else:
-            self._finish(RejectedError(RejectionCode(value)), now)
+            self._finish(rejected(value, self.keys), now)
 
     def _answered_late(self, op: int, value: int, now: float) -> None:
         """Release a grant that no caller waits for."""

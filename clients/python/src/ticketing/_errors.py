@@ -99,9 +99,9 @@ class RejectedError(TicketingError):
         )
         self.code = code
 
-    def __reduce__(self) -> tuple[type[RejectedError], tuple[RejectionCode]]:
+    def __reduce__(self) -> tuple[type[RejectedError], tuple[RejectionCode], dict[str, object]]:
         # Called by copy and pickle, which would pass the message to the constructor.
-        return type(self), (self.code,)
+        return type(self), (self.code,), {"args": self.args}
 
 
 class InsufficientLeaseError(TicketingError):
@@ -162,6 +162,25 @@ class RejectionCode(IntEnum):
     BAD_KEY_SET = 5
     GROUP_MISMATCH = 6
     BAD_TOKEN = 7
+
+
+def rejected(code: int, keys: tuple[bytes, ...]) -> RejectedError:
+    """Return the error for a refusal. The keys are valid, so BAD_KEY is about rights."""
+    error = RejectedError(RejectionCode(code))
+    if error.code is RejectionCode.BAD_KEY:
+        noun, pronoun = ("key", "it") if len(keys) == 1 else ("keys", "all of them")
+        error.args = (
+            f"the server refused the {noun} {', '.join(map(_quoted, keys))}: the rights of this "
+            f"client token do not cover {pronoun}; check the application's prefixes in the "
+            "server's rights file",
+        )
+    return error
+
+
+def _quoted(key: bytes) -> str:
+    """Return a key in double quotes, with the escapes of repr()."""
+    escaped = ('\\"' if character == '"' else repr(character)[1:-1] for character in key.decode())
+    return f'"{"".join(escaped)}"'
 
 
 def unauthorized(token: bytes) -> UnauthorizedError:

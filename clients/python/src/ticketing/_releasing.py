@@ -5,12 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from . import _wire as wire
-from ._errors import (
-    RejectedError,
-    RejectionCode,
-    ReleaseUnconfirmedError,
-    TicketingError,
-)
+from ._errors import ReleaseUnconfirmedError, TicketingError, rejected
 from ._keys import decoded
 from ._requests import Pauses, Promise, Request, was_not_taken
 
@@ -117,7 +112,7 @@ class ReleaseCall:
         elif op == wire.NOT_HELD:
             self._finish(False, now)
         elif op == wire.REFUSED and not was_not_taken(op, value):
-            self._finish(RejectedError(RejectionCode(value)), now)
+            self._finish(rejected(value, self.keys), now)
         else:
             self.lost(session, now)
 

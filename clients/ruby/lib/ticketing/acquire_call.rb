@@ -159,7 +159,7 @@ module Ticketing
       case reply.op
       when Wire::TIMED_OUT then TimeoutError.new
       when Wire::BUSY then BusyError.new
-      when Wire::REFUSED then RejectedError.new(reply.value)
+      when Wire::REFUSED then RejectedError.of(reply.value, @keys)
       else IndeterminateError.new
       end
     end

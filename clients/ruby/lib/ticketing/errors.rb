@@ -73,6 +73,17 @@ module Ticketing
       super("the server rejected the request's values: #{CODES.fetch(code)} (code #{code}); " \
             "check the token's rights to the key, and the server's version")
     end
+
+    # Returns the error for a refusal. The keys are valid, so bad_key is about rights.
+    # @api private
+    def self.of(code, keys)
+      return new(code) unless CODES[code] == :bad_key
+
+      noun, pronoun = keys.one? ? %w[key it] : ["keys", "all of them"]
+      names = Settings.shown(keys)[1...-1]
+      new(code).exception("the server refused the #{noun} #{names}: the rights of this client token do not " \
+                          "cover #{pronoun}; check the application's prefixes in the server's rights file")
+    end
   end
 
   # The lock was granted with less time left than the work budget. It is released in the background.

@@ -59,7 +59,7 @@ module Ticketing
       when Wire::NOT_HELD then finish(false, now)
       else
         if reply.op == Wire::REFUSED && !Replies.retryable?(reply)
-          finish(RejectedError.new(reply.value), now)
+          finish(RejectedError.of(reply.value, @keys), now)
         else
           again(request, now)
         end
