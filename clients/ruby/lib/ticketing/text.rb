@@ -9,9 +9,9 @@ module Ticketing
     BLANKS = [0x01..0x20, 0x7F..0xA0, 0xAD..0xAD, 0x34F..0x34F, 0x61C..0x61C, 0x115F..0x1160, 0x1680..0x1680,
               0x180E..0x180E, 0x2000..0x200F, 0x2028..0x202F, 0x205F..0x206F, 0x3000..0x3000, 0x3164..0x3164,
               0xFEFF..0xFEFF, 0xFFA0..0xFFA0, 0xFFF9..0xFFFB, 0xE0000..0xE007F].freeze
-    CURLY_QUOTES = (0x2018..0x201F)
+    CURLY = (0x2018..0x201F) # Quotes.
     QUOTE_PAIRS = [['"', '"'], ["'", "'"], %W[\u201C \u201D], %W[\u2018 \u2019]].freeze
-    private_constant :BLANKS, :CURLY_QUOTES, :QUOTE_PAIRS
+    private_constant :BLANKS, :CURLY, :QUOTE_PAIRS
 
     module_function
 
@@ -37,7 +37,7 @@ module Ticketing
 
     # Returns the end of a message that names the first blank or curly quote, if there is one.
     def pasting_hint(text)
-      found = characters(text).find { |one| blank?(one) || (one.valid_encoding? && CURLY_QUOTES.cover?(one.ord)) }
+      found = characters(text).select(&:valid_encoding?).find { |one| blank?(one) || CURLY.cover?(one.ord) }
       found && format("; it has the character U+%04X, which may come from pasting: remove it", found.ord)
     end
 

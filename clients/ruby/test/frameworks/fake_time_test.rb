@@ -9,7 +9,7 @@ class FakeTimeTest < Minitest::Test
   include Ticketing::TestHelper
 
   # It needs a method `faking`, which stops the time during its block.
-  PROGRAM = <<~RUBY
+  PROGRAM = <<~RUBY.freeze
     require "timeout"
     Timeout.timeout(#{Server::TIMEOUT}) do
       Ticketing.from_url(ARGV.first) do |broker|
