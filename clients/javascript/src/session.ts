@@ -78,7 +78,9 @@ export class Session {
   submit(request: Request): void {
     this.#queue.push(request);
     this.#expectsAnswer ||= !request.isAcquire;
-    this.#scheduleFlush();
+    // The work may block the event loop before the next write, and again before the answer is read.
+    if (request.role === "later-restart") this.#flushOrFail();
+    else this.#scheduleFlush();
   }
 
   /** Closes the socket, which ends the session, if nothing was received since then. */
@@ -125,12 +127,16 @@ export class Session {
     this.#flushing = true;
     setImmediate(() => {
       this.#flushing = false;
-      try {
-        this.#flush();
-      } catch (error) {
-        this.#fail(error);
-      }
+      this.#flushOrFail();
     });
+  }
+
+  #flushOrFail(): void {
+    try {
+      this.#flush();
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   #flush(): void {

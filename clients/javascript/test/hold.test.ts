@@ -48,3 +48,15 @@ test("holdMax is a whole number", async () => {
     await assert.rejects(broker.acquire("a", { wait: 0, lease: 30, holdMax }), InvalidInputError);
   }
 });
+
+test("closing the broker during a hold tells the work when the last lease ends", async () => {
+  const server = await serve({ onRequest: friendly() });
+  const broker = connect(server.address);
+  const work = broker.withLock("a", { wait: 5, lease: 3, holdMax: 600 }, async (ticket) => {
+    const { signal, validBefore } = ticket;
+    await broker.close();
+    await until(() => signal.aborted, "the notice");
+    assert.ok(ticket.validBefore <= validBefore);
+  });
+  await assert.rejects(work, LeaseEndedError);
+});
