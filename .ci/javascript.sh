@@ -11,6 +11,7 @@ cd clients/javascript
 npm run --silent lint
 scripts/public-api.sh
 npm test
+npm --prefix frameworks test
 ../scripts/run_examples.py . test/released/*.md
 
 # The adapter for node-cron is a package of its own.

@@ -1,10 +1,18 @@
-// The only file that reads a clock.
+// The only file that reads a clock. It reads the real ones, even while a test runner fakes the program's.
 
+import { performance } from "node:perf_hooks";
+import { runInNewContext } from "node:vm";
 import type { Once } from "./once.js";
+import { startTimer } from "./timers.js";
+
+const monotonicNow = performance.now.bind(performance);
+
+/** The `Date` of another context, which no fake replaces. A fake that is set ahead would look like a suspension. */
+export const wallClock = runInNewContext("Date") as { now(): number };
 
 /** Returns the monotonic time in milliseconds. */
 export function now(): number {
-  return performance.now();
+  return monotonicNow();
 }
 
 /** A time on two clocks, in milliseconds. */
@@ -16,12 +24,12 @@ export interface Moment {
 // Both functions read the clocks in the order in which a delay between the two readings cannot look like a suspension.
 
 export function moment(): Moment {
-  return { monotonic: now(), wall: Date.now() };
+  return { monotonic: now(), wall: wallClock.now() };
 }
 
 /** Returns by how much more the wall clock has advanced since then than the monotonic one. */
 export function unseenSince({ monotonic, wall }: Moment): number {
-  return Date.now() - wall - (now() - monotonic);
+  return wallClock.now() - wall - (now() - monotonic);
 }
 
 /** Node.js runs a longer timer at once. */
@@ -31,7 +39,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 export class Alarm {
   readonly #ring: () => void;
   #due = 0;
-  #timer: NodeJS.Timeout | undefined;
+  #cancel: (() => void) | undefined;
 
   constructor(
     ring: () => void,
@@ -49,11 +57,11 @@ export class Alarm {
   }
 
   clear(): void {
-    clearTimeout(this.#timer);
+    this.#cancel?.();
   }
 
   #start(ms: number): void {
-    this.#timer = setTimeout(
+    this.#cancel = startTimer(
       () => {
         const left = this.#due - now();
         if (left > 0) this.#start(left);
@@ -61,8 +69,8 @@ export class Alarm {
       },
       // A timer can be 1 ms early. Starting it again would let alarms that were set later for the same time ring first.
       Math.min(Math.max(0, Math.ceil(ms)) + 1, TIMER_MS_MAX),
+      this.isAwaited,
     );
-    if (!this.isAwaited) this.#timer.unref();
   }
 }
 

@@ -2,7 +2,7 @@
 
 import type * as net from "node:net";
 import * as tls from "node:tls";
-import { now, pause } from "./clock.js";
+import { Alarm, now, pause } from "./clock.js";
 import { connectToAny, lookUp } from "./dial.js";
 import { checkVerdict, HELLO_SIZE, NONCE_OFFSET, ProofRefused, proofFor, SLOT_OFFSET, type Expected } from "./handshake.js";
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, HANDSHAKE_MS, LONG_SESSION_MS } from "./limits.js";
@@ -136,10 +136,11 @@ export class Connection {
 
   /** Returns the socket to use, and the server's hello. */
   async #performHandshake(plain: net.Socket): Promise<{ socket: net.Socket; hello: Buffer }> {
-    const timer = setTimeout(() => {
+    const limit = new Alarm(() => {
       const late = `no handshake within ${HANDSHAKE_MS / 1000} s`;
       this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolFault(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
-    }, HANDSHAKE_MS);
+    });
+    limit.set(HANDSHAKE_MS);
     try {
       let socket = plain;
       if (this.#config.tls !== undefined) {
@@ -155,7 +156,7 @@ export class Connection {
       checkVerdict((await readExactly(socket, 1))[0]!);
       return { socket, hello };
     } finally {
-      clearTimeout(timer);
+      limit.clear();
     }
   }
 

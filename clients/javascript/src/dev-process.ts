@@ -1,6 +1,7 @@
 // A process of `ticketing-server dev`. BEHAVIOUR.md, "Test servers".
 
 import { spawn, type ChildProcessWithoutNullStreams } from "node:child_process";
+import { startTimer } from "./timers.js";
 
 /** Time for the server to print its URL. */
 const START_MS_MAX = 30_000;
@@ -30,8 +31,7 @@ export class DevProcess {
     child.on("error", (error) => (this.#startError ??= error));
     child.on("exit", () => {
       const close = (): void => [child.stdout, child.stderr].forEach((pipe) => pipe.destroy());
-      const drain = setTimeout(close, DRAIN_MS_MAX);
-      child.on("close", () => clearTimeout(drain));
+      child.on("close", startTimer(close, DRAIN_MS_MAX, true));
     });
     this.#ended = new Promise((resolve) => child.on("close", () => resolve()));
   }
@@ -39,13 +39,13 @@ export class DevProcess {
   /** Waits until the server is ready, and returns its URL. Otherwise it stops the process. `remedy` is for a missing program. */
   async ready(remedy: string, startMsMax = START_MS_MAX): Promise<string> {
     const child = this.#child;
-    let limit: NodeJS.Timeout | undefined;
+    let cancelLimit: (() => void) | undefined;
     const late = new Promise<{ fault: string }>((resolve) => {
-      limit = setTimeout(() => resolve({ fault: `was not ready after ${startMsMax / 1000} s` }), startMsMax);
+      cancelLimit = startTimer(() => resolve({ fault: `was not ready after ${startMsMax / 1000} s` }), startMsMax, true);
     });
     const early = this.#ended.then(() => ({ fault: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
     const first = await Promise.race([this.#firstLine(), late, early]);
-    clearTimeout(limit);
+    cancelLimit?.();
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
       // A server that is never stopped must not keep the tests running. It ends with them, at the end of its input.
       for (const handle of [child, child.stdin, child.stdout, child.stderr]) (handle as { unref?(): unknown }).unref?.();
@@ -70,9 +70,9 @@ export class DevProcess {
     child.stdin.destroy();
     // On Windows, every signal kills at once, and the server could not remove its files.
     if (process.platform !== "win32" && child.pid !== undefined) child.kill("SIGTERM");
-    const limit = setTimeout(() => child.kill("SIGKILL"), stopMsMax);
+    const cancelLimit = startTimer(() => child.kill("SIGKILL"), stopMsMax, true);
     await this.#ended;
-    clearTimeout(limit);
+    cancelLimit();
   }
 
   /** Later lines are read and dropped, so that they never block the server. */

@@ -2,6 +2,7 @@
 
 import { keyText, quoted } from "./keys.js";
 import type { Lease } from "./lease.js";
+import { startTimer } from "./timers.js";
 
 /** Registering a ticket takes longer than an acquire, and most locks are held briefly. So it waits this long. */
 const REGISTER_MS = 1_000;
@@ -10,7 +11,7 @@ export class DroppedTickets {
   readonly #registry: FinalizationRegistry<Lease>;
   /** Tickets that are not registered yet. They cannot be garbage-collected. */
   readonly #young = new Map<object, Lease>();
-  #timer: NodeJS.Timeout | undefined;
+  #timer: (() => void) | undefined;
 
   constructor(release: (lease: Lease) => void) {
     this.#registry = new FinalizationRegistry(release);
@@ -19,7 +20,7 @@ export class DroppedTickets {
   /** Releases the lock after its ticket was garbage-collected. */
   watch(ticket: object, lease: Lease): void {
     this.#young.set(ticket, lease);
-    this.#timer ??= setTimeout(() => this.#registerYoung(), REGISTER_MS).unref();
+    this.#timer ??= startTimer(() => this.#registerYoung(), REGISTER_MS, false);
   }
 
   /** Ends the watch, because the ticket itself releases the lock. */

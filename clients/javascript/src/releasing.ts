@@ -1,6 +1,5 @@
 // Releases and withdrawals. Each is sent until the server gives a definite answer.
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { now, pause } from "./clock.js";
 import { DroppedTickets, warnIfHeld } from "./dropped.js";
 import { ClosedError, type TicketingError } from "./errors.js";
@@ -12,6 +11,7 @@ import { Once } from "./once.js";
 import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
 import { releaseRequest, withdrawalRequest, type Request } from "./request.js";
 import type { Router } from "./router.js";
+import { nextTurn } from "./timers.js";
 
 /** A definite answer to a release. With `"not-held"`, the token held no lock, for example because the lease had ended. */
 export type ReleaseOutcome = "not-held" | "released";

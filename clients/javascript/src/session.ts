@@ -17,6 +17,7 @@ import {
 } from "./protocol.js";
 import { noteRequest, type Request } from "./request.js";
 import { Silence } from "./silence.js";
+import { soon } from "./timers.js";
 
 /** What the sessions of a broker share, and who learns what they hear. */
 export interface SessionOwner {
@@ -86,7 +87,7 @@ export class Session {
   /** Closes the socket, which ends the session, if nothing was received since then. */
   closeIfSilent(since: number): void {
     // After a pause of the program, timers run before the answers are read.
-    setImmediate(() => {
+    soon(() => {
       if (this.receivedAt <= since) this.#closeAsSilent();
     });
   }
@@ -125,7 +126,7 @@ export class Session {
   #scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    setImmediate(() => {
+    soon(() => {
       this.#flushing = false;
       this.#flushOrFail();
     });

@@ -1,9 +1,9 @@
 // Finds out whether a connection has gone silent.
 
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { Alarm, now, pause } from "./clock.js";
 import { SILENCE_MS, SUSPICION_MS } from "./limits.js";
 import { Once } from "./once.js";
+import { nextTurn } from "./timers.js";
 
 export class Silence {
   /** Called if a suspicion is confirmed. If an overdue answer raised it, `owedSince` says when that request was sent. */

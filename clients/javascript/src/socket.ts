@@ -1,13 +1,14 @@
 // Waits for the events of a socket.
 
 import type { Socket } from "node:net";
+import { startTimer } from "./timers.js";
 
 /** Waits for an event. Rejects if the socket fails or closes, or after `ms`. */
 export function waitFor(socket: Socket, event: string, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => socket.destroy(new Error(`no ${event} within ${ms / 1000} s`)), ms);
+    const cancelLimit = startTimer(() => socket.destroy(new Error(`no ${event} within ${ms / 1000} s`)), ms, true);
     const settle = (action: () => void): void => {
-      clearTimeout(timer);
+      cancelLimit();
       socket.removeListener(event, onEvent);
       socket.removeListener("close", onClose);
       action();

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test, type TestContext } from "node:test";
 import { LeaseEndedError, type Ticket } from "../src/index.js";
+import { wallClock } from "../src/clock.js";
 import { connect, friendly, serve, TIMES } from "./support/broker.js";
 import { until } from "./support/server.js";
 
@@ -95,9 +96,8 @@ test("withLock fails if the work released the lock after the end of the lease, b
 
 /** Returns a function that sets by how much the wall clock is ahead, as after a suspension of the machine. */
 function injectWallClock(context: TestContext): (aheadMs: number) => void {
-  const real = Date.now.bind(Date);
   let ahead = 0;
-  context.mock.method(Date, "now", () => real() + ahead);
+  context.mock.method(wallClock, "now", () => Date.now() + ahead);
   return (aheadMs) => (ahead = aheadMs);
 }
 
