@@ -292,7 +292,7 @@ namespace Ticketing
             bool answerCounts = leaderless != null && router.AnyUsable;
             if (!answerCounts && router.Refused)
             {
-                return new UnauthorizedException();
+                return new UnauthorizedException(router.TokenHasColon);
             }
 
             if (leaderless is { Op: 'M' } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)

@@ -79,7 +79,7 @@ namespace Ticketing
                 return;
             }
 
-            throw router.Refused ? (TicketingException)new UnauthorizedException() : router.NotConnected();
+            throw router.Refused ? (TicketingException)new UnauthorizedException(router.TokenHasColon) : router.NotConnected();
         }
 
         /// <summary>

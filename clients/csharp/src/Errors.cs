@@ -215,10 +215,17 @@ namespace Ticketing
     {
         /// <summary>Creates the exception, for a fake broker or ticket.</summary>
         public UnauthorizedException()
+            : this(false)
+        {
+        }
+
+        /// <summary>A token with a colon may come from a URL with a user name, as other services take it.</summary>
+        internal UnauthorizedException(bool tokenHasColon)
             : base(
                 ErrorCode.Unauthorized,
                 "the server refused the token, or its cluster has another fingerprint; "
-                + "check the client's token and fingerprint")
+                + "check the client's token and fingerprint"
+                + (tokenHasColon ? "; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST" : ""))
         {
         }
     }

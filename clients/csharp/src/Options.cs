@@ -208,6 +208,12 @@ namespace Ticketing
             }
 
             address = address.Trim();
+            if (address.Contains(';'))
+            {
+                throw new InvalidInputException(
+                    $"address \"{Keys.Escaped(address)}\" has a ;: give each address by itself, or in a URL with a comma between them");
+            }
+
             Match match = Form.Match(address);
             bool hasPort = match.Groups["port"].Success;
             int port = hasPort ? int.Parse(match.Groups["port"].Value, CultureInfo.InvariantCulture) : Limits.PortDefault;

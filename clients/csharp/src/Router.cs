@@ -35,6 +35,7 @@ namespace Ticketing
         internal Router(Settings settings, Events? events)
         {
             this.events = events;
+            TokenHasColon = settings.Token.Contains((byte)':');
 
             // No other connection takes acquires before a lost one has handed back those that it has not sent.
             Line = new Line(() => Take()?.Session);
@@ -51,6 +52,8 @@ namespace Ticketing
         }
 
         internal Line Line { get; }
+
+        internal bool TokenHasColon { get; }
 
         internal Notes Notes { get; } = new Notes();
 

@@ -87,8 +87,10 @@ namespace Ticketing
             });
             try
             {
+                string name = (ServerName ?? host).ToLowerInvariant();
+                name = name.EndsWith('.') ? name[..^1] : name;
                 // None lets the platform select the version. It no longer offers any before TLS 1.2.
-                await secured.AuthenticateAsClientAsync(ServerName ?? host, null, SslProtocols.None, false).ConfigureAwait(false);
+                await secured.AuthenticateAsClientAsync(name, null, SslProtocols.None, false).ConfigureAwait(false);
             }
             catch (AuthenticationException cause) when (refusal != null)
             {
@@ -139,7 +141,7 @@ namespace Ticketing
             chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
             // Otherwise a client's certificate from the same authority could play the server.
             chain.ChainPolicy.ApplicationPolicy.Add(new Oid(ServerAuthentication));
-            // The last certificate of the chain is compared with the authorities below.
+            // The chain is compared with the authorities below. Each is trusted by itself, and not only a root.
             chain.ChainPolicy.VerificationFlags = X509VerificationFlags.AllowUnknownCertificateAuthority;
             foreach (X509Certificate2 authority in authorities!)
             {
@@ -157,11 +159,13 @@ namespace Ticketing
                 return Problem(chain);
             }
 
-            byte[] end = chain.ChainElements[chain.ChainElements.Count - 1].Certificate.RawData;
-            return authorities.Any(authority => authority.RawData.AsSpan().SequenceEqual(end))
+            return chain.ChainElements.Cast<X509ChainElement>().Any(element => IsAuthority(element.Certificate))
                 ? null
                 : "no authority of the CA file signed the server's certificate; trust the authority that issued it";
         }
+
+        private bool IsAuthority(X509Certificate2 certificate) =>
+            authorities!.Any(authority => authority.RawData.AsSpan().SequenceEqual(certificate.RawData));
 
         private static string Problem(X509Chain chain) =>
             "the server's certificate is not trusted: "

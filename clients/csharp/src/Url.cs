@@ -26,31 +26,15 @@ namespace Ticketing
 
         internal Target Parse(string text)
         {
-            Match url = Regex.Match(Texts.Cleaned(text), Form, RegexOptions.CultureInvariant);
-            Require(url.Success, "it must begin with ticketing:// or, for TLS, with ticketings://");
-            Require(
-                !url.Value.Any(next => next == '#' || next == ' ' || char.IsControl(next)),
-                "it has a #, a space or a control character; write # as %23, a space as %20, and so on");
-            Require(url.Groups["path"].Length <= 1, "it has a path; remove that, and write a / in the token as %2F");
-            string authority = url.Groups["authority"].Value;
-            int at = authority.LastIndexOf('@');
-            Require(at != 0, "the token before the @ is empty; give the server's client token, or remove the @");
-            var target = new Target
+            string cleaned = Texts.Cleaned(text);
+            try
             {
-                Token = at < 0 ? null : Token(Decoded(authority.Substring(0, at), "the token")),
-                Addresses = Addresses(authority.Substring(at + 1)),
-            };
-            Dictionary<string, string> parameters = Parameters(url.Groups["query"].Value);
-            target.TokenFile = parameters.GetValueOrDefault("token_file");
-            target.Ca = parameters.GetValueOrDefault("ca");
-            target.ServerName = parameters.GetValueOrDefault("server_name");
-            target.Tls = url.Groups["tls"].Length == 0 ? TlsMode.Off : target.Ca is null ? TlsMode.Verified : TlsMode.Ca;
-            Require(
-                target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
-                "ca and server_name need TLS; begin it with ticketings://, or remove them");
-            Require(target.Token is null || target.TokenFile is null, "it has a token and token_file; remove one");
-            target.Fingerprint = parameters.TryGetValue("fingerprint", out string digits) ? Fingerprint(digits) : null;
-            return target;
+                return ParseCleaned(cleaned);
+            }
+            catch (InvalidInputException fault)
+            {
+                throw new InvalidInputException(fault.Message + Texts.StrayHint(cleaned));
+            }
         }
 
         internal byte[] Token(string text)
@@ -62,7 +46,8 @@ namespace Ticketing
 
         internal string[] Addresses(string list)
         {
-            string[] addresses = list.Split(',').Select(address => Address(address.Trim())).ToArray();
+            Require(!list.Contains(';'), "it has a ; between hosts; separate them with a comma");
+            string[] addresses = list.Split(',').Select(address => Address(Texts.WithoutOuterBlanks(address))).ToArray();
             int count = addresses.Length;
             Require(
                 count == 1 || count == 3 || count == 5,
@@ -80,6 +65,35 @@ namespace Ticketing
 
         internal InvalidInputException Fault(string fault) => new InvalidInputException($"{source}: {fault}");
 
+        private Target ParseCleaned(string text)
+        {
+            Match url = Regex.Match(text, Form, RegexOptions.CultureInvariant);
+            Require(url.Success, "it must begin with ticketing:// or, for TLS, with ticketings://");
+            Require(
+                !url.Value.Any(next => next == '#' || next == ' ' || char.IsControl(next)),
+                "it has a #, a space or a control character; write # as %23, a space as %20, and so on");
+            Require(url.Groups["path"].Length <= 1, "it has a path; remove that, and write a / in the token as %2F");
+            string authority = url.Groups["authority"].Value;
+            int at = authority.LastIndexOf('@');
+            Require(at != 0, "the token before the @ is empty; give the server's client token, or remove the @");
+            var target = new Target
+            {
+                Token = at < 0 ? null : Token(Decoded(authority.Substring(0, at), "the token")),
+                Addresses = Addresses(authority.Substring(at + 1)),
+            };
+            Dictionary<string, string> parameters = Parameters(url.Groups["query"].Value);
+            target.TokenFile = parameters.GetValueOrDefault("token_file");
+            target.Ca = parameters.GetValueOrDefault("ca");
+            target.ServerName = parameters.TryGetValue("server_name", out string name) ? ServerName(Texts.Cleaned(name)) : null;
+            target.Tls = url.Groups["tls"].Length == 0 ? TlsMode.Off : target.Ca is null ? TlsMode.Verified : TlsMode.Ca;
+            Require(
+                target.Tls != TlsMode.Off || (target.Ca ?? target.ServerName) is null,
+                "ca and server_name need TLS; begin it with ticketings://, or remove them");
+            Require(target.Token is null || target.TokenFile is null, "it has a token and token_file; remove one");
+            target.Fingerprint = parameters.TryGetValue("fingerprint", out string digits) ? Fingerprint(Texts.Cleaned(digits)) : null;
+            return target;
+        }
+
         private void Require(bool condition, string fault)
         {
             if (!condition)
@@ -87,6 +101,11 @@ namespace Ticketing
                 throw Fault(fault);
             }
         }
+
+        private string ServerName(string name) =>
+            name.Length > 0 && !Texts.HasBlank(name)
+                ? name
+                : throw Fault("server_name is empty or has a blank; give a name that the server's certificate has");
 
         private string Address(string address)
         {

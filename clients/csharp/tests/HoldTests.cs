@@ -49,6 +49,19 @@ namespace Ticketing.Tests
             }));
 
         [Test]
+        public Task ClosingTheBrokerTellsTheWork()
+        {
+            Broker broker = Start("G");
+            return Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync("k", Short, async ticket =>
+            {
+                CancellationToken end = ticket.LeaseEnd;
+                await broker.CloseAsync();
+                await Task.Delay(ticket.Remaining);
+                await ScriptedServer.Until(() => end.IsCancellationRequested, "the end of the hold");
+            }));
+        }
+
+        [Test]
         public async Task AHoldThatASuspensionHasEndedIsNotRestarted()
         {
             await using Ticket ticket = await Start("G").AcquireAsync("k", Short);

@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Text;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using NUnit.Framework;
 
 namespace Ticketing.Tests
@@ -173,7 +174,8 @@ namespace Ticketing.Tests
             string[] names = { random.Next(2) == 0 ? "token" : "token_file", "ca", "server_name" };
             foreach (string name in names.Take(hasTls ? 3 : 1).Where(name => random.Next(4) > 0))
             {
-                settings[name] = (name == "token" ? Token : "") + Text(random, 8);
+                string text = Text(random, 8);
+                settings[name] = name == "token" ? Token + text : name == "server_name" ? Regex.Replace(text, "[\\s'\"]", "_") : text;
             }
 
             if (addresses.Length > 1)

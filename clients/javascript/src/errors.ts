@@ -199,6 +199,13 @@ export function rejected(rejectionCode: number): RejectedError {
   return new RejectedError(`the server rejected the request's values: ${reason}; ${remedy}`, rejectionCode);
 }
 
+/** Returns the error for a refused token. One with a colon may come from a URL with a user name, as other services take it. */
+export function unauthorized(hasColon: boolean): TicketingError {
+  const error = new UnauthorizedError();
+  if (hasColon) error.message += "; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST";
+  return traced(error);
+}
+
 /** Makes the stack of an error show the caller, not the event that ended its call. */
 export function traced(error: TicketingError): TicketingError {
   Error.captureStackTrace(error, traced);

@@ -172,14 +172,16 @@ function shown(value: unknown): string {
 
 /** Returns the options for Node.js. */
 export function tlsConnectionOptions(options: TlsOptions, host: string): ConnectionOptions {
-  const serverName = options.serverName ?? host;
+  const serverName = (options.serverName ?? host).toLowerCase().replace(/\.$/, "");
+  // Every certificate of `ca` is trusted by itself, and not only a root. Node.js knows the option from 20.18 and 22.9.
+  const trust = options.ca === undefined ? {} : { ca: Buffer.from(options.ca), allowPartialTrustChain: true };
   return {
     host: serverName,
     // SNI allows no IP addresses. Node.js then checks the address in `host`.
     servername: isIP(serverName) === 0 ? serverName : "",
     minVersion: "TLSv1.2",
     rejectUnauthorized: options.insecure !== true,
-    ...(options.ca === undefined ? {} : { ca: Buffer.from(options.ca) }),
+    ...trust,
   };
 }
 
@@ -235,7 +237,7 @@ function endpoint(given: string): Endpoint {
   const address = given.trim();
   const invalid = (remedy: string): Error => new InvalidInputError(`address ${quoted(address)} is invalid; ${remedy}`);
   if (isIP(address) === 6) throw invalid(`put an IPv6 address in brackets, such as [::1]:${PORT_DEFAULT}`);
-  if (address.includes(",")) throw invalid("give the addresses of a cluster as an array");
+  if (/[,;]/.test(address)) throw invalid("give the addresses of a cluster as an array, or in a URL with a comma between them");
   const [, bracketed, name, digits] = /^(?:\[([^\]]+)\]|([^:\s/[\]]+))(?::(\d{1,5}))?$/.exec(address) ?? [];
   const host = bracketed ?? name;
   const port = Number(digits ?? PORT_DEFAULT);

@@ -1,7 +1,7 @@
 // Chooses a session for each request. It stays with one connection for as long as it can, so that calls keep their order.
 
 import { Connection } from "./connection.js";
-import { NotConnectedError, UnauthorizedError, type TicketingError } from "./errors.js";
+import { NotConnectedError, unauthorized, type TicketingError } from "./errors.js";
 import { tell } from "./events.js";
 import type { Expected } from "./handshake.js";
 import { LineClock } from "./line.js";
@@ -34,6 +34,7 @@ export class Router implements SessionOwner {
   readonly #slots = new Slots(this.#connections);
   readonly #watchers = new Set<() => void>();
   readonly #waiting = new Set<Caller>();
+  readonly #tokenHasColon: boolean;
   #turnCount = 0;
   #leaderSlot: number | undefined;
   /** The position of the connection that took the last request, or of the next in turn. */
@@ -43,6 +44,7 @@ export class Router implements SessionOwner {
     const { fingerprint, endpoints } = config;
     const voterCount = (fingerprint === undefined ? 0 : endpoints.length) as VoterCount;
     this.voterCount = voterCount;
+    this.#tokenHasColon = config.token.includes(":");
     const expected: Expected = fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
     const targets = voterCount === 0 ? Array.from({ length: SINGLE_CONNECTION_COUNT }, () => endpoints[0]!) : endpoints;
     for (const endpoint of targets) this.#connections.push(this.#open(config, endpoint, expected));
@@ -86,7 +88,7 @@ export class Router implements SessionOwner {
 
   /** Returns the error of a call that found no usable connection. */
   unreachable(): TicketingError {
-    if (this.refused) return new UnauthorizedError();
+    if (this.refused) return unauthorized(this.#tokenHasColon);
     const troubles = new Set(this.#connections.map(({ address, trouble }) => `${address}: ${trouble}`));
     return new NotConnectedError(`no server could be reached: ${[...troubles].join("; ")}`);
   }

@@ -3,8 +3,9 @@
 import { InvalidInputError } from "./errors.js";
 import { PORT_DEFAULT } from "./limits.js";
 import { checkUrlOptions, isLoopback, type BrokerOptions, type UrlOptions } from "./options.js";
+import { cleaned } from "./pasted.js";
 import { readToken } from "./token-file.js";
-import { fault, parseFingerprint, parseHosts, parseUrl, unquoted, type Target } from "./url.js";
+import { fault, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -74,21 +75,20 @@ function complete(target: Target, source: string): Target {
 }
 
 function readVariables(environment: Environment): Variables {
-  const cleaned = (name: string): string | undefined => variable(environment, name, (text) => unquoted(text.trim()));
-  const hosts = cleaned(VARIABLES.addresses)?.split(",");
-  const trimmed = hosts?.map((host) => host.trim());
-  const tls = cleaned(VARIABLES.tls)?.toLowerCase();
+  const setting = (name: string): string | undefined => variable(environment, name, cleaned);
+  const hosts = setting(VARIABLES.addresses);
+  const tls = setting(VARIABLES.tls)?.toLowerCase();
   if (tls !== undefined && tls !== "off" && tls !== "system" && tls !== "insecure") {
     throw fault(VARIABLES.tls, "it must be off, system or insecure");
   }
   const given: Variables = {
-    addresses: trimmed && parseHosts(trimmed, VARIABLES.addresses),
+    addresses: hosts === undefined ? undefined : parseHosts(hosts, VARIABLES.addresses),
     tls,
-    fingerprint: parseFingerprint(cleaned(VARIABLES.fingerprint), VARIABLES.fingerprint),
+    fingerprint: parseFingerprint(setting(VARIABLES.fingerprint), VARIABLES.fingerprint),
     token: variable(environment, VARIABLES.token),
     tokenFile: variable(environment, VARIABLES.tokenFile),
     ca: variable(environment, VARIABLES.ca),
-    serverName: cleaned(VARIABLES.serverName),
+    serverName: setting(VARIABLES.serverName),
   };
   const refuseBoth = (one: keyof Target, other: keyof Target): void => {
     if (given[one] === undefined || given[other] === undefined) return;

@@ -4,7 +4,6 @@ import { InvalidInputError } from "./errors.js";
 import { readSmallFile, toUtf8 } from "./files.js";
 import { escaped } from "./keys.js";
 import { TOKEN_FILE_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN } from "./limits.js";
-import { unquoted } from "./url.js";
 
 const REMEDY = `use a file with the server's client token, ${TOKEN_SIZE_BYTES_MIN} to ${TOKEN_SIZE_BYTES_MAX} bytes`;
 
@@ -16,7 +15,7 @@ export function readToken(path: string): Buffer {
   for (const untrimmed of text.split(/[\r\n]/)) {
     const line = /[^ \t](?:.*[^ \t])?/s.exec(untrimmed.replace(/^\xef\xbb\xbf/, ""))?.[0];
     if (line === undefined || line.startsWith("#")) continue;
-    const token = Buffer.from(unquoted(line), "latin1");
+    const token = Buffer.from(/^(["'])(.*)\1$/s.exec(line)?.[2] ?? line, "latin1");
     if (token.length >= TOKEN_SIZE_BYTES_MIN && token.length <= TOKEN_SIZE_BYTES_MAX) return token;
     throw new InvalidInputError(`${source}: its token has ${token.length} bytes; ${REMEDY}`);
   }

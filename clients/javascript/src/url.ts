@@ -4,6 +4,7 @@
 import { isIP } from "node:net";
 import { InvalidInputError } from "./errors.js";
 import { PORT_DEFAULT, PORT_MAX } from "./limits.js";
+import { cleaned, hasBlank, strayHint, withoutOuterBlanks } from "./pasted.js";
 
 /** Where the servers are and how to connect to them, as a URL or the environment says. It has the token, so it is never shown. */
 export interface Target {
@@ -22,7 +23,15 @@ const PARAMETERS = ["fingerprint", "token_file", "ca", "server_name"];
 
 /** Parses a URL that variables may still complete. `source` names it in errors. */
 export function parseUrl(given: string, source: string): Target {
-  const url = unquoted(given.trim());
+  const url = cleaned(given);
+  try {
+    return parseCleanedUrl(url, source);
+  } catch (error) {
+    throw error instanceof InvalidInputError ? new InvalidInputError(error.message + strayHint(url)) : error;
+  }
+}
+
+function parseCleanedUrl(url: string, source: string): Target {
   const scheme = /^ticketing(s?):\/\//i.exec(url);
   if (scheme === null) throw fault(source, "it must begin with ticketing://, or with ticketings:// for TLS");
   if (url.includes("#")) throw fault(source, "it has a #; write it as %23");
@@ -35,10 +44,17 @@ export function parseUrl(given: string, source: string): Target {
   const at = authority.lastIndexOf("@");
   if (at === 0) throw fault(source, "the token before the @ is empty; give it, or remove the @");
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
-  const addresses = parseHosts(authority.slice(at + 1).split(","), source);
+  const addresses = parseHosts(authority.slice(at + 1), source);
   const parameters = parseQuery(query, source);
   const tls = scheme[1] === "" ? "off" : "system";
-  const [fingerprint, tokenFile, ca, serverName] = PARAMETERS.map((name) => parameters.get(name));
+  const [tokenFile, ca] = ["token_file", "ca"].map((name) => parameters.get(name));
+  const [fingerprint, serverName] = ["fingerprint", "server_name"].map((name) => {
+    const value = parameters.get(name);
+    return value === undefined ? undefined : cleaned(value);
+  });
+  if (serverName !== undefined && (serverName === "" || hasBlank(serverName))) {
+    throw fault(source, "server_name is empty or has a blank; give a name that the server's certificate has");
+  }
   if (tls === "off" && (ca ?? serverName) !== undefined) {
     throw fault(source, "ca and server_name need TLS; begin the URL with ticketings://");
   }
@@ -47,8 +63,9 @@ export function parseUrl(given: string, source: string): Target {
 }
 
 /** Returns the addresses, each with its port. */
-export function parseHosts(hosts: readonly string[], source: string): string[] {
-  const addresses = hosts.map((host) => parseHost(host, source));
+export function parseHosts(hosts: string, source: string): string[] {
+  if (hosts.includes(";")) throw fault(source, "it has a ; between hosts; separate them with a comma");
+  const addresses = hosts.split(",").map((host) => parseHost(withoutOuterBlanks(host), source));
   if ([1, 3, 5].includes(addresses.length)) return addresses;
   throw fault(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
 }
@@ -57,11 +74,6 @@ export function parseHosts(hosts: readonly string[], source: string): string[] {
 export function parseFingerprint(digits: string | undefined, source: string): string | undefined {
   if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
   throw fault(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");
-}
-
-/** Removes one pair of quotes, which some readers of env files leave. */
-export function unquoted(text: string): string {
-  return /^(["'])(.*)\1$/s.exec(text)?.[2] ?? text;
 }
 
 export function fault(source: string, text: string): InvalidInputError {

@@ -68,7 +68,7 @@ test(`settings survive their URL, and no fault of a changed URL shows the token 
     const fingerprint = addresses.length === 1 ? undefined : Array.from({ length: 64 }, () => below(16).toString(16)).join("");
     const tokenFile = maybe();
     const token = tokenFile === undefined ? TOKEN + text() : undefined;
-    const [ca, serverName] = tls === "off" ? [] : [maybe(), maybe()];
+    const [ca, serverName] = tls === "off" ? [] : [maybe(), maybe()?.replace(/[\s"']/g, "_")];
     const query = Object.entries({ fingerprint, token_file: tokenFile, ca, server_name: serverName })
       .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${encodeURIComponent(value)}`))
       .join("&");

@@ -1,0 +1,31 @@
+// What pasting leaves in a value: blanks and quotes. BEHAVIOUR.md, "URL and environment".
+
+/** White space, controls and characters without a shape. */
+const BLANK =
+  "[\\x01-\\x20\\x7f-\\xa0\\xad\\u034f\\u061c\\u115f\\u1160\\u1680\\u180e\\u2000-\\u200f\\u2028-\\u202f\\u205f-\\u206f" +
+  "\\u3000\\u3164\\ufeff\\uffa0\\ufff9-\\ufffb\\u{e0000}-\\u{e007f}]";
+const ANY_BLANK = new RegExp(BLANK, "u");
+const OUTER_BLANKS = new RegExp(`^${BLANK}+|(?<!${BLANK})${BLANK}+$`, "gu");
+const STRAY = new RegExp(`${BLANK}|[\\u2018-\\u201f]`, "u");
+const QUOTED = /^(?:".*"|'.*'|“.*”|‘.*’)$/s;
+
+export function hasBlank(text: string): boolean {
+  return ANY_BLANK.test(text);
+}
+
+export function withoutOuterBlanks(text: string): string {
+  return text.replace(OUTER_BLANKS, "");
+}
+
+/** Removes one pair of quotes, and the blanks on both sides of them. */
+export function cleaned(text: string): string {
+  const trimmed = withoutOuterBlanks(text);
+  return QUOTED.test(trimmed) ? withoutOuterBlanks(trimmed.slice(1, -1)) : trimmed;
+}
+
+/** Returns an end for a message that names the first blank or curly quote, or nothing if there is none. */
+export function strayHint(text: string): string {
+  const code = STRAY.exec(text)?.[0].codePointAt(0);
+  if (code === undefined) return "";
+  return `; it has the character U+${code.toString(16).toUpperCase().padStart(4, "0")}, which may come from pasting: remove it`;
+}
