@@ -257,7 +257,7 @@ namespace Ticketing
                 case 'B':
                     throw new BusyException();
                 default:
-                    throw new RejectedException(reply.Detail);
+                    throw new RejectedException(reply.Detail, keys);
             }
         }
 

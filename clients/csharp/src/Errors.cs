@@ -233,6 +233,8 @@ namespace Ticketing
     /// <summary>The server refused the request's values and changed nothing.</summary>
     public sealed class RejectedException : TicketingException
     {
+        private const byte BadKey = 1;
+
         private static readonly string[] Reasons =
         {
             "code 0",
@@ -248,15 +250,28 @@ namespace Ticketing
         /// <summary>Creates the exception, for a fake broker or ticket.</summary>
         /// <param name="rejectionCode">The protocol's error code, 1 to 7.</param>
         public RejectedException(byte rejectionCode)
-            : base(
-                ErrorCode.Rejected,
-                $"the server rejected the request's values: {Reasons[rejectionCode]}; "
-                + "check the token's rights to the key, and the server's version")
+            : base(ErrorCode.Rejected, General(rejectionCode))
+        {
+            RejectionCode = rejectionCode;
+        }
+
+        /// <summary>The client has checked the key rule, so only the rights remain as the cause of BadKey.</summary>
+        internal RejectedException(byte rejectionCode, byte[][] keys)
+            : base(ErrorCode.Rejected, rejectionCode == BadKey ? WithoutRights(keys) : General(rejectionCode))
         {
             RejectionCode = rejectionCode;
         }
 
         /// <summary>The protocol's error code, 1 to 7.</summary>
         public byte RejectionCode { get; }
+
+        private static string General(byte rejectionCode) =>
+            $"the server rejected the request's values: {Reasons[rejectionCode]}; "
+            + "check the token's rights to the key, and the server's version";
+
+        private static string WithoutRights(byte[][] keys) =>
+            $"the server refused the {(keys.Length == 1 ? "key" : "keys")} \"{Keys.Escaped(string.Join("\", \"", Keys.Names(keys)))}\": "
+            + $"the rights of this client token do not cover {(keys.Length == 1 ? "it" : "all of them")}; "
+            + "check the application's prefixes in the server's rights file";
     }
 }

@@ -189,7 +189,7 @@ namespace Ticketing
             }
             else if (reply.Op == 'E' && !reply.IsNotLeader)
             {
-                failure ??= new RejectedException(reply.Detail);
+                failure ??= new RejectedException(reply.Detail, keys);
             }
         }
 

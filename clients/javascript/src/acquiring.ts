@@ -14,6 +14,7 @@ import {
   type TicketingError,
   TimeoutError,
 } from "./errors.js";
+import { quotedKeys } from "./keys.js";
 import { Lease } from "./lease.js";
 import { IMMEDIATE_MS, RELEASE_WINDOW_MS, RETRY_PAUSE_MS_MAX, RETRY_PAUSE_MS_MIN } from "./limits.js";
 import type { Place } from "./line.js";
@@ -149,7 +150,7 @@ export class Acquire implements Caller, Place {
       case "B":
         return this.#end(new BusyError());
       case "E":
-        if (!isNotServing(reply)) return this.#end(rejected(reply.code));
+        if (!isNotServing(reply)) return this.#end(rejected(reply.code, quotedKeys(this.#call.keys)));
     }
     // The node is not the leader.
     this.#refusal = reply;

@@ -1,6 +1,6 @@
 // Finds locks whose tickets were garbage-collected.
 
-import { keyText, quoted } from "./keys.js";
+import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import { startTimer } from "./timers.js";
 
@@ -38,7 +38,7 @@ export class DroppedTickets {
 /** Tells the program that it may still be working under a lock that is being released. */
 export function warnIfHeld({ lock, remainingMs }: Lease): void {
   if (remainingMs === 0) return;
-  const keys = lock.keys.map((key) => quoted(keyText(key))).join(", ");
+  const keys = quotedKeys(lock.keys).join(", ");
   const remedy = "keep the ticket while the work runs and then call release(), or use withLock()";
   process.emitWarning(`the ticket for ${keys} was garbage-collected, so its lock is released; ${remedy}`, {
     type: "TicketingWarning",

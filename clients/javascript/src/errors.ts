@@ -182,8 +182,8 @@ export class HoldRefusedError extends TicketingError {
   }
 }
 
+const BAD_KEY = 1;
 const REJECTIONS: Readonly<Record<number, string>> = {
-  1: "BadKey (a key breaks the key rule)",
   2: "BadLease (lease out of range)",
   3: "NotActive (this server or node does not serve yet, or no longer)",
   4: "NoLeader (no leader known, or no majority)",
@@ -192,8 +192,17 @@ const REJECTIONS: Readonly<Record<number, string>> = {
   7: "BadToken (token 0)",
 };
 
-/** Returns the error for an `E` reply that is not retried. */
-export function rejected(rejectionCode: number): RejectedError {
+/** Returns the error for an `E` reply that is not retried. `quotedKeys` are the keys of its request. */
+export function rejected(rejectionCode: number, quotedKeys: readonly string[]): RejectedError {
+  // The client has checked the key rule, so only the rights remain.
+  if (rejectionCode === BAD_KEY) {
+    const [noun, pronoun] = quotedKeys.length === 1 ? ["key", "it"] : ["keys", "all of them"];
+    return new RejectedError(
+      `the server refused the ${noun} ${quotedKeys.join(", ")}: the rights of this client token do not cover ${pronoun}; ` +
+        "check the application's prefixes in the server's rights file",
+      rejectionCode,
+    );
+  }
   const reason = REJECTIONS[rejectionCode] ?? `code ${rejectionCode}`;
   const remedy = "check the token's rights to the key, and the server's version";
   return new RejectedError(`the server rejected the request's values: ${reason}; ${remedy}`, rejectionCode);

@@ -44,6 +44,11 @@ export function keyText(key: Buffer): string {
   return key.toString("utf8");
 }
 
+/** Quotes checked keys for a message. */
+export function quotedKeys(keys: readonly Buffer[]): string[] {
+  return keys.map((key) => quoted(keyText(key)));
+}
+
 /** Quotes a text for a message. */
 export function quoted(text: string): string {
   return escaped(JSON.stringify(text));

@@ -3,6 +3,7 @@
 import { Alarm, now } from "./clock.js";
 import { rejected, ReleaseUnconfirmedError } from "./errors.js";
 import type { Hold } from "./hold.js";
+import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import {
   LEFTOVER_COUNT_MAX,
@@ -21,6 +22,9 @@ import type { Session } from "./session.js";
 /** Creates the request of an attempt. */
 export type CreateRequest = (listener: (outcome: Outcome) => void) => Request;
 
+/** The lock that is released, or the acquire that is withdrawn. */
+export type Subject = Lock | Request;
+
 export interface ReleaseContext {
   readonly router: Router;
   /** Those that were not confirmed in time and go on, by their subjects. */
@@ -36,8 +40,8 @@ export interface ReleaseContext {
 export class Release implements Caller {
   readonly turn: number;
   readonly #context: ReleaseContext;
-  /** The lock that it releases, or the acquire that it withdraws. A restart has none, and never goes on as a leftover. */
-  readonly #subject: object | undefined;
+  /** A restart has none, and never goes on as a leftover. */
+  readonly #subject: Subject | undefined;
   readonly #createRequest: CreateRequest;
   /** Sessions with an unanswered attempt of this release. */
   readonly #silent = new Set<Session>();
@@ -53,7 +57,7 @@ export class Release implements Caller {
 
   constructor(
     context: ReleaseContext,
-    subject: object | undefined,
+    subject: Subject | undefined,
     createRequest: CreateRequest,
     windowMs: number,
     onEnd: (result: ReleaseResult) => void,
@@ -106,7 +110,7 @@ export class Release implements Caller {
   #attemptEnded(session: Session, outcome: Outcome): void {
     this.#silent.delete(session);
     if (this.#done) return;
-    const result = outcome.type === "answered" ? definiteResult(outcome.reply) : undefined;
+    const result = outcome.type === "answered" ? definiteResult(outcome.reply, this.#subject) : undefined;
     if (result !== undefined) this.#end(result);
     // Otherwise, a later attempt is under way.
     else if (session === this.#last) this.#retry();
@@ -140,7 +144,7 @@ export class Release implements Caller {
   }
 }
 
-function definiteResult(reply: Answer): ReleaseResult | undefined {
+function definiteResult(reply: Answer, subject: Subject | undefined): ReleaseResult | undefined {
   switch (reply.op) {
     case "R":
     case "G":
@@ -148,7 +152,9 @@ function definiteResult(reply: Answer): ReleaseResult | undefined {
     case "N":
       return "not-held";
     case "E":
-      return isNotServing(reply) ? undefined : rejected(reply.code);
+      if (isNotServing(reply)) return undefined;
+      // Only the error of a lock's release reaches a caller.
+      return rejected(reply.code, subject !== undefined && "keys" in subject ? quotedKeys(subject.keys) : []);
     default:
       return undefined;
   }

@@ -8,7 +8,7 @@ import { Hold } from "./hold.js";
 import { keyText } from "./keys.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
 import { Once } from "./once.js";
-import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
+import { Release, type CreateRequest, type ReleaseContext, type Subject } from "./release.js";
 import { releaseRequest, withdrawalRequest, type Request } from "./request.js";
 import type { Router } from "./router.js";
 import { nextTurn } from "./timers.js";
@@ -108,7 +108,7 @@ export class Releaser {
     void tell(() => listener.released?.({ keys: keys.map(keyText), outcome, heldMs }));
   }
 
-  #start(subject: object, create: CreateRequest, windowMs: number, onEnd: (result: ReleaseResult) => void): void {
+  #start(subject: Subject, create: CreateRequest, windowMs: number, onEnd: (result: ReleaseResult) => void): void {
     this.#pendingCount += 1;
     const end = (result: ReleaseResult): void => {
       onEnd(result);

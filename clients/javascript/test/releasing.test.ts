@@ -148,3 +148,16 @@ test("a release fails after the broker has closed", async () => {
   await broker.close();
   await assert.rejects(ticket.release(), { code: "Closed" });
 });
+
+test("a release that is answered BadKey names the key and the rights", async () => {
+  const server = await serve({
+    onRequest: (request) =>
+      request.op === "A" ? request.peer.grant(request, 1n) : request.peer.reply("E", request.requestId, Buffer.from([1])),
+  });
+  const ticket = await connect(server.address).acquire("k", TIMES);
+  await assert.rejects(ticket.release(), {
+    code: "Rejected",
+    rejectionCode: 1,
+    message: /^the server refused the key "k": the rights/,
+  });
+});
