@@ -80,6 +80,9 @@ func (b *Broker) acquire(ctx context.Context, keys []string, options AcquireOpti
 		return nil, err
 	}
 	began := time.Now()
+	if err := checkSameClock(b.lineClock.origin, began); err != nil {
+		return nil, err
+	}
 	ticket, err := newAcquireCall(ctx, b, keys, terms, began).run(ctx)
 	b.settings.listener.acquireEnded(keys, err, began)
 	return ticket, err

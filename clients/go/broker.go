@@ -90,6 +90,7 @@ func newBroker(settings *settings) *Broker {
 	b.open, b.endOpen = context.WithCancel(context.Background())
 	b.leader.Store(noLeader)
 	b.lineClock.origin = time.Now()
+	warnOfFakeTime(b.lineClock.origin)
 	return b
 }
 

@@ -65,3 +65,16 @@ func TestForgottenLongHoldIsReleased(t *testing.T) {
 		t.Errorf("sent %+v, want the release", request.Request)
 	}
 }
+
+func TestCloseTellsTheWorkOfALongHoldWhenItsLeaseEnds(t *testing.T) {
+	ticket, _ := longHold(t, AcquireOptions{Lease: 3 * time.Second, HoldMax: time.Hour})
+	work, cancel := ticket.Context(background)
+	defer cancel()
+	ticket.broker.Close()
+	end := ticket.ValidBefore()
+	await(t, work.Done())
+	expect(t, context.Cause(work), ErrLeaseEnded)
+	if !ticket.ValidBefore().Equal(end) || ticket.Remaining() > 0 {
+		t.Errorf("the end has moved from %v to %v", end, ticket.ValidBefore())
+	}
+}

@@ -7,6 +7,7 @@ package ticketingtest
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -105,8 +106,16 @@ func (s *Server) Broker(t testing.TB, options ...ticketing.Option) *ticketing.Br
 		t.Fatal(err)
 	}
 	s.brokers = append(s.brokers, broker)
-	t.Cleanup(func() { broker.Close() })
+	t.Cleanup(func() { s.closeBroker(broker) })
 	return broker
+}
+
+// closeBroker also forgets the broker, because one of a testing/synctest bubble must not be used outside.
+func (s *Server) closeBroker(broker *ticketing.Broker) {
+	broker.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.brokers = slices.DeleteFunc(s.brokers, func(other *ticketing.Broker) bool { return other == broker })
 }
 
 // Close closes the brokers that Broker has returned, and waits until the server has ended. It can be
