@@ -32,6 +32,7 @@
     <junit.version>6.1.3</junit.version>
     <!-- The oldest compiler that can use the Kotlin module, and the standard library that comes with it. -->
     <kotlin.oldest.version>2.2.0</kotlin.oldest.version>
+    <coroutines.version>1.10.2</coroutines.version>
     <kotlin.compiler.daemon>false</kotlin.compiler.daemon>
     <kotlin.compiler.jvmTarget>17</kotlin.compiler.jvmTarget>
   </properties>

@@ -11,7 +11,6 @@
   <description>Coroutine extensions of the Ticketing client</description>
   <properties>
     <kotlin.version>2.4.21</kotlin.version>
-    <coroutines.version>1.10.2</coroutines.version>
     <kotlin.compiler.languageVersion>2.2</kotlin.compiler.languageVersion>
     <kotlin.compiler.apiVersion>2.2</kotlin.compiler.apiVersion>
   </properties>
@@ -42,6 +41,12 @@
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>${junit.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.jetbrains.kotlinx</groupId>
+      <artifactId>kotlinx-coroutines-test</artifactId>
+      <version>${coroutines.version}</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

@@ -5,7 +5,7 @@ source_file="$(realpath "$1")"
 client="$(cd "$(dirname "$0")/.." && pwd)"
 # This also downloads the Kotlin compiler into the local repository. IS_BUILT says that the caller has done so.
 [ -n "${IS_BUILT:-}" ] || mvn -q --batch-mode --no-transfer-progress -f "$client" -pl kotlin -am compile
-version() { sed -n "s|.*<$1.version>\(.*\)</$1.version>.*|\1|p" "$client/kotlin/pom.xml"; }
+version() { sed -n "s|.*<$1.version>\(.*\)</$1.version>.*|\1|p" "$client/pom.xml" "$client/kotlin/pom.xml"; }
 # Other builds may have left the compiler's plugin for scripts there, which needs more libraries.
 jars=$(find "${MAVEN_REPOSITORY:-$HOME/.m2/repository}/org/jetbrains" ! -name "kotlin-scripting-*" \
   -name "kotlin*-$(version kotlin).jar" -o -name "kotlinx-coroutines-core-jvm-$(version coroutines).jar" -o -name "annotations-*.jar" |

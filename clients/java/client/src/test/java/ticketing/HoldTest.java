@@ -9,6 +9,7 @@ import static ticketing.ScriptedServer.until;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -58,6 +59,21 @@ class HoldTest {
                 System.gc();
                 return released(server);
             }, "the release");
+        }
+    }
+
+    @Test
+    void closingTellsTheWorkWhenTheLastLeaseEnds() throws Exception {
+        AcquireOptions brief = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(3));
+        try (ScriptedServer server = ScriptedServer.single(friendly())) {
+            Ticket ticket;
+            CompletableFuture<Void> told;
+            try (Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
+                ticket = broker.acquire("k", brief.withHoldMax(Duration.ofHours(1)));
+                told = ticket.leaseEnd();
+            }
+            told.get();
+            assertThrows(TicketingException.LeaseEnded.class, ticket::close);
         }
     }
 

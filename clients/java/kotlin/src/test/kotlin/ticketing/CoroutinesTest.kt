@@ -14,9 +14,11 @@ import kotlinx.coroutines.async
 import kotlinx.coroutines.awaitAll
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.cancelAndJoin
+import kotlinx.coroutines.delay
 import kotlinx.coroutines.future.await
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.test.runTest
 import org.junit.jupiter.api.Assertions.assertEquals
 import org.junit.jupiter.api.Assertions.assertFalse
 import org.junit.jupiter.api.Assertions.assertThrows
@@ -66,6 +68,29 @@ class CoroutinesTest {
                 }
             }
         }
+
+    @Test
+    fun `closing the broker cancels the work of a long hold`() = withBroker(ScriptedServer.friendly()) { broker, _ ->
+        assertThrows(TicketingException.LeaseEnded::class.java) {
+            runBlocking {
+                broker.withLock("k", acquireOptions(wait = 5.seconds, lease = 3.seconds, holdMax = 600.seconds)) {
+                    broker.close()
+                    awaitCancellation()
+                }
+            }
+        }
+    }
+
+    @Test
+    fun `in runTest the lease runs in real time`() = withBroker(ScriptedServer.friendly()) { broker, server ->
+        runTest { broker.withLock("k", options) { delay(600.seconds) } }
+        assertEquals(1, releases(server))
+        assertThrows(TicketingException.LeaseEnded::class.java) {
+            runTest { broker.withLock("k", acquireOptions(wait = 5.seconds, lease = 3.seconds)) { awaitCancellation() } }
+        }
+        server.script { request -> request.peer.reply('T', request.requestId) }
+        assertThrows(TicketingException.Timeout::class.java) { runTest { broker.withLock("k", options) {} } }
+    }
 
     @Test
     fun `withLock releases after success, failure and cancellation`() =
