@@ -285,7 +285,7 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 		return nil, finished, ErrBusy
 	case wire.Refused:
 		if !isNotServing(r.reply) {
-			return nil, finished, &RejectedError{Code(r.reply.Code)}
+			return nil, finished, rejected(Code(r.reply.Code), c.keys)
 		}
 	}
 	c.refusal, c.silentLink = r.reply, nil

@@ -114,6 +114,28 @@ func TestDefiniteAnswers(t *testing.T) {
 	}
 }
 
+func TestBadKeyNamesTheKeysAndTheRights(t *testing.T) {
+	_, broker, peers := pair(t)
+	requests := arrivals(peers[:]...)
+	for want, keys := range map[string][]string{
+		`key "a\a": the rights of this client token do not cover it`:              {"a\a"},
+		`keys "a", "b": the rights of this client token do not cover all of them`: {"b", "a"},
+	} {
+		done := make(chan error, 1)
+		go func(keys []string) {
+			_, err := broker.AcquireSet(background, keys, terms10)
+			done <- err
+		}(keys)
+		request := next(t, requests)
+		request.from.reply(wire.Reply{Op: wire.Refused, ID: request.ID, Code: wire.BadKey})
+		err := await(t, done)
+		expect(t, err, ErrRejected)
+		if err.Error() != "ticketing: the server refused the "+want+"; check the application's prefixes in the server's rights file" {
+			t.Error(err)
+		}
+	}
+}
+
 func TestRetriesUntilANodeIsLeader(t *testing.T) {
 	_, broker, peers := pair(t)
 	requests := arrivals(peers[:]...)

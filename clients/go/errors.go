@@ -3,6 +3,8 @@ package ticketing
 import (
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"ticketing.example/ticketing-client/internal/wire"
 )
@@ -69,7 +71,7 @@ type Code uint8
 
 // The error codes of the protocol. NotActive and NoLeader are retried and never returned.
 const (
-	CodeBadKey        Code = wire.BadKey        // A key breaks the key rule.
+	CodeBadKey        Code = wire.BadKey        // The rights of the client token do not cover a key.
 	CodeBadLease      Code = wire.BadLease      // The lease is out of range.
 	CodeBadKeySet     Code = wire.BadKeySet     // The keys are not 2–16 in ascending order.
 	CodeGroupMismatch Code = wire.GroupMismatch // The token was granted for another set of keys.
@@ -96,10 +98,33 @@ func (c Code) String() string {
 // RejectedError says why the server refused a request. It matches ErrRejected.
 type RejectedError struct {
 	Code Code
+
+	refusal string // The message, if the keys are the cause.
+}
+
+// rejected returns the error for a refused request. The client has checked the keys, so BadKey can only
+// mean that the token has no right to them.
+func rejected(code Code, keys []string) error {
+	if code != CodeBadKey {
+		return &RejectedError{Code: code}
+	}
+	quoted := make([]string, len(keys))
+	for i, key := range keys {
+		quoted[i] = strconv.Quote(key)
+	}
+	noun, object := "key", "it"
+	if len(keys) > 1 {
+		noun, object = "keys", "all of them"
+	}
+	return &RejectedError{code, fmt.Sprintf("ticketing: the server refused the %s %s: the rights of this client token "+
+		"do not cover %s; check the application's prefixes in the server's rights file", noun, strings.Join(quoted, ", "), object)}
 }
 
 // Error implements the error interface.
 func (e *RejectedError) Error() string {
+	if e.refusal != "" {
+		return e.refusal
+	}
 	return fmt.Sprintf("%v: %v (code %d); check the token's rights to the key, and the server's version", ErrRejected, e.Code, uint8(e.Code))
 }
 

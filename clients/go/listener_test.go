@@ -51,7 +51,7 @@ func TestListener(t *testing.T) {
 		reply wire.Reply
 		event string
 	}{
-		{wire.Reply{Op: wire.Refused, Code: wire.GroupMismatch}, `released ["k"] ` + (&RejectedError{CodeGroupMismatch}).Error() + " true"},
+		{wire.Reply{Op: wire.Refused, Code: wire.GroupMismatch}, `released ["k"] ` + (&RejectedError{Code: CodeGroupMismatch}).Error() + " true"},
 		{wire.Reply{Op: wire.Released}, `released ["k"] <nil> true`},
 	} {
 		done := release(background, ticket)

@@ -222,7 +222,7 @@ func releaseOutcome(r *request) (result error, definite bool) {
 		return ErrNotHeld, true
 	case wire.Refused:
 		if !isNotServing(r.reply) {
-			return &RejectedError{Code(r.reply.Code)}, true
+			return rejected(Code(r.reply.Code), r.Keys), true
 		}
 	}
 	return nil, false

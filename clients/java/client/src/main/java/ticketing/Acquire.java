@@ -334,7 +334,7 @@ final class Acquire {
         return switch (reply.op()) {
             case 'T' -> new TicketingException.Timeout();
             case 'B' -> new TicketingException.Busy();
-            default -> new TicketingException.Rejected(reply.detail());
+            default -> TicketingException.Rejected.of(reply.detail(), keys);
         };
     }
 

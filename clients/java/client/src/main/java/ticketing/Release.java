@@ -155,7 +155,7 @@ class Release {
         switch (reply.op()) {
             case 'R', 'G' -> result.complete(ReleaseOutcome.RELEASED);
             case 'N' -> result.complete(ReleaseOutcome.NOT_HELD);
-            default -> result.completeExceptionally(new TicketingException.Rejected(reply.detail()));
+            default -> result.completeExceptionally(TicketingException.Rejected.of(reply.detail(), keys));
         }
     }
 

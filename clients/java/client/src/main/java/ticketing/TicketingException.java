@@ -1,5 +1,7 @@
 package ticketing;
 
+import java.util.List;
+
 /**
  * The base class of all errors of this library. Each class says whether the lock is held. Use the class or {@link
  * #code()} in conditions, not the message.
@@ -224,6 +226,7 @@ public abstract sealed class TicketingException extends RuntimeException {
     /** The server rejected the request's values and changed nothing. */
     public static final class Rejected extends TicketingException {
         private static final long serialVersionUID = 1L;
+        private static final int BAD_KEY = 1;
 
         /** The protocol's error code. */
         private final int rejectionCode;
@@ -234,12 +237,25 @@ public abstract sealed class TicketingException extends RuntimeException {
          * @param rejectionCode the protocol's error code
          */
         public Rejected(int rejectionCode) {
-            super(
-                    ErrorCode.REJECTED,
-                    "the server rejected the request's values: " + reason(rejectionCode)
-                            + "; check the token's rights to the key, and the server's version",
-                    null);
+            this(rejectionCode, "the server rejected the request's values: " + reason(rejectionCode)
+                    + "; check the token's rights to the key, and the server's version");
+        }
+
+        private Rejected(int rejectionCode, String message) {
+            super(ErrorCode.REJECTED, message, null);
             this.rejectionCode = rejectionCode;
+        }
+
+        /** The client has checked the keys, so BadKey can only mean that the token has no right to them. */
+        static Rejected of(int rejectionCode, List<byte[]> keys) {
+            if (rejectionCode != BAD_KEY) {
+                return new Rejected(rejectionCode);
+            }
+            boolean isSet = keys.size() > 1;
+            return new Rejected(rejectionCode, "the server refused the " + (isSet ? "keys" : "key") + " \""
+                    + Keys.escaped(String.join("\", \"", Keys.texts(keys)))
+                    + "\": the rights of this client token do not cover " + (isSet ? "all of them" : "it")
+                    + "; check the application's prefixes in the server's rights file");
         }
 
         /**
