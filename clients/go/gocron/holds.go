@@ -29,7 +29,7 @@ var (
 
 // Options are the settings of a Locker or an Elector. HoldMax is required. Times are whole seconds.
 type Options struct {
-	// HoldMax is the longest time of one run, or of one leadership: from Lease to 30 days.
+	// HoldMax is the longest time of one run, or of an Elector's runs that overlap: from Lease to 30 days.
 	HoldMax time.Duration
 	// Lease is the time after which the lock of a dead process is free: 1 to 250 s, 30 s by default.
 	Lease time.Duration
@@ -72,9 +72,9 @@ func checkTime(name string, value, least, most time.Duration) error {
 	return nil
 }
 
-// try acquires a key without waiting. A holdMax of 0 is a plain lock.
-func (h holds) try(ctx context.Context, key string, lease, holdMax time.Duration) (*ticketing.Ticket, error) {
-	ticket, err := h.broker.Acquire(ctx, key, ticketing.AcquireOptions{Lease: lease, HoldMax: holdMax})
+// acquire returns ErrTaken if the wait ends, and logs other errors.
+func (h holds) acquire(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
+	ticket, err := h.broker.Acquire(ctx, key, options)
 	if errors.Is(err, ticketing.ErrTimeout) {
 		return nil, ErrTaken
 	}

@@ -70,7 +70,7 @@ func (l *Locker) Task(name string, work Work) gocron.Task {
 }
 
 func (l *Locker) acquire(ctx context.Context, key string) (*held, error) {
-	ticket, err := l.holds.try(ctx, key, l.holds.Lease, l.holds.HoldMax)
+	ticket, err := l.holds.acquire(ctx, key, ticketing.AcquireOptions{Lease: l.holds.Lease, HoldMax: l.holds.HoldMax})
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (l *Locker) mark(ctx context.Context, key string) error {
 		// The bound lies beyond the release, so only a loss is logged.
 		lease, holdMax = leaseMax, min(l.holdMin+leaseMax, holdMaxMax)
 	}
-	marker, err := l.holds.try(ctx, key+markerSuffix, lease, holdMax)
+	marker, err := l.holds.acquire(ctx, key+markerSuffix, ticketing.AcquireOptions{Lease: lease, HoldMax: holdMax})
 	if err != nil {
 		return err
 	}

@@ -199,10 +199,10 @@ func TestLeadershipEndsAtItsBoundAndWithClose(t *testing.T) {
 	other, err := NewElector(s.connect(), jobName, options)
 	check(t, err)
 	check(t, one.IsLeader(background))
-	token := one.lock.Load().ticket.Token()
+	token := one.lock.ticket.Token()
 	await(t, log, patience)
 	check(t, one.IsLeader(background))
-	if one.lock.Load().ticket.Token() <= token {
+	if one.lock.ticket.Token() <= token {
 		t.Error("the leadership has outlived its bound")
 	}
 	expect(t, other.IsLeader(background), ErrTaken)
