@@ -15,18 +15,22 @@ import ticketing.TicketingException;
 final class Run {
     private static final System.Logger LOG = System.getLogger("ticketing");
     private static final String LOST = "was lost while its job ran, so another host may run the job too";
+    private static final String TOO_LONG = "has reached lockAtMostFor while its job ran, and is free; raise that time";
 
     private final Thread thread = Thread.currentThread();
+    private final boolean threadRunsTheJob = Caller.isExecutor();
     private final Ticket ticket;
     private final Marker marker;
     private final long holdEnd;
     private final Consumer<Run> ended;
 
     // Guarded by this.
-    /** Whether the lock was lost or {@code unlock} has begun. From then on, the thread is left alone. */
+    /** Whether the lock has ended or {@code unlock} has begun. From then on, the thread is left alone. */
     private boolean over;
 
+    private boolean interruptedForLoss;
     private Future<?> timer;
+    private long timerEnd;
 
     /** The broker restarts the lease until {@code holdEnd}, a value of {@link System#nanoTime()}. */
     Run(Ticket ticket, Marker marker, long holdEnd, Consumer<Run> ended) {
@@ -60,7 +64,7 @@ final class Run {
 
     SimpleLock begin(Duration atMost) {
         limit(atMost);
-        ticket.leaseEnd().thenRun(() -> lose(LOST));
+        ticket.leaseEnd().thenRun(this::end);
         return new Handle();
     }
 
@@ -77,12 +81,13 @@ final class Run {
         if (over || timer != null && !timer.cancel(false)) {
             return false;
         }
-        timer = Times.after(atMost, () -> lose("has reached lockAtMostFor while its job ran; raise that time"));
+        timerEnd = System.nanoTime() + atMost.toNanos();
+        timer = Times.after(atMost, this::end);
         return true;
     }
 
     private synchronized boolean isHeld() {
-        return !over && !ticket.remaining().isZero();
+        return !over && !ticket.remaining().isZero() && System.nanoTime() - timerEnd < 0;
     }
 
     /** Returns false if the run was over before. */
@@ -93,16 +98,29 @@ final class Run {
         return first;
     }
 
-    private void lose(String what) {
+    /** Frees a lock that was lost or has reached {@code lockAtMostFor}. */
+    private void end() {
+        // A hold that has reached its bound is not lost.
+        boolean lost = ticket.remaining().isZero() && ticket.validBeforeNanoTime() - holdEnd < 0;
         synchronized (this) {
             if (!finish()) {
                 return;
             }
             // Under the lock, because after unlock a pool gives the thread to other work.
-            thread.interrupt();
+            if (lost && threadRunsTheJob && !thread.isInterrupted()) {
+                interruptedForLoss = true;
+                thread.interrupt();
+            }
         }
         ticket.abandon();
-        report(ticket, what);
+        report(ticket, lost ? LOST : TOO_LONG);
+    }
+
+    /** An interrupt that the job has ignored must not reach the thread's next work. */
+    private synchronized void takeBackInterrupt() {
+        if (interruptedForLoss && isInThisThread()) {
+            Thread.interrupted();
+        }
     }
 
     /** An extension replaces it. After one that failed, it can still be unlocked, as ShedLock's executor does. */
@@ -113,6 +131,7 @@ final class Run {
         public void unlock() {
             require(valid.getAndSet(false));
             boolean reported = !finish();
+            takeBackInterrupt();
             boolean late = ticket.remaining().isZero();
             ended.accept(Run.this);
             if ((!release(ticket) || late) && !reported) {
@@ -126,7 +145,13 @@ final class Run {
             if (lockAtMostFor.isNegative() || lockAtLeastFor.compareTo(lockAtMostFor) > 0) {
                 throw new IllegalArgumentException("lockAtMostFor must be at least 0 and at least lockAtLeastFor");
             }
-            if (!isHeld() || lockAtMostFor.compareTo(Duration.ofNanos(holdEnd - System.nanoTime())) > 0) {
+            if (!isHeld()) {
+                // The caller may lock again at once.
+                end();
+                release(ticket);
+                return Optional.empty();
+            }
+            if (lockAtMostFor.compareTo(Duration.ofNanos(holdEnd - System.nanoTime())) > 0) {
                 return Optional.empty();
             }
             try {

@@ -16,8 +16,8 @@ import ticketing.Ticket;
 import ticketing.TicketingException;
 
 /**
- * ShedLock's locks as long holds. If a lock is lost or reaches {@code lockAtMostFor}, the provider logs an error and
- * interrupts the job's thread. Thread-safe.
+ * ShedLock's locks as long holds. If a lock is lost or reaches {@code lockAtMostFor}, the provider logs an error. A
+ * loss also interrupts a job that ShedLock's executor runs. Thread-safe.
  */
 public final class TicketingLockProvider implements ExtensibleLockProvider {
     private static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);

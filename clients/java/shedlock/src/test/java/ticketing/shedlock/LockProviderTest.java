@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import net.javacrumbs.shedlock.core.DefaultLockingTaskExecutor;
 import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockExtender;
@@ -23,10 +24,12 @@ import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
+import ticketing.ErrorLog;
 import ticketing.RealServer;
 import ticketing.TicketingException;
 
@@ -74,11 +77,51 @@ class LockProviderTest {
     }
 
     @Test
-    void lockAtMostForEndsTheLock() {
-        SimpleLock lock = locks.lock(job("most", Duration.ofMillis(500), Duration.ZERO)).orElseThrow();
-        assertThrows(InterruptedException.class, () -> TimeUnit.SECONDS.sleep(30));
-        assertTrue(lock.extend(Duration.ofSeconds(5), Duration.ZERO).isEmpty());
-        server.broker().acquire("app:most", AcquireOptions.of(Duration.ofSeconds(30), LEASE)).close();
+    @Timeout(60)
+    void theInterruptOfALostJobEndsWithTheJob() throws Throwable {
+        execute(locks, job("deaf"), () -> {
+            server.release("app:deaf", locks.token("deaf"));
+            while (!Thread.currentThread().isInterrupted()) {
+                LockSupport.park();
+            }
+        });
+        assertFalse(Thread.interrupted());
+    }
+
+    @Test
+    void aThreadThatLockedWithoutTheExecutorMayHaveGoneOnAndIsNotInterrupted() throws Throwable {
+        try (ErrorLog log = new ErrorLog("app:handed")) {
+            execute(locks, job("outer"), () -> {
+                SimpleLock lock = locks.lock(job("handed")).orElseThrow();
+                server.release("app:handed", locks.token("handed"));
+                assertTrue(log.next().contains("was lost"));
+                assertTrue(lock.extend(HOUR, Duration.ZERO).isEmpty());
+                assertFalse(Thread.interrupted());
+            });
+        }
+    }
+
+    @Test
+    void lockAtMostForFreesTheLockAndLeavesTheJobAlone() throws Throwable {
+        // The second one ends with the bound of its hold.
+        for (TicketingLockProvider host :
+                List.of(locks, new TicketingLockProvider(server.broker(), "app:", LEASE, LEASE))) {
+            try (ErrorLog log = new ErrorLog("app:most")) {
+                execute(host, job("most", LEASE, Duration.ZERO), () -> {
+                    assertTrue(log.next().contains("has reached lockAtMostFor"));
+                    server.broker().acquire("app:most", AcquireOptions.of(Duration.ofSeconds(30), LEASE)).close();
+                    assertFalse(Thread.interrupted());
+                });
+            }
+        }
+    }
+
+    @Test
+    void aLockThatHasRunOutIsFreeWhenItsExtensionFails() throws Exception {
+        SimpleLock lock = locks.lock(job("over", Duration.ofMillis(1), Duration.ZERO)).orElseThrow();
+        TimeUnit.MILLISECONDS.sleep(2);
+        assertTrue(lock.extend(HOUR, Duration.ZERO).isEmpty());
+        rival.lock(job("over")).orElseThrow().unlock();
         lock.unlock();
     }
 
