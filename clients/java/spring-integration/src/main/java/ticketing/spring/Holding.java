@@ -7,18 +7,29 @@ import ticketing.ReleaseOutcome;
 import ticketing.Ticket;
 import ticketing.TicketingException;
 
-/** A lock that one thread has taken. Other threads only end it. */
+/**
+ * A lock that one thread has taken. Other threads only end it.
+ *
+ * <p>Spring's leader learns of the end when it enters the lock again at its next heartbeat. It unlocks, is revoked, and
+ * then asks anew. So a lock that was entered again keeps its key beyond {@code holdMax}: until its thread asks anew, or
+ * for one more lease.
+ */
 final class Holding {
     private static final System.Logger LOG = System.getLogger("ticketing");
+    private static final String ENDED = "was lost or has reached holdMax";
 
     private final Ticket ticket;
     private final long holdEnd;
+    /** Completes at {@code holdEnd}, or when the lock is over. */
+    private final CompletableFuture<Void> bound = new CompletableFuture<>();
 
-    /** Only the owner uses it. */
+    // Only the owner uses them.
     private int entries = 1;
+    private boolean refused;
 
     // Guarded by this.
     private boolean over;
+    private boolean reentered;
     /** Completes at the end of the time to live, with true. {@code null} without one. */
     private CompletableFuture<Boolean> timer;
 
@@ -33,7 +44,12 @@ final class Holding {
     static Holding begin(Ticket ticket, Duration lease, Duration holdMax, Duration ttl) {
         Holding holding = new Holding(ticket, ticket.validBeforeNanoTime() + holdMax.minus(lease).toNanos());
         holding.limit(ttl);
-        ticket.leaseEnd().thenRun(() -> holding.end("was lost or has reached holdMax"));
+        holding.bound.completeOnTimeout(null, holding.holdEnd - System.nanoTime(), TimeUnit.NANOSECONDS)
+                .thenRun(() -> holding.end(ENDED));
+        ticket.leaseEnd().thenRun(() -> {
+            holding.end(ENDED);
+            holding.freeKey();
+        });
         return holding;
     }
 
@@ -42,7 +58,25 @@ final class Holding {
     }
 
     synchronized boolean isHeld() {
-        return !over && !ticket.remaining().isZero();
+        return !over && !ticket.remaining().isZero() && !isPastBound();
+    }
+
+    /** Notes that the owner could not enter again. */
+    void refuse() {
+        refused = true;
+    }
+
+    /** Whether {@link #release} leaves the key to {@link #freeKey}. */
+    boolean wasRefused() {
+        return refused;
+    }
+
+    boolean hasKey(String key) {
+        return ticket.keys().contains(key);
+    }
+
+    void freeKey() {
+        ticket.abandon();
     }
 
     /** It may lengthen a time to live, but never shortens what the outer work relies on. */
@@ -50,6 +84,7 @@ final class Holding {
         if (timer != null && ttl != null && ttl.toNanos() > timerEnd - System.nanoTime()) {
             limit(ttl);
         }
+        reentered = true;
         entries++;
     }
 
@@ -70,10 +105,14 @@ final class Holding {
     /** Returns false if the lock had ended before. It waits for the answer even in an interrupted thread. */
     boolean release() {
         if (!isHeld()) {
-            end("was lost or has reached holdMax");
+            end(ENDED);
+            if (!refused) {
+                freeKey();
+            }
             return false;
         }
         if (!finish()) {
+            freeKey();
             return false;
         }
         boolean interrupted = Thread.interrupted();
@@ -113,6 +152,7 @@ final class Holding {
     private synchronized boolean finish() {
         boolean first = !over;
         over = true;
+        bound.complete(null);
         if (timer != null) {
             timer.complete(false);
         }
@@ -121,8 +161,18 @@ final class Holding {
 
     private void end(String what) {
         if (finish()) {
-            ticket.abandon();
+            if (!keepsKey()) {
+                freeKey();
+            }
             LOG.log(System.Logger.Level.ERROR, ticket + " " + what + " while a thread used it");
         }
+    }
+
+    private synchronized boolean keepsKey() {
+        return reentered && isPastBound();
+    }
+
+    private boolean isPastBound() {
+        return System.nanoTime() - holdEnd >= 0;
     }
 }

@@ -1,8 +1,10 @@
 package ticketing.spring;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.ConcurrentModificationException;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletionException;
 import org.springframework.dao.CannotAcquireLockException;
@@ -19,21 +21,31 @@ final class Holdings {
     /** The longest wait of one acquire. */
     static final Duration WAIT_MAX = Duration.ofSeconds(255);
 
+    /** The longest hold of a broker. */
+    private static final Duration HOLD_MAX = Duration.ofDays(30);
+
     private final Broker broker;
     private final Duration lease;
     private final Duration holdMax;
+    /** One lease beyond the end of a lock, for its handover. */
+    private final Duration keyHoldMax;
+
     private final Duration waitMax;
+    private final FailureLog failures = new FailureLog();
     private final ThreadLocal<Map<String, Holding>> ofThread = ThreadLocal.withInitial(HashMap::new);
+    /** The last lock that the thread has left without freeing its key. */
+    private final ThreadLocal<Holding> outgoing = new ThreadLocal<>();
 
     private volatile boolean renewsByItself;
 
     Holdings(Broker broker, Duration lease, Duration holdMax, Duration waitMax) {
+        // Checks the times.
+        AcquireOptions.of(Duration.ZERO, lease).withHoldMax(holdMax);
         this.broker = broker;
         this.lease = lease;
         this.holdMax = holdMax;
+        this.keyHoldMax = Collections.min(List.of(holdMax.plus(lease), HOLD_MAX));
         this.waitMax = waitMax;
-        // Checks the times.
-        options(0);
     }
 
     void renewByItself(boolean renews) {
@@ -73,11 +85,17 @@ final class Holdings {
         }
         if (holding != null) {
             // After false, Spring's leader election would never unlock, and so never lead again. Now it unlocks.
+            holding.refuse();
             throw ended(key);
+        }
+        Holding left = outgoing.get();
+        if (left != null && left.hasKey(key)) {
+            outgoing.remove();
+            left.freeKey();
         }
         Ticket ticket = acquire(key, Math.max(0, waitNanos), interruptible);
         if (ticket != null) {
-            ofThread.get().put(key, Holding.begin(ticket, lease, holdMax, renewsByItself ? null : ttl));
+            ofThread.get().put(key, Holding.begin(ticket, lease, keyHoldMax.minus(lease), renewsByItself ? null : ttl));
         }
         return ticket != null;
     }
@@ -89,6 +107,9 @@ final class Holdings {
             return;
         }
         ofThread.get().remove(key);
+        if (holding.wasRefused()) {
+            outgoing.set(holding);
+        }
         if (!holding.release()) {
             throw ended(key);
         }
@@ -118,7 +139,9 @@ final class Holdings {
             } catch (TicketingException.Cancelled interrupted) {
                 throw interrupted;
             } catch (TicketingException failure) {
-                throw new CannotAcquireLockException("cannot lock " + key + ": " + failure.getMessage(), failure);
+                String message = "cannot lock " + key + ": " + failure.getMessage();
+                failures.report(failure.code(), message);
+                throw new CannotAcquireLockException(message, failure);
             }
         } while (left > 0);
         return null;
@@ -133,6 +156,7 @@ final class Holdings {
     }
 
     private AcquireOptions options(long waitNanos) {
-        return AcquireOptions.of(Duration.ofNanos(Math.min(waitNanos, waitMax.toNanos())), lease).withHoldMax(holdMax);
+        return AcquireOptions.of(Duration.ofNanos(Math.min(waitNanos, waitMax.toNanos())), lease)
+                .withHoldMax(keyHoldMax);
     }
 }

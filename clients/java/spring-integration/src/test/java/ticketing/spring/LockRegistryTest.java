@@ -10,12 +10,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
+import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -28,6 +31,7 @@ import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import ticketing.Broker;
+import ticketing.ErrorLog;
 import ticketing.RealServer;
 import ticketing.TicketingException;
 
@@ -113,6 +117,77 @@ class LockRegistryTest {
         assertTrue(Long.compareUnsigned(tokens.take(), first) > 0);
         election.stop();
         assertTrue(rival.obtain("boss").tryLock(30, TimeUnit.SECONDS));
+    }
+
+    @Test
+    void atHoldMaxTheLeaderIsRevokedBeforeAnotherGetsTheLock() throws Exception {
+        Duration lease = Duration.ofSeconds(5);
+        BlockingQueue<String> events = new LinkedBlockingQueue<>();
+        var registry = new TicketingLockRegistry(server.broker(), "app:", lease, lease);
+        var election = new LockRegistryLeaderInitiator(registry, new DefaultCandidate("a", "bounded") {
+            @Override
+            public void onGranted(Context context) {
+                events.add("granted");
+            }
+
+            @Override
+            public void onRevoked(Context context) {
+                // A leader needs some time to stop its work.
+                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(200));
+                events.add("revoked");
+            }
+        });
+        election.start();
+        assertEquals("granted", events.take());
+        rival.obtain("bounded").lock();
+        assertEquals("revoked", events.poll());
+        rival.obtain("bounded").unlock();
+        assertEquals("granted", events.take());
+        election.stop();
+    }
+
+    @Test
+    void holdMaxEndsALockWhoseThreadHangs() throws Exception {
+        var registry = new TicketingLockRegistry(server.broker(), "app:", LEASE, LEASE);
+        registry.obtain("once").lock();
+        registry.obtain("twice").lock();
+        registry.obtain("twice").lock();
+        rival.obtain("once").lock();
+        assertThrows(ConcurrentModificationException.class, registry.obtain("once")::unlock);
+        rival.obtain("twice").lock();
+    }
+
+    @Test
+    void anElectionThatCannotWorkIsLoggedOnce() throws Exception {
+        try (RealServer plain = RealServer.withDefaults(); ErrorLog log = new ErrorLog("app:never")) {
+            var election = new LockRegistryLeaderInitiator(host(plain.broker()), new DefaultCandidate("a", "never"));
+            election.start();
+            assertTrue(log.next().contains("TICKETING_LONG_HOLDS"));
+            TimeUnit.MILLISECONDS.sleep(500);
+            election.stop();
+            assertTrue(log.isEmpty());
+        }
+    }
+
+    @Test
+    void threeHostsRunAShortJobAndOneBeyondTheLeaseOnce() throws Exception {
+        List<TicketingLockRegistry> hosts = List.of(locks, rival, host(server.broker()));
+        for (long jobSeconds : List.of(0L, LEASE.toSeconds() + 1)) {
+            CyclicBarrier tried = new CyclicBarrier(hosts.size());
+            List<FutureTask<Boolean>> runs = hosts.stream().map(host -> inThread(() -> {
+                boolean locked = host.obtain("job").tryLock(jobSeconds, TimeUnit.SECONDS);
+                tried.await();
+                if (locked) {
+                    host.obtain("job").unlock();
+                }
+                return locked;
+            })).toList();
+            int count = 0;
+            for (FutureTask<Boolean> run : runs) {
+                count += run.get() ? 1 : 0;
+            }
+            assertEquals(1, count);
+        }
     }
 
     @Test

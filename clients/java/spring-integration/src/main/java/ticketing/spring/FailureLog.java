@@ -1,0 +1,31 @@
+package ticketing.spring;
+
+import java.util.EnumMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import ticketing.ErrorCode;
+
+/** Logs why locks cannot be taken. Spring's leader election hides the exception, and tries again after 50 ms. */
+final class FailureLog {
+    private static final System.Logger LOG = System.getLogger("ticketing");
+    private static final long PAUSE_NANOS = TimeUnit.MINUTES.toNanos(1);
+
+    private final Map<ErrorCode, Long> reportedAt = new EnumMap<>(ErrorCode.class);
+
+    /** Logs each kind of error at most once in a pause. */
+    void report(ErrorCode kind, String message) {
+        if (isDue(kind)) {
+            LOG.log(System.Logger.Level.ERROR, message);
+        }
+    }
+
+    private synchronized boolean isDue(ErrorCode kind) {
+        long now = System.nanoTime();
+        Long last = reportedAt.get(kind);
+        if (last != null && now - last < PAUSE_NANOS) {
+            return false;
+        }
+        reportedAt.put(kind, now);
+        return true;
+    }
+}
