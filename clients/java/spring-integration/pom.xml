@@ -34,6 +34,39 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-surefire-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>default-test</id>
+            <configuration><excludes><exclude>Version6Test</exclude></excludes></configuration>
+          </execution>
+          <execution>
+            <id>version-6</id>
+            <goals><goal>test</goal></goals>
+            <configuration>
+              <includes><include>Version6Test</include></includes>
+              <classpathDependencyExcludes>
+                <exclude>org.springframework*:*</exclude>
+                <exclude>io.micrometer:*</exclude>
+                <exclude>io.projectreactor:*</exclude>
+                <exclude>commons-logging:*</exclude>
+              </classpathDependencyExcludes>
+              <additionalClasspathDependencies>
+                <dependency>
+                  <groupId>org.springframework.integration</groupId>
+                  <artifactId>spring-integration-core</artifactId>
+                  <version>6.5.3</version>
+                </dependency>
+              </additionalClasspathDependencies>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
   <profiles>
     <profile>
       <id>release</id>

@@ -18,6 +18,8 @@ final class Holdings {
     /** A wait in nanoseconds. */
     static final long FOR_EVER = Long.MAX_VALUE;
 
+    static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
+
     /** The longest wait of one acquire. */
     static final Duration WAIT_MAX = Duration.ofSeconds(255);
 

@@ -5,14 +5,11 @@ import java.util.Objects;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import org.springframework.scheduling.TaskScheduler;
 import ticketing.Broker;
-import ticketing.LockNames;
 import ticketing.TicketingException;
 
-/** Spring Integration's locks as long holds. It keeps nothing for a lock that is not held. Thread-safe. */
+/** The locks of Spring Integration 7 as long holds. For version 6, use {@link TicketingLockRegistry6}. Thread-safe. */
 public final class TicketingLockRegistry implements RenewableLockRegistry<TicketingLock> {
-    private static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
-
-    private final String prefix;
+    private final Names names;
     private final Holdings holdings;
 
     /**
@@ -23,7 +20,7 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
      * @throws TicketingException.InvalidInput if the time is out of range
      */
     public TicketingLockRegistry(Broker broker, Duration holdMax) {
-        this(broker, "", LEASE_DEFAULT, holdMax);
+        this(broker, "", Holdings.LEASE_DEFAULT, holdMax);
     }
 
     /**
@@ -36,7 +33,7 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
      * @throws TicketingException.InvalidInput if a time is out of range
      */
     public TicketingLockRegistry(Broker broker, String prefix, Duration lease, Duration holdMax) {
-        this.prefix = Objects.requireNonNull(prefix, "prefix");
+        this.names = new Names(prefix);
         this.holdings = new Holdings(Objects.requireNonNull(broker, "broker"), lease, holdMax, Holdings.WAIT_MAX);
     }
 
@@ -47,7 +44,7 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
      */
     @Override
     public TicketingLock obtain(Object lockKey) {
-        return new TicketingLock(holdings, key(lockKey));
+        return new TicketingLock(holdings, names.key(lockKey));
     }
 
     /**
@@ -57,7 +54,7 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
      */
     @Override
     public void renewLock(Object lockKey) {
-        holdings.renew(key(lockKey), null);
+        holdings.renew(names.key(lockKey), null);
     }
 
     /**
@@ -67,19 +64,12 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
      */
     @Override
     public void renewLock(Object lockKey, Duration ttl) {
-        holdings.renew(key(lockKey), Objects.requireNonNull(ttl, "ttl"));
+        holdings.renew(names.key(lockKey), Objects.requireNonNull(ttl, "ttl"));
     }
 
     /** Lets locks outlast their time to live, until {@code holdMax}. The broker does that, without the scheduler. */
     @Override
     public void setRenewalTaskScheduler(TaskScheduler renewalTaskScheduler) {
         holdings.renewByItself(renewalTaskScheduler != null);
-    }
-
-    private String key(Object lockKey) {
-        if (lockKey instanceof String name) {
-            return LockNames.key(prefix + name);
-        }
-        throw new IllegalArgumentException("the lock key " + lockKey + " is not a String; give its name as one");
     }
 }

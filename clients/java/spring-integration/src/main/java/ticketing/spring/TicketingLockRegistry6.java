@@ -1,0 +1,103 @@
+package ticketing.spring;
+
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import org.springframework.integration.support.locks.RenewableLockRegistry;
+import ticketing.Broker;
+
+/**
+ * The locks of Spring Integration 6, and so of Spring Boot 3. They behave like those of {@link TicketingLockRegistry},
+ * without a time to live. Thread-safe.
+ */
+@SuppressWarnings("rawtypes") // In version 6, the interface has no type parameter.
+public final class TicketingLockRegistry6 implements RenewableLockRegistry {
+    private final Names names;
+    private final Holdings holdings;
+
+    /**
+     * Creates a registry without a prefix and with a lease of 30 s.
+     *
+     * @param broker stays the caller's to close
+     * @param holdMax as for {@link TicketingLockRegistry}
+     */
+    public TicketingLockRegistry6(Broker broker, Duration holdMax) {
+        this(broker, "", Holdings.LEASE_DEFAULT, holdMax);
+    }
+
+    /**
+     * Creates a registry.
+     *
+     * @param broker stays the caller's to close
+     * @param prefix comes before the name of each lock
+     * @param lease as for {@link TicketingLockRegistry}
+     * @param holdMax as for {@link TicketingLockRegistry}
+     */
+    public TicketingLockRegistry6(Broker broker, String prefix, Duration lease, Duration holdMax) {
+        this.names = new Names(prefix);
+        this.holdings = new Holdings(Objects.requireNonNull(broker, "broker"), lease, holdMax, Holdings.WAIT_MAX);
+    }
+
+    @Override
+    public Lock obtain(Object lockKey) {
+        return new PlainLock(holdings, names.key(lockKey));
+    }
+
+    /**
+     * The fencing token of this thread's hold. Send it with every protected write.
+     *
+     * @param lockKey the name of the lock
+     * @return an unsigned 64-bit number
+     * @throws IllegalStateException if this thread has not taken the lock
+     */
+    public long token(Object lockKey) {
+        return holdings.own(names.key(lockKey)).token();
+    }
+
+    /** Checks that this thread still holds the lock, and throws {@link IllegalStateException} if not. */
+    @Override
+    public void renewLock(Object lockKey) {
+        holdings.renew(names.key(lockKey), null);
+    }
+
+    /** Only version 7 has this method. It throws {@link UnsupportedOperationException}. */
+    @Override
+    public void renewLock(Object lockKey, Duration ttl) {
+        throw new UnsupportedOperationException("these locks have no time to live; use TicketingLockRegistry");
+    }
+
+    /** {@link TicketingLock} implements an interface that version 6 lacks. */
+    private record PlainLock(Holdings holdings, String key) implements Lock {
+        @Override
+        public void lock() {
+            holdings.enter(key, Holdings.FOR_EVER, null, false);
+        }
+
+        @Override
+        public void lockInterruptibly() throws InterruptedException {
+            tryLock(Holdings.FOR_EVER, TimeUnit.NANOSECONDS);
+        }
+
+        @Override
+        public boolean tryLock() {
+            return holdings.enter(key, 0, null, false);
+        }
+
+        @Override
+        public boolean tryLock(long time, TimeUnit unit) throws InterruptedException {
+            return holdings.enterInterruptibly(key, unit.toNanos(time), null);
+        }
+
+        @Override
+        public void unlock() {
+            holdings.leave(key);
+        }
+
+        @Override
+        public Condition newCondition() {
+            throw new UnsupportedOperationException("a distributed lock has no conditions");
+        }
+    }
+}
