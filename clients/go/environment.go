@@ -85,7 +85,9 @@ func (e environment) withoutURL() (t target, err error) {
 			return target{}, err
 		}
 	}
-	t.domain, err = variableFingerprint.parseDomain(digits)
+	if digits != "" {
+		t.domain, err = variableFingerprint.parseDomain(digits)
+	}
 	return t, err
 }
 

@@ -3,6 +3,7 @@ package ticketing
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -130,6 +131,14 @@ func (e *RejectedError) Error() string {
 
 // Is makes errors.Is(err, ErrRejected) true.
 func (e *RejectedError) Is(target error) bool { return target == ErrRejected }
+
+// unauthorized names a colon, because URLs of other services have a user name before one.
+func unauthorized(token []byte) error {
+	if slices.Contains(token, ':') {
+		return fmt.Errorf("%w; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST", ErrUnauthorized)
+	}
+	return ErrUnauthorized
+}
 
 func invalid(cause error) error { return fmt.Errorf("%w: %w", ErrInvalidInput, cause) }
 

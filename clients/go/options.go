@@ -130,6 +130,9 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 		if strings.Contains(address, ":/") || strings.ContainsAny(address, "@?") {
 			return nil, invalidf("an address is host:port; give a URL to FromURL")
 		}
+		if strings.Contains(address, ";") {
+			return nil, invalidf("address %q: %s, and give each to OpenCluster by itself", address, semicolonFault)
+		}
 		address = withPort(strings.TrimSpace(address))
 		s.addresses[i] = address
 		host, err := splitAddress(address)

@@ -106,7 +106,7 @@ func (b *Broker) usableSignal() <-chan struct{} {
 // unreachable returns the error of a call that found no usable connection.
 func (b *Broker) unreachable() error {
 	if b.refused.Load() {
-		return ErrUnauthorized
+		return unauthorized(b.settings.token)
 	}
 	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(b.links))
 }

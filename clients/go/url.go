@@ -1,6 +1,7 @@
 package ticketing
 
 import (
+	"fmt"
 	"net/netip"
 	"net/url"
 	"regexp"
@@ -20,6 +21,8 @@ var (
 	urlBrackets   = regexp.MustCompile(`^\[([[:xdigit:]:.]+)\](:.*)?$`)
 )
 
+const semicolonFault = "separate addresses with commas, not with semicolons"
+
 // source names a URL or a variable in errors.
 type source string
 
@@ -30,6 +33,15 @@ func (s source) fault(format string, args ...any) error {
 // parseURL parses a URL that variables and options may still complete.
 func (s source) parseURL(text string) (target, error) {
 	text = cleaned(text)
+	t, err := s.parseCleanedURL(text)
+	if at := strings.IndexFunc(text, isPasted); err != nil && at >= 0 {
+		first, _ := utf8.DecodeRuneInString(text[at:])
+		return target{}, fmt.Errorf("%w; it has the character %U, which may come from pasting: remove it", err, first)
+	}
+	return t, err
+}
+
+func (s source) parseCleanedURL(text string) (target, error) {
 	scheme := urlScheme.FindStringSubmatch(text)
 	switch {
 	case scheme == nil:
@@ -62,22 +74,29 @@ func (s source) parseURL(text string) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	t.tokenFile, t.ca, t.serverName = values["token_file"], values["ca"], values["server_name"]
+	t.tokenFile, t.ca, t.serverName = values["token_file"], values["ca"], cleaned(values["server_name"])
 	switch {
+	case values["server_name"] != "" && (t.serverName == "" || strings.ContainsFunc(t.serverName, isBlank)):
+		return target{}, s.fault("server_name is blank or has a blank; give the name in the server's certificate")
 	case t.tls == tlsOff && (t.ca != "" || t.serverName != ""):
 		return target{}, s.fault("ca and server_name need TLS; begin the URL with ticketings://")
 	case t.token != "" && t.tokenFile != "":
 		return target{}, s.fault("it has a token and token_file; give only one")
 	}
-	t.domain, err = s.parseDomain(values["fingerprint"])
+	if digits, isGiven := values["fingerprint"]; isGiven {
+		t.domain, err = s.parseDomain(cleaned(digits))
+	}
 	return t, err
 }
 
 // parseHosts returns the addresses, each with its port.
 func (s source) parseHosts(hosts []string) (addresses []string, err error) {
+	if strings.Contains(strings.Join(hosts, ","), ";") {
+		return nil, s.fault(semicolonFault)
+	}
 	addresses = make([]string, len(hosts))
 	for i, host := range hosts {
-		if addresses[i], err = s.parseHost(strings.Trim(host, " \t\r\n")); err != nil {
+		if addresses[i], err = s.parseHost(strings.TrimFunc(host, isBlank)); err != nil {
 			return nil, err
 		}
 	}
@@ -144,21 +163,12 @@ func (s source) decode(part, text string) (string, error) {
 	return value, nil
 }
 
-// parseDomain returns that of a single server if there are no digits.
 func (s source) parseDomain(digits string) (Domain, error) {
-	if digits == "" {
-		return Domain{}, nil
-	}
 	fingerprint, err := ParseFingerprint(digits) // Its error quotes the digits.
 	if err != nil || len(digits) != 2*len(fingerprint) {
 		return Domain{}, s.fault("the fingerprint must be %d hexadecimal digits, as the server prints it", 2*len(fingerprint))
 	}
 	return Domain{true, fingerprint}, nil
-}
-
-// cleaned removes what env files leave around a value.
-func cleaned(text string) string {
-	return unquoted(strings.TrimFunc(text, func(r rune) bool { return r == byteOrderMark || unicode.IsSpace(r) }))
 }
 
 func unquoted(text string) string {

@@ -127,7 +127,7 @@ func TestSettingsSurviveTheirURLAndFaultsShowNoToken(t *testing.T) {
 	for round := 0; round < roundCount; round++ {
 		want, start := target{source: "URL", tls: tlsOff, tokenFile: pick("", text())}, "ticketing://"
 		if random.Intn(2) == 0 {
-			want.tls, want.ca, want.serverName, start = tlsVerified, pick("", text()), pick("", text()), "ticketings://"
+			want.tls, want.ca, want.serverName, start = tlsVerified, pick("", text()), pick("", "n_1-b.", "::1"), "ticketings://"
 		}
 		if want.tokenFile == "" {
 			want.token = secretToken + text()

@@ -384,7 +384,7 @@ final class Acquire {
         // Without a connection the last answer is out of date, and would hide the cause.
         boolean answerCounts = leaderless != null && router.anyUsable();
         if (!answerCounts && router.refused()) {
-            return new TicketingException.Unauthorized();
+            return router.unauthorized();
         }
         if (leaderless != null && leaderless.op() == 'M' && leaderless.detail() != Reply.NO_SLOT) {
             String reason = router.unreachable(leaderless.detail());

@@ -94,7 +94,7 @@ public final class Broker implements LockBroker, AutoCloseable {
         }
         throwIfClosed();
         if (router.refused()) {
-            throw new TicketingException.Unauthorized();
+            throw router.unauthorized();
         }
         throw router.notConnected();
     }

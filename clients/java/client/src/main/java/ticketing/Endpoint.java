@@ -10,6 +10,8 @@ import java.util.regex.Pattern;
  * @param port 1 to 65535
  */
 record Endpoint(String host, int port) {
+    static final String SEMICOLON_FAULT = "separate addresses with commas, not with semicolons";
+
     private static final Pattern FORM =
             Pattern.compile("(?:\\[([0-9a-fA-F:.%]+)\\]|([^:\\s\\[\\]]+))(?::(\\d{1,5}))?");
 
@@ -18,6 +20,10 @@ record Endpoint(String host, int port) {
             // It is not quoted, because it may have a token.
             throw new TicketingException.InvalidInput(
                     "an address is a URL, or a part of one; give the URL to Broker.fromUrl or BrokerOptions.fromUrl");
+        }
+        if (address.contains(";")) {
+            throw new TicketingException.InvalidInput("address \"" + Keys.escaped(address) + "\": " + SEMICOLON_FAULT
+                    + ", and give each to BrokerOptions.cluster by itself");
         }
         Matcher match = FORM.matcher(address.strip());
         if (match.matches()) {

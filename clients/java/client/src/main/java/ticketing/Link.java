@@ -7,6 +7,7 @@ import java.io.OutputStream;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.StandardSocketOptions;
+import java.security.cert.X509Certificate;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import jdk.net.ExtendedSocketOptions;
@@ -116,16 +117,19 @@ final class Link {
     }
 
     private Socket secure(Socket plain, TlsOptions tls) throws IOException {
-        String name = tls.nameFor(endpoint);
+        ServerIdentity server = ServerIdentity.of(tls.nameFor(endpoint));
         SSLSocket secured =
-                (SSLSocket) tls.context().getSocketFactory().createSocket(plain, name, endpoint.port(), true);
-        if (tls.verifiesName()) {
+                (SSLSocket) tls.context().getSocketFactory().createSocket(plain, server.name(), endpoint.port(), true);
+        if (tls.verifiesName() && server.isCheckedByJava()) {
             // Without this, Java checks the authority but accepts any host name.
             SSLParameters parameters = secured.getSSLParameters();
             parameters.setEndpointIdentificationAlgorithm("HTTPS");
             secured.setSSLParameters(parameters);
         }
         secured.startHandshake();
+        if (tls.verifiesName()) {
+            server.check((X509Certificate) secured.getSession().getPeerCertificates()[0]);
+        }
         return secured;
     }
 

@@ -24,6 +24,7 @@ final class Router implements Connection.Listener {
 
     // Guarded by the lock.
     private final Slots slots;
+    private final boolean tokenHasColon;
     private int leader = Reply.NO_SLOT;
 
     /** Takes the requests; {@code null} if no connection is usable. Written under the lock. */
@@ -38,6 +39,7 @@ final class Router implements Connection.Listener {
     Router(BrokerOptions options, Timers timers, WallClock wallClock, Events events) {
         this.events = events;
         this.line = new Line(timers, this::forAcquires);
+        this.tokenHasColon = Tokens.hasColon(options.token());
         boolean single = options.fingerprint() == null;
         for (int index = 0; index < (single ? SINGLE_CONNECTION_COUNT : options.slotCount()); index++) {
             Endpoint endpoint = options.endpoints().get(single ? 0 : index);
@@ -73,6 +75,10 @@ final class Router implements Connection.Listener {
     /** Whether the last completed handshake was refused. */
     boolean refused() {
         return refused;
+    }
+
+    TicketingException unauthorized() {
+        return new TicketingException.Unauthorized(tokenHasColon);
     }
 
     /** Says why no connection is usable: the last failure, and what an attempt that is under way waits for. */

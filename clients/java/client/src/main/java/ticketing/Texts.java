@@ -1,12 +1,33 @@
 package ticketing;
 
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
 /** Removes what editors, shells and env files leave around a value. */
 final class Texts {
+    /** White space, controls and characters without a shape. */
+    private static final String BLANKS = "\\x01-\\x20\\x7F-\\xA0\\xAD\\u034F\\u061C\\u115F\\u1160\\u1680\\u180E"
+            + "\\u2000-\\u200F\\u2028-\\u202F\\u205F-\\u206F\\u3000\\u3164\\uFEFF\\uFFA0\\uFFF9-\\uFFFB"
+            + "\\x{E0000}-\\x{E007F}";
+
+    static final Pattern BLANK = Pattern.compile("[" + BLANKS + "]");
+    /** A blank or a curly quote. */
+    static final Pattern PASTED = Pattern.compile("[" + BLANKS + "\\u2018-\\u201F]");
+
+    private static final Pattern WITHIN_BLANKS = Pattern.compile("(?s)" + BLANK + "*+(.*?)" + BLANK + "*+");
+    private static final Pattern QUOTED = Pattern.compile("(?s)\".*\"|'.*'|\\u201C.*\\u201D|\\u2018.*\\u2019");
+
     private Texts() {}
 
-    /** Without a byte order mark, outer white space and one pair of quotes. */
+    /** Without outer blanks, on both sides of one pair of quotes. */
     static String cleaned(String text) {
-        return unquoted(withoutMark(text).strip());
+        String bare = withoutOuterBlanks(text);
+        return QUOTED.matcher(bare).matches() ? withoutOuterBlanks(bare.substring(1, bare.length() - 1)) : bare;
+    }
+
+    static String withoutOuterBlanks(String text) {
+        Matcher inner = WITHIN_BLANKS.matcher(text);
+        return inner.matches() ? inner.group(1) : "";
     }
 
     static String withoutMark(String text) {

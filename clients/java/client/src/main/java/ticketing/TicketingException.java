@@ -212,13 +212,20 @@ public abstract sealed class TicketingException extends RuntimeException {
     /** The server refused the token, or its cluster has another fingerprint. The lock is not held. */
     public static final class Unauthorized extends TicketingException {
         private static final long serialVersionUID = 1L;
+        private static final String COLON_HINT =
+                "; the token has a colon, and a URL takes no user name: write ticketing://TOKEN@HOST";
 
         /** Creates the exception, for a fake broker or ticket. */
         public Unauthorized() {
+            this(false);
+        }
+
+        /** URLs of other services have a user name before a colon. */
+        Unauthorized(boolean tokenHasColon) {
             super(
                     ErrorCode.UNAUTHORIZED,
                     "the server refused the token, or its cluster has another fingerprint; "
-                            + "check the client's token and fingerprint",
+                            + "check the client's token and fingerprint" + (tokenHasColon ? COLON_HINT : ""),
                     null);
         }
     }

@@ -30,6 +30,10 @@ final class Tokens {
         return Arrays.copyOf(token, size);
     }
 
+    static boolean hasColon(byte[] token) {
+        return new String(token, StandardCharsets.ISO_8859_1).contains(":");
+    }
+
     /** Returns the first token of a file, as editors and shells leave it. */
     static byte[] read(String file) {
         for (String line : text(file).split("[\r\n]")) {

@@ -31,7 +31,21 @@ final class Url {
     }
 
     Target parse(String text) {
-        Matcher url = FORM.matcher(Texts.cleaned(text));
+        String cleaned = Texts.cleaned(text);
+        try {
+            return parseCleaned(cleaned);
+        } catch (TicketingException.InvalidInput fault) {
+            Matcher pasted = Texts.PASTED.matcher(cleaned);
+            if (!pasted.find()) {
+                throw fault;
+            }
+            throw new TicketingException.InvalidInput(fault.getMessage() + "; it has the character "
+                    + "U+%04X, which may come from pasting: remove it".formatted(pasted.group().codePointAt(0)));
+        }
+    }
+
+    private Target parseCleaned(String text) {
+        Matcher url = FORM.matcher(text);
         if (!url.matches()) {
             throw fault("it must begin with ticketing:// or, for TLS, with ticketings://");
         }
@@ -66,8 +80,11 @@ final class Url {
     }
 
     List<Endpoint> endpoints(String list) {
+        if (list.contains(";")) {
+            throw fault(Endpoint.SEMICOLON_FAULT);
+        }
         List<Endpoint> endpoints =
-                Arrays.stream(list.split(",", -1)).map(String::strip).map(this::endpoint).toList();
+                Arrays.stream(list.split(",", -1)).map(Texts::withoutOuterBlanks).map(this::endpoint).toList();
         if (!List.of(1, 3, 5).contains(endpoints.size())) {
             throw fault("it has " + endpoints.size() + " hosts; give 1 for a single server, or 3 or 5 for a cluster");
         }
@@ -88,7 +105,12 @@ final class Url {
     private void take(Map<String, String> parameters, boolean hasTls, Target target) {
         target.tokenFile = parameters.get("token_file");
         target.ca = parameters.get("ca");
-        target.serverName = parameters.get("server_name");
+        if (parameters.containsKey("server_name")) {
+            target.serverName = Texts.cleaned(parameters.get("server_name"));
+            if (target.serverName.isEmpty() || Texts.BLANK.matcher(target.serverName).find()) {
+                throw fault("server_name is blank or has a blank; give the name in the server's certificate");
+            }
+        }
         if (!hasTls && (target.ca != null || target.serverName != null)) {
             throw fault("ca and server_name need TLS; begin it with ticketings://, or remove them");
         }
@@ -97,7 +119,7 @@ final class Url {
         }
         target.tls = !hasTls ? Target.Tls.OFF : target.ca == null ? Target.Tls.VERIFIED : Target.Tls.CA;
         if (parameters.containsKey("fingerprint")) {
-            target.fingerprint = fingerprint(parameters.get("fingerprint"));
+            target.fingerprint = fingerprint(Texts.cleaned(parameters.get("fingerprint")));
         }
     }
 

@@ -1,7 +1,9 @@
 package ticketing;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -10,6 +12,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.KeyStore;
+import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -132,6 +135,25 @@ class TlsTest {
     void insecureAcceptsAnyCertificate(String version) throws Exception {
         assertEquals("ok", attempt(TlsOptions.insecure(), version));
         assertEquals("ok", attempt(TlsOptions.insecure().serverName("elsewhere.test"), version));
+    }
+
+    @Test
+    void aNameWithAnUnderscoreMatchesAWildcardForItsFirstLabelAlone() {
+        assertTrue(ServerIdentity.of("Shop_Locks.example.test.").matches("shop_locks.EXAMPLE.test"));
+        assertTrue(ServerIdentity.of("shop_locks.example.test").matches("*.example.test"));
+        for (String other : List.of("*", "*.test", "*.*.test", "shop_*.example.test", "example.test", "shop_locks")) {
+            assertFalse(ServerIdentity.of("shop_locks.example.test").matches(other), other);
+        }
+        assertFalse(ServerIdentity.of("shop_locks.test").matches("*.test"));
+        assertFalse(ServerIdentity.of("shop_locks").matches("*"));
+    }
+
+    @Test
+    void aCertificateForClientsIsRefusedWhoeverVouchesForIt() throws Exception {
+        X509Certificate forClients = (X509Certificate)
+                Authorities.read(Path.of("../../../vectors/inputs/certificates/for-clients.pem")).get(0);
+        Exception refusal = assertThrows(IOException.class, () -> ServerIdentity.of("locks.example").check(forClients));
+        assertTrue(refusal.getMessage().contains("serverAuth"), refusal.getMessage());
     }
 
     /** Its buffers are full, so the client's writes block. */

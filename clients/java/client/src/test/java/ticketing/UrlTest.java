@@ -161,6 +161,8 @@ class UrlTest {
         names.add(random.nextBoolean() ? "token" : "token_file");
         names.removeIf(name -> random.nextInt(4) == 0);
         names.forEach(name -> settings.put(name, (name.equals("token") ? TOKEN : "") + text(random, 8)));
+        // Unlike a token or a path, it is cleaned.
+        settings.computeIfPresent("server_name", (name, text) -> "a" + text.toString().replaceAll("[^!-~]", "") + "z");
         if (addresses.size() > 1) {
             names.add("fingerprint");
             settings.put("fingerprint", "%016x".formatted(random.nextLong()).repeat(4));

@@ -1,0 +1,58 @@
+package ticketing;
+
+import java.security.cert.CertificateException;
+import java.security.cert.X509Certificate;
+import java.util.Collection;
+import java.util.List;
+import java.util.Locale;
+import javax.net.ssl.SSLHandshakeException;
+
+/**
+ * The checks of a server's certificate that Java leaves out. It looks at neither dates nor purpose of a certificate
+ * that is itself in the CA file, and refuses every name with an underscore without comparing it.
+ *
+ * @param name in lower case, without a final dot
+ */
+record ServerIdentity(String name) {
+    /** The type of a DNS name in subjectAltName. */
+    private static final Integer DNS_NAME = 2;
+
+    private static final String FOR_SERVERS = "1.3.6.1.5.5.7.3.1";
+    private static final String FOR_ANY_PURPOSE = "2.5.29.37.0";
+
+    static ServerIdentity of(String name) {
+        return new ServerIdentity(name.toLowerCase(Locale.ROOT).replaceFirst("\\.$", ""));
+    }
+
+    boolean isCheckedByJava() {
+        return !name.contains("_");
+    }
+
+    /** Java has verified the certificate's chain, and the client has sent nothing yet. */
+    void check(X509Certificate certificate) throws SSLHandshakeException {
+        try {
+            certificate.checkValidity();
+            List<String> purposes = certificate.getExtendedKeyUsage();
+            if (purposes != null && !purposes.contains(FOR_SERVERS) && !purposes.contains(FOR_ANY_PURPOSE)) {
+                throw new CertificateException("its extendedKeyUsage lacks serverAuth");
+            }
+            if (!isCheckedByJava() && !isAmong(certificate.getSubjectAlternativeNames())) {
+                throw new CertificateException("its subjectAltName lacks " + name);
+            }
+        } catch (CertificateException fault) {
+            throw new SSLHandshakeException("the server's certificate is not valid: " + fault.getMessage());
+        }
+    }
+
+    private boolean isAmong(Collection<List<?>> names) {
+        return names != null && names.stream()
+                .anyMatch(entry -> entry.get(0).equals(DNS_NAME) && matches((String) entry.get(1)));
+    }
+
+    /** A wildcard stands for the whole first label, before at least two more. */
+    boolean matches(String certified) {
+        String lower = certified.toLowerCase(Locale.ROOT);
+        int dot = name.indexOf('.');
+        return lower.equals(name) || dot > 0 && dot < name.lastIndexOf('.') && lower.equals("*" + name.substring(dot));
+    }
+}
