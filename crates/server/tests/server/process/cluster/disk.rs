@@ -84,12 +84,21 @@ fn a_node_that_cannot_write_is_not_ready_until_it_can() {
 
 #[test]
 fn a_node_with_a_damaged_log_joins_as_a_new_member() {
+    joins_as_a_new_member_after(|log| log[4_096 + 30] ^= 1);
+}
+
+#[test]
+fn a_node_whose_log_file_was_cut_joins_as_a_new_member() {
+    joins_as_a_new_member_after(|log| log.truncate(16 << 20));
+}
+
+fn joins_as_a_new_member_after(damage: fn(&mut Vec<u8>)) {
     let mut cluster = Cluster::with_directories();
     let token = cluster.leader().1.take(1, "held", 250);
     cluster.take(0).and_then(|process| process.stop(PATIENCE)).expect("it exits");
     let path = file(&cluster, "log", "0");
     let mut log = fs::read(&path).expect("readable");
-    log[4_096 + 30] ^= 1;
+    damage(&mut log);
     fs::write(path, log).expect("ours");
     cluster.start_with_directory(0);
     cluster.wait_for_log(0, &["WARN", "is damaged", "joining as a new member"]);
