@@ -47,6 +47,7 @@ impl Arguments {
 }
 
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "there is one value")]
 pub(crate) enum Command {
     Lock(Lock),
     Ping(Ping),
