@@ -9,8 +9,7 @@ use crate::hold::Hold;
 use crate::keys::Keys;
 use crate::limits::{RELEASE_WINDOW, RENEWAL_COUNT_PER_LEASE};
 use crate::pace::Pace;
-use crate::shared::Shared;
-use crate::stand_in::Watched;
+use crate::shared::{Shared, Watched};
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_wire_codec::Token;
@@ -50,7 +49,7 @@ impl Renewals {
         // Another thread would not see a faked clock.
         if let Some(stand_in) = shared.stand_in.as_ref().filter(|_| !clock::is_faked()) {
             let (hold, keys, token) = (Arc::clone(&hold), self.keys.clone(), self.token);
-            stand_in.watch(Watched { hold, keys, token }, shared.subscribe());
+            stand_in(Watched { hold, keys, token }, shared.subscribe());
         }
         let kept = Arc::clone(&hold);
         shared.spawn(|stage| async move {

@@ -4,14 +4,16 @@ use crate::clock;
 use crate::domain::Domain;
 use crate::event::Listener;
 use crate::farewell::Farewell;
+use crate::hold::Hold;
+use crate::keys::Keys;
 use crate::limits::CLOSE_WINDOW;
 use crate::note::LineClock;
 use crate::pace::Pace;
 use crate::pool::{Pool, Stage};
-use crate::stand_in::StandIn;
 use crate::sync::Quota;
 use crate::unwanted::Unwanted;
 use std::sync::Arc;
+use ticketing_wire_codec::Token;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -27,10 +29,20 @@ pub(crate) struct Shared {
     pub(crate) line_clock: LineClock,
     pub(crate) farewell: Farewell,
     pub(crate) listener: Listener,
-    pub(crate) stand_in: Option<StandIn>,
+    pub(crate) stand_in: Option<Watcher>,
     /// Every background task holds a receiver. `close` waits until all are dropped.
     stage: watch::Sender<Stage>,
     runtime: Handle,
+}
+
+/// Gives a hold to the thread that renews it while the runtime is blocked.
+pub(crate) type Watcher = Box<dyn Fn(Watched, watch::Receiver<Stage>) + Send + Sync>;
+
+/// A long hold with its grant.
+pub(crate) struct Watched {
+    pub(crate) hold: Arc<Hold>,
+    pub(crate) keys: Keys,
+    pub(crate) token: Token,
 }
 
 /// Keeps the broker open. Every broker handle and ticket shares it, and dropping the last one
@@ -45,7 +57,7 @@ impl Shared {
         pool: Pool,
         pending_count: usize,
         listener: Listener,
-        stand_in: Option<StandIn>,
+        stand_in: Option<Watcher>,
         runtime: Handle,
     ) -> Self {
         Self {

@@ -5,15 +5,12 @@
 //! connections of its own only when a renewal is late and the runtime does not respond.
 
 use crate::clock::Moment;
-use crate::hold::Hold;
-use crate::keys::Keys;
 use crate::limits::{STAND_IN_LEASE_DIVISOR, STAND_IN_LOOK_COUNT_PER_LEASE};
 use crate::pool::Stage;
 use crate::renewal::Renewals;
-use crate::shared::Shared;
+use crate::shared::{Shared, Watched, Watcher};
 use std::sync::{Arc, OnceLock};
 use std::{io, thread};
-use ticketing_wire_codec::Token;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -32,28 +29,23 @@ struct Spare {
     connections: OnceLock<Arc<Shared>>,
 }
 
-pub(crate) struct Watched {
-    pub(crate) hold: Arc<Hold>,
-    pub(crate) keys: Keys,
-    pub(crate) token: Token,
-}
-
 impl StandIn {
     /// Returns `None` for a runtime with several threads. `connect` opens the broker's connections
     /// once more, in another runtime.
     pub(crate) fn of(
         runtime: &Handle,
         connect: impl Fn(Handle) -> Arc<Shared> + Send + Sync + 'static,
-    ) -> Option<Self> {
+    ) -> Option<Watcher> {
         (runtime.metrics().num_workers() == 1).then(|| {
             let (watched, connect) = (runtime.clone(), Box::new(connect));
             let spare = Arc::new(Spare { watched, connect, connections: OnceLock::new() });
-            Self { spare, holds: OnceLock::new() }
+            let stand_in = Self { spare, holds: OnceLock::new() };
+            Box::new(move |watched, stage| stand_in.watch(watched, stage)) as Watcher
         })
     }
 
     /// Watches a hold until it stops. If no thread can be had, only the runtime renews it.
-    pub(crate) fn watch(&self, watched: Watched, stage: watch::Receiver<Stage>) {
+    fn watch(&self, watched: Watched, stage: watch::Receiver<Stage>) {
         let holds = self.holds.get_or_init(|| {
             let ((sender, holds), spare) = (mpsc::unbounded_channel(), Arc::clone(&self.spare));
             let thread = thread::Builder::new().name("ticketing-renew".into());
