@@ -74,6 +74,10 @@ try_pip() {
   follow clients/python pip
   program clients/python example.py
   locks python example.py
+  for adapter in lock.py job.py; do
+    program clients/python $adapter
+    locks python $adapter
+  done
 }
 
 try_bundler() {

@@ -10,6 +10,7 @@ import griffe
 SOURCES = Path(__file__).resolve().parents[1] / "src"
 #: A program does not call these. It gets tickets from a broker.
 UNLISTED = ("__del__", "__reduce__", "__slots__", "Ticket.__init__", "_Acquire.__init__")
+MODULES = ("jobs", "locks", "pytest_plugin", "testing")
 BY_POSITION = (griffe.ParameterKind.positional_only, griffe.ParameterKind.positional_or_keyword)
 
 
@@ -39,9 +40,10 @@ def class_entries(name: str, cls: griffe.Class) -> Iterator[str]:
     """Yield a class, its public bases and its members, including inherited ones."""
     yield f"{name} class"
     ancestors = cls.mro()
-    private = {one.name for one in ancestors if one.name not in (cls.package.exports or ())}
+    exported = (*(cls.package.exports or ()), *(cls.module.exports or ()))
+    private = {"Generic", *(one.name for one in ancestors if one.name not in exported)}
     for base in (base for one in (cls, *ancestors) for base in one.bases):
-        if str(base) not in private:
+        if str(base).partition("[")[0] not in private:
             yield f"{name} extends {base}"
         if isinstance(base, griffe.Expr) and base.canonical_path.startswith("enum."):
             # A new member breaks the programs that match them all.
@@ -79,7 +81,7 @@ def main() -> None:
     assert isinstance(package, griffe.Module)
     for name in map(str, package.exports or ()):
         print(*entries(name, package.members[name]), sep="\n")
-    for module in (package.modules["testing"], package.modules["pytest_plugin"]):
+    for module in map(package.modules.__getitem__, MODULES):
         for name in map(str, module.exports or ()):
             print(*entries(f"{module.name}.{name}", module.members[name]), sep="\n")
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NamedTuple, TypeAlias
+from typing import ClassVar, NamedTuple, TypeAlias
 
 from . import _clocks
 from ._limits import SUSPENSION_SECONDS_MIN
@@ -24,6 +24,9 @@ class Grant:
     """A granted lock. The times are on the monotonic clock."""
 
     __slots__ = ("_clocks", "_end", "_lead", "_valid_before", "received_at", "token")
+
+    #: Whether a program must release the lock, and is warned if it drops the ticket instead.
+    needs_release: ClassVar[bool] = True
 
     def __init__(self, token: int, since: Moment, lease: int, now: float, clocks: Clocks) -> None:
         """Create a grant that the server has decided after `since`."""

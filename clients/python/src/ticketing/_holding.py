@@ -11,7 +11,7 @@ from ._errors import ReleaseUnconfirmedError, TicketingError
 from ._grant import Grant, Moment
 from ._limits import RESTARTS_PER_LEASE
 from ._releasing import ReleaseCall
-from ._requests import Request, is_not_serving
+from ._requests import Promise, Request, is_not_serving
 
 if TYPE_CHECKING:
     from ._engine import Engine
@@ -81,6 +81,7 @@ class Hold(Grant):
     """A grant that lasts until its bound, as long as the server confirms restarts in time."""
 
     __slots__ = (
+        "_askers",
         "_began",
         "_ended_at",
         "_engine",
@@ -109,6 +110,8 @@ class Hold(Grant):
         self._ended_at: float | None = None
         self._restart: Restart | None = None
         self._watcher: TimerOwner | None = None
+        #: They wait for the end of the restart that is under way.
+        self._askers: list[Promise[bool]] = []
 
     def valid_before(self) -> float:
         """Return the end of the hold. Once any thread has seen it pass, it moves no more.
@@ -135,7 +138,22 @@ class Hold(Grant):
 
     def go_on(self) -> None:
         """Plan the next restart."""
+        self._restart = None
         self._engine.timers.set(self, self._began[0] + self._lease / RESTARTS_PER_LEASE)
+        self._wake_askers()
+
+    def ask(self, asker: Promise[bool], now: float) -> None:
+        """Restart the lease at once, to learn whether the lock is still held."""
+        self._askers.append(asker)
+        if self.is_stopped:
+            self._wake_askers()
+        elif self._restart is None:
+            self._engine.timers.set(self, now)
+
+    def _wake_askers(self) -> None:
+        while self._askers:
+            if not (asker := self._askers.pop()).done():
+                asker.set_result(True)
 
     def expired(self, now: float) -> None:
         """Begin the next restart, unless the lease reaches the bound already."""
@@ -181,6 +199,7 @@ class Hold(Grant):
         self._restart = self._watcher = None
         self._engine.timers.cancel(self)
         self._engine.holds.discard(self)
+        self._wake_askers()
 
     def _lease_end(self) -> float:
         return max(self._term.valid_before(), self._term_aside.valid_before())

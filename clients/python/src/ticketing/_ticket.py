@@ -144,7 +144,8 @@ class BaseTicket:
             engine.release(call, monotonic())
 
         self._broker._post(release)
-        self._warn_of_drop()
+        if grant.needs_release:
+            self._warn_of_drop()
 
     def _warn_of_drop(self) -> None:
         """Warn that the ticket was not released. Call it last, because a warning can raise."""

@@ -1,0 +1,45 @@
+"""Tasks for Celery that run once among its workers. The queues are in the working directory."""
+
+from __future__ import annotations
+
+import functools
+import threading
+from pathlib import Path
+
+from celery import Celery
+
+from ticketing import Broker
+from ticketing.jobs import current_ticket, run_once
+
+LEASE_SECONDS = 3
+
+app = Celery(
+    broker="filesystem://",
+    backend="file://.",
+    broker_transport_options={"data_folder_in": ".", "data_folder_out": ".", "control_folder": "."},
+)
+
+
+@functools.cache
+def broker() -> Broker:
+    """Return the broker of this process. Celery forks before the first task."""
+    return Broker.from_env()
+
+
+@app.task
+@run_once(broker, "short", hold_min=200)
+def short(number: int) -> int:
+    """Return the argument."""
+    return number
+
+
+@app.task(bind=True)
+@run_once(broker, "long", hold_min=0, lease=LEASE_SECONDS, hold_max=600)
+def long(_task: object) -> None:
+    """Write the token into a file, and work until the lock is lost."""
+    lost = threading.Event()
+    current_ticket().on_lease_end(lost.set)
+    Path("token.new").write_text(str(current_ticket().token))
+    Path("token.new").rename("token")
+    if not lost.wait(120):
+        raise RuntimeError("the job was not told")

@@ -1,0 +1,187 @@
+"""run_once on three hosts, with a real server, APScheduler and Celery."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import queue
+import threading
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import celery_jobs
+import pytest
+from apscheduler.events import EVENT_JOB_ERROR, EVENT_JOB_EXECUTED
+from apscheduler.schedulers.asyncio import AsyncIOScheduler
+from apscheduler.schedulers.background import BackgroundScheduler
+
+import ticketing
+from operating import force_release, server_directory, until  # noqa: F401 - A fixture.
+from support import PATIENCE, SOURCES
+from test_frameworks import MODULE, PROGRAMS, running
+from ticketing import AsyncBroker, Broker, jobs
+from ticketing.jobs import current_ticket, run_once
+from ticketing.testing import DevServer
+
+LEASE_SECONDS = celery_jobs.LEASE_SECONDS
+BEYOND_LEASE_SECONDS = LEASE_SECONDS + 1
+#: For three workers of Celery, on a busy machine.
+START_SECONDS_MAX = 300
+long_holds = pytest.mark.ticketing(long_holds=True)
+
+
+class Host:
+    """A scheduler with a broker of its own."""
+
+    def __init__(self, server: DevServer) -> None:
+        self.broker = server.broker()
+        self.scheduler = BackgroundScheduler(timezone="UTC")
+        self._events: queue.Queue[Any] = queue.Queue()
+        self.scheduler.add_listener(self._events.put, EVENT_JOB_EXECUTED | EVENT_JOB_ERROR)
+        self.scheduler.start()
+
+    def start(self, work: Callable[[], object], **times: Any) -> None:
+        job = run_once(self.broker, "job", **times)(work)
+        self.scheduler.add_job(job, misfire_grace_time=None)
+
+    def outcome(self) -> object:
+        event = self._events.get(timeout=PATIENCE)
+        return event.exception or event.retval
+
+
+@pytest.fixture
+def hosts(ticketing_server: DevServer) -> Iterator[list[Host]]:
+    started = [Host(ticketing_server) for _ in range(3)]
+    yield started
+    for host in started:
+        host.scheduler.shutdown()
+
+
+def test_apscheduler_runs_a_short_job_once_on_a_default_server(hosts: list[Host]) -> None:
+    for host in hosts:
+        host.start(lambda: "done", hold_min=200)
+    assert [host.outcome() for host in hosts].count("done") == 1
+    hosts[0].start(lambda: "done", hold_min=200)
+    assert hosts[0].outcome() is None
+
+
+@long_holds
+def test_apscheduler_runs_a_long_job_once_and_it_learns_of_a_forced_release(
+    hosts: list[Host], caplog: pytest.LogCaptureFixture
+) -> None:
+    tokens: queue.Queue[int] = queue.Queue()
+
+    def work() -> None:
+        lost = threading.Event()
+        current_ticket().on_lease_end(lost.set)
+        tokens.put(current_ticket().token)
+        assert lost.wait(3 * PATIENCE)
+
+    times = {"hold_min": 1, "lease": LEASE_SECONDS, "hold_max": 600}
+    hosts[0].start(work, **times)
+    token = tokens.get(timeout=PATIENCE)
+    time.sleep(BEYOND_LEASE_SECONDS)
+    for host in hosts[1:]:
+        host.start(work, **times)
+        assert host.outcome() is None
+    force_release("job", token)
+    assert isinstance(hosts[0].outcome(), ticketing.LeaseEndedError)
+    assert f"key 'job', token {token}" in caplog.text
+
+
+def test_apscheduler_logs_a_server_without_long_holds(
+    hosts: list[Host], caplog: pytest.LogCaptureFixture
+) -> None:
+    hosts[0].start(lambda: "done", hold_min=1, hold_max=600)
+    assert isinstance(hosts[0].outcome(), ticketing.HoldRefusedError)
+    assert "TICKETING_LONG_HOLDS" in caplog.text
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_apscheduler_runs_an_async_job_once() -> None:
+    async def work(number: int) -> tuple[int, str]:
+        await asyncio.sleep(0)
+        return number, current_ticket().key
+
+    async def host() -> object:
+        events: asyncio.Queue[Any] = asyncio.Queue()
+        async with AsyncBroker.from_env() as broker:
+            scheduler = AsyncIOScheduler(timezone="UTC")
+            scheduler.add_listener(events.put_nowait, EVENT_JOB_EXECUTED | EVENT_JOB_ERROR)
+            job = run_once(broker, "a job", hold_min=200)(work)
+            scheduler.add_job(job, args=[7], misfire_grace_time=None)
+            scheduler.start()
+            event = await asyncio.wait_for(events.get(), PATIENCE)
+            scheduler.shutdown()
+            return event.exception or event.retval
+
+    async def main() -> list[object]:
+        return list(await asyncio.gather(host(), host(), host()))
+
+    assert sorted(asyncio.run(main()), key=bool) == [None, None, (7, "a%20job")]
+
+
+@long_holds
+def test_three_workers_of_celery(
+    ticketing_server: DevServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", f"{PROGRAMS}{os.pathsep}{SOURCES}")
+    worker = [*MODULE, "celery", "--app", "celery_jobs", "worker", "--concurrency", "1"]
+    worker += ["--without-mingle", "--without-gossip", "--without-heartbeat"]
+    with contextlib.ExitStack() as workers:
+        for name in "abc":
+            workers.enter_context(running(*worker, "--queues", name, "--hostname", name))
+        runs = [celery_jobs.short.apply_async([7], queue=name) for name in "abc"]
+        assert sorted((run.get(START_SECONDS_MAX) for run in runs), key=bool) == [None, None, 7]
+        first = celery_jobs.long.apply_async(queue="a")
+        until(Path("token").exists)
+        time.sleep(BEYOND_LEASE_SECONDS)
+        runs = [celery_jobs.long.apply_async(queue=name) for name in "bc"]
+        assert [run.get(PATIENCE) for run in runs] == [None, None]
+        force_release("long", int(Path("token").read_text()))
+        assert isinstance(first.get(PATIENCE, propagate=False), ticketing.LeaseEndedError)
+
+
+@long_holds
+@pytest.mark.parametrize("lease_max", [250, 2], ids=["plain lease", "long hold"])
+def test_the_minimum_outlasts_a_failed_run_and_then_ends(
+    ticketing_broker: Broker, monkeypatch: pytest.MonkeyPatch, lease_max: int
+) -> None:
+    monkeypatch.setattr(jobs, "LEASE_SECONDS_MAX", lease_max)
+    once = run_once(ticketing_broker, "job", hold_min=2.5)
+    began = time.monotonic()
+    with pytest.raises(ZeroDivisionError):
+        once(lambda: 1 / 0)()
+    until(once(lambda: True))
+    assert time.monotonic() - began >= 2.5
+
+
+def test_a_run_that_has_lost_its_lock_is_not_joined_in_its_process(
+    ticketing_broker: Broker,
+) -> None:
+    @run_once(ticketing_broker, "job", hold_min=0, lease=1)
+    def work(is_first: bool) -> str:
+        if is_first:
+            ticketing_broker.acquire("job", wait=PATIENCE, lease=30).release()
+            assert work(False) is None
+        return "done"
+
+    with pytest.raises(ticketing.LeaseEndedError):
+        work(True)
+    assert work(False) == "done"
+
+
+def test_wrong_uses_are_named(ticketing_broker: Broker) -> None:
+    once = run_once(ticketing_broker, "job", hold_min=0)
+    with pytest.raises(ticketing.InvalidInputError, match="generator"):
+        once(lambda: (yield))
+    with pytest.raises(ticketing.InvalidInputError, match="AsyncBroker"):
+        asyncio.run(once(asyncio.sleep)(0))
+    with pytest.raises(ticketing.InvalidInputError, match="hold_min"):
+        run_once(ticketing_broker, "job", hold_min=-1)
+    with pytest.raises(RuntimeError, match="run_once"):
+        current_ticket()

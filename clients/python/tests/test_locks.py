@@ -1,0 +1,211 @@
+"""The locks that are shaped like redis-py's, with a real server."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+import ticketing
+from operating import force_release, server_directory, until  # noqa: F401 - A fixture.
+from support import PATIENCE, load
+from ticketing import AsyncBroker, Broker, locks
+from ticketing._adapting import key_of
+from ticketing.locks import AsyncLock, Lock, LockError, LockNotOwnedError
+from ticketing.testing import DevServer
+
+long_holds = pytest.mark.ticketing(long_holds=True)
+
+
+def test_names_become_the_keys_of_all_adapters() -> None:
+    for case in load("inputs/lock-names"):
+        if case["expect"] == "ok":
+            assert key_of(case["prefix"], case["name"]) == case["key"], case["id"]
+        else:
+            with pytest.raises(ticketing.InvalidInputError, match="lock name"):
+                key_of(case["prefix"], case["name"])
+
+
+def test_one_of_two_locks_holds_a_name(ticketing_broker: Broker) -> None:
+    first = Lock(ticketing_broker, "a b", 250, prefix="shop:")
+    second = Lock(ticketing_broker, "shop:a b", 250, blocking_timeout=0.2)
+    with first:
+        assert first.ticket is not None
+        assert first.ticket.key == "shop:a%20b"
+        assert not second.acquire(blocking=False)
+        assert (first.owned(), second.owned()) == (True, False)
+        with pytest.raises(LockError, match="not acquired in time") as refusal, second:
+            pass
+        assert refusal.value.lock_name == "shop:a b"
+    with pytest.raises(LockError, match="acquire it first"):
+        first.release()
+    assert second.acquire()
+    second.release()
+
+
+@pytest.mark.parametrize(
+    ("seconds", "expected"),
+    [
+        (-1, [(0, 0)]),
+        (5, [(0, 5)]),
+        (600, [(0, 255), (0, 255), (0, 90)]),
+        (1.6, [(0, 1), (0.25, 0), (0.25, 0)]),
+    ],
+)
+def test_a_wait_is_split_into_requests(
+    ticketing_broker: Broker,
+    monkeypatch: pytest.MonkeyPatch,
+    seconds: float,
+    expected: list[tuple[float, int]],
+) -> None:
+    tries: list[tuple[float, int]] = []
+    monkeypatch.setattr(locks, "monotonic", lambda: sum(map(sum, tries)))
+    for one in Lock(ticketing_broker, "k", 10)._tries(0.25, True, seconds, None):
+        tries.append(one)  # noqa: PERF402 - The clock reads the list.
+    assert tries == expected
+
+
+def test_a_wait_without_an_end_is_repeated_and_costs_no_time_of_the_timeout(
+    ticketing_broker: Broker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(locks, "WAIT_SECONDS_MAX", 1)
+    assert Lock(ticketing_broker, "k", 2.5).acquire()  # It is dropped, and holds on.
+    gc.collect()
+    began = time.monotonic()
+    with Lock(ticketing_broker, "k", 30) as lock:
+        assert time.monotonic() - began > 1
+        assert lock.ticket is not None
+        assert lock.ticket.valid_before > lock.ticket._grant.received_at + 29.99
+
+
+@long_holds
+@pytest.mark.parametrize("hold_max", [None, 600])
+def test_the_timeout_frees_the_lock_and_tells_the_holder(
+    ticketing_broker: Broker, caplog: pytest.LogCaptureFixture, hold_max: int | None
+) -> None:
+    lock, told = Lock(ticketing_broker, "k", 0.3, hold_max=hold_max), threading.Event()
+    assert lock.acquire()
+    assert lock.ticket is not None
+    assert lock.ticket.remaining <= 0.3
+    with Lock(ticketing_broker, "k", 30, blocking_timeout=PATIENCE):
+        assert not lock.owned()
+        lock.ticket.on_lease_end(told.set)
+        assert told.wait(PATIENCE)
+        entry = f"key 'k', token {lock.ticket.token}"
+        with pytest.raises(LockNotOwnedError):
+            lock.release()
+    until(lambda: entry in caplog.text)
+    assert caplog.text.count(entry) == 1
+
+
+def test_a_release_error_can_be_logged(
+    ticketing_broker: Broker, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Lock(ticketing_broker, "quiet", 60, raise_on_release_error=False) as lock:
+        assert lock.ticket is not None
+        force_release("quiet", lock.ticket.token)
+    levels = [record.levelname for record in caplog.records if "'quiet'" in record.message]
+    assert levels == ["ERROR", "WARNING"]
+    assert not lock.owned()
+
+
+@pytest.mark.parametrize("thread_local", [True, False])
+def test_other_threads_own_it_only_if_asked(ticketing_broker: Broker, thread_local: bool) -> None:
+    with Lock(ticketing_broker, "k", 60, thread_local=thread_local) as lock:
+        with ThreadPoolExecutor(1) as pool:
+            assert pool.submit(lock.owned).result() is not thread_local
+
+
+@long_holds
+def test_a_long_hold_is_extended_up_to_its_bound(ticketing_broker: Broker) -> None:
+    with Lock(ticketing_broker, "k", 20, lease=100, hold_max=100) as lock:
+        ticket = lock.ticket
+        assert ticket is not None
+        first = ticket.valid_before
+        assert lock.extend(30.5)
+        assert ticket.valid_before == pytest.approx(first + 30.5)
+        assert lock.reacquire()
+        assert first < ticket.valid_before <= time.monotonic() + 20
+        assert lock.extend(70, replace_ttl=True)
+        assert 50 < ticket.remaining <= 70
+        with pytest.raises(LockError, match="beyond its hold_max"):
+            lock.extend(31)
+
+
+@long_holds
+def test_a_lock_without_a_timeout_outlasts_its_lease_and_learns_of_a_forced_release(
+    ticketing_server: DevServer,
+) -> None:
+    lock, *rivals = (Lock(ticketing_server.broker(), "k", lease=3) for _ in range(3))
+    assert lock.acquire()
+    assert lock.ticket is not None
+    assert not any(rival.acquire(blocking_timeout=2) for rival in rivals)
+    assert lock.owned()
+    with pytest.raises(LockError, match="no timeout"):
+        lock.reacquire()
+    force_release("k", lock.ticket.token)
+    until(lambda: not lock.owned())
+    with pytest.raises(LockNotOwnedError):
+        lock.release()
+
+
+@long_holds
+def test_an_extension_asks_the_server(ticketing_broker: Broker) -> None:
+    lock = Lock(ticketing_broker, "k", 300, lease=250)
+    assert lock.acquire()
+    assert lock.ticket is not None
+    force_release("k", lock.ticket.token)
+    with pytest.raises(LockNotOwnedError):
+        lock.reacquire()
+
+
+def test_what_is_not_offered_fails_by_name(ticketing_broker: Broker) -> None:
+    with Lock(ticketing_broker, "k", 60) as lock:
+        calls: dict[str, Any] = {
+            "locked": lock.locked,
+            "token=": lambda: lock.acquire(token="mine"),  # type: ignore[arg-type]
+            "extend.*hold_max": lambda: lock.extend(5),
+            "reacquire.*hold_max": lock.reacquire,
+        }
+        for name, call in calls.items():
+            with pytest.raises(NotImplementedError, match=name):
+                call()
+    with pytest.raises(ticketing.HoldRefusedError):
+        Lock(ticketing_broker, "k").acquire()
+
+
+def test_bad_arguments_are_named(ticketing_broker: Broker) -> None:
+    bad: dict[str, Any] = {"timeout": -1, "lease": 0, "hold_max": 5, "name": b"k", "broker": None}
+    for name, value in bad.items():
+        arguments = {"broker": ticketing_broker, "name": "k", "timeout": 10, name: value}
+        with pytest.raises(ticketing.InvalidInputError, match=f"(?i){name}"):
+            Lock(**arguments)
+
+
+@long_holds
+def test_the_asyncio_lock(ticketing_server: DevServer) -> None:
+    async def main() -> None:
+        async with AsyncBroker.from_env() as broker:
+            lock, told = AsyncLock(broker, "k", 60, lease=3, hold_max=600), asyncio.Event()
+            rival = AsyncLock(broker, "k", 60)
+            assert await lock.acquire(False)
+            assert await lock.extend(5)
+            assert await lock.reacquire()
+            assert not await rival.acquire(blocking_timeout=0.3)
+            assert lock.ticket is not None
+            lock.ticket.on_lease_end(told.set)
+            await asyncio.to_thread(force_release, "k", lock.ticket.token)
+            async with rival:
+                await asyncio.wait_for(told.wait(), PATIENCE)
+                assert (await lock.owned(), await rival.owned()) == (False, True)
+                with pytest.raises(LockNotOwnedError):
+                    await lock.extend(5)
+                with pytest.raises(LockNotOwnedError):
+                    await lock.release()
+
+    asyncio.run(main())
