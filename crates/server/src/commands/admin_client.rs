@@ -13,8 +13,8 @@ use ticketing_auth::{bare, is_url, visible, visible_path};
 
 /// Time limit for each part of the answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
-/// Larger than any status.
-const STATUS_SIZE_BYTES_MAX: u64 = 64 * 1024;
+/// Larger than any status, which has lines for each application and token.
+const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
 
 /// The admin socket of a server.
 pub(crate) struct AdminSocket(PathBuf);

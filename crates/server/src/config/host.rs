@@ -56,8 +56,8 @@ impl Host {
     pub(crate) fn certificate_warning(&self) -> Option<String> {
         self.0.contains('_').then(|| {
             format!(
-                "{}: Java refuses a name with an underscore in TLS; give the server a name without \
-                 one too, and let Java clients use that",
+                "{}: Java clients before 0.1.1 refuse a name with an underscore in TLS; upgrade \
+                 them, or give the server a name without one too",
                 self.0
             )
         })

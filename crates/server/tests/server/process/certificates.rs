@@ -171,7 +171,7 @@ fn a_name_that_java_refuses_gets_its_certificate_and_a_warning() {
     for command in [&["certificates", "--hosts"][..], &NEW] {
         let ended = run_in(home.path(), &[command, &["shop_locks,shop-locks,10.0.0.1"]].concat());
         let warning =
-            "ticketing-server: warning: shop_locks: Java refuses a name with an underscore";
+            "ticketing-server: warning: shop_locks: Java clients before 0.1.1 refuse a name";
         assert!(ended.status.success() && ended.errors.starts_with(warning), "{}", ended.errors);
         assert_eq!(ended.errors.lines().count(), 1, "{}", ended.errors);
     }
