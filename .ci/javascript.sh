@@ -14,7 +14,7 @@ npm test
 npm --prefix frameworks test
 ../scripts/run_examples.py . test/released/*.md
 
-# The adapter for node-cron is a package of its own.
-npm --prefix node-cron test
+# The adapter for node-cron is a package of its own too.
+node-cron/build.sh
 node-cron/public-api.sh
 ../scripts/run_examples.py node-cron node-cron/README.md

@@ -60,6 +60,8 @@ for (const path of Object.keys(exports).filter((path) => !path.endsWith(".json")
   await import(`ticketing-client${path.slice(1)}`);
 }
 JS
+  cp "$checkout/clients/javascript/test/programs/adapters.mjs" .
+  locks "$packages/ticketing-server" dev --long-holds -- node adapters.mjs ticketing-client/node-cron
 }
 try_npm() { javascript npm; }
 try_pnpm() { javascript pnpm; }

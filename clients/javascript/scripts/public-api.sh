@@ -3,5 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 scripts/prepare.sh
-entries=$(node scripts/list-api.mjs && node scripts/list-api.mjs dist/esm/testing.d.ts | sed 's|^|testing/|')
+entries=$(node scripts/list-api.mjs)
+for module in testing adapters/redlock adapters/run-once; do
+  entries+=$'\n'$(node scripts/list-api.mjs "dist/esm/$module.d.ts" | sed "s|^|${module#*/}/|")
+done
 ../scripts/compare-api.sh public-api.txt clients/javascript/scripts/public-api.sh "$@" <<<"$entries"

@@ -1,4 +1,3 @@
-// A run coordinator for node-cron on the Ticketing lock server.
+// A run coordinator for node-cron on the Ticketing lock server. Its code is in the client, which a git URL can install.
 
-export { TicketingCoordinator, type CoordinatorOptions } from "./coordinator.js";
-export { lockKey } from "./key.js";
+export { lockKey, TicketingCoordinator, type CoordinatorOptions } from "ticketing-client/node-cron";

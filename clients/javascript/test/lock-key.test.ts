@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { InvalidInputError } from "ticketing-client";
-import { lockKey } from "../src/index.js";
+import { lockKey } from "../src/adapters/key.js";
+import { InvalidInputError } from "../src/index.js";
 
 interface Table {
   case_count: number;
@@ -12,7 +12,7 @@ interface Table {
 }
 
 test("keys follow the shared table", () => {
-  const table = JSON.parse(readFileSync("../../../vectors/inputs/lock-names.json", "utf8")) as Table;
+  const table = JSON.parse(readFileSync("../../vectors/inputs/lock-names.json", "utf8")) as Table;
   assert.equal(table.cases.length, table.case_count);
   for (const { id, prefix, name, expect, key } of table.cases) {
     if (expect === "ok") assert.equal(lockKey(prefix, name), key, id);

@@ -8,21 +8,21 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import { Broker, type Ticket } from "ticketing-client";
+import { Broker, type Ticket } from "../../src/index.js";
 
-const PROGRAM = process.env.CONFORMANCE_SERVER ?? "../../../target/debug/ticketing-server";
+const PROGRAM = process.env.CONFORMANCE_SERVER ?? "ticketing-server";
 const START_MS_MAX = 30_000;
 
 export interface Server {
   connect(): Broker;
   /** Ends a hold as an operator does. */
-  takeAway(ticket: Ticket): Promise<unknown>;
+  takeAway(ticket: Pick<Ticket, "keys" | "token">): Promise<unknown>;
 }
 
 export async function startServer(t: TestContext, allowsLongHolds = true): Promise<Server> {
-  const directory = mkdtempSync(join(tmpdir(), "node-cron-"));
+  const directory = mkdtempSync(join(tmpdir(), "ticketing-"));
   const admin = join(directory, "admin");
-  const env = { TICKETING_LISTEN: "127.0.0.1:0", TICKETING_LOG: "error", TICKETING_ADMIN_SOCKET: admin };
+  const env = { PATH: process.env.PATH, TICKETING_LISTEN: "127.0.0.1:0", TICKETING_LOG: "error", TICKETING_ADMIN_SOCKET: admin };
   const server = spawn(PROGRAM, { env: allowsLongHolds ? { ...env, TICKETING_LONG_HOLDS: "true" } : env });
   const brokers: Broker[] = [];
   t.after(async () => {

@@ -1,7 +1,7 @@
 // The rule for names that all Ticketing adapters share.
 
 import { createHash } from "node:crypto";
-import { InvalidInputError } from "ticketing-client";
+import { InvalidInputError } from "../errors.js";
 
 export const MARKER_SUFFIX = "#min";
 /** Leaves room for the marker's suffix. */

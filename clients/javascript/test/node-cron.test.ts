@@ -5,9 +5,9 @@ import { once } from "node:events";
 import { describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import cron, { type RunCoordinator } from "node-cron";
-import { HoldRefusedError, InvalidInputError, type Ticket } from "ticketing-client";
-import { TicketingCoordinator, type CoordinatorOptions } from "../src/index.js";
-import { startServer, type Server } from "./server.js";
+import { TicketingCoordinator, type CoordinatorOptions } from "../src/adapters/node-cron.js";
+import { HoldRefusedError, InvalidInputError, type Ticket } from "../src/index.js";
+import { startServer, type Server } from "./support/real-server.js";
 
 const JOB_MS = Number(process.env.TICKETING_TEST_JOB_SECONDS ?? 5) * 1000;
 const PATIENCE_MS = 30_000;

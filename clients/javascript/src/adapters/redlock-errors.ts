@@ -1,0 +1,40 @@
+// The results and errors that programs know from redlock. The broker counts as the only member of the quorum.
+
+import type { Broker } from "../broker.js";
+
+export interface ExecutionStats {
+  readonly membershipSize: number;
+  readonly quorumSize: number;
+  readonly votesFor: Set<Broker>;
+  readonly votesAgainst: Map<Broker, Error>;
+}
+
+export interface ExecutionResult {
+  readonly attempts: readonly Promise<ExecutionStats>[];
+  readonly start: number;
+}
+
+/** Another has the lock. It is the `cause` of an {@link ExecutionError}. */
+export class ResourceLockedError extends Error {
+  override name = "ResourceLockedError";
+}
+
+/** A lock was not acquired within the wait, or was not held at its extension or release. */
+export class ExecutionError extends Error {
+  override name = "ExecutionError";
+
+  constructor(
+    message: string,
+    readonly attempts: readonly Promise<ExecutionStats>[],
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+  }
+}
+
+/** Returns the one attempt of a call, which succeeded unless it has a fault. */
+export function attemptsOf(broker: Broker, fault?: Error): readonly Promise<ExecutionStats>[] {
+  const votesFor = new Set(fault === undefined ? [broker] : []);
+  const votesAgainst = new Map(fault === undefined ? [] : [[broker, fault]]);
+  return [Promise.resolve({ membershipSize: 1, quorumSize: 1, votesFor, votesAgainst })];
+}

@@ -1,0 +1,73 @@
+// Locks the runs of a scheduled job.
+
+import type { Broker } from "../broker.js";
+import { Alarm } from "../clock.js";
+import { InsufficientLeaseError, LeaseEndedError } from "../errors.js";
+import { LEASE_SECONDS_MAX } from "../limits.js";
+import { checkedTimes } from "../options.js";
+import type { Ticket } from "../ticket.js";
+import { isTimeout, watched, type Held, type Logger } from "./held.js";
+import { MARKER_SUFFIX } from "./key.js";
+
+export const LEASE_SECONDS_DEFAULT = 30;
+
+interface Times {
+  readonly lease: number;
+  readonly holdMax?: number | undefined;
+}
+
+export class Runs {
+  readonly #broker: Broker;
+  readonly #times: Times;
+  readonly #logger: Logger;
+
+  /** @throws InvalidInputError if a time is invalid. */
+  constructor(broker: Broker, times: Times, logger: Logger) {
+    checkedTimes({ wait: 0, ...times });
+    this.#broker = broker;
+    this.#times = times;
+    this.#logger = logger;
+  }
+
+  /** Returns the lock of a run, unless the run goes on somewhere or began less than `minimumMs` ago. */
+  async begin(key: string, minimumMs: number): Promise<Held | undefined> {
+    const ticket = await this.#try(key, this.#times);
+    if (ticket === undefined) return undefined;
+    const held = watched(ticket, this.#logger);
+    let hasBegun = false;
+    try {
+      if (!(await this.#mark(key, minimumMs))) return undefined;
+      if (ticket.remainingMs === 0) throw new InsufficientLeaseError();
+      hasBegun = true;
+      return held;
+    } finally {
+      if (!hasBegun) await held.release();
+    }
+  }
+
+  /** Holds a second key for the minimum hold. If the process ends before, the marker ends with its lease. */
+  async #mark(key: string, ms: number): Promise<boolean> {
+    const seconds = Math.ceil(ms / 1000);
+    const isLong = seconds > LEASE_SECONDS_MAX;
+    // The bound lies beyond the release, so only a loss is logged.
+    const times = isLong ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX } : { lease: seconds };
+    const marker = await this.#try(key + MARKER_SUFFIX, times);
+    if (marker === undefined) return false;
+    const held = isLong ? watched(marker, this.#logger) : undefined;
+    new Alarm(() => (held === undefined ? marker.abandon() : void held.release()), false).set(ms);
+    return true;
+  }
+
+  async #try(key: string, times: Times): Promise<Ticket | undefined> {
+    try {
+      return await this.#broker.acquire(key, { wait: 0, ...times });
+    } catch (error) {
+      if (isTimeout(error)) return undefined;
+      throw error;
+    }
+  }
+}
+
+export function checkHeld(ticket: Ticket): void {
+  if (ticket.remainingMs === 0) throw new LeaseEndedError();
+}
