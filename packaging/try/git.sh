@@ -168,6 +168,12 @@ XML
   program clients/csharp Program.cs
   dotnet build "${BUILD_FLAGS[@]}"
   locks dotnet bin/Debug/netcoreapp3.1/Example.dll
+
+  follow clients/csharp/distributed-lock dotnet
+  rm Program.cs
+  program clients/csharp/distributed-lock Provider.cs
+  dotnet build "${BUILD_FLAGS[@]}"
+  locks dotnet bin/Debug/netcoreapp3.1/Example.dll
 }
 
 # No command can reach another repository than the local one.

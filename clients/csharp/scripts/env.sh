@@ -5,5 +5,7 @@ export DOTNET_SKIP_FIRST_TIME_EXPERIENCE=1 DOTNET_SYSTEM_GLOBALIZATION_INVARIANT
 export PATH="$DOTNET_ROOT:$PATH"
 # Starts no build server.
 BUILD_FLAGS=(-nodeReuse:false -p:UseSharedCompilation=false -v:quiet -nologo)
+# The builds of this repository reach no NuGet server: see distributed-lock/interfaces.
+BUILD_FLAGS+=(-p:WithoutNuGet=true)
 # Builds share the compiler server with this name, if the caller has started one.
 [ -z "${COMPILER_PIPE:-}" ] || BUILD_FLAGS+=(-p:UseSharedCompilation=true -p:SharedCompilationId="$COMPILER_PIPE")

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares the public API of both libraries with public-api.txt: public-api.sh [--add]
+# Compares the public API of the libraries with public-api.txt: public-api.sh [--add]
 # IS_BUILT says that the caller has built the tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."

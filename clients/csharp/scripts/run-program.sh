@@ -16,7 +16,8 @@ compile=(dotnet "$DOTNET_ROOT"/sdk/*/Roslyn/bincore/csc.dll -nologo -noconfig -n
 [ -z "${COMPILER_PIPE:-}" ] || compile+=("-shared:$COMPILER_PIPE")
 
 if [ $# = 1 ]; then
-  cp "$built/Ticketing.dll" "$work"
+  cp "$built"/{Ticketing,Ticketing.DistributedLock,DistributedLock.Core}.dll "$work"
+  compile+=(-r:"$work/Ticketing.DistributedLock.dll" -r:"$work/DistributedLock.Core.dll")
 else
   git archive "$2" clients/csharp/src | tar --extract --directory="$work"
   "${compile[@]}" -target:library -refonly -warn:0 -out:"$work/Ticketing.dll" "$work"/clients/csharp/src/*.cs

@@ -26,3 +26,15 @@ cat >Example.csproj <<XML
 XML
 dotnet build "${BUILD_FLAGS[@]}" >&2
 dotnet bin/Debug/netcoreapp3.1/Example.dll
+
+# The same with the provider for DistributedLock, whose dependency is the stand-in.
+stand_in="$work/obj/stand-in"
+mkdir "$stand_in"
+cp "$client"/distributed-lock/interfaces/*.{cs,csproj,snk} "$client/Directory.Build.props" "$stand_in"
+dotnet pack "${BUILD_FLAGS[@]}" --output "$stand_in" "$stand_in" >&2
+sed -i "s|<clear />|&<add key=\"stand-in\" value=\"$stand_in\" />|" nuget.config
+sed -i 's|"ticketing-client"|"ticketing-client-distributedlock"|' Example.csproj
+rm Program.cs
+client="$client/distributed-lock" program Provider.cs
+dotnet build "${BUILD_FLAGS[@]}" >&2
+dotnet bin/Debug/netcoreapp3.1/Example.dll

@@ -14,7 +14,7 @@ namespace Ticketing.Tests
             | BindingFlags.Instance | BindingFlags.Static;
 
         internal static IEnumerable<string> Entries() =>
-            from assembly in new[] { "Ticketing", "Ticketing.AspNetCore" }
+            from assembly in new[] { "Ticketing", "Ticketing.AspNetCore", "Ticketing.DistributedLock" }
             from type in Assembly.Load(assembly).GetExportedTypes()
             from entry in Entries(type).Prepend($"{Kind(type)} in {assembly}")
             select $"{Name(type)}: {entry}";

@@ -1,0 +1,55 @@
+using System;
+using System.Threading;
+using System.Threading.Tasks;
+using Medallion.Threading;
+
+namespace Ticketing.DistributedLock
+{
+    /// <summary>The lock on one key. The asynchronous calls throw for a bad timeout at once, and for all else in their task.</summary>
+    internal sealed class TicketingLock : IDistributedLock
+    {
+        private static readonly TimeSpan TimeoutMax = TimeSpan.FromMilliseconds(int.MaxValue);
+
+        private readonly Waiter waiter;
+        private readonly Action<string> logError;
+
+        internal TicketingLock(Waiter waiter, string key, Action<string> logError)
+        {
+            this.waiter = waiter;
+            this.logError = logError;
+            Name = key;
+        }
+
+        public string Name { get; }
+
+        public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
+            Demand(Checked(timeout), cancellationToken).GetAwaiter().GetResult();
+
+        public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
+            new ValueTask<IDistributedSynchronizationHandle>(Demand(Checked(timeout), cancellationToken));
+
+        public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
+            Try(Checked(timeout), cancellationToken).GetAwaiter().GetResult();
+
+        public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
+            new ValueTask<IDistributedSynchronizationHandle?>(Try(Checked(timeout), cancellationToken));
+
+        private static TimeSpan Checked(TimeSpan? given)
+        {
+            TimeSpan timeout = given ?? Timeout.InfiniteTimeSpan;
+            return timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeoutMax)
+                ? timeout
+                : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, $"give 0 to {TimeoutMax}, or Timeout.InfiniteTimeSpan");
+        }
+
+        private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, CancellationToken cancellationToken) =>
+            await Try(timeout, cancellationToken).ConfigureAwait(false)
+            ?? throw new TimeoutException($"the lock \"{Name}\" was not granted within {timeout}; wait longer or try again");
+
+        private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, CancellationToken cancellationToken)
+        {
+            ITicket? ticket = await waiter.Acquire(Name, timeout, cancellationToken).ConfigureAwait(false);
+            return ticket is null ? null : new TicketingLockHandle(ticket, logError);
+        }
+    }
+}

@@ -1,0 +1,161 @@
+using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Diagnostics;
+using System.IO;
+using System.Linq;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using System.Threading;
+using System.Threading.Tasks;
+using Medallion.Threading;
+using NUnit.Framework;
+using Ticketing.DistributedLock;
+
+namespace Ticketing.Tests
+{
+    /// <summary>The provider for DistributedLock, with a real server.</summary>
+    [TestFixture]
+    [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
+    [Parallelizable(ParallelScope.Children)]
+    public sealed class DistributedLockTests : BrokerFixture
+    {
+        private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
+        private static readonly TimeSpan ShortLease = TimeSpan.FromSeconds(6);
+
+        private readonly ConcurrentQueue<string> log = new ConcurrentQueue<string>();
+        private readonly string adminSocket = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+        private Process? server;
+        private string address = "";
+
+        [TearDown]
+        public void StopServer()
+        {
+            server?.Kill();
+            server?.Dispose();
+            File.Delete(adminSocket);
+        }
+
+        [Test]
+        public void KeysFollowTheSharedTable()
+        {
+            using JsonDocument table = JsonDocument.Parse(File.ReadAllText(Path.Combine(VectorTests.Folder(), "inputs", "lock-names.json")));
+            JsonElement cases = table.RootElement.GetProperty("cases");
+            Assert.That(cases.GetArrayLength(), Is.EqualTo(table.RootElement.GetProperty("case_count").GetInt32()));
+            foreach (JsonElement one in cases.EnumerateArray())
+            {
+                var provider = new TicketingLockProvider(new Refusing(), Minute, prefix: one.GetProperty("prefix").GetString());
+                Assert.That(
+                    () => provider.CreateLock(one.GetProperty("name").GetString()).Name,
+                    one.TryGetProperty("key", out JsonElement key) ? Is.EqualTo(key.GetString()) : (NUnit.Framework.Constraints.Constraint)Throws.ArgumentException);
+            }
+        }
+
+        [TestCase(false, 0)]
+        [TestCase(true, 8)]
+        public async Task OneOfThreeHostsRunsAJob(bool isLong, int jobSeconds)
+        {
+            Start(isLong);
+            IDistributedLock[] hosts = Enumerable.Range(0, 3).Select(_ => isLong ? Host(ShortLease, Minute) : Host(Minute)).ToArray();
+            var handles = await Task.WhenAll(hosts.Select(host => host.TryAcquireAsync().AsTask()));
+            IDistributedSynchronizationHandle handle = handles.Single(one => one != null)!;
+            CancellationToken lost = handle.HandleLostToken;
+            await Task.Delay(TimeSpan.FromSeconds(jobSeconds), lost);
+            Assert.That(hosts.Select(host => host.TryAcquire()), Is.All.Null);
+            await handle.DisposeAsync();
+            handle.Dispose();
+            Assert.Throws<ObjectDisposedException>(() => _ = handle.HandleLostToken);
+            hosts[0].TryAcquire()!.Dispose();
+            Assert.That((lost.IsCancellationRequested, log.Count), Is.EqualTo((false, 0)));
+        }
+
+        [TestCase(false)]
+        [TestCase(true)]
+        public async Task AForcedReleaseIsLoggedAndALongHoldIsTold(bool isLong)
+        {
+            Start(isLong);
+            var handle = (TicketingLockHandle)await (isLong ? Host(ShortLease, Minute) : Host(Minute)).AcquireAsync();
+            using Process release = Process.Start("ticketing-server", $"release --admin-socket {adminSocket} --token {handle.FencingToken} job");
+            await ScriptedServer.Until(() => release.HasExited && (!isLong || handle.HandleLostToken.IsCancellationRequested), "the loss");
+            await handle.DisposeAsync();
+            await ScriptedServer.Until(() => !log.IsEmpty, "the log");
+            Assert.That(log, Is.All.Match($"lost.*key \"job\", token {handle.FencingToken}$"));
+        }
+
+        [Test]
+        public async Task ATimeoutMeansThatAnotherHasTheLock()
+        {
+            Start(false);
+            IDistributedLock job = Host(Minute);
+            TimeSpan instant = TimeSpan.FromTicks(1);
+            await using IDistributedSynchronizationHandle handle = await job.AcquireAsync(instant);
+            Assert.That(await job.TryAcquireAsync(instant), Is.Null);
+            Assert.Throws<TimeoutException>(() => job.Acquire(TimeSpan.FromSeconds(0.2)));
+            using var cancel = new CancellationTokenSource(TimeSpan.FromSeconds(0.2));
+            Assert.Catch<OperationCanceledException>(() => job.Acquire(TimeSpan.FromSeconds(60.5), cancel.Token));
+            Assert.Throws<ArgumentOutOfRangeException>(() => job.AcquireAsync(-Minute));
+        }
+
+        [Test]
+        public Task AServerWithoutLongHoldsIsAnError()
+        {
+            Start(false);
+            return Fails(ErrorCode.HoldRefused, () => Host(Minute, Minute).TryAcquireAsync().AsTask());
+        }
+
+        [TestCase(-1)]
+        [TestCase(3_600_000)]
+        public async Task ALongWaitIsRepeated(int milliseconds)
+        {
+            var broker = new Refusing();
+            IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
+            await Fails(ErrorCode.Busy, () => job.AcquireAsync(TimeSpan.FromMilliseconds(milliseconds)).AsTask());
+            Assert.That(broker.Waits, Is.EqualTo(new[] { 255, 255, 255 }));
+        }
+
+        [Test]
+        [NonParallelizable]
+        public async Task ADroppedHandleIsReleasedUnlessTheWorkHasItsToken()
+        {
+            Start(false);
+            IDistributedLock other = new TicketingLockProvider(Connect(address), Minute).CreateLock("other");
+            Drop(other, handle => _ = handle.HandleLostToken);
+            Drop(Host(Minute), handle => { });
+            GC.Collect();
+            GC.WaitForPendingFinalizers();
+            Assert.That(log.Single(), Does.Contain("garbage collector"));
+            await (await Host(Minute).AcquireAsync(Minute / 2)).DisposeAsync();
+            Assert.That(other.TryAcquire(), Is.Null);
+        }
+
+        [MethodImpl(MethodImplOptions.NoInlining)]
+        private static void Drop(IDistributedLock job, Action<IDistributedSynchronizationHandle> use) => use(job.Acquire());
+
+        private IDistributedLock Host(TimeSpan lease, TimeSpan? holdMax = null) =>
+            new TicketingLockProvider(Connect(address), lease, holdMax, logError: log.Enqueue).CreateLock("job");
+
+        private void Start(bool allowsLongHolds)
+        {
+            var start = new ProcessStartInfo("ticketing-server", $"--listen 127.0.0.1:0 --log error --admin-socket {adminSocket}")
+            {
+                RedirectStandardOutput = true,
+                Environment = { ["TICKETING_LONG_HOLDS"] = allowsLongHolds ? "true" : "false" },
+            };
+            server = Process.Start(start);
+            address = Regex.Match(server.StandardOutput.ReadLine(), @"listening on (\S+)").Groups[1].Value;
+        }
+
+        /// <summary>Two waits end without a grant, and the third with an error.</summary>
+        private sealed class Refusing : IBroker
+        {
+            internal List<int> Waits { get; } = new List<int>();
+
+            public Task<ITicket> AcquireSetAsync(IEnumerable<string> keys, AcquireOptions options, CancellationToken cancellationToken)
+            {
+                Waits.Add(options.WaitSeconds);
+                throw Waits.Count < 3 ? (Exception)new LockTimeoutException() : new BusyException();
+            }
+        }
+    }
+}
