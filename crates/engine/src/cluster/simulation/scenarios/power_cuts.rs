@@ -195,7 +195,7 @@ fn a_lease_ends_in_a_crash_loop_and_not_early() {
     }
 }
 
-/// No request writes a record, so only those of the time tell a later process how long this one ran.
+/// No request writes a record, so only empty ones tell a later process how long this one ran.
 #[test]
 fn a_lease_ends_in_a_crash_loop_of_an_idle_cluster_and_not_early() {
     for life_microseconds in [1_500_000, 4_000_000] {
