@@ -3,7 +3,7 @@
 # of a local repository with the files of this work tree. FOLDER has the program ticketing-server: git.sh FOLDER [TRIAL...]
 . "$(dirname "$0")/empty-place.sh"
 tools="$(realpath --canonicalize-missing "${CI_TOOLS:-$checkout/target/ci-tools}")"
-all=(npm pnpm pnpm10 pip bundler cargo go c cpp java csharp)
+all=(npm pnpm pnpm10 pip bundler cargo go gocron c cpp java java_adapters csharp)
 trials=("${@:2}")
 [ $# -gt 1 ] || trials=("${all[@]}")
 published="$(project repository)"
@@ -105,16 +105,31 @@ try_cargo() {
   locks cargo run --quiet
 }
 
-try_go() {
+# go_project CLIENT: makes a project with the README's program. Sets path, that of the repository.
+go_project() {
   # Go takes no URL. With `.git` in the path it asks no web server, and git turns to the local repository.
-  local path="${published#*://}" commands
+  path="${published#*://}"
   git config --file "$GIT_CONFIG_GLOBAL" "url.$local_url.insteadOf" "https://$path"
-  export GOPROXY=off GOPRIVATE="$path.git" GOMODCACHE="$PWD/../modules" GOFLAGS=-modcacherw
+  export GOPRIVATE="$path.git" GOMODCACHE="$PWD/../modules" GOFLAGS=-modcacherw
   go mod init example
-  program clients/go main.go
+  program "$1" main.go
+}
+
+try_go() {
+  local path commands
+  export GOPROXY=off
+  go_project clients/go
   commands="$(shown clients/go go)"
   bash -e -x -c "${commands//"=$path/"/=$path.git/}"
   locks go run .
+}
+
+try_gocron() {
+  local path commands
+  go_project clients/go/gocron
+  commands="$(shown clients/go/gocron go | sed "s|PATH/TO\([^ ]*\)|$path.git\1@main|")"
+  bash -e -x -c "$commands"
+  locks "$packages/ticketing-server" dev --long-holds -- go run .
 }
 
 # fetch_content CLIENT LANGUAGE FILE
@@ -129,13 +144,28 @@ fetch_content() {
 try_c() { fetch_content clients/c C example.c; }
 try_cpp() { fetch_content clients/cpp CXX example.cpp; }
 
-try_java() {
-  # Reuses Maven's downloads, but not an installed version of this client.
-  local repository="$PWD/../repository" dependency
+# Sets repository, a local one that has Maven's downloads, but no installed version of this client.
+maven_repository() {
+  repository="$PWD/../repository"
   mkdir -p ~/.m2/repository
   cp -r ~/.m2/repository "$repository"
   rm -rf "${repository:?}/$(project maven_group | tr . /)"
   export MAVEN_OPTS="-XX:TieredStopAtLevel=1 -Dmaven.repo.local=$repository"
+}
+
+try_java_adapters() {
+  local repository commands trial
+  maven_repository
+  commands="$(shown clients/java maven)"
+  bash -e -x -c "${commands/-pl junit/-pl shedlock,spring-integration}"
+  for trial in shedlock spring-boot-3 spring-boot-4; do
+    "$checkout/clients/java/scripts/try-adapter.sh" "$trial" "$packages/ticketing-server"
+  done
+}
+
+try_java() {
+  local repository dependency
+  maven_repository
   follow clients/java maven
   program clients/java Example.java
   echo 'class Helper { ticketing.junit.TestServer server; }' >Helper.java

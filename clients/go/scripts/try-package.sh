@@ -1,18 +1,36 @@
 #!/usr/bin/env bash
-# Serves the module's zip file like a module proxy, and uses it in an empty project: try-package.sh
-# DIR
+# Serves the zip files of the client and of its adapter like a module proxy, and uses each in an empty project:
+# try-package.sh DIR
 . "$(dirname "$0")/../../scripts/try-package.sh"
 program main.go
 module="$(sed -n 's/^module //p' "$client/go.mod")"
-# Module proxies escape a capital letter as `!` and the lowercase letter.
-served="$work/proxy/$(sed 's/[A-Z]/!\l&/g' <<<"$module")/@v"
-mkdir -p "$served"
-cp "$packages/ticketing-client-go-$version.zip" "$served/v$version.zip"
-cp "$client/go.mod" "$served/v$version.mod"
-echo "{\"Version\":\"v$version\"}" >"$served/v$version.info"
-echo "v$version" >"$served/list"
 
-export GOPROXY="file://$work/proxy" GONOSUMDB="$module" GOMODCACHE="$work/modules" GOFLAGS=-modcacherw
+# serve MODULE NAME: adds the zip file whose name begins with NAME.
+serve() {
+  # Module proxies escape a capital letter as `!` and the lowercase letter.
+  local served zip="$packages/$2-$version.zip"
+  served="$work/proxy/$(sed 's/[A-Z]/!\l&/g' <<<"$1")/@v"
+  mkdir -p "$served"
+  cp "$zip" "$served/v$version.zip"
+  python3 -c 'import sys, zipfile; sys.stdout.buffer.write(zipfile.ZipFile(sys.argv[1]).read(sys.argv[2]))' \
+    "$zip" "$1@v$version/go.mod" >"$served/v$version.mod"
+  echo "{\"Version\":\"v$version\"}" >"$served/v$version.info"
+  echo "v$version" >"$served/list"
+}
+serve "$module" ticketing-client-go
+serve "$module/gocron" ticketing-client-go-gocron
+
+# The usual cache serves gocron itself.
+go -C "$client/gocron" mod download
+usual="$(go env GOMODCACHE)/cache/download"
+export GOPROXY="file://$work/proxy,file://$usual" GOSUMDB=off GOMODCACHE="$work/modules" GOFLAGS=-modcacherw
 go mod init example 2>/dev/null
 go get "$module@latest" 2>/dev/null
 go run .
+
+client="$client/gocron" program main.go adapter
+cd adapter
+go mod init example 2>/dev/null
+go get "$module/gocron@latest" 2>/dev/null
+go build -mod=mod
+"${CONFORMANCE_SERVER:-$root/target/debug/ticketing-server}" dev --long-holds -- ./example | grep 'fencing token [1-9]' >&2

@@ -60,3 +60,8 @@ project ticketing-client-kotlin "
       </plugin>
     </plugins>" >kotlin/pom.xml
 run kotlin ExampleKt
+
+for trial in shedlock spring-boot-3 spring-boot-4; do
+  MAVEN_OPTS="${MAVEN_OPTS:-} -Dmaven.repo.local=$work/cache" "$client/scripts/try-adapter.sh" "$trial" \
+    "${CONFORMANCE_SERVER:-$root/target/debug/ticketing-server}" "file://$work/repository" >&2
+done
