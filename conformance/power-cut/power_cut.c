@@ -2,8 +2,8 @@
 //
 //   POWER_CUT_DIRECTORY  the directory, as an absolute path without links. It has no subdirectories
 //   POWER_CUT_DISK       where the disk is kept. If it does not exist yet, the present files count as synced
-//   POWER_CUT_FAULT      a file that is read at each step: `slow MILLISECONDS`, `hang` or `full` for syncs, `kill COUNT`
-//                        to kill the process after so many more steps, or nothing
+//   POWER_CUT_FAULT      a file that is read at each step: `slow MILLISECONDS`, `hang` or `full` for syncs,
+//                        `kill COUNT` to kill the process after so many more steps, or nothing
 //
 // A step creates, changes, syncs, renames or removes a file in the directory, or syncs the directory.
 //

@@ -47,7 +47,8 @@ async fn a_ticket_outlasts_the_crashes_of_a_durable_server() {
         assert!(holder.wait_ready(SOON).await, "the released client reconnects");
         ticket.release().await.expect("released");
     }
-    try_once(&holder, "k").await.expect("the old token has released the key");
+    let again = try_once(&holder, "k").await.expect("the old token has released the key");
+    again.release().await.expect("released");
 }
 
 #[tokio::test]
