@@ -3,10 +3,22 @@
 import { Alarm, moment, now, type Moment } from "./clock.js";
 import { HoldRefusedError, IndeterminateError, InsufficientLeaseError, RejectedError, type TicketingError } from "./errors.js";
 import { Lease } from "./lease.js";
-import { RELEASE_WINDOW_MS, RESTARTS_PER_LEASE_COUNT } from "./limits.js";
+import { LATE_RENEWAL_ANSWER_MS, LATE_RENEWAL_LEASE_FRACTION, RELEASE_WINDOW_MS, RESTARTS_PER_LEASE_COUNT } from "./limits.js";
 import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
 import type { Lock, ReleaseResult } from "./releasing.js";
 import { restartRequest } from "./request.js";
+
+let blockedAt = -Infinity;
+
+/**
+ * Blocks briefly, so that the next look for I/O finds the answer. Work that continues in a callback of I/O would otherwise run two
+ * more steps before it is read. Holds that are late together share one pause.
+ */
+function letAnswerArrive(): void {
+  if (now() - blockedAt < LATE_RENEWAL_ANSWER_MS) return;
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LATE_RENEWAL_ANSWER_MS);
+  blockedAt = now();
+}
 
 /** It does not refer to its ticket, so a forgotten ticket is still collected. As a lease, it lasts for `holdMax`. */
 export class Hold extends Lease {
@@ -58,10 +70,15 @@ export class Hold extends Lease {
 
   #scheduleRestart(): void {
     if (this.#lease.validBefore >= super.validBefore) return this.stop();
-    this.#nextRestart.set(this.#began.monotonic + (this.#leaseSeconds * 1000) / RESTARTS_PER_LEASE_COUNT - now());
+    this.#nextRestart.set(this.#dueAt - now());
+  }
+
+  get #dueAt(): number {
+    return this.#began.monotonic + (this.#leaseSeconds * 1000) / RESTARTS_PER_LEASE_COUNT;
   }
 
   #restart(): void {
+    const isLate = now() - this.#dueAt > this.#leaseSeconds * 1000 * LATE_RENEWAL_LEASE_FRACTION;
     this.#began = moment();
     this.#send(false, (result) => {
       if (this.remainingMs === 0 || typeof result !== "string") return this.stop();
@@ -73,6 +90,7 @@ export class Hold extends Lease {
       this.stop();
       this.onLost?.();
     });
+    if (isLate && !this.#stopped) letAnswerArrive();
   }
 
   #send(isFirst: boolean, onEnd: (result: ReleaseResult) => void): void {

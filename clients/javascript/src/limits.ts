@@ -75,6 +75,10 @@ export const LEASE_CHECK_MS = 500;
 export const HOLD_SECONDS_MAX = 30 * 24 * 3600;
 /** How often a long hold restarts its lease within the length of one. */
 export const RESTARTS_PER_LEASE_COUNT = 3;
+/** A renewal that is late by more than this part of the lease shows that the work blocks the event loop. */
+export const LATE_RENEWAL_LEASE_FRACTION = 0.1;
+/** Time that its answer then gets before the work goes on. */
+export const LATE_RENEWAL_ANSWER_MS = 250;
 export const RETRY_PAUSE_MS_MIN = 10;
 export const RETRY_PAUSE_MS_MAX = 100;
 /** Idle time before the first TCP keepalive probe. */
