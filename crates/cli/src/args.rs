@@ -110,7 +110,7 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "CODE", default_value = "75")]
     pub(crate) skip_exit_code: u8,
 
-    /// Restart the lease while the command runs, for this long at most: from the lease to 30days,
+    /// Renew the lease while the command runs, for this long at most: from the lease to 30days,
     /// whole seconds. The server must allow it with TICKETING_LONG_HOLDS.
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_max: Option<Given>,

@@ -199,7 +199,7 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub http_listen: Option<SocketAddr>,
 
-    /// Whether holders may restart their leases, for jobs of any length: true or false. The flag
+    /// Whether holders may renew their leases, for jobs of any length: true or false. The flag
     /// alone means true. It decides only about new long holds. In a cluster, set it on all nodes.
     #[arg(
         long, env = "TICKETING_LONG_HOLDS", value_name = "BOOLEAN", action = ArgAction::Set,

@@ -46,7 +46,7 @@ pub(crate) struct Arguments {
     /// Use TLS with a temporary authority, and require a token. The URL has both.
     #[arg(long)]
     tls: bool,
-    /// Let holders restart their leases, as TICKETING_LONG_HOLDS does for other servers. The flag
+    /// Let holders renew their leases, as TICKETING_LONG_HOLDS does for other servers. The flag
     /// alone means true.
     #[arg(
         id = "dev_long_holds", long = "long-holds", value_name = "BOOLEAN", num_args = 0..=1,

@@ -64,7 +64,7 @@ impl Metrics {
         }
         self.gauge("held_keys", "Keys that are held, or reserved for a set that waits.")
             .set(status.key_count as u64);
-        self.gauge("long_holds", "Grants whose lease was restarted.")
+        self.gauge("long_holds", "Grants whose lease was renewed.")
             .set(status.counters.long_holds as u64);
         self.gauge("waiters", "Acquires that wait in a queue.").set(status.waiter_count as u64);
         if let Some(limit) = status.memory.limit_bytes {
@@ -98,7 +98,7 @@ impl Metrics {
         ];
         self.counter("acquires_total", "Acquires that have ended.").by("outcome", acquires);
         self.counter("releases_total", "Releases that were answered.").by("outcome", releases);
-        self.counter("lease_restarts_total", "Restarts of leases that were answered.")
+        self.counter("lease_restarts_total", "Renewals of leases that were answered.")
             .by("outcome", renewals);
         self.counter("leases_expired_total", "Grants that ended with their lease.")
             .set(counters.expired);
