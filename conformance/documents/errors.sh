@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests a program of the page "What to do with each error" in its three cases: errors.sh COMMAND...
+# Tests a program of the page "Errors" in its three cases: errors.sh COMMAND...
 # The program sells seat-5 and uses the server on port 5225.
 set -euo pipefail
 

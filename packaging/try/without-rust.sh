@@ -66,7 +66,7 @@ try_npm_ci_platforms() {
 }
 try_pnpm() { javascript pnpm add; }
 
-# The commands for files in docs/src/deployment.md.
+# The commands for files in docs/src/install.md.
 try_files() {
   local command commands=0
   ln --symbolic "$packages" packages
@@ -77,8 +77,8 @@ try_files() {
   while read -r command; do
     bash -c "${command//VERSION/$version}" </dev/null
     commands=$((commands + 1))
-  done < <(grep --only-matching -E '`(pip|npm) install [^`]*packages[^`]*`' "$checkout/docs/src/deployment.md" | tr --delete '`')
-  [ $commands = 2 ] || fail "deployment.md has $commands commands for files, not 2"
+  done < <(grep --only-matching -E '`(pip|npm) install [^`]*packages[^`]*`' "$checkout/docs/src/install.md" | tr --delete '`')
+  [ $commands = 2 ] || fail "install.md has $commands commands for files, not 2"
   takes_lock venv/bin
   takes_lock node_modules/.bin
   npm install --save-dev --offline "./packages/ticketing-client-$version.tgz"

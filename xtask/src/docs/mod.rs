@@ -2,7 +2,6 @@
 //! the rest of the protocol page with the code.
 
 mod client_limits;
-mod libraries;
 mod protocol;
 mod settings;
 mod tables;
@@ -14,8 +13,6 @@ use std::fs;
 const PROTOCOL_PAGE: &str = "docs/src/protocol-client.md";
 const DEPLOYMENT_PAGE: &str = "docs/src/deployment.md";
 const SETTINGS_PAGE: &str = "docs/src/settings.md";
-const LIBRARIES_PAGE: &str = "docs/src/libraries.md";
-const CLUSTER_PAGE: &str = "docs/src/connecting-to-a-cluster.md";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -39,8 +36,6 @@ fn blocks() -> Result<Vec<Block>, String> {
     Ok(vec![
         Block { page: PROTOCOL_PAGE, name: "error-codes", content: tables::error_codes() },
         Block { page: PROTOCOL_PAGE, name: "limits", content: tables::limits() },
-        Block { page: LIBRARIES_PAGE, name: "examples", content: libraries::sections() },
-        Block { page: CLUSTER_PAGE, name: "examples", content: libraries::cluster_sections() },
         Block { page: DEPLOYMENT_PAGE, name: "form", content: settings::form() },
         Block { page: SETTINGS_PAGE, name: "settings", content: settings::table()? },
         Block { page: DEPLOYMENT_PAGE, name: "unit", content: settings::unit() },

@@ -179,6 +179,7 @@ const PLACES: &[(&str, &[&str])] = &[
     ),
     ("crates/client/README.md", &[" --git {{repository}}.git\n"]),
     ("docs/src/errors.md", &["\"{{go_module}}=$REPOSITORY/clients/go\" && go mod tidy &&"]),
+    ("docs/src/libraries.md", &["]({{files}}/crates/client/", "]({{files}}/clients/"]),
     (
         "packaging/helm/ticketing/Chart.yaml",
         &[

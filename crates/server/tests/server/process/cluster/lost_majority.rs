@@ -60,7 +60,7 @@ fn the_manual_says_what_the_nodes_say_while_one_keeps_its_log_beside_permits() {
     (0..2).for_each(|slot| assert!(begin_again(&cluster, slot, slot).status.success()));
     (0..NODE_COUNT).for_each(|slot| cluster.start_with_directory(slot));
     (0..NODE_COUNT).for_each(|slot| cluster.waits_for(slot, &[REMEDY]));
-    assert!(include_str!("../../../../../../docs/src/recovery.md").contains(REMEDY));
+    assert!(include_str!("../../../../../../docs/src/runbooks.md").contains(REMEDY));
 
     cluster.nodes[2] = None;
     assert!(begin_again(&cluster, 2, 2).status.success());
