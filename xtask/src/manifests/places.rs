@@ -39,7 +39,6 @@ const PLACES: &[(&str, &[&str])] = &[
     (
         "clients/go/README.md",
         &[
-            "```sh\ngo get {{go_module}}\n",
             "```sh\ngo mod edit -replace {{go_module}}={{repository_path}}/clients/go@",
             "go mod edit -replace \"{{go_module}}=$CLIENT\" && go mod tidy &&",
         ],
