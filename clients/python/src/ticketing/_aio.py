@@ -55,7 +55,7 @@ class AsyncTicket(BaseTicket):
         shell = self._broker._shell
         shell.check_caller()
         future: asyncio.Future[bool | TicketingError] = shell.loop.create_future()
-        self._begin_release(future)
+        self._begin_release(future, monotonic())
         shell.pump_soon()
         try:
             return unwrap(await future)

@@ -10,6 +10,7 @@ from ._acquiring import AcquireCall
 from ._broker import BaseBroker
 from ._cancellation import Cancellation
 from ._clocks import monotonic
+from ._errands import AcquireErrand, ReleaseErrand
 from ._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
 from ._grant import Grant
 from ._keys import check_key, check_keys
@@ -53,9 +54,13 @@ class Ticket(BaseTicket):
         return unwrap(self._released())
 
     def _released(self) -> bool | TicketingError:
-        self._broker._worker.check_caller()
+        worker = self._broker._worker
+        worker.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
-        self._broker._worker.submit(lambda: self._begin_release(waiter))
+        if worker.loan is None:
+            worker.submit(lambda: self._begin_release(waiter, monotonic()))
+        elif worker.run(ReleaseErrand(worker.engine, self, waiter, monotonic())):
+            return True
         timing = self._broker._timing
         return waiter.wait(timing.release_window + timing.caller_margin, ReleaseUnconfirmedError)
 
@@ -170,23 +175,32 @@ class Broker(BaseBroker):
     def _acquire(
         self, keys: tuple[bytes, ...], terms: Terms, cancellation: Cancellation | None
     ) -> Ticket:
-        self._worker.check_caller()
-        engine = self._engine
+        worker, engine = self._worker, self._engine
+        worker.check_caller()
         waiter: Waiter[Grant | TicketingError] = Waiter()
-        call = AcquireCall(engine, keys, terms, waiter, monotonic())
+        now = monotonic()
+        call = AcquireCall(engine, keys, terms, waiter, now)
         timing = self._timing
         limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
         if terms.hold_max:
             limit += timing.release_window
+        errand = AcquireErrand(engine, call, now) if worker.loan and not terms.hold_max else None
+        job = errand or call
+
+        def obtain() -> Ticket:
+            grant = worker.run(errand) if errand else None
+            return Ticket(keys, grant or unwrap(waiter.wait(limit, job.overdue)), self)
+
         try:
-            self._worker.submit(lambda: engine.acquire(call, monotonic()))
+            if errand is None:
+                worker.submit(lambda: engine.acquire(call, monotonic()))
             if cancellation is None:
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
-            with cancellation._watch(lambda: self._worker.post(lambda: call.cancel(monotonic()))):
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+                return obtain()
+            with cancellation._watch(lambda: worker.post(lambda: job.cancel(monotonic()))):
+                return obtain()
         except BaseException:
             # After a signal or the time limit, the lock may be held without a ticket.
-            self._worker.post(lambda: call.discard(monotonic()))
+            worker.post(lambda: job.discard(monotonic()))
             raise
 
     def ready(self, timeout: float) -> None:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import contextlib
 import selectors
 import socket
 import ssl
+import weakref
 
 from ._clocks import monotonic
 from ._link import Link, connect_failure, loss
 from ._settings import Settings
 from ._sockets import watch
 
-_RECEIVE_SIZE_BYTES = 1 << 18
+#: Each recv() allocates this much. From 128 KiB, the C library maps and unmaps memory for it.
+_RECEIVE_SIZE_BYTES = 1 << 16
 
 #: The socket cannot continue now. A TLS socket may also have to read before it can write.
 _BLOCKED = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
@@ -30,7 +33,7 @@ class Connection:
         selector: selectors.BaseSelector,
         tcp: socket.socket,
     ) -> None:
-        self._link = link
+        self.link = link
         self._epoch = link.epoch
         self._settings = settings
         self._selector = selector
@@ -44,6 +47,8 @@ class Connection:
 
     def ready(self) -> None:
         """Continue, because the socket is ready."""
+        if self._socket is None:
+            return  # It has ended in the same round.
         try:
             self._step()
         except _BLOCKED as blocked:
@@ -56,7 +61,7 @@ class Connection:
         if self._socket is None or not self._open:
             return
         try:
-            while data := self._unsent or self._link.output(self._epoch, monotonic()):
+            while data := self._unsent or self.link.output(self._epoch, monotonic()):
                 self._unsent = data  # Sending can fail.
                 self._unsent = data[self._socket.send(data) :]
             self._watch(False)
@@ -72,12 +77,34 @@ class Connection:
             self._socket.close()
             self._socket = None
 
+    # For a loan.
+
+    @property
+    def stream(self) -> socket.socket:
+        """The socket of an open connection."""
+        assert self._socket is not None
+        return self._socket
+
+    def resume(self, unsent: bytes, received: bytes) -> None:
+        """Go on after a caller has written the start of a request, and has read these bytes."""
+        self._unsent = unsent
+        if received:
+            self.link.received(self._epoch, received, monotonic())
+
+    def give_up(self, user: object) -> None:
+        """End the connection, but keep its descriptor from being reused while its user lives."""
+        stream, self._socket = self.stream, None
+        self._selector.unregister(stream)
+        with contextlib.suppress(OSError):  # It has ended already.
+            stream.shutdown(socket.SHUT_RDWR)
+        weakref.finalize(user, stream.close)
+
     # The steps.
 
     def _connected(self) -> None:
         tcp = self._socket
         assert tcp is not None
-        self._link.connected(self._epoch, monotonic())
+        self.link.connected(self._epoch, monotonic())
         if self._settings.ssl is None:
             self._begin_exchange()
             self._watch(False)
@@ -90,7 +117,7 @@ class Connection:
         """Replace the TCP socket by a TLS socket with the same descriptor."""
         self._selector.unregister(tcp)
         self._socket = None
-        name = self._settings.server_name(self._link.address)
+        name = self._settings.server_name(self.link.address)
         try:
             tls = context.wrap_socket(tcp, server_hostname=name, do_handshake_on_connect=False)
         except BaseException:
@@ -120,7 +147,7 @@ class Connection:
         while data and isinstance(stream, ssl.SSLSocket) and stream.pending():
             data += stream.recv(_RECEIVE_SIZE_BYTES)
         if data:
-            self._link.received(self._epoch, data, monotonic())
+            self.link.received(self._epoch, data, monotonic())
         else:
             self._end(loss(None))
 
@@ -140,4 +167,4 @@ class Connection:
 
     def _end(self, reason: str) -> None:
         self.close()
-        self._link.lost(self._epoch, reason, monotonic())
+        self.link.lost(self._epoch, reason, monotonic())

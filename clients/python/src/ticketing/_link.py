@@ -15,6 +15,7 @@ from ._silence import SilenceWatch
 
 if TYPE_CHECKING:
     from ._engine import Engine
+    from ._grant import Moment
     from ._names import Found
     from ._settings import Address
 
@@ -129,6 +130,11 @@ class Link:
         if self.phase is Phase.LOOK_UP:
             return f"the name {self.address.host} is still being looked up; check the resolver"
         return f"no hello yet; {_SERVER_SPEAKS_FIRST}" if self._awaits_plain_hello() else ""
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether no request is queued or unanswered."""
+        return not self._queue and (self.session is None or self.session.is_idle)
 
     def is_silent(self, since: float) -> bool:
         """Whether the link is usable and has received nothing after that time."""
@@ -268,13 +274,17 @@ class Link:
         if self._handshake_output:
             proof, self._handshake_output = self._handshake_output, b""
             return proof
-        queue = self._queue
         if session.outstanding >= OUTSTANDING_MAX:
             self.close_if_silent(now - self._engine.timing.answer_grace, now)
             return b""
-        if not queue:
+        if not self._queue:
             return b""
-        session.moment = (now, self._engine.clocks.wall() - now)
+        return self.take_queue(session, (now, self._engine.clocks.wall() - now))
+
+    def take_queue(self, session: Session[Request], moment: Moment) -> bytes:
+        """Encode queued requests. They count as sent at that moment."""
+        session.moment = moment
+        queue, now = self._queue, moment[0]
         frames: list[bytes] = []
         size = 0
         while queue and size < BATCH_SIZE_BYTES_MAX:

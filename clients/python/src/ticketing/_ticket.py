@@ -34,8 +34,8 @@ class BaseTicket:
         self._grant = grant
         self._broker = broker  # Keeps the broker open.
         self._lease_end: LeaseEnd | None = None
-        #: The last release. Only the engine's thread changes it. It must be set last: __del__ needs
-        #: the others.
+        #: The last release. Only the engine's thread changes it, or an errand while that sleeps. It
+        #: must be set last: __del__ needs the others.
         self._release: ReleaseCall | None = None
 
     @property
@@ -91,7 +91,7 @@ class BaseTicket:
     def abandon(self) -> None:
         """Release the lock in the background, without waiting for the outcome. Thread-safe."""
         self._broker._owner.check()
-        self._broker._post(lambda: self._begin_release(None))
+        self._broker._post(lambda: self._begin_release(None, monotonic()))
 
     # In the engine's thread.
 
@@ -107,7 +107,7 @@ class BaseTicket:
                 self._lease_end = LeaseEnd(broker._engine, self._grant, self._run, broker._post)
             self._lease_end.add(callback, monotonic())
 
-    def _begin_release(self, promise: Promise[bool | TicketingError] | None) -> None:
+    def _begin_release(self, promise: Promise[bool | TicketingError] | None, now: float) -> None:
         """Release the lock. Calls during a release share its outcome."""
         call = self._release
         if call is not None and not call.failed:
@@ -116,12 +116,12 @@ class BaseTicket:
         engine, grant = self._broker._engine, self._grant
         grant.stop()
         if call is not None:
-            call.supersede(monotonic())
+            call.supersede(now)
         if self._lease_end is not None:
             self._lease_end.cancel()
         call = self._release = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
         call.join(promise)
-        engine.release(call, monotonic())
+        engine.release(call, now)
 
     # In any thread.
 
