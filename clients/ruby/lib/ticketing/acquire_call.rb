@@ -11,7 +11,7 @@ module Ticketing
       super()
       @keys = keys
       @terms = terms
-      @timer = @engine = @request = @pause = nil
+      @timer = @engine = @request = @pause = @errand = nil
       @withdrawing = false # A request was lost after it was sent.
       @hold = nil # A long hold whose first restart has no answer yet.
       @was_usable = false
@@ -31,6 +31,17 @@ module Ticketing
     def limit(timing)
       granting = (@terms.wait.zero? ? timing.immediate_find : @terms.wait) + timing.answer_grace
       @terms.hold_max ? granting + timing.release_window : granting
+    end
+
+    # Returns the Errand with which its own thread can carry it out, or nil.
+    def errand(engine)
+      @errand = AcquireErrand.new(engine, self, @keys, @terms) unless @terms.hold_max
+    end
+
+    # Takes the grant of its errand.
+    def record(engine, grant)
+      @engine = engine
+      @outcome = grant
     end
 
     # Ends the call before it sends anything.
@@ -152,7 +163,7 @@ module Ticketing
     private
 
     def overdue
-      @first ? IndeterminateError.new : super
+      @first || @errand&.frame ? IndeterminateError.new : super
     end
 
     def refusal(reply)
@@ -211,8 +222,7 @@ module Ticketing
     end
 
     def granted(grant, now)
-      left = grant.valid_before - now
-      return finish(grant, now) if left.positive? && left >= @terms.budget
+      return finish(grant, now) if grant.leaves?(@terms.budget, now)
 
       grant.release(@engine, now)
       finish(InsufficientLeaseError.new, now)

@@ -5,7 +5,7 @@ module Ticketing
   # @api private
   class Call
     # nil until the call has ended.
-    attr_reader :outcome
+    attr_accessor :outcome
     # For the Watchdog.
     attr_accessor :seconds_left
 

@@ -5,19 +5,17 @@ module Ticketing
   # clock. Both are real even while a program's test fakes time, because the server's leases are.
   # @api private
   module Clocks
-    # Timecop replaces the method when it is loaded, and keeps the original under this name.
-    ORIGINAL = :clock_gettime_without_mock
-    READ = Process.method(Process.respond_to?(ORIGINAL) ? ORIGINAL : :clock_gettime)
-    private_constant :ORIGINAL, :READ
+    # Tools such as Timecop replace Process.clock_gettime, but not the module's instance method.
+    define_singleton_method(:read, Process.instance_method(:clock_gettime))
 
     module_function
 
     def monotonic
-      READ.call(Process::CLOCK_MONOTONIC)
+      read(Process::CLOCK_MONOTONIC)
     end
 
     def wall
-      READ.call(Process::CLOCK_REALTIME)
+      read(Process::CLOCK_REALTIME)
     end
 
     # Returns how far a faked monotonic clock is ahead of the real one, or 0 if the program sees the real one.

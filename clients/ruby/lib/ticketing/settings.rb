@@ -94,7 +94,7 @@ module Ticketing
     class << self
       # @return [Terms] with the wait rounded up
       def check_terms(wait, lease, budget, hold_max = nil)
-        unless [wait, lease, budget].all? { |value| value.is_a?(Numeric) && value.real? }
+        unless real?(wait) && real?(lease) && real?(budget)
           raise InvalidInputError, "wait, lease and budget: give numbers of seconds"
         end
 
@@ -173,7 +173,12 @@ module Ticketing
         text.gsub(HIDDEN) { |character| format("\\u%04X", character.ord) }
       end
 
+      def real?(value)
+        value.is_a?(Numeric) && value.real?
+      end
+
       def utf8(key)
+        return key if key.encoding == Encoding::UTF_8
         return key.dup.force_encoding(Encoding::UTF_8) if key.encoding == Encoding::BINARY
 
         key.encode(Encoding::UTF_8)
@@ -188,7 +193,7 @@ module Ticketing
       end
 
       def check_hold_max(seconds, lease)
-        fits = seconds.is_a?(Numeric) && seconds.real? && (lease..Limits::HOLD_SECONDS_MAX).cover?(seconds)
+        fits = real?(seconds) && (lease..Limits::HOLD_SECONDS_MAX).cover?(seconds)
         return seconds.to_i if fits && (seconds % 1).zero?
 
         raise InvalidInputError, "hold_max #{seconds.inspect}: it must be whole seconds, from the lease of " \
