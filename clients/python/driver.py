@@ -40,7 +40,7 @@ KNOWN = {
     "remaining": {"ticket"},
     "events": {"broker"},
     "close": {"broker"},
-    "pairs": {"broker", "key", "callers", "count"},
+    "pairs": {"broker", "key", "callers", "count", "shared"},
 }
 
 EVENTS = ("connected", "disconnected", "acquired", "acquire_failed", "released")
@@ -181,10 +181,17 @@ def remaining(tag: str, ticket: ticketing.Ticket | ticketing.AsyncTicket) -> str
 def shares(options: Options) -> list[tuple[str, int]]:
     """Return the key and the number of pairs of each caller."""
     callers, count = int(options["callers"]), int(options["count"])
+    prefix, is_shared = text(options["key"]), "shared" in options
     return [
-        (text(options["key"]) + str(caller), (count + callers - 1 - caller) // callers)
+        (prefix + str(0 if is_shared else caller), (count + callers - 1 - caller) // callers)
         for caller in range(callers)
     ]
+
+
+def pairs_outcome(tag: str, options: Options, failed: int, began: int, waits: list[int]) -> str:
+    """Return the outcome of the pairs that have just ended."""
+    times = f"nanoseconds={perf_counter_ns() - began} waits={','.join(map(str, waits))}"
+    return f"{tag} pairs count={options['count']} failed={failed} {times}"
 
 
 class AsyncDriver:
@@ -275,12 +282,17 @@ class AsyncDriver:
 
     async def pairs(self, tag: str, options: Options) -> str:
         broker = self.brokers[options["broker"]]
+        is_shared = "shared" in options
+        waits: list[int] = []
 
         async def caller(key: str, count: int) -> int:
             failed = 0
             for _ in range(count):
                 try:
+                    asked = perf_counter_ns()
                     ticket = await broker.acquire(key, wait=5, lease=30)
+                    if is_shared:
+                        waits.append(perf_counter_ns() - asked)
                     failed += not await ticket.release()
                 except ticketing.TicketingError:
                     failed += 1
@@ -288,8 +300,7 @@ class AsyncDriver:
 
         began = perf_counter_ns()
         failed = sum(await asyncio.gather(*(caller(*share) for share in shares(options))))
-        elapsed = perf_counter_ns() - began
-        return f"{tag} pairs count={options['count']} failed={failed} nanoseconds={elapsed}"
+        return pairs_outcome(tag, options, failed, began, waits)
 
 
 class BlockingDriver:
@@ -373,13 +384,19 @@ class BlockingDriver:
 
     def pairs(self, tag: str, options: Options) -> str:
         broker = self.brokers[options["broker"]]
+        is_shared = "shared" in options
+        waits: list[int] = []
         failures: list[int] = []
 
         def caller(key: str, count: int) -> None:
             failed = 0
             for _ in range(count):
                 try:
-                    failed += not broker.acquire(key, wait=5, lease=30).release()
+                    asked = perf_counter_ns()
+                    ticket = broker.acquire(key, wait=5, lease=30)
+                    if is_shared:
+                        waits.append(perf_counter_ns() - asked)
+                    failed += not ticket.release()
                 except ticketing.TicketingError:
                     failed += 1
             failures.append(failed)
@@ -390,8 +407,7 @@ class BlockingDriver:
             thread.start()
         for thread in threads:
             thread.join()
-        elapsed = perf_counter_ns() - began
-        return f"{tag} pairs count={options['count']} failed={sum(failures)} nanoseconds={elapsed}"
+        return pairs_outcome(tag, options, sum(failures), began, waits)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ class Driver
     "events" => %w[broker],
     "drop" => %w[ticket],
     "close" => %w[broker],
-    "pairs" => %w[broker key callers count]
+    "pairs" => %w[broker key callers count shared]
   }.freeze
   # These commands end before the next one is read.
   SYNCHRONOUS = %w[open cancel drop].freeze
@@ -219,19 +219,24 @@ class Driver
   def pairs(_tag, options)
     broker = broker(options)
     callers, count = options.values_at("callers", "count").map { |number| Integer(number, 10) }
-    began = Process.clock_gettime(Process::CLOCK_MONOTONIC, :nanosecond)
+    waits = [] if options.key?("shared")
+    began = nanoseconds
     threads = Array.new(callers) do |caller|
-      key = "#{text(options.fetch("key"))}#{caller}"
-      Thread.new { failed_pairs(broker, key, (count + callers - 1 - caller) / callers) }
+      key = "#{text(options.fetch("key"))}#{waits ? 0 : caller}"
+      Thread.new { failed_pairs(broker, key, (count + callers - 1 - caller) / callers, waits) }
     end
     failed = threads.sum(&:value)
-    elapsed = Process.clock_gettime(Process::CLOCK_MONOTONIC, :nanosecond) - began
-    "pairs count=#{count} failed=#{failed} nanoseconds=#{elapsed}"
+    "pairs count=#{count} failed=#{failed} nanoseconds=#{nanoseconds - began} waits=#{waits&.join(",")}"
   end
 
-  def failed_pairs(broker, key, count)
+  def nanoseconds = Process.clock_gettime(Process::CLOCK_MONOTONIC, :nanosecond)
+
+  def failed_pairs(broker, key, count, waits)
     count.times.count do
-      !broker.acquire(key, wait: 5, lease: 30).release
+      asked = nanoseconds
+      ticket = broker.acquire(key, wait: 5, lease: 30)
+      waits&.push(nanoseconds - asked)
+      !ticket.release
     rescue Ticketing::Error
       true
     end

@@ -97,12 +97,8 @@ enum Command {
     Long,
     /// Run the scenarios that need their own hosts, name servers and ports, in namespaces.
     Names,
-    /// Measure the speed and memory of each client against a real server.
-    Bench {
-        /// Number of pairs of acquire and release, per client.
-        #[arg(long, value_name = "COUNT", default_value_t = 1_000_000)]
-        pairs: u64,
-    },
+    /// Measure each client beside the usual Redis lock of its language, and check its memory.
+    Bench(bench::Plan),
     /// Install each language's package from a directory, and run its README's examples.
     Packages { directory: PathBuf },
     /// Print the example FILE of a README.
@@ -159,7 +155,7 @@ async fn run(options: &Options) -> Result<bool, String> {
         }
         Some(Command::Losses { rounds }) => run_losses(options, *rounds).await,
         Some(Command::Restarts { count }) => run_restarts(options, count.get()).await,
-        Some(Command::Bench { pairs }) => measure(options, *pairs).await,
+        Some(Command::Bench(plan)) => measure(options, plan).await,
         Some(Command::Packages { directory }) => {
             packages::judge(&chosen_languages(options)?, directory).await
         }
@@ -314,28 +310,14 @@ fn show_times(languages: &[Language], rows: &[Row]) {
     }
 }
 
-/// Measures one language after the other, so that they do not disturb each other.
-async fn measure(options: &Options, pairs: u64) -> Result<bool, String> {
-    let mut lines = Vec::new();
-    let mut is_good = true;
-    for language in chosen_languages(options)? {
-        eprintln!("{}: building", language.name);
-        let outcome = match language.build().await {
-            Built::Yes => {
-                let measured = bench::measure(&language, pairs).await;
-                measured.map_err(|failure| failure.to_string())
-            }
-            Built::NoToolchain(why) => {
-                println!("bench: {}: SKIP toolchain missing: {why}", language.name);
-                is_good &= !options.require_all;
-                continue;
-            }
-            Built::Failed(why) => Err(why),
-        };
-        lines.push(bench::Line::new(&language.name, outcome));
+/// Builds and measures the clients.
+async fn measure(options: &Options, plan: &bench::Plan) -> Result<bool, String> {
+    let (available, is_good) = build_available(options).await?;
+    let language_count = registry::parse(include_str!("../drivers.txt"), root()?)?.len();
+    if plan.update_docs && available.len() < language_count {
+        return Err("--update-docs needs all languages; choose all, and install them".into());
     }
-    print!("{}", bench::table(&lines));
-    Ok(is_good && lines.iter().all(bench::Line::is_good))
+    Ok(bench::run(&available, plan, root()?, options.no_build).await? && is_good)
 }
 
 /// Builds the drivers that have to work together. Returns whether none is missing.

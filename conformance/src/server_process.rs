@@ -1,7 +1,7 @@
 //! A real server process on a free loopback port.
 
 use crate::limits::STEP_LIMIT;
-use crate::program::{self, program};
+use crate::program::program;
 use crate::shell::send_signal;
 use std::ffi::OsStr;
 use std::net::SocketAddr;
@@ -42,7 +42,7 @@ async fn build(profile: Profile) -> Result<PathBuf, String> {
     const WORDS: [&str; 4] = ["--package", "ticketing-server", "--bin", "ticketing-server"];
     match profile {
         Profile::Debug => program(SERVER_VARIABLE, &WORDS).await,
-        Profile::Release => program::build(&[&WORDS[..], &["--release"]].concat()).await,
+        Profile::Release => program(SERVER_VARIABLE, &[&WORDS[..], &["--release"]].concat()).await,
     }
 }
 

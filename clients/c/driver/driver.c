@@ -30,7 +30,7 @@ static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
     {"events", "broker"},
     {"drop", "ticket"},
     {"close", "broker"},
-    {"pairs", "broker", "key", "callers", "count"},
+    {"pairs", "broker", "key", "callers", "count", "shared"},
 };
 
 /* The object that belongs to a tag. */
@@ -416,15 +416,28 @@ typedef struct caller {
     char key[192];
     long *left;
     long *failed;
+    /* The time that each acquire took, or NULL. All callers share it. */
+    long long *waits;
 } caller;
+
+static long long now_nanoseconds(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000000000LL + now.tv_nsec;
+}
 
 static void *run_pairs(void *context) {
     caller *caller = context;
     const ticketing_acquire_options options = {5000, 30, 0};
-    while (__atomic_fetch_sub(caller->left, 1, __ATOMIC_RELAXED) > 0) {
+    long pair;
+    while ((pair = __atomic_sub_fetch(caller->left, 1, __ATOMIC_RELAXED)) >= 0) {
         ticketing_ticket *ticket = NULL;
-        if (ticketing_acquire(caller->broker, caller->key, &options, &ticket) != TICKETING_OK ||
-            ticketing_release(ticket) != TICKETING_OK) {
+        long long asked = now_nanoseconds();
+        ticketing_status status = ticketing_acquire(caller->broker, caller->key, &options, &ticket);
+        if (caller->waits != NULL) {
+            caller->waits[pair] = now_nanoseconds() - asked;
+        }
+        if (status != TICKETING_OK || ticketing_release(ticket) != TICKETING_OK) {
             __atomic_fetch_add(caller->failed, 1, __ATOMIC_RELAXED);
         }
         ticketing_ticket_free(ticket);
@@ -440,24 +453,31 @@ static void do_pairs(const command *command, ticketing_broker *broker) {
     size_t size;
     uint8_t *prefix = unhex(option(command, "key"), &size);
     caller *callers = calloc(count, sizeof *callers);
-    struct timespec begin;
-    struct timespec end;
-    clock_gettime(CLOCK_MONOTONIC, &begin);
+    size_t wait_count = option(command, "shared") == NULL ? 0 : (size_t)total;
+    long long *waits = wait_count == 0 ? NULL : calloc(wait_count, sizeof *waits);
+    long long begin = now_nanoseconds();
     for (size_t index = 0; index < count; index++) {
         callers[index].broker = broker;
         callers[index].left = &left;
         callers[index].failed = &failed;
-        snprintf(callers[index].key, sizeof callers[index].key, "%.*s%zu", (int)size, (const char *)prefix, index);
+        callers[index].waits = waits;
+        snprintf(callers[index].key, sizeof callers[index].key, "%.*s%zu", (int)size, (const char *)prefix,
+                 waits == NULL ? index : 0);
         pthread_create(&callers[index].thread, NULL, run_pairs, &callers[index]);
     }
     for (size_t index = 0; index < count; index++) {
         pthread_join(callers[index].thread, NULL);
     }
-    clock_gettime(CLOCK_MONOTONIC, &end);
-    long long nanoseconds = (end.tv_sec - begin.tv_sec) * 1000000000LL + end.tv_nsec - begin.tv_nsec;
-    char text[128];
-    snprintf(text, sizeof text, "pairs count=%ld failed=%ld nanoseconds=%lld", total, failed, nanoseconds);
-    print(command->tag, text);
+    long long nanoseconds = now_nanoseconds() - begin;
+    pthread_mutex_lock(&output_lock);
+    printf("%s pairs count=%ld failed=%ld nanoseconds=%lld waits=", command->tag, total, failed, nanoseconds);
+    for (size_t index = 0; index < wait_count; index++) {
+        printf("%s%lld", index == 0 ? "" : ",", waits[index]);
+    }
+    printf("\n");
+    fflush(stdout);
+    pthread_mutex_unlock(&output_lock);
+    free(waits);
     free(callers);
     free(prefix);
 }

@@ -34,7 +34,7 @@ const std::map<std::string, std::set<std::string>> known = {
     {"events", {"broker"}},
     {"drop", {"ticket"}},
     {"close", {"broker"}},
-    {"pairs", {"broker", "key", "callers", "count"}},
+    {"pairs", {"broker", "key", "callers", "count", "shared"}},
 };
 
 std::mutex output_lock;
@@ -242,14 +242,20 @@ std::string pairs(const Arguments &arguments) {
     const long count = std::stol(arguments.at("count"));
     std::atomic<long> left{count};
     std::atomic<long> failed{0};
+    const bool is_shared = arguments.count("shared") != 0;
+    std::vector<std::chrono::nanoseconds> waits(is_shared ? static_cast<std::size_t>(count) : 0);
     std::vector<std::thread> callers;
     const auto begin = std::chrono::steady_clock::now();
     for (int caller = 0; caller < std::stoi(arguments.at("callers")); ++caller) {
-        callers.emplace_back([&, key = prefix + std::to_string(caller)] {
-            while (left-- > 0) {
+        callers.emplace_back([&, key = prefix + std::to_string(is_shared ? 0 : caller)] {
+            for (long pair = --left; pair >= 0; pair = --left) {
                 try {
-                    failed += broker->acquire(key, {seconds(5), seconds(30)}).release() !=
-                              ticketing::ReleaseOutcome::released;
+                    const auto asked = std::chrono::steady_clock::now();
+                    auto ticket = broker->acquire(key, {seconds(5), seconds(30)});
+                    if (is_shared) {
+                        waits[static_cast<std::size_t>(pair)] = std::chrono::steady_clock::now() - asked;
+                    }
+                    failed += ticket.release() != ticketing::ReleaseOutcome::released;
                 } catch (const ticketing::Error &) {
                     ++failed;
                 }
@@ -260,8 +266,12 @@ std::string pairs(const Arguments &arguments) {
         caller.join();
     }
     const auto time = std::chrono::steady_clock::now() - begin;
+    std::string list;
+    for (const auto wait : waits) {
+        list += (list.empty() ? "" : ",") + std::to_string(wait.count());
+    }
     return "pairs count=" + std::to_string(count) + " failed=" + std::to_string(failed) +
-           " nanoseconds=" + std::to_string(std::chrono::nanoseconds(time).count());
+           " nanoseconds=" + std::to_string(std::chrono::nanoseconds(time).count()) + " waits=" + list;
 }
 
 bool refuses_calls(const std::string &broker) {

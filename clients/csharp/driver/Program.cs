@@ -28,7 +28,7 @@ namespace Ticketing.Conformance
             ["events"] = new[] { "broker" },
             ["drop"] = new[] { "ticket" },
             ["close"] = new[] { "broker" },
-            ["pairs"] = new[] { "broker", "key", "callers", "count" },
+            ["pairs"] = new[] { "broker", "key", "callers", "count", "shared" },
         };
 
         private static readonly UTF8Encoding Strict = new UTF8Encoding(false, true);
@@ -184,14 +184,23 @@ namespace Ticketing.Conformance
             int left = count;
             int failed = 0;
             var times = new AcquireOptions(TimeSpan.FromSeconds(5), TimeSpan.FromSeconds(30));
+            bool isShared = options.ContainsKey("shared");
+            var waits = new long[isShared ? count : 0];
             var watch = System.Diagnostics.Stopwatch.StartNew();
             await Task.WhenAll(Enumerable.Range(0, callers).Select(caller => Task.Run(async () =>
             {
-                while (Interlocked.Decrement(ref left) >= 0)
+                string key = prefix + (isShared ? 0 : caller);
+                int pair;
+                while ((pair = Interlocked.Decrement(ref left)) >= 0)
                 {
                     try
                     {
-                        Ticket ticket = await broker.AcquireAsync(prefix + caller, times);
+                        TimeSpan asked = watch.Elapsed;
+                        Ticket ticket = await broker.AcquireAsync(key, times);
+                        if (isShared)
+                        {
+                            waits[pair] = (watch.Elapsed - asked).Ticks * 100;
+                        }
                         if (await ticket.ReleaseAsync() != ReleaseOutcome.Released)
                         {
                             Interlocked.Increment(ref failed);
@@ -203,7 +212,7 @@ namespace Ticketing.Conformance
                     }
                 }
             })));
-            return $"pairs count={count} failed={failed} nanoseconds={watch.Elapsed.Ticks * 100}";
+            return $"pairs count={count} failed={failed} nanoseconds={watch.Elapsed.Ticks * 100} waits={string.Join(",", waits)}";
         }
 
         private static BrokerOptions BrokerOptionsOf(Dictionary<string, string> options)

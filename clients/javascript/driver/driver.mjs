@@ -67,16 +67,19 @@ async function acquire(tag, { broker, key, keys, wait_ms: waitMs, lease, budget_
   }
 }
 
-async function pairs(tag, { broker, key, callers, count }) {
+async function pairs(tag, { broker, key, callers, count, shared }) {
   const client = find(brokers, broker);
   let left = Number(count);
   let failed = 0;
+  const waits = [];
   const caller = async (index) => {
-    const own = Buffer.concat([keyOf(key), Buffer.from(String(index))]);
+    const own = Buffer.concat([keyOf(key), Buffer.from(String(shared ? 0 : index))]);
     while (left > 0) {
       left -= 1;
       try {
+        const asked = shared && process.hrtime.bigint();
         const ticket = await client.acquire(own, { wait: 5, lease: 30 });
+        if (shared) waits.push(process.hrtime.bigint() - asked);
         if ((await ticket.release()) !== "released") failed += 1;
       } catch (error) {
         if (!(error instanceof TicketingError)) throw error;
@@ -86,7 +89,7 @@ async function pairs(tag, { broker, key, callers, count }) {
   };
   const begin = process.hrtime.bigint();
   await Promise.all(Array.from({ length: Number(callers) }, (_, index) => caller(index)));
-  return `pairs count=${count} failed=${failed} nanoseconds=${process.hrtime.bigint() - begin}`;
+  return `pairs count=${count} failed=${failed} nanoseconds=${process.hrtime.bigint() - begin} waits=${waits.join(",")}`;
 }
 
 const verbs = {
@@ -137,7 +140,7 @@ const known = {
   events: ["broker"],
   drop: ["ticket"],
   close: ["broker"],
-  pairs: ["broker", "key", "callers", "count"],
+  pairs: ["broker", "key", "callers", "count", "shared"],
 };
 
 async function answer(line) {

@@ -45,7 +45,8 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
         }));
     }
     all.push(Scenario::new(Group::Request, "pipelined", pipelined));
-    all.push(Scenario::new(Group::Request, "pairs", pairs));
+    all.push(Scenario::new(Group::Request, "pairs", |context| pairs(context, false)));
+    all.push(Scenario::new(Group::Request, "pairs-shared", |context| pairs(context, true)));
     all
 }
 
@@ -137,9 +138,11 @@ async fn pipelined(context: TestContext) -> Check {
 }
 
 /// Tests the driver's `pairs` command.
-async fn pairs(context: TestContext) -> Check {
+async fn pairs(context: TestContext, is_shared: bool) -> Check {
     let (mut server, broker) = context.connected(Identity::cluster(3), "").await?;
-    let mut pairs = broker.send("pairs", "key=70 callers=4 count=50");
+    let (shared, last_key, wait_count) =
+        if is_shared { (" shared=yes", b'0', 50) } else { ("", b'3', 0) };
+    let mut pairs = broker.send("pairs", &format!("key=70 callers=4 count=50{shared}"));
     let mut counts = (0, 0);
     while counts != (50, 50) {
         let request = server.request().await?;
@@ -149,8 +152,8 @@ async fn pairs(context: TestContext) -> Check {
         }
         let key_at = if request.op() == 'A' { 13 } else { 19 };
         let key = request.bytes.get(key_at..).unwrap_or_default();
-        if !matches!(key, [b'p', b'0'..=b'3']) {
-            return fail("keys p0 to p3", request.describe());
+        if !matches!(key, [b'p', digit] if (b'0'..=last_key).contains(digit)) {
+            return fail(format!("keys p0 to p{}", char::from(last_key)), request.describe());
         }
         server.reply_success(&request, 1 + counts.0).await?;
     }
@@ -158,5 +161,7 @@ async fn pairs(context: TestContext) -> Check {
     if !outcome.text.starts_with("pairs count=50 failed=0 nanoseconds=") {
         return fail("pairs count=50 failed=0 nanoseconds=N", outcome.text);
     }
+    let waits = outcome.text.split_once(" waits=").map_or("", |(_, waits)| waits);
+    same("waits", wait_count, waits.split_terminator(',').count())?;
     server.quiet().await
 }

@@ -426,6 +426,7 @@ impl Driver {
         let broker = self.broker(&mut options)?;
         let key = unhex(options.take("key")?)?;
         let (callers, count) = (options.number("callers")?, options.number("count")?);
+        let is_shared = options.0.remove("shared").is_some();
         options.finish()?;
         let tag = tag.to_owned();
         tokio::spawn(async move {
@@ -438,10 +439,15 @@ impl Driver {
             let mut tasks = tokio::task::JoinSet::new();
             for caller in 0..callers {
                 let (broker, counters) = (broker.clone(), Arc::clone(&counters));
-                let key = [&*key, caller.to_string().as_bytes()].concat();
+                let suffix = if is_shared { 0 } else { caller }.to_string();
+                let key = [&*key, suffix.as_bytes()].concat();
                 tasks.spawn(async move {
+                    let mut waits = Vec::new();
                     while counters.0.fetch_add(1, Ordering::Relaxed) < count {
-                        let is_done = match broker.acquire(&key, terms).await {
+                        let asked = is_shared.then(|| begin.elapsed());
+                        let ticket = broker.acquire(&key, terms).await;
+                        waits.extend(asked.map(|asked| (begin.elapsed() - asked).as_nanos()));
+                        let is_done = match ticket {
                             Ok(ticket) => ticket.release().await.is_ok(),
                             Err(_) => false,
                         };
@@ -449,12 +455,15 @@ impl Driver {
                             counters.1.fetch_add(1, Ordering::Relaxed);
                         }
                     }
+                    waits
                 });
             }
-            while tasks.join_next().await.is_some() {}
+            let waits = tasks.join_all().await;
             let failed = counters.1.load(Ordering::Relaxed);
             let nanoseconds = begin.elapsed().as_nanos();
-            print(&tag, &format!("pairs count={count} failed={failed} nanoseconds={nanoseconds}"));
+            let waits: Vec<String> = waits.iter().flatten().map(u128::to_string).collect();
+            let times = format!("nanoseconds={nanoseconds} waits={}", waits.join(","));
+            print(&tag, &format!("pairs count={count} failed={failed} {times}"));
         });
         Ok(())
     }

@@ -156,7 +156,7 @@ var known = map[string]string{
 	"events":      " broker ",
 	"drop":        " ticket ",
 	"close":       " broker ",
-	"pairs":       " broker key callers count ",
+	"pairs":       " broker key callers count shared ",
 }
 
 func parse(verb string, words []string) (map[string]string, error) {
@@ -447,24 +447,35 @@ func (d *driver) pairs(tag string, options map[string]string) {
 		d.fail(tag, errBadCommand)
 		return
 	}
+	var waits []int64
+	if _, isShared := options["shared"]; isShared {
+		waits = make([]int64, count)
+	}
 	began := time.Now()
-	failed := runPairs(broker, string(key), callers, count)
-	d.print("%s pairs count=%d failed=%d nanoseconds=%d", tag, count, failed, time.Since(began).Nanoseconds())
+	failed := runPairs(broker, string(key), callers, count, waits)
+	elapsed := time.Since(began).Nanoseconds()
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(waits), "[]"), " ", ",")
+	d.print("%s pairs count=%d failed=%d nanoseconds=%d waits=%s", tag, count, failed, elapsed, list)
 }
 
 // runPairs distributes count acquire+release pairs among the callers and returns how many failed.
-func runPairs(broker *ticketing.Broker, prefix string, callers, count int) int {
+// With waits, the callers share one key and record there how long each acquire took.
+func runPairs(broker *ticketing.Broker, prefix string, callers, count int, waits []int64) int {
 	terms := ticketing.AcquireOptions{Wait: 5 * time.Second, Lease: 30 * time.Second}
 	failures := make(chan int)
 	for caller := 0; caller < callers; caller++ {
-		share := count / callers
-		if caller < count%callers {
-			share++
+		key := prefix + strconv.Itoa(caller)
+		if waits != nil {
+			key = prefix + "0"
 		}
-		go func(key string, share int) {
+		go func(first int) {
 			failed := 0
-			for i := 0; i < share; i++ {
+			for pair := first; pair < count; pair += callers {
+				asked := time.Now()
 				ticket, err := broker.Acquire(context.Background(), key, terms)
+				if waits != nil {
+					waits[pair] = time.Since(asked).Nanoseconds()
+				}
 				if err == nil {
 					err = ticket.Release(context.Background())
 				}
@@ -473,7 +484,7 @@ func runPairs(broker *ticketing.Broker, prefix string, callers, count int) int {
 				}
 			}
 			failures <- failed
-		}(prefix+strconv.Itoa(caller), share)
+		}(caller)
 	}
 	failed := 0
 	for caller := 0; caller < callers; caller++ {

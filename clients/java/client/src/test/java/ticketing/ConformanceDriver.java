@@ -22,6 +22,7 @@ import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
 
 /** The conformance driver, which calls the public API. The contract is conformance/DRIVER.md. */
 public final class ConformanceDriver {
@@ -39,7 +40,7 @@ public final class ConformanceDriver {
             Map.entry("events", Set.of("broker")),
             Map.entry("drop", Set.of("ticket")),
             Map.entry("close", Set.of("broker")),
-            Map.entry("pairs", Set.of("broker", "key", "callers", "count")));
+            Map.entry("pairs", Set.of("broker", "key", "callers", "count", "shared")));
 
     private static final Set<String> EXPLAINING = Set.of("open", "ready", "acquire", "acquire-set");
 
@@ -184,14 +185,21 @@ public final class ConformanceDriver {
         AtomicInteger left = new AtomicInteger(count);
         AtomicInteger failed = new AtomicInteger();
         AcquireOptions times = AcquireOptions.of(Duration.ofSeconds(5), Duration.ofSeconds(30));
+        boolean isShared = options.containsKey("shared");
+        long[] waits = new long[isShared ? count : 0];
         long begin = System.nanoTime();
         List<Thread> workers = new ArrayList<>();
         for (int caller = 0; caller < callers; caller++) {
-            String own = key(options.get("key")) + caller;
+            String own = key(options.get("key")) + (isShared ? 0 : caller);
             Thread worker = new Thread(() -> {
-                while (left.getAndDecrement() > 0) {
+                for (int pair = left.decrementAndGet(); pair >= 0; pair = left.decrementAndGet()) {
                     try {
-                        if (broker.acquire(own, times).release() != ReleaseOutcome.RELEASED) {
+                        long asked = System.nanoTime();
+                        Ticket ticket = broker.acquire(own, times);
+                        if (isShared) {
+                            waits[pair] = System.nanoTime() - asked;
+                        }
+                        if (ticket.release() != ReleaseOutcome.RELEASED) {
                             failed.incrementAndGet();
                         }
                     } catch (TicketingException failure) {
@@ -209,7 +217,9 @@ public final class ConformanceDriver {
                 throw new IllegalStateException(interrupted);
             }
         }
-        return "pairs count=" + count + " failed=" + failed + " nanoseconds=" + (System.nanoTime() - begin);
+        long elapsed = System.nanoTime() - begin;
+        String list = Arrays.stream(waits).mapToObj(Long::toString).collect(Collectors.joining(","));
+        return "pairs count=" + count + " failed=" + failed + " nanoseconds=" + elapsed + " waits=" + list;
     }
 
     private static BrokerOptions brokerOptions(Map<String, String> options) {

@@ -1,0 +1,71 @@
+#!/usr/bin/env bash
+# Builds, lints or runs the program that takes a language's usual Redis lock.
+# The contract is conformance/DRIVER.md. The linters are those that .ci/install installs for the clients.
+set -euo pipefail
+cd "$(dirname "$0")"
+. ../../.ci/lib/install.sh
+clients="$PWD/../../clients"
+hiredis="$CI_TOOLS/hiredis"
+if [ "$*" = lint ]; then
+  for folder in */; do ./peer.sh lint "${folder%/}"; done
+  exit
+fi
+usage="usage: peer.sh build LANGUAGE | lint [LANGUAGE] | run LANGUAGE PORT"
+: "${2:?$usage}"
+cd "${2%-blocking}"
+
+case "$1 $2" in
+  "build c")
+    conda_forge hiredis libhiredis=1.3.0
+    cc -O2 -Wall -Wextra -Werror -pthread -isystem "$hiredis/include" -o peer peer.c \
+      -L"$hiredis/lib" -Wl,-rpath,"$hiredis/lib" -lhiredis
+    ;;
+  "lint c") clang-format --style="file:$clients/c/.clang-format" --dry-run --Werror peer.c ;;
+  "run c" | "run go") exec ./peer "$3" ;;
+
+  "build go") go build -o peer . ;;
+  "lint go")
+    "$(go env GOROOT)/bin/gofmt" -d . | diff /dev/null -
+    go vet .
+    "$CI_TOOLS/staticcheck/bin/staticcheck" .
+    ;;
+
+  "build java")
+    [ target/class-path -nt pom.xml ] || mvn --quiet --batch-mode dependency:build-classpath
+    javac -Xlint:all,-classfile,-path -Werror -proc:none -cp "$(cat target/class-path)" -d target Peer.java
+    ;;
+  "lint java")
+    java -cp "$CI_TOOLS/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
+      -c "$clients/java/linters/checkstyle.xml" Peer.java
+    ;;
+  "run java") exec java -cp "target:$(cat target/class-path)" peer.Peer "$3" ;;
+
+  "build javascript") [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error ;;
+  "lint javascript")
+    "$clients/javascript/scripts/prepare.sh"
+    "$clients/javascript/node_modules/.bin/prettier" --print-width 120 --check peer.mjs
+    ;;
+  "run javascript") exec node peer.mjs "$3" ;;
+
+  "build python" | "build python-blocking") pypi redis-py redis==8.1.0 hiredis==3.5.0 ;;
+  "lint python")
+    "$CI_TOOLS/python/bin/ruff" check --no-cache --config "$clients/python/pyproject.toml" .
+    "$CI_TOOLS/python/bin/ruff" format --no-cache --check --config "$clients/python/pyproject.toml" .
+    "$CI_TOOLS/python/bin/mypy" --strict --cache-dir /dev/null --python-executable "$CI_TOOLS/redis-py/bin/python" peer.py
+    ;;
+  "run python" | "run python-blocking") exec "$CI_TOOLS/redis-py/bin/python" peer.py "$3" "$2" ;;
+
+  "build ruby") debian ruby-redis ;;
+  "lint ruby") rubocop --cache false --config "$clients/ruby/.rubocop.yml" peer.rb ;;
+  "run ruby") exec ruby peer.rb "$3" ;;
+
+  "build rust") cargo build --quiet --release --locked ;;
+  "lint rust")
+    cargo fmt --check
+    # The repository's clippy.toml forbids clocks.
+    cargo clippy --quiet --locked -- -D warnings -A clippy::disallowed_methods
+    ;;
+  "run rust") exec "${CARGO_TARGET_DIR:-target}/release/peer" "$3" ;;
+
+  *) echo "$usage" >&2 && exit 2 ;;
+esac

@@ -1,0 +1,106 @@
+//! Measures each client against a real server: its speed beside the usual Redis lock of its
+//! language, and its processor time and memory.
+
+mod contender;
+mod load;
+mod peer;
+mod report;
+mod turns;
+
+use crate::failure::{Check, Failure};
+use crate::registry::{Built, Language};
+use crate::server_process::ServerProcess;
+use clap::value_parser;
+use contender::Contender;
+use peer::{Peer, Redis};
+use report::{Figures, Line};
+use std::path::Path;
+use std::time::Duration;
+
+/// How long to measure, and where to report.
+#[derive(Debug, PartialEq, clap::Args)]
+pub(crate) struct Plan {
+    /// Turns of each library in each workload.
+    #[arg(long, value_name = "COUNT", default_value_t = 5)]
+    #[arg(value_parser = value_parser!(u32).range(1..))]
+    turns: u32,
+    /// The length of a turn. Warming up and the check of memory take multiples of it.
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 300)]
+    #[arg(value_parser = value_parser!(u64).range(1..=10_000))]
+    turn_ms: u64,
+    /// Check each client's memory over this many pairs of acquire and release, not over 20 turns.
+    #[arg(long, value_name = "COUNT", value_parser = value_parser!(u64).range(1..))]
+    pairs: Option<u64>,
+    /// Write the tables into the handbook, and a headline into the README.
+    #[arg(long)]
+    pub(crate) update_docs: bool,
+}
+
+impl Plan {
+    fn turn_time(&self) -> Duration {
+        Duration::from_millis(self.turn_ms)
+    }
+}
+
+/// Measures one language after the other, so that they do not disturb each other. The drivers must
+/// have been built. Returns whether all worked with steady memory.
+pub(crate) async fn run(
+    languages: &[Language],
+    plan: &Plan,
+    root: &Path,
+    are_peers_built: bool,
+) -> Result<bool, String> {
+    let redis = Redis::find(root).await?;
+    if plan.update_docs {
+        report::check_markers(root)?;
+    }
+    let peers: Vec<_> = languages.iter().map(|language| Peer::of(&language.name, root)).collect();
+    for peer in peers.iter().flatten().filter(|_| !are_peers_built) {
+        eprintln!("{}: building its peer", peer.program.name);
+        if let Built::Failed(why) | Built::NoToolchain(why) = peer.program.build().await {
+            return Err(format!("cannot build the peer of {}: {why}", peer.program.name));
+        }
+    }
+    let mut lines = Vec::new();
+    for (language, peer) in languages.iter().zip(&peers) {
+        eprintln!("{}: measuring", language.name);
+        let outcome = measure(language, peer.as_ref(), &redis, plan).await;
+        lines.push(Line {
+            language: language.name.clone(),
+            peer: peer.as_ref().map(|peer| peer.title),
+            outcome: outcome.map_err(|failure| failure.to_string()),
+        });
+    }
+    let tables = report::tables(&lines, &redis.version, plan);
+    print!("{tables}");
+    let is_good = lines.iter().all(Line::is_good);
+    if plan.update_docs {
+        if !is_good {
+            return Err("the documents are unchanged, because a client failed".into());
+        }
+        report::update_documents(root, &tables, &report::headline(&lines))?;
+    }
+    Ok(is_good)
+}
+
+async fn measure(
+    language: &Language,
+    peer: Option<&Peer>,
+    redis: &Redis,
+    plan: &Plan,
+) -> Check<Figures> {
+    let server_failure = |seen| Failure { expected: "a running server".into(), seen };
+    let server = ServerProcess::start_for_measuring().await.map_err(server_failure)?;
+    let (redis_server, port) = redis.start().await.map_err(server_failure)?;
+    let mut contenders = vec![Contender::client(language, server.address).await?];
+    contenders.extend(peer.map(|peer| Contender::peer(&peer.program, port)).transpose()?);
+    let mut speeds = turns::compare(&language.name, &contenders, plan).await?.into_iter();
+    let (ours, theirs) = (speeds.next().unwrap_or_default(), speeds.next());
+    let load = load::measure(&contenders[0], plan).await?;
+    for contender in contenders {
+        contender.finish().await?;
+    }
+    drop(redis_server);
+    server.stop().await.map_err(server_failure)?;
+    Ok(Figures { ours, theirs, load })
+}

@@ -1,0 +1,210 @@
+//! Formats the figures as Markdown, and writes them into the documents.
+
+use super::Plan;
+use super::load::Load;
+use super::turns::Speeds;
+use std::fmt::Write as _;
+use std::path::Path;
+
+const BEGIN: &str =
+    "<!-- libraries:begin (written by `cargo xtask conformance bench --update-docs`) -->";
+const END: &str = "<!-- libraries:end -->";
+const HANDBOOK_PAGE: &str = "docs/src/performance.md";
+const README: &str = "README.md";
+
+pub(super) struct Figures {
+    pub(super) ours: Speeds,
+    /// Those of the peer, if the language has one.
+    pub(super) theirs: Option<Speeds>,
+    pub(super) load: Load,
+}
+
+pub(super) struct Line {
+    pub(super) language: String,
+    pub(super) peer: Option<&'static str>,
+    /// An error if the language could not be measured.
+    pub(super) outcome: Result<Figures, String>,
+}
+
+impl Line {
+    pub(super) fn is_good(&self) -> bool {
+        self.outcome.as_ref().is_ok_and(|figures| figures.load.is_steady())
+    }
+}
+
+impl Figures {
+    /// Our speed as a multiple of the peer's.
+    fn ratio(&self, column: usize) -> Option<f64> {
+        Some(self.ours[column].pairs_per_second / self.theirs?[column].pairs_per_second)
+    }
+
+    fn speed_cells(&self) -> String {
+        let both = |show: &dyn Fn(&Speeds) -> String| {
+            [Some(self.ours), self.theirs]
+                .iter()
+                .flatten()
+                .map(show)
+                .collect::<Vec<_>>()
+                .join(" / ")
+        };
+        let rates = [0, 1, 2].map(|column| {
+            let rates = both(&|speeds| with_commas(speeds[column].pairs_per_second));
+            match self.ratio(column) {
+                Some(ratio) => format!("**{ratio:.2}** ({rates})"),
+                None => rates,
+            }
+        });
+        let waits = both(&|[.., shared]| format!("{:.1}", shared.wait.as_secs_f64() * 1e3));
+        format!("{} | {waits} ms", rates.join(" | "))
+    }
+
+    fn load_cells(&self) -> String {
+        format!(
+            "{} | {:.1} µs | {} MB | {}",
+            with_commas(self.load.pairs_per_second),
+            self.load.processor_time.as_secs_f64() * 1e6,
+            self.load.resident_bytes.map(|bytes| format!("{:.1}", bytes as f64 / 1e6)).join(" / "),
+            if self.load.is_steady() { "steady" } else { "**memory grows**" },
+        )
+    }
+}
+
+pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String {
+    let (mut speeds, mut loads) = (String::new(), String::new());
+    for Line { language, peer, outcome } in lines {
+        let (speed, load) = match outcome {
+            Ok(figures) => (figures.speed_cells(), figures.load_cells()),
+            Err(why) => ("– | – | – | –".into(), format!("– | – | – | **failed**: {why}")),
+        };
+        let _ = writeln!(speeds, "| {language} | {} | {speed} |", peer.unwrap_or("–"));
+        let _ = writeln!(loads, "| {language} | {load} |");
+    }
+    format!(
+        "Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: medians of {} turns of \
+         {} ms. A Redis lock that is taken is tried again after 1 ms; Redisson waits for a \
+         message.\n\n\
+         | client | beside | one caller | 16 callers | 16 on one key \
+         | their wait, 99th percentile |\n\
+         |---|---|---|---|---|---|\n{speeds}\n\
+         Ticketing alone, with 64 callers:\n\n\
+         | client | pairs/s | processor time per pair | resident at 25 / 50 / 75 / 100 % | |\n\
+         |---|---|---|---|---|\n{loads}",
+        plan.turns, plan.turn_ms,
+    )
+}
+
+/// Gives the range of the ratios over all languages, for each workload.
+pub(super) fn headline(lines: &[Line]) -> String {
+    let ratios =
+        |column| lines.iter().filter_map(move |line| line.outcome.as_ref().ok()?.ratio(column));
+    let [one, many, shared] = [0, 1, 2].map(|column| {
+        let least = ratios(column).fold(f64::INFINITY, f64::min);
+        format!("{least:.1} to {:.1}", ratios(column).fold(0.0, f64::max))
+    });
+    format!(
+        "Beside the usual Redis lock of their language, [{} of our libraries]({HANDBOOK_PAGE}\
+         #libraries) make {one} times as many pairs with one caller, {many} times with 16 callers, \
+         and {shared} times with 16 on one key.",
+        ratios(0).count(),
+    )
+}
+
+/// Fails if [`update_documents`] would find no place to write.
+pub(super) fn check_markers(root: &Path) -> Result<(), String> {
+    [HANDBOOK_PAGE, README].iter().try_for_each(|name| updated(&root.join(name), "").map(drop))
+}
+
+pub(super) fn update_documents(root: &Path, tables: &str, headline: &str) -> Result<(), String> {
+    for (path, text) in [(root.join(HANDBOOK_PAGE), tables), (root.join(README), headline)] {
+        std::fs::write(&path, updated(&path, text)?)
+            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    }
+    Ok(())
+}
+
+/// Returns the document with `text` between its markers.
+fn updated(path: &Path, text: &str) -> Result<String, String> {
+    let old = std::fs::read_to_string(path)
+        .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    let missing = || format!("{} needs the lines\n{BEGIN}\n{END}", path.display());
+    let (before, rest) = old.split_once(BEGIN).ok_or_else(missing)?;
+    let (_, after) = rest.split_once(END).ok_or_else(missing)?;
+    Ok(format!("{before}{BEGIN}\n\n{}\n\n{END}{after}", text.trim()))
+}
+
+fn with_commas(number: f64) -> String {
+    let digits = format!("{number:.0}");
+    let mut text = String::new();
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::turns::Speed;
+    use super::*;
+    use std::fs;
+    use std::time::Duration;
+
+    fn line(language: &str, ours: [u64; 3], theirs: Option<[u64; 3]>) -> Line {
+        let speeds = |rates: [u64; 3]| {
+            rates.map(|rate| Speed {
+                pairs_per_second: rate as f64,
+                wait: Duration::from_micros(rate),
+            })
+        };
+        let load = Load {
+            pairs_per_second: 123_456.0,
+            resident_bytes: [5, 30, 31, 40].map(|megabytes| megabytes * 1_000_000),
+            processor_time: Duration::from_nanos(1_520),
+        };
+        let outcome = Ok(Figures { ours: speeds(ours), theirs: theirs.map(speeds), load });
+        Line { language: language.into(), peer: theirs.map(|_| "peer"), outcome }
+    }
+
+    #[test]
+    fn the_tables_and_the_headline_show_figures_and_errors() {
+        let lines = [
+            line("go", [500, 4_000, 3_000], Some([1_000; 3])),
+            line("java", [2_000; 3], Some([1_000; 3])),
+            line("cpp", [100, 200, 300], None),
+            Line { language: "c".into(), peer: None, outcome: Err("no gcc".into()) },
+        ];
+        let plan = Plan { turns: 5, turn_ms: 300, pairs: None, update_docs: false };
+        let text = tables(&lines, "8", &plan);
+        for row in [
+            "| go | peer | **0.50** (500 / 1,000) | **4.00** (4,000 / 1,000) \
+             | **3.00** (3,000 / 1,000) | 3.0 / 1.0 ms |",
+            "| cpp | – | 100 | 200 | 300 | 0.3 ms |",
+            "| go | 123,456 | 1.5 µs | 5.0 / 30.0 / 31.0 / 40.0 MB | **memory grows** |",
+            "| c | – | – | – | **failed**: no gcc |",
+        ] {
+            assert!(text.lines().any(|line| line == row), "{row} in {text}");
+        }
+        assert!(!lines.iter().any(Line::is_good));
+        let text = headline(&lines);
+        for part in ["[2 of", "0.5 to 2.0 times as", "2.0 to 4.0 times with 16 c", "2.0 to 3.0"] {
+            assert!(text.contains(part), "{part} in {text}");
+        }
+    }
+
+    #[test]
+    fn only_the_text_between_the_markers_is_replaced() {
+        let root = tempfile::tempdir().expect("a directory");
+        let root = root.path();
+        let page = |text| format!("Before.\n{BEGIN}\n\n{text}\n\n{END}\nAfter.\n");
+        fs::create_dir_all(root.join("docs/src")).expect("created");
+        fs::write(root.join(HANDBOOK_PAGE), page("old")).expect("written");
+        fs::write(root.join(README), "No markers.\n").expect("written");
+        assert!(check_markers(root).is_err_and(|error| error.contains("README.md needs")));
+        fs::write(root.join(README), page("old")).expect("written");
+        update_documents(root, "tables\n", "headline").expect("updated");
+        assert_eq!(fs::read_to_string(root.join(HANDBOOK_PAGE)).expect("read"), page("tables"));
+        assert_eq!(fs::read_to_string(root.join(README)).expect("read"), page("headline"));
+    }
+}

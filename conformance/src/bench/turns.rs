@@ -1,0 +1,88 @@
+//! Lets a client and its peer take turns, so that a change in the machine's speed affects both.
+
+use super::Plan;
+use super::contender::{Contender, Turn, Workload};
+use crate::failure::Check;
+use std::time::Duration;
+
+const WORKLOADS: [Workload; 3] = [
+    Workload { caller_count: 1, is_key_shared: false },
+    Workload { caller_count: 16, is_key_shared: false },
+    Workload { caller_count: 16, is_key_shared: true },
+];
+/// Before each workload.
+const WARM_UP_TURN_COUNT: u32 = 2;
+/// The JVM's optimising compiler needs seconds.
+const JAVA_WARM_UP_TURN_COUNT: u32 = 10;
+
+/// A library's figures in one workload.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Speed {
+    /// The median of the turns.
+    pub(super) pairs_per_second: f64,
+    /// The 99th percentile of the waits of all turns. Zero unless the key is shared.
+    pub(super) wait: Duration,
+}
+
+/// For one caller, 16 callers, and 16 callers on one key.
+pub(super) type Speeds = [Speed; WORKLOADS.len()];
+
+/// Returns the figures of each contender.
+pub(super) async fn compare(
+    language: &str,
+    contenders: &[Contender],
+    plan: &Plan,
+) -> Check<Vec<Speeds>> {
+    let time = plan.turn_time();
+    let warm_up = if language == "java" { JAVA_WARM_UP_TURN_COUNT } else { WARM_UP_TURN_COUNT };
+    let mut speeds = vec![Speeds::default(); contenders.len()];
+    for (column, workload) in WORKLOADS.into_iter().enumerate() {
+        let mut turns = Vec::new();
+        for contender in contenders {
+            turns.push(vec![contender.warm_up(workload, time * warm_up, time).await?]);
+        }
+        for last in 0..plan.turns as usize {
+            for (contender, turns) in contenders.iter().zip(&mut turns) {
+                let count = turns[last].pairs_in(time).max(workload.caller_count);
+                turns.push(contender.turn(workload, count).await?);
+            }
+        }
+        for (speeds, turns) in speeds.iter_mut().zip(turns) {
+            speeds[column] = Speed::of(&turns[1..]);
+        }
+    }
+    Ok(speeds)
+}
+
+impl Speed {
+    fn of(turns: &[Turn]) -> Self {
+        let mut rates: Vec<f64> = turns.iter().map(Turn::pairs_per_second).collect();
+        rates.sort_by(f64::total_cmp);
+        let mut waits: Vec<Duration> = turns.iter().flat_map(|turn| &turn.waits).copied().collect();
+        waits.sort();
+        Self { pairs_per_second: percentile(&rates, 50), wait: percentile(&waits, 99) }
+    }
+}
+
+/// By the nearest rank.
+fn percentile<T: Copy + Default>(sorted: &[T], percent: usize) -> T {
+    let rank = (sorted.len() * percent).div_ceil(100);
+    sorted[..rank].last().copied().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn speed_is_the_median_turn_and_the_wait_is_taken_over_all_turns() {
+        let turn = |seconds, waits: std::ops::Range<u64>| Turn {
+            pair_count: 100,
+            time: Duration::from_secs(seconds),
+            waits: waits.map(Duration::from_millis).collect(),
+        };
+        let speed = Speed::of(&[turn(2, 201..301), turn(1, 1..101), turn(50, 101..201)]);
+        assert_eq!(speed, Speed { pairs_per_second: 50.0, wait: Duration::from_millis(297) });
+        assert_eq!(Speed::of(&[turn(1, 0..0)]).wait, Duration::ZERO);
+    }
+}
