@@ -1,6 +1,7 @@
 package ticketing
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -53,7 +54,8 @@ const (
 	lostSent              // The server may have received the request.
 )
 
-// session is a connection after its handshake. One goroutine writes, one reads.
+// session is a connection after its handshake. One goroutine writes, one reads. On an idle
+// connection, a caller writes its request itself.
 type session struct {
 	link  *link
 	conn  net.Conn
@@ -62,15 +64,20 @@ type session struct {
 	done  chan struct{} // Closed when the session has ended.
 	// Whether Write returns how many of the bytes the socket has accepted. Under TLS it does not.
 	countsBytes bool
+	// Whether Write accepts a request at once if the server has read all earlier ones.
+	hasSendBuffer bool
 
-	writeErr       error // Why the writer closed the connection. Read it after the writer has ended.
+	writers        sync.WaitGroup // The writer, and a caller that writes.
 	closedAsSilent atomic.Bool
 
 	mu    sync.Mutex
 	ended bool
 	silence
 	queue    []*request
-	batch    []*request // The requests in the current write.
+	batch    []*request // The requests in the current write. There is one write at a time.
+	bytes    []byte     // Of the batch.
+	writeErr error      // Why a write has closed the connection.
+	isShared bool       // The last write had several requests, so the next one waits for company.
 	exchange *wire.Exchange[*request]
 	// Whether the last answer to a withdrawal confirmed it. True until there is one.
 	confirmsWithdrawals bool
@@ -86,6 +93,7 @@ type session struct {
 
 func newSession(l *link, conn net.Conn, nonce wire.Nonce) *session {
 	_, isTCP := conn.(*net.TCPConn)
+	_, isTLS := conn.(*tls.Conn)
 	return &session{
 		link:                l,
 		conn:                conn,
@@ -93,6 +101,7 @@ func newSession(l *link, conn net.Conn, nonce wire.Nonce) *session {
 		wake:                make(chan struct{}, 1),
 		done:                make(chan struct{}),
 		countsBytes:         isTCP,
+		hasSendBuffer:       isTCP || isTLS,
 		exchange:            wire.NewExchange[*request](l.broker.voters()),
 		confirmsWithdrawals: true,
 		silence:             silence{receivedAt: time.Now()},
@@ -101,16 +110,16 @@ func newSession(l *link, conn net.Conn, nonce wire.Nonce) *session {
 
 // serve runs the session until its connection ends and returns the reason.
 func (s *session) serve() error {
-	writerDone := make(chan struct{})
+	s.writers.Add(1)
 	go func() {
-		defer close(writerDone)
+		defer s.writers.Done()
 		s.writeLoop()
 	}()
 	err := s.readLoop()
 	s.link.disable()
 	s.stop()
 	s.conn.Close()
-	<-writerDone // Now it is known which bytes the socket has accepted.
+	s.writers.Wait() // Now it is known which bytes the socket has accepted.
 	s.abandon()
 	if s.closedAsSilent.Load() {
 		return errSilent
@@ -121,7 +130,7 @@ func (s *session) serve() error {
 	return err
 }
 
-// submit queues a request. It returns false if the session has ended.
+// submit queues a request, and writes it if the connection is idle and its last write was not shared. It returns false if the session has ended.
 func (s *session) submit(r *request) bool {
 	s.mu.Lock()
 	if s.ended {
@@ -130,8 +139,19 @@ func (s *session) submit(r *request) bool {
 	}
 	s.enqueue(r)
 	first := len(s.queue) == 1
+	var own []byte
+	// The server has read all that it has answered. So this write does not block, and delays no cancellation.
+	if first && !s.isShared && s.hasSendBuffer && s.exchange.Outstanding() == 0 {
+		own = s.takeBatch()
+		s.writers.Add(1)
+		defer s.writers.Done()
+	}
 	s.mu.Unlock()
-	if first {
+	hasQueued := first
+	if len(own) > 0 {
+		hasQueued = s.write(own)
+	}
+	if hasQueued {
 		s.wakeWriter()
 	}
 	return true
@@ -170,7 +190,6 @@ func (s *session) due(r *request) time.Time {
 }
 
 func (s *session) writeLoop() {
-	var batch []byte
 	for {
 		select {
 		case <-s.wake:
@@ -179,25 +198,37 @@ func (s *session) writeLoop() {
 		}
 		for {
 			runtime.Gosched() // Lets other goroutines submit requests for the same write.
-			batch = s.takeBatch(batch[:0])
+			s.mu.Lock()
+			batch := s.takeBatch()
+			s.mu.Unlock()
 			if len(batch) == 0 {
 				break
 			}
-			taken, err := s.conn.Write(batch)
-			s.batchTaken(taken)
-			if err != nil {
-				s.writeErr = err
-				s.conn.Close() // The reader ends the session.
-				return
-			}
+			s.write(batch)
 		}
 	}
 }
 
-// takeBatch encodes queued requests and marks them as sent.
-func (s *session) takeBatch(batch []byte) []byte {
+// write writes the batch. It returns whether requests were queued meanwhile.
+func (s *session) write(batch []byte) (hasQueued bool) {
+	taken, err := s.conn.Write(batch)
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.batchTaken(taken)
+	s.writeErr, hasQueued = err, len(s.queue) > 0
+	s.mu.Unlock()
+	if err != nil {
+		s.conn.Close() // The reader ends the session.
+	}
+	return hasQueued
+}
+
+// takeBatch encodes queued requests and marks them as sent. It takes none during a write, or after
+// one has failed. The caller holds the mutex.
+func (s *session) takeBatch() []byte {
+	if len(s.batch) > 0 || s.writeErr != nil {
+		return nil
+	}
+	batch := s.bytes[:0]
 	now := time.Now()
 	taken := 0
 	for _, r := range s.queue {
@@ -234,7 +265,7 @@ func (s *session) takeBatch(batch []byte) []byte {
 	}
 	rest := copy(s.queue, s.queue[taken:])
 	clear(s.queue[rest:])
-	s.queue = s.queue[:rest]
+	s.queue, s.bytes = s.queue[:rest], batch
 	return batch
 }
 
@@ -253,10 +284,8 @@ func (s *session) keepPlace(batch []byte, r *request, now time.Time) []byte {
 }
 
 // batchTaken marks requests as unsent if the socket has not accepted their first byte. Under TLS
-// the number of bytes is unknown.
+// the number of bytes is unknown. The caller holds the mutex.
 func (s *session) batchTaken(taken int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	if s.countsBytes {
 		for _, r := range s.batch {
 			if r.offset >= taken && r.state == stateSent {
@@ -267,6 +296,7 @@ func (s *session) batchTaken(taken int) {
 			}
 		}
 	}
+	s.isShared = len(s.batch) > 1
 	clear(s.batch)
 	s.batch = s.batch[:0]
 }
