@@ -89,9 +89,12 @@ export class Acquire implements Caller, Place {
     this.#request = undefined;
     const left = this.#deadline - now();
     if (left <= 0) return this.#end(this.#waitOver());
-    this.#alarm.set(left);
     const session = router.choose();
-    if (session === undefined) return router.wait(this);
+    if (session === undefined) {
+      this.#alarm.set(left);
+      return router.wait(this);
+    }
+    this.#alarm.setLimit(left);
     this.#everUsable = true;
     const request = acquireRequest(
       this.#call.keys,

@@ -2,6 +2,7 @@
 
 import { performance } from "node:perf_hooks";
 import { runInNewContext } from "node:vm";
+import { TIMER_DEFER_MS } from "./limits.js";
 import type { Once } from "./once.js";
 import { startTimer } from "./timers.js";
 
@@ -37,6 +38,10 @@ const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Calls `ring` after a time. Unlike a plain timer, it is never early. */
 export class Alarm {
+  /** Alarms that are set, and have no timer yet. */
+  static readonly #deferred = new Set<Alarm>();
+  static #isDeferring = false;
+
   readonly #ring: () => void;
   #due = 0;
   #cancel: (() => void) | undefined;
@@ -56,17 +61,37 @@ export class Alarm {
     this.#start(ms);
   }
 
+  /** Like `set`, for an alarm that is usually cleared soon. Meanwhile, something else must keep the process alive. */
+  setLimit(ms: number): void {
+    if (ms <= TIMER_DEFER_MS) return this.set(ms);
+    this.clear();
+    this.#due = now() + ms;
+    Alarm.#deferred.add(this);
+    if (Alarm.#isDeferring) return;
+    Alarm.#isDeferring = true;
+    startTimer(() => Alarm.#startDeferred(), TIMER_DEFER_MS, false);
+  }
+
   clear(): void {
+    Alarm.#deferred.delete(this);
     this.#cancel?.();
+  }
+
+  static #startDeferred(): void {
+    Alarm.#isDeferring = false;
+    // One that rings may clear or set others.
+    for (const alarm of [...Alarm.#deferred]) if (Alarm.#deferred.delete(alarm)) alarm.#ringIfDue();
+  }
+
+  #ringIfDue(): void {
+    const left = this.#due - now();
+    if (left > 0) this.#start(left);
+    else this.#ring();
   }
 
   #start(ms: number): void {
     this.#cancel = startTimer(
-      () => {
-        const left = this.#due - now();
-        if (left > 0) this.#start(left);
-        else this.#ring();
-      },
+      () => this.#ringIfDue(),
       // A timer can be 1 ms early. Starting it again would let alarms that were set later for the same time ring first.
       Math.min(Math.max(0, Math.ceil(ms)) + 1, TIMER_MS_MAX),
       this.isAwaited,

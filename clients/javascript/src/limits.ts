@@ -85,3 +85,9 @@ export const RETRY_PAUSE_MS_MAX = 100;
 export const KEEPALIVE_MS = 10_000;
 /** Bytes that the socket may buffer. Further requests stay queued, and so unsent. */
 export const WRITE_BUFFER_SIZE_BYTES = 65_536;
+
+/** If the program runs on for longer after a call, the call's wait may be over. Its write then waits for the event loop. */
+export const EARLY_WRITE_MS = 10;
+
+/** Timers would take a fifth of a call's processor time, and most calls end soon. So theirs start up to this much later. */
+export const TIMER_DEFER_MS = 100;

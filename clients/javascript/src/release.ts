@@ -90,7 +90,7 @@ export class Release implements Caller {
       return router.wait(this);
     }
     this.#silent.add(session);
-    this.#nextAttempt.set(Math.min(RELEASE_ATTEMPT_MS, left));
+    this.#nextAttempt.setLimit(Math.min(RELEASE_ATTEMPT_MS, left));
     session.submit(this.#createRequest((outcome) => this.#attemptEnded(session, outcome)));
   }
 

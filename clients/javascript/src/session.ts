@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { moment, now, type Moment } from "./clock.js";
 import { Decisions } from "./decisions.js";
-import { WRITE_BUFFER_SIZE_BYTES } from "./limits.js";
+import { EARLY_WRITE_MS, WRITE_BUFFER_SIZE_BYTES } from "./limits.js";
 import type { LineClock } from "./line.js";
 import {
   answers,
@@ -75,7 +75,7 @@ export class Session {
     socket.on("drain", () => this.#scheduleFlush());
   }
 
-  /** Queues a request. Requests of the same event loop iteration share a write. */
+  /** Queues a request. Requests of the same event loop iteration share a write, except those that find the session idle. */
   submit(request: Request): void {
     this.#queue.push(request);
     this.#expectsAnswer ||= !request.isAcquire;
@@ -126,10 +126,14 @@ export class Session {
   #scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    soon(() => {
+    const flush = (): void => {
       this.#flushing = false;
       this.#flushOrFail();
-    });
+    };
+    if (this.#sent.size > 0) return soon(flush);
+    // The server has nothing to do, so the write does not wait for the event loop. Test runners fake `queueMicrotask`.
+    const until = now() + EARLY_WRITE_MS;
+    void Promise.resolve().then(() => (now() < until ? flush() : soon(flush)));
   }
 
   #flushOrFail(): void {
