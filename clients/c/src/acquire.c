@@ -464,7 +464,7 @@ ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *li
             *operation = retain(acquire);
         }
         start_attempt(acquire, now);
-        loop_wake(broker);
+        loop_send(broker, is_wake_up);
     }
     pthread_mutex_unlock(&broker->lock);
     if (status != TICKETING_OK) {

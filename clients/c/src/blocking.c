@@ -5,34 +5,28 @@
 #include <string.h>
 
 #include "acquire.h"
+#include "latch.h"
 #include "loop.h"
-#include "thread.h"
 #include "ticket.h"
 
 typedef struct waiting {
     /* Only of a release. The first field. */
     release_call release;
-    pthread_mutex_t lock;
-    pthread_cond_t ended;
-    int has_ended;
+    latch ended;
     ticketing_status status;
     ticketing_ticket *ticket;
 } waiting;
 
 static void waiting_init(waiting *waiting) {
     memset(waiting, 0, sizeof *waiting);
-    pthread_mutex_init(&waiting->lock, NULL);
-    thread_condition_init(&waiting->ended);
+    latch_init(&waiting->ended);
 }
 
 static void acquire_ended(void *context, ticketing_status status, ticketing_ticket *ticket) {
     waiting *waiting = context;
-    pthread_mutex_lock(&waiting->lock);
     waiting->status = status;
     waiting->ticket = ticket;
-    waiting->has_ended = 1;
-    pthread_cond_signal(&waiting->ended);
-    pthread_mutex_unlock(&waiting->lock);
+    latch_open(&waiting->ended);
 }
 
 static void release_ended(completion *completion) {
@@ -40,31 +34,21 @@ static void release_ended(completion *completion) {
     acquire_ended(waiting, waiting->release.status, NULL);
 }
 
-/* Returns whether the call has ended at this time. */
-static int wait_until(waiting *waiting, int64_t deadline) {
-    pthread_mutex_lock(&waiting->lock);
-    while (!waiting->has_ended && thread_wait_until(&waiting->ended, &waiting->lock, deadline)) {
-    }
-    int has_ended = waiting->has_ended;
-    pthread_mutex_unlock(&waiting->lock);
-    return has_ended;
-}
-
 /* Returns whether the event loop has ended the call, which it should do by `bound`. */
 static int wait_for_loop(ticketing_broker *broker, waiting *waiting, int64_t bound) {
     if (loop_is_here(broker)) {
         pthread_mutex_lock(&broker->lock);
-        while (!waiting->has_ended) {
+        while (!latch_is_open(&waiting->ended)) {
             loop_run_inside_callback(broker, INT64_MAX);
         }
         pthread_mutex_unlock(&broker->lock);
     }
-    if (wait_until(waiting, bound + BLOCKING_GRACE)) {
+    if (latch_wait_until(&waiting->ended, bound + BLOCKING_GRACE)) {
         return 1;
     }
     /* If the whole process stood still, the loop has not had its chance. */
     int64_t now = clock_now();
-    return now > bound + BLOCKING_GRACE + TIMER_DELAY_MAX && wait_until(waiting, now + BLOCKING_GRACE);
+    return now > bound + BLOCKING_GRACE + TIMER_DELAY_MAX && latch_wait_until(&waiting->ended, now + BLOCKING_GRACE);
 }
 
 /* Takes the outcome of a call that has ended, without the event loop. Releases the lock, which the caller holds. */
@@ -72,16 +56,8 @@ static void take_outcome(ticketing_broker *broker, waiting *waiting) {
     loop_wake_callers(broker);
     pthread_mutex_unlock(&broker->lock);
     /* Another thread may be reporting it right now. */
-    pthread_mutex_lock(&waiting->lock);
-    while (!waiting->has_ended) {
-        pthread_cond_wait(&waiting->ended, &waiting->lock);
+    while (!latch_wait_until(&waiting->ended, clock_now() + BLOCKING_GRACE)) {
     }
-    pthread_mutex_unlock(&waiting->lock);
-}
-
-static void waiting_destroy(waiting *waiting) {
-    pthread_cond_destroy(&waiting->ended);
-    pthread_mutex_destroy(&waiting->lock);
 }
 
 static ticketing_status acquire_and_wait(ticketing_broker *broker, const ticketing_key *keys, size_t count,
@@ -107,7 +83,7 @@ static ticketing_status acquire_and_wait(ticketing_broker *broker, const ticketi
     if (status == TICKETING_OK) {
         *ticket = waiting.ticket;
     }
-    waiting_destroy(&waiting);
+    latch_destroy(&waiting.ended);
     return status;
 }
 
@@ -152,6 +128,6 @@ ticketing_status ticketing_release(ticketing_ticket *ticket) {
         }
         status = waiting.status;
     }
-    waiting_destroy(&waiting);
+    latch_destroy(&waiting.ended);
     return status;
 }

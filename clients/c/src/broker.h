@@ -92,6 +92,8 @@ struct ticketing_broker {
     int wake_write;
     /* Whether the event loop waits, so that new work has to wake it. */
     int is_waiting;
+    /* When the next timer was due as the loop began to wait. */
+    int64_t waits_until;
     int is_closing;
     int is_closed;
     completions callbacks;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "lease.h"
+#include "loop.h"
 
 /* Each restart has its own attempts, so that a late answer to one is never taken for the answer to the next. */
 typedef struct restart {
@@ -118,6 +119,7 @@ static int start_restart(hold *hold, moment now) {
     hold->restart = &next->release;
     hold->began = now;
     release_run(&next->release, now.at, deadline_of(&next->release));
+    loop_wake(grant->broker);
     release_drop(&next->release);
     return 1;
 }

@@ -26,9 +26,32 @@ int loop_init(ticketing_broker *broker) {
 void loop_wake(ticketing_broker *broker) {
     if (broker->is_waiting) {
         broker->is_waiting = 0;
-        /* The pipe is empty, so the write does not block. */
+        /* The pipe is never full, so the write does not block. */
         ssize_t written = write(broker->wake_write, "", 1);
         (void)written;
+    }
+}
+
+/* Returns whether the loop has nothing new to wait for. */
+static int send_directly(ticketing_broker *broker) {
+    int is_done = 1;
+    for (size_t index = 0; index < broker->connection_count; index++) {
+        connection *connection = &broker->connections[index];
+        if (connection_is_usable(connection) && requests_next(&connection->requests) != NULL) {
+            connection_flush(connection);
+            is_done &= connection_is_usable(connection) && buffer_size(&connection->outgoing) == 0 &&
+                       requests_next(&connection->requests) == NULL;
+        }
+    }
+    return is_done && timers_next(&broker->timers) >= broker->waits_until;
+}
+
+void loop_send(ticketing_broker *broker, int will_block) {
+    /* Several calls leave it to the loop, so that they share a write. */
+    int is_alone = broker->is_waiting && broker->pending_count + broker->unfinished_count == 1;
+    /* OpenSSL would clear the queue of errors of the program's thread. */
+    if (!will_block || !is_alone || broker->tls_context != NULL || !send_directly(broker)) {
+        loop_wake(broker);
     }
 }
 
@@ -98,6 +121,7 @@ static size_t fill_polls(ticketing_broker *broker, struct pollfd *polls, connect
     size_t count = 0;
     polls[count].fd = broker->wake_read;
     polls[count].events = POLLIN;
+    polls[count].revents = 0;
     owners[count++] = NULL;
     for (size_t index = 0; index < broker->connection_count; index++) {
         connection *connection = &broker->connections[index];
@@ -116,10 +140,12 @@ static void serve_sockets(ticketing_broker *broker, int timeout_ms) {
     struct pollfd polls[TICKETING_POLL_COUNT_MAX];
     connection *owners[TICKETING_POLL_COUNT_MAX];
     size_t count = fill_polls(broker, polls, owners);
+    broker->waits_until = timers_next(&broker->timers);
     pthread_mutex_unlock(&broker->lock);
     int ready = poll(polls, (nfds_t)count, timeout_ms);
     pthread_mutex_lock(&broker->lock);
-    if (!broker->is_waiting) {
+    /* A byte from before the loop's first round is there although the loop counts as waiting. */
+    if (!broker->is_waiting || polls[0].revents != 0) {
         char byte;
         ssize_t taken = read(broker->wake_read, &byte, 1);
         (void)taken;

@@ -11,6 +11,11 @@
 int loop_init(ticketing_broker *broker);
 /* Makes the loop look at new work. */
 void loop_wake(ticketing_broker *broker);
+/*
+ * The same for a call that has just queued a request. If it will block and is the only call, it sends the request
+ * itself, and the loop sleeps until the answer comes. Not for code that the loop runs with the lock.
+ */
+void loop_send(ticketing_broker *broker, int will_block);
 /* Whether this is the broker's thread, which runs a callback. Needs no lock. */
 int loop_is_here(const ticketing_broker *broker);
 /* Wakes the blocked calls that have an outcome. Any thread may do this, in case a callback holds up the loop. */

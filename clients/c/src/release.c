@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "clock.h"
-#include "loop.h"
 
 void release_drop(release *release) {
     if (__atomic_sub_fetch(&release->references, 1, __ATOMIC_ACQ_REL) == 0) {
@@ -221,5 +220,4 @@ void release_run(release *release, int64_t now, int64_t deadline) {
     release->deadline = deadline;
     release->retry_pause = RETRY_PAUSE_MIN;
     start_attempt(release, now);
-    loop_wake(release->broker);
 }

@@ -47,7 +47,10 @@ struct release {
 /* Sets all fields. Takes over the reference to the keys. */
 void release_init(release *release, ticketing_broker *broker, keys *keys,
                   void (*ended)(struct release *release, ticketing_status status));
-/* Sends a release that is not running, until the deadline. The caller holds the lock, and the broker is not closed. */
+/*
+ * Sends a release that is not running, until the deadline. The caller holds the lock and wakes the loop, and the broker
+ * is not closed.
+ */
 void release_run(release *release, int64_t now, int64_t deadline);
 /* Reports a running release as unconfirmed, and lets it go on. The caller of both functions holds the lock. */
 void release_expire(release *release);

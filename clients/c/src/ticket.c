@@ -5,6 +5,7 @@
 #include "clock.h"
 #include "events.h"
 #include "lease.h"
+#include "loop.h"
 
 /* A release with a callback of the user. */
 typedef struct callback_call {
@@ -84,7 +85,7 @@ static int64_t time_left(const ticketing_ticket *ticket) {
 }
 
 /* Runs the release unless it is running. The caller holds the lock. */
-static void run(ticketing_ticket *ticket) {
+static void run(ticketing_ticket *ticket, int will_block) {
     if (!ticket->release.is_running) {
         int64_t now = clock_now();
         if (now < ticket_valid_before(ticket)) {
@@ -95,12 +96,13 @@ static void run(ticketing_ticket *ticket) {
         }
         lease_forget(ticket);
         release_run(&ticket->release, now, now + RELEASE_WINDOW);
+        loop_send(ticket->release.broker, will_block);
     }
 }
 
 void ticket_abandon(ticketing_ticket *ticket) {
     if (!ticket->release.broker->is_closed) {
-        run(ticket);
+        run(ticket, 0);
     }
     release_drop(&ticket->release);
 }
@@ -124,7 +126,7 @@ ticketing_status ticket_release(ticketing_ticket *ticket, release_call *call) {
             call->completion.next = ticket->calls;
             ticket->calls = &call->completion;
         }
-        run(ticket);
+        run(ticket, call != NULL && call->completion.is_wake_up);
     }
     pthread_mutex_unlock(&broker->lock);
     return status;

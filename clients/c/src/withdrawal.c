@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "clock.h"
+#include "loop.h"
 #include "release.h"
 
 /* ---- On the acquire's own connection --------------------------------------------------------------------------- */
@@ -84,6 +85,7 @@ int withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t dead
     lost->ended = ended;
     lost->context = context;
     release_run(&lost->release, clock_now(), deadline);
+    loop_wake(broker);
     release_drop(&lost->release);
     return 1;
 }

@@ -7,7 +7,7 @@ target_include_directories(peers PRIVATE ../src)
 target_compile_definitions(peers PRIVATE _GNU_SOURCE)
 target_link_libraries(peers PUBLIC ticketing PkgConfig::CMOCKA)
 
-foreach(name unit broker dev dial events hold lease line lookup release withdrawal)
+foreach(name unit blocking broker dev dial events hold latch lease line lookup release withdrawal)
   add_executable(test-${name} ${name}.c)
   target_include_directories(test-${name} PRIVATE ../src)
   target_compile_definitions(test-${name} PRIVATE _GNU_SOURCE)
@@ -19,6 +19,13 @@ foreach(name hold line)
   target_sources(test-${name} PRIVATE clocks.c)
   target_link_options(test-${name} PRIVATE -Wl,--wrap=clock_gettime)
 endforeach()
+target_link_options(test-blocking PRIVATE -Wl,--wrap=send -Wl,--wrap=write)
+
+add_executable(test-portable-latch latch.c ../src/latch.c)
+target_include_directories(test-portable-latch PRIVATE ../src)
+target_compile_definitions(test-portable-latch PRIVATE _GNU_SOURCE LATCH_IS_PORTABLE)
+target_link_libraries(test-portable-latch PRIVATE peers Threads::Threads)
+add_test(NAME portable-latch COMMAND test-portable-latch)
 
 foreach(name url_checker vectors)
   add_executable(test-${name} ${name}.c)
@@ -31,4 +38,5 @@ add_test(NAME urls COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/url
 add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/vectors.py
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(unit broker dev dial events hold lease line lookup release withdrawal urls vectors consumer PROPERTIES TIMEOUT 120)
+set_tests_properties(unit blocking broker dev dial events hold latch portable-latch lease line lookup release withdrawal urls
+  vectors consumer PROPERTIES TIMEOUT 120)
