@@ -72,8 +72,8 @@ fn begin_again(settings: &Settings) -> Result<String, Box<dyn std::error::Error>
     permitted.map_err(|error| names.explain(error))?;
     Ok(format!(
         "Slot {} has given up its locks in {}, and may begin again until {}.\n\
-         Do the same on the other nodes: a majority needs it, and none may keep its log. Then start \
-         all {}.\n\
+         Do the same on the other nodes: a majority needs it, and none may keep its log. Then \
+         start all {}.\n\
          They grant nothing for {:.0} s, until all earlier leases are over.\n\
          Risk: old nodes that still run, or return with their directories, grant the same keys \
          until they reach the new ones. Make sure that they are gone.\n",

@@ -6,6 +6,7 @@ mod engine_settings;
 mod observe;
 mod peers;
 mod persist;
+mod role;
 mod server;
 mod shared;
 mod start_error;
@@ -14,7 +15,8 @@ mod transport;
 
 pub(crate) use check::{Findings, check, check_admin_socket};
 pub use observe::admin::AdminError;
-pub use server::{End, Server};
+pub use role::End;
+pub use server::Server;
 pub use start_error::StartError;
 pub(crate) use transport::credentials::Certificate;
 pub use transport::credentials::{CredentialError, RightsError, TlsError};

@@ -4,85 +4,45 @@ use super::clients::connection::{Connection, Ended};
 use super::clients::handshake::{ClientAcceptor, Refusal};
 use super::clients::logins;
 use super::clients::lost::LostConnections;
-use super::engine_settings::{engine_settings, random};
 use super::observe::admin::Admin;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
-use super::peers::Peers;
-use super::peers::propose::propose;
-use super::persist::disk::Disk;
-use super::persist::durable::{self, DurableDisk, durable_server};
-use super::persist::node::{self, NodeDisk};
-use super::persist::single::{report_active, single_server};
+use super::persist::single::report_active;
+use super::role::{End, Role};
 use super::shared::Shared;
-use super::shared::engines::Engines;
 use super::shared::outcomes::{self, Outcome};
 use super::start_error::StartError;
-use super::stop::{StopLimits, end_sessions};
 use super::transport::background::Background;
-use super::transport::credentials::{ClientCredentials, Files, PACE, PeerCredentials, Reload};
+use super::transport::credentials::{ClientCredentials, Files, PACE, Reload};
 use super::transport::linger::{self, Lingering};
 use super::transport::listener;
 use super::transport::reserved::ReservedPorts;
-use super::transport::runtime::start_lookup_thread;
 use super::transport::unauthenticated::{Displaced, Place, UnauthenticatedConnections};
-use crate::clock::{Clock, unix_milliseconds};
-use crate::config::{ClusterConfig, Settings};
-use crate::limits::{
-    HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, HANDSHAKE_TIME_MAX, LINGER_TIME_MAX, REDIRECT_TIME,
-    SHUTDOWN_TIME_MAX, STOP_PATIENCE,
-};
+use crate::clock::Clock;
+use crate::config::Settings;
+use crate::limits::{HANDSHAKE_TIME_MAX, LINGER_TIME_MAX};
 use crate::os::memory;
 use crate::os::open_files::ConnectionLimits;
-use crate::storage::node_files::Names;
-use base16ct::lower::encode_string as hex;
 use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
-use ticketing_auth::SINGLE_FINGERPRINT;
-use ticketing_engine::cluster::membership::past::BootstrapSettings;
-use ticketing_engine::cluster::node::{Exit, Node, NodeSettings};
-use ticketing_engine::requests::{Counters, EndReason, Engine, EngineSettings};
-use ticketing_lock_core::Instant;
-use ticketing_wire_codec::{Mode, Slot};
+use ticketing_engine::requests::{Counters, EndReason};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time;
-use tracing::{debug, error, info, warn};
+use tracing::{debug, info};
 
 /// A server that is listening but does not accept connections yet.
 pub struct Server {
     acceptor: Arc<ClientAcceptor>,
     unauthenticated: Arc<UnauthenticatedConnections>,
-    disk: Option<Disk>,
-    durable: Option<DurableDisk>,
-    cluster: Option<ClusterNode>,
+    role: Role,
     admin: Option<Admin>,
     http: Option<Http>,
     reload: Reload,
     listeners: Vec<TcpListener>,
     addresses: Vec<SocketAddr>,
-}
-
-/// The additional parts of a cluster node.
-struct ClusterNode {
-    config: ClusterConfig,
-    listener: TcpListener,
-    peers: Arc<Peers>,
-    disk: Option<NodeDisk>,
-}
-
-/// Why a server ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
-    /// A majority of the nodes agreed on another state than this node's.
-    Diverged,
-    /// Another process took over the node's slot.
-    Removed,
-    /// The server was stopped.
-    Stopped,
 }
 
 impl Server {
@@ -128,29 +88,8 @@ impl Server {
         let limits = ConnectionLimits::new(settings.max_connections);
         let unauthenticated =
             UnauthenticatedConnections::new(limits.unauthenticated, HANDSHAKE_TIME_MAX);
-        let config = settings.cluster().map_err(|error| StartError::Config(error.into()))?;
-        let log_directory = settings.state_dir.as_deref().filter(|_| settings.durable);
-        let (shared, disk, durable, cluster) = match (config, log_directory) {
-            (None, None) => {
-                let (shared, disk) = single_server(settings, clock)?;
-                (shared, disk, None, None)
-            }
-            (None, Some(path)) => {
-                let (shared, disk) = durable_server(settings, path, clock)?;
-                (shared, None, Some(disk), None)
-            }
-            (Some(config), _) => {
-                let (shared, node) = cluster_node(settings, config, &mut files, ports, clock)?;
-                (shared, None, None, Some(node))
-            }
-        };
-        let (mode, fingerprint) = match &cluster {
-            None => (Mode::Single, SINGLE_FINGERPRINT),
-            Some(ClusterNode { config, .. }) => {
-                let self_slot = Slot::new(config.slot).expect("checked against the slots");
-                (Mode::Cluster { self_slot }, config.fingerprint())
-            }
-        };
+        let (shared, role) = Role::take(settings, &mut files, ports, clock)?;
+        let (mode, fingerprint) = role.identity();
         let acceptor = Arc::new(ClientAcceptor {
             shared,
             credentials,
@@ -164,18 +103,7 @@ impl Server {
         let reload = Reload::start(files).map_err(StartError::Thread)?;
         let http = http.map(|listener| Http::start(listener, &acceptor.shared, reload.status()));
         let http = http.transpose().map_err(StartError::Thread)?;
-        Ok(Self {
-            acceptor,
-            unauthenticated,
-            disk,
-            durable,
-            cluster,
-            admin,
-            http,
-            reload,
-            listeners,
-            addresses,
-        })
+        Ok(Self { acceptor, unauthenticated, role, admin, http, reload, listeners, addresses })
     }
 
     /// The addresses that the server listens on. Port 0 is replaced by the actual port.
@@ -211,19 +139,9 @@ impl Server {
     }
 
     /// Serves until `stop` completes, then closes every connection after its replies. That takes at
-    /// most [`SHUTDOWN_TIME_MAX`].
+    /// most [`SHUTDOWN_TIME_MAX`](crate::limits::SHUTDOWN_TIME_MAX).
     pub async fn serve(self, stop: impl Future<Output = ()>) -> End {
-        let Self {
-            acceptor,
-            unauthenticated,
-            disk,
-            durable,
-            cluster,
-            admin,
-            reload,
-            listeners,
-            ..
-        } = self;
+        let Self { acceptor, unauthenticated, role, admin, reload, listeners, .. } = self;
         let shared = Arc::clone(&acceptor.shared);
         // Every session holds a sender, so the channel closes when all sessions have ended.
         let (open, all_ended) = mpsc::channel::<()>(1);
@@ -262,158 +180,16 @@ impl Server {
             workers.spawn(admin.serve(Arc::clone(&shared), reload.status()));
         }
         workers.spawn(reload.run(PACE));
-        if let Some(disk) = disk.clone() {
-            workers.spawn(disk.clone().keep_space(Arc::clone(&shared)));
-            workers.spawn(disk.persist_wanted(Arc::clone(&shared)));
-        }
-        if durable.is_some() {
-            workers.spawn(propose(Arc::clone(&shared)));
-            workers.spawn(durable::report_disk(Arc::clone(&shared)));
-        }
-        let patience = if cluster.is_some() { SHUTDOWN_TIME_MAX } else { STOP_PATIENCE };
-        let mut node_disk = None;
-        let (end, begun) = match cluster {
-            None => {
-                stop.await;
-                let begun = time::Instant::now();
-                if durable.is_some() {
-                    durable::answer_requests(&shared).await;
-                }
-                (End::Stopped, begun)
-            }
-            Some(ClusterNode { listener, peers, disk, .. }) => {
-                node_disk = disk;
-                peers.start(listener, &mut workers);
-                serve_in_cluster(&shared, &peers, stop).await
-            }
-        };
+        let (end, stopping) = role.serve(&shared, &mut workers, stop).await;
         let Counters { sessions, in_flight, granted, expired, reclaimed, .. } = shared.counters();
         info!(sessions, in_flight, granted, expired, reclaimed, "stopping");
         // New connections are refused first, then the open ones are closed.
         drop(self.http);
         workers.shutdown().await;
         unauthenticated.displace_all();
-        let limits = StopLimits { until: begun + SHUTDOWN_TIME_MAX, patience };
-        end_sessions(&shared, all_ended, &acceptor.lingering, disk, limits).await;
-        if let Some(disk) = node_disk {
-            disk.close(&shared).await;
-        }
-        if let Some(disk) = durable {
-            disk.close(shared).await;
-        }
+        stopping.finish(shared, all_ended, &acceptor.lingering).await;
         end
     }
-}
-
-/// Serves as a cluster node until `stop` completes and leadership is handed over, or until the node
-/// has to exit. Also returns when the stop began.
-async fn serve_in_cluster(
-    shared: &Shared,
-    peers: &Peers,
-    stop: impl Future<Output = ()>,
-) -> (End, time::Instant) {
-    tokio::select! {
-        () = stop => {}
-        exit = peers.wait_for_exit() => {
-            let end = match exit {
-                Exit::Diverged(index) => {
-                    error!(
-                        index,
-                        "a majority of the nodes has another state than this one, so its memory or \
-                         its program is defective; stopping"
-                    );
-                    End::Diverged
-                }
-                Exit::Over => {
-                    error!(
-                        "a majority of the nodes has lost the locks; stopping, so that the cluster \
-                         can begin again when this node is started"
-                    );
-                    End::Removed
-                }
-                Exit::Removed => {
-                    error!("another process has taken over this node's slot; stopping");
-                    End::Removed
-                }
-            };
-            return (end, time::Instant::now());
-        }
-    }
-    let begun = time::Instant::now();
-    shared.cluster(|engine, now| engine.begin_hand_over(now));
-    let is_handed_over = || shared.cluster(|engine, now| engine.is_handed_over(now)) != Some(false);
-    let handed_over = async {
-        loop {
-            while !is_handed_over() {
-                time::sleep(HAND_OVER_PAUSE).await;
-            }
-            time::sleep(REDIRECT_TIME).await;
-            // Another stopping node may have handed leadership to this one in the meantime.
-            if is_handed_over() {
-                return;
-            }
-        }
-    };
-    let until = begun + HAND_OVER_TIME_MAX + 2 * REDIRECT_TIME;
-    if time::timeout_at(until, handed_over).await.is_err() {
-        warn!("leadership was not handed over in time; stopping anyway");
-    }
-    (End::Stopped, begun)
-}
-
-/// The engine of a cluster node, and its listener for peers.
-fn cluster_node(
-    settings: &Settings,
-    config: ClusterConfig,
-    files: &mut Files,
-    ports: &mut ReservedPorts,
-    clock: Clock,
-) -> Result<(Arc<Shared>, ClusterNode), StartError> {
-    let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
-    settings.slot_warnings().for_each(|warning| warn!("{warning}"));
-    start_lookup_thread();
-    let listener = ports
-        .bind(config.peer_listen)
-        .map_err(|error| StartError::Listen(error.for_setting("TICKETING_PEER_LISTEN")))?;
-    let now = clock.now();
-    let bootstrap = BootstrapSettings {
-        slot: config.slot,
-        slot_count: config.slot_count(),
-        incarnation: u64::from_be_bytes(random()?),
-        bootstrap_until: bootstrap_until(&config, now),
-        has_directory: settings.state_dir.is_some(),
-        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
-    };
-    let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
-        engine_settings(settings, now)?;
-    let seed = u64::from_be_bytes(random()?);
-    let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
-    let (locks, store) = match &settings.state_dir {
-        None => (Node::new(node_settings, now), None),
-        Some(path) => {
-            let names = Names::new(path, &config.fingerprint());
-            let restarted = node::restart(&names, node_settings, random()?, now);
-            restarted.map(|(locks, store)| (locks, Some(store))).map_err(StartError::State)?
-        }
-    };
-    let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
-    engine.allow_long_holds(settings.long_holds);
-    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
-    let disk = store.map(|store| NodeDisk::start(store, &shared));
-    let disk = disk.transpose().map_err(StartError::State)?;
-    let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
-        .map_err(StartError::Thread)?;
-    Ok((shared, ClusterNode { config, listener, peers, disk }))
-}
-
-/// The end of the bootstrap window on this process's clock.
-fn bootstrap_until(config: &ClusterConfig, now: Instant) -> Instant {
-    let unix_seconds = unix_milliseconds() / 1_000;
-    if !config.id.may_bootstrap(unix_seconds) {
-        return now;
-    }
-    let seconds_left = config.window_end_unix_seconds().saturating_sub(unix_seconds);
-    now.after(Duration::from_secs(seconds_left))
 }
 
 impl fmt::Display for Server {
@@ -421,7 +197,7 @@ impl fmt::Display for Server {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
         let on_off = |is_on| if is_on { "on" } else { "off" };
-        let mode = if self.cluster.is_some() { "cluster" } else { "single" };
+        let mode = if matches!(self.role, Role::Node(_)) { "cluster" } else { "single" };
         write!(
             f,
             "ticketing-server listening on {} mode={mode} auth={} tls={}",
@@ -432,18 +208,10 @@ impl fmt::Display for Server {
         if let Some(http) = &self.http {
             write!(f, " http={}", http.address)?;
         }
-        match &self.cluster {
-            None if self.durable.is_some() => f.write_str(" durable=on"),
-            None => Ok(()),
-            Some(ClusterNode { config, disk, .. }) => write!(
-                f,
-                " slot={} slots={} peers={} state={} fingerprint={}",
-                config.slot,
-                config.slot_count(),
-                config.peer_listen,
-                on_off(disk.is_some()),
-                hex(&config.fingerprint())
-            ),
+        match &self.role {
+            Role::Single(_) => Ok(()),
+            Role::Durable(_) => f.write_str(" durable=on"),
+            Role::Node(node) => node.fmt(f),
         }
     }
 }

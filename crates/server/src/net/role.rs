@@ -1,0 +1,301 @@
+//! What a single server, a durable one and a cluster node do differently from start to stop.
+
+use super::engine_settings::{engine_settings, random};
+use super::peers::Peers;
+use super::peers::propose::propose;
+use super::persist::disk::Disk;
+use super::persist::durable::{self, DurableDisk, durable_server};
+use super::persist::node::{self, NodeDisk};
+use super::persist::single::single_server;
+use super::shared::Shared;
+use super::shared::engines::Engines;
+use super::start_error::StartError;
+use super::stop::{StopLimits, end_sessions};
+use super::transport::credentials::{Files, PeerCredentials};
+use super::transport::linger::Lingering;
+use super::transport::reserved::ReservedPorts;
+use super::transport::runtime::start_lookup_thread;
+use crate::clock::{Clock, unix_milliseconds};
+use crate::config::{ClusterConfig, Settings};
+use crate::limits::{
+    HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, REDIRECT_TIME, SHUTDOWN_TIME_MAX, STOP_PATIENCE,
+};
+use crate::storage::node_files::Names;
+use base16ct::lower::encode_string as hex;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+use ticketing_auth::SINGLE_FINGERPRINT;
+use ticketing_engine::cluster::membership::past::BootstrapSettings;
+use ticketing_engine::cluster::node::{Exit, Node, NodeSettings};
+use ticketing_engine::requests::{Engine, EngineSettings};
+use ticketing_lock_core::Instant;
+use ticketing_wire_codec::{Mode, Slot};
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time;
+use tracing::{error, warn};
+
+/// The kind of server, with the parts that only this kind has.
+pub(super) enum Role {
+    /// It has a disk if it has a state directory.
+    Single(Option<Disk>),
+    Durable(DurableDisk),
+    Node(Box<ClusterNode>),
+}
+
+/// The additional parts of a cluster node.
+pub(super) struct ClusterNode {
+    config: ClusterConfig,
+    listener: TcpListener,
+    peers: Arc<Peers>,
+    disk: Option<NodeDisk>,
+}
+
+/// Why a server ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// A majority of the nodes agreed on another state than this node's.
+    Diverged,
+    /// Another process took over the node's slot.
+    Removed,
+    /// The server was stopped.
+    Stopped,
+}
+
+/// A server whose stop has begun.
+pub(super) struct Stopping {
+    limits: StopLimits,
+    disk: Option<AnyDisk>,
+}
+
+/// What a role has left to write when the sessions have ended.
+enum AnyDisk {
+    Single(Disk),
+    Durable(DurableDisk),
+    Node(NodeDisk),
+}
+
+impl Role {
+    /// Builds the engine of the role that the settings ask for, from the state directory if there
+    /// is one.
+    pub(super) fn take(
+        settings: &Settings,
+        files: &mut Files,
+        ports: &mut ReservedPorts,
+        clock: Clock,
+    ) -> Result<(Arc<Shared>, Self), StartError> {
+        let config = settings.cluster().map_err(|error| StartError::Config(error.into()))?;
+        let log_directory = settings.state_dir.as_deref().filter(|_| settings.durable);
+        match (config, log_directory) {
+            (None, None) => {
+                let (shared, disk) = single_server(settings, clock)?;
+                Ok((shared, Self::Single(disk)))
+            }
+            (None, Some(path)) => {
+                let (shared, disk) = durable_server(settings, path, clock)?;
+                Ok((shared, Self::Durable(disk)))
+            }
+            (Some(config), _) => {
+                let (shared, node) = cluster_node(settings, config, files, ports, clock)?;
+                Ok((shared, Self::Node(Box::new(node))))
+            }
+        }
+    }
+
+    /// The mode and the fingerprint that clients are told in the handshake.
+    pub(super) fn identity(&self) -> (Mode, [u8; 32]) {
+        match self {
+            Self::Single(_) | Self::Durable(_) => (Mode::Single, SINGLE_FINGERPRINT),
+            Self::Node(node) => {
+                let self_slot = Slot::new(node.config.slot).expect("checked against the slots");
+                (Mode::Cluster { self_slot }, node.config.fingerprint())
+            }
+        }
+    }
+
+    /// Adds the role's tasks to `workers`, and returns when the server has to stop.
+    pub(super) async fn serve(
+        self,
+        shared: &Arc<Shared>,
+        workers: &mut JoinSet<()>,
+        stop: impl Future<Output = ()>,
+    ) -> (End, Stopping) {
+        let (end, begun, patience, disk) = match self {
+            Self::Single(disk) => {
+                if let Some(disk) = &disk {
+                    workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
+                    workers.spawn(disk.clone().persist_wanted(Arc::clone(shared)));
+                }
+                stop.await;
+                (End::Stopped, time::Instant::now(), STOP_PATIENCE, disk.map(AnyDisk::Single))
+            }
+            Self::Durable(disk) => {
+                workers.spawn(propose(Arc::clone(shared)));
+                workers.spawn(durable::report_disk(Arc::clone(shared)));
+                stop.await;
+                let begun = time::Instant::now();
+                durable::answer_requests(shared).await;
+                (End::Stopped, begun, STOP_PATIENCE, Some(AnyDisk::Durable(disk)))
+            }
+            Self::Node(node) => {
+                let ClusterNode { listener, peers, disk, .. } = *node;
+                peers.start(listener, workers);
+                let (end, begun) = serve_in_cluster(shared, &peers, stop).await;
+                (end, begun, SHUTDOWN_TIME_MAX, disk.map(AnyDisk::Node))
+            }
+        };
+        (end, Stopping { limits: StopLimits { until: begun + SHUTDOWN_TIME_MAX, patience }, disk })
+    }
+}
+
+impl Stopping {
+    /// Ends the sessions, and writes what the next start needs.
+    pub(super) async fn finish(
+        self,
+        shared: Arc<Shared>,
+        all_ended: mpsc::Receiver<()>,
+        lingering: &Lingering,
+    ) {
+        let end = |disk| end_sessions(&shared, all_ended, lingering, disk, self.limits);
+        match self.disk {
+            None => end(None).await,
+            Some(AnyDisk::Single(disk)) => end(Some(disk)).await,
+            Some(AnyDisk::Durable(disk)) => {
+                end(None).await;
+                disk.close(shared).await;
+            }
+            Some(AnyDisk::Node(disk)) => {
+                end(None).await;
+                disk.close(&shared).await;
+            }
+        }
+    }
+}
+
+impl fmt::Display for ClusterNode {
+    /// A node's part of the start line.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            " slot={} slots={} peers={} state={} fingerprint={}",
+            self.config.slot,
+            self.config.slot_count(),
+            self.config.peer_listen,
+            if self.disk.is_some() { "on" } else { "off" },
+            hex(&self.config.fingerprint())
+        )
+    }
+}
+
+/// Serves as a cluster node until `stop` completes and leadership is handed over, or until the node
+/// has to exit. Also returns when the stop began.
+async fn serve_in_cluster(
+    shared: &Shared,
+    peers: &Peers,
+    stop: impl Future<Output = ()>,
+) -> (End, time::Instant) {
+    tokio::select! {
+        () = stop => {}
+        exit = peers.wait_for_exit() => {
+            let end = match exit {
+                Exit::Diverged(index) => {
+                    error!(
+                        index,
+                        "a majority of the nodes has another state than this one, so its memory or \
+                         its program is defective; stopping"
+                    );
+                    End::Diverged
+                }
+                Exit::Over => {
+                    error!(
+                        "a majority of the nodes has lost the locks; stopping, so that the cluster \
+                         can begin again when this node is started"
+                    );
+                    End::Removed
+                }
+                Exit::Removed => {
+                    error!("another process has taken over this node's slot; stopping");
+                    End::Removed
+                }
+            };
+            return (end, time::Instant::now());
+        }
+    }
+    let begun = time::Instant::now();
+    shared.cluster(|engine, now| engine.begin_hand_over(now));
+    let is_handed_over = || shared.cluster(|engine, now| engine.is_handed_over(now)) != Some(false);
+    let handed_over = async {
+        loop {
+            while !is_handed_over() {
+                time::sleep(HAND_OVER_PAUSE).await;
+            }
+            time::sleep(REDIRECT_TIME).await;
+            // Another stopping node may have handed leadership to this one in the meantime.
+            if is_handed_over() {
+                return;
+            }
+        }
+    };
+    let until = begun + HAND_OVER_TIME_MAX + 2 * REDIRECT_TIME;
+    if time::timeout_at(until, handed_over).await.is_err() {
+        warn!("leadership was not handed over in time; stopping anyway");
+    }
+    (End::Stopped, begun)
+}
+
+/// The engine of a cluster node, and its listener for peers.
+fn cluster_node(
+    settings: &Settings,
+    config: ClusterConfig,
+    files: &mut Files,
+    ports: &mut ReservedPorts,
+    clock: Clock,
+) -> Result<(Arc<Shared>, ClusterNode), StartError> {
+    let credentials = PeerCredentials::read(settings, files).map_err(StartError::Credentials)?;
+    settings.slot_warnings().for_each(|warning| warn!("{warning}"));
+    start_lookup_thread();
+    let listener = ports
+        .bind(config.peer_listen)
+        .map_err(|error| StartError::Listen(error.for_setting("TICKETING_PEER_LISTEN")))?;
+    let now = clock.now();
+    let bootstrap = BootstrapSettings {
+        slot: config.slot,
+        slot_count: config.slot_count(),
+        incarnation: u64::from_be_bytes(random()?),
+        bootstrap_until: bootstrap_until(&config, now),
+        has_directory: settings.state_dir.is_some(),
+        unix_milliseconds_at_zero: unix_milliseconds().saturating_sub(now.as_nanos() / 1_000_000),
+    };
+    let EngineSettings { connection_count_max, in_flight_count_max, table, hash_seed, .. } =
+        engine_settings(settings, now)?;
+    let seed = u64::from_be_bytes(random()?);
+    let node_settings = NodeSettings { bootstrap, table, hash_seed, seed };
+    let (locks, store) = match &settings.state_dir {
+        None => (Node::new(node_settings, now), None),
+        Some(path) => {
+            let names = Names::new(path, &config.fingerprint());
+            let restarted = node::restart(&names, node_settings, random()?, now);
+            restarted.map(|(locks, store)| (locks, Some(store))).map_err(StartError::State)?
+        }
+    };
+    let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
+    engine.allow_long_holds(settings.long_holds);
+    let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
+    let disk = store.map(|store| NodeDisk::start(store, &shared));
+    let disk = disk.transpose().map_err(StartError::State)?;
+    let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
+        .map_err(StartError::Thread)?;
+    Ok((shared, ClusterNode { config, listener, peers, disk }))
+}
+
+/// The end of the bootstrap window on this process's clock.
+fn bootstrap_until(config: &ClusterConfig, now: Instant) -> Instant {
+    let unix_seconds = unix_milliseconds() / 1_000;
+    if !config.id.may_bootstrap(unix_seconds) {
+        return now;
+    }
+    let seconds_left = config.window_end_unix_seconds().saturating_sub(unix_seconds);
+    now.after(Duration::from_secs(seconds_left))
+}
