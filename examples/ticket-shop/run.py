@@ -61,7 +61,9 @@ def prepare_worker():
 def start(processes, program, chosen):
     """Start all programs. Return the addresses of the shops."""
     begin = server.start_cluster if chosen.cluster else server.start_one
-    os.environ.update(begin(processes, program))
+    for name in [name for name in os.environ if name.startswith("TICKETING_")]:
+        del os.environ[name]  # The shop has servers of its own.
+    os.environ["TICKETING_URL"] = begin(processes, program)
     os.environ.setdefault("SHOP_DATABASE", str(processes.directory / "shop.sqlite"))
     os.environ["PYTHONPATH"] = str(CLIENTS / "python" / "src")
     os.environ["SHOP_BANK"] = processes.start("bank", sys.executable, HERE / "bank.py")

@@ -27,18 +27,19 @@ def find_program():
 
 
 def start_one(processes, program):
-    """Start a single server."""
+    """Start a single server, and return its URL."""
     line = processes.start("server", program, "--listen", "127.0.0.1:0")
-    return {"TICKETING_ADDRESSES": line.split()[3]}
+    return f"ticketing://{line.split()[3]}"
 
 
 def start_cluster(processes, program):
-    """Start three nodes of a new cluster."""
+    """Start three nodes of a new cluster, and return its URL."""
     addresses = [f"127.0.0.1:{free_port()}" for _ in NODES]
     slots = ",".join(f"{address}/127.0.0.1:{free_port()}" for address in addresses)
     lines = output(program, "cluster", "new", "--slots", slots)
     identity = dict(line.removeprefix("# ").split("=", 1) for line in lines if "=" in line)
-    fingerprint = identity.pop("fingerprint")
+    del identity["fingerprint"]
+    url = identity.pop("TICKETING_URL")
     for slot, name in enumerate(NODES):
         own = {
             "TICKETING_SLOT": str(slot),
@@ -48,11 +49,7 @@ def start_cluster(processes, program):
         processes.start(name, program, **identity, **own)
     for name in NODES:
         output(program, "status", "--wait-ready", "--admin-socket", admin_socket(processes, name))
-    return {
-        "TICKETING_ADDRESSES": ",".join(addresses),
-        "TICKETING_FINGERPRINT": fingerprint,
-        "TICKETING_TOKEN": identity["TICKETING_TOKEN"],
-    }
+    return url
 
 
 def leader(processes, program):

@@ -17,11 +17,7 @@ PAGE = pathlib.Path(__file__).with_name("page.html").read_text()
 TIMES = {"wait": 3, "budget": 3, "lease": 6}
 BANK_TIMEOUT = 2
 
-locks = ticketing.Broker(
-    os.environ["TICKETING_ADDRESSES"].split(","),  # One server, or all nodes of a cluster.
-    fingerprint=os.environ.get("TICKETING_FINGERPRINT"),  # Only for a cluster.
-    token=os.environ.get("TICKETING_TOKEN"),  # If the server requires one.
-)
+locks = ticketing.Broker.from_env()  # TICKETING_URL names one server, or a cluster.
 
 
 class OvertakenError(Exception):

@@ -4,14 +4,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Broker } from "ticketing-client";
 
-const { SHOP_URL, SHOP_BANK, TICKETING_ADDRESSES, TICKETING_FINGERPRINT, TICKETING_TOKEN } = process.env;
+const { SHOP_URL, SHOP_BANK } = process.env;
 const PAUSE_MS = 500;
 
-const locks = new Broker({
-  addresses: TICKETING_ADDRESSES.split(","),
-  fingerprint: TICKETING_FINGERPRINT,
-  token: TICKETING_TOKEN,
-});
+const locks = Broker.fromEnv();
 
 async function settle(payment, seat) {
   // The shops use the same lock, so no sale of this seat is in progress.
