@@ -135,6 +135,11 @@ fn kind(language: &str, content: &[&str], mark: Option<Mark>) -> Kind {
         Some(Mark::Run { place, file, command }) => {
             Kind::Program(Program { place, file, command, text: text() })
         }
+        // The lines that a diff removes are another product's.
+        Some(Mark::TestedBy(path)) if language == "diff" => {
+            let added = content.iter().filter_map(|line| line.strip_prefix('+'));
+            Kind::TestedBy { path, text: added.flat_map(|line| [line, "\n"]).collect() }
+        }
         Some(Mark::TestedBy(path)) => Kind::TestedBy { path, text: text() },
         Some(Mark::Background) => {
             Kind::Console { commands: commands(content), is_background: true }
@@ -211,6 +216,12 @@ mod tests {
                 Kind::Preparation("f".into()),
             ]
         );
+    }
+
+    #[test]
+    fn the_test_of_a_diff_has_its_added_lines() {
+        let page = "<!-- tested by: a -->\n```diff\n-old\n+new\n same\n```\n";
+        assert_eq!(kinds(page), [Kind::TestedBy { path: "a".into(), text: "new\n".into() }]);
     }
 
     #[test]
