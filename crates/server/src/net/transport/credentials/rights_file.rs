@@ -36,6 +36,39 @@ pub(super) struct Section {
     pub(super) tokens: Vec<(usize, TokenLine)>,
     pub(super) prefixes: Vec<String>,
     pub(super) connection_count_max: Option<u32>,
+    /// Its runs of token lines and of key lines, each with the line in which it begins.
+    groups: Vec<(usize, Group)>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Group {
+    Keys,
+    Tokens,
+}
+
+impl Section {
+    fn note(&mut self, line: usize, group: Group) {
+        if self.groups.last().is_none_or(|(_, last)| *last != group) {
+            self.groups.push((line, group));
+        }
+    }
+
+    fn add_prefix(&mut self, line: usize, prefix: String) {
+        self.note(line, Group::Keys);
+        self.prefixes.push(prefix);
+    }
+
+    /// A start has no earlier file to compare with. But tokens and keys that both come twice are
+    /// the usual trace of a lost `application` line.
+    fn oddity(&self) -> Option<(usize, String)> {
+        let [_, _, (line, _), _, ..] = self.groups[..] else { return None };
+        let text = format!(
+            "{} has tokens and keys a second time, and each token has all these keys; put a lost \
+             `application` line back here, or keep the tokens together",
+            self.name
+        );
+        Some((line, text))
+    }
 }
 
 pub(super) enum TokenLine {
@@ -64,6 +97,7 @@ impl RightsFile {
         if file.sections.is_empty() {
             return Err(fault("it has no application; begin one with the line `application NAME`"));
         }
+        file.oddities.extend(file.sections.iter().filter_map(Section::oddity));
         Ok(file)
     }
 
@@ -96,9 +130,9 @@ impl RightsFile {
         let comment = words.iter().skip(1 + value_count).position(|word| word.starts_with('#'));
         match words[..comment.map_or(words.len(), |at| 1 + value_count + at)] {
             ["application", name] => self.begin(line, name)?,
-            ["all-keys"] => self.section()?.prefixes.push(String::new()),
+            ["all-keys"] => self.section()?.add_prefix(line, String::new()),
             ["prefix", value] => {
-                self.section()?.prefixes.push(prefix(value)?);
+                self.section()?.add_prefix(line, prefix(value)?);
                 self.oddities.extend(prefix_oddity(value).map(|oddity| (line, oddity)));
             }
             ["token", value] => {
@@ -156,7 +190,9 @@ impl RightsFile {
     }
 
     fn add_tokens(&mut self, line: usize, tokens: TokenLine) -> Result<(), String> {
-        self.section()?.tokens.push((line, tokens));
+        let section = self.section()?;
+        section.note(line, Group::Tokens);
+        section.tokens.push((line, tokens));
         self.token_line_count += 1;
         check_token_count(self.token_line_count)
     }

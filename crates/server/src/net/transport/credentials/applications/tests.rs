@@ -136,6 +136,22 @@ fn what_may_be_a_mistake_is_used_with_a_warning() {
 }
 
 #[test]
+fn a_start_warns_of_the_trace_of_a_lost_application_line() {
+    let (first, second) = ("token the-first-secret-token", "token the-other-secret-token");
+    let warnings = |lines: &[&str]| {
+        parse(format!("application shop\n{}", lines.join("\n"))).expect("valid").warnings
+    };
+    for lines in [[first, "prefix a", second, "all-keys"], ["prefix a", first, "prefix b", second]]
+    {
+        let expected = "line 4: shop has tokens and keys a second time";
+        assert!(matches!(&warnings(&lines)[..], [only] if only.contains(expected)), "{lines:?}");
+    }
+    // A new token or prefix is often added at the end.
+    assert_eq!(warnings(&[first, "prefix a", "prefix b", second]), [""; 0]);
+    assert_eq!(warnings(&["prefix a", first, second, "prefix b"]), [""; 0]);
+}
+
+#[test]
 fn a_token_file_gives_its_tokens_to_the_application() {
     let content = b"application shop\ntoken-file my secrets/shop # why\nprefix shop/\n";
     let read = |tokens: &str| reload(content, tokens, &Applications::default());
