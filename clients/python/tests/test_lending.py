@@ -198,6 +198,27 @@ def test_a_handler_can_wait_for_the_broker_at_any_step() -> None:
         assert number > 20
 
 
+def test_a_handler_that_follows_the_send_costs_no_connection() -> None:
+    others: list[Ticket] = []
+
+    def profile(frame: FrameType, event: str, function: Any) -> None:
+        if event == "c_return" and (frame.f_code.co_name, function.__name__) == ("_send", "extend"):
+            sys.setprofile(None)
+            others.append(acquire(broker, "other"))
+
+    with served(errand=0.02, recall=0.01) as broker:
+        sessions = [link.session for link in broker._engine.links]
+        ticket = acquire(broker)
+        await_loan(broker)
+        sys.setprofile(profile)
+        try:
+            assert ticket.release() is True
+        finally:
+            sys.setprofile(None)
+        assert others.pop().release() is True
+        assert [link.session for link in broker._engine.links] == sessions
+
+
 def test_a_handler_can_cancel_at_any_step() -> None:
     cancellations: list[Cancellation] = []
 

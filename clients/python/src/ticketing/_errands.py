@@ -31,6 +31,7 @@ class Errand(Generic[T]):
         "_has_started",
         "_verdicts",
         "frame",
+        "is_receiving",
         "moment",
         "received",
         "request_id",
@@ -46,6 +47,7 @@ class Errand(Generic[T]):
         #: The result of send(), and that of recv(), once there is one.
         self.sent: Final[list[int]] = []
         self.received: Final[list[bytes]] = []
+        self.is_receiving = False
         self._verdicts: Final[list[T | None]] = []
         self._has_started = False
 

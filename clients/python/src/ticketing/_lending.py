@@ -139,6 +139,7 @@ class Loan:
 
     def _receive(self, errand: Errand[T]) -> T | None:
         with self._in_use:
+            errand.is_receiving = True
             if self._lender.inbox or self._is_recalled:
                 return None
             errand.received.extend(map(self._socket.recv, (_RECEIVE_SIZE_BYTES,)))
@@ -157,10 +158,8 @@ class Loan:
     def recall(self) -> bool:
         """Take the connection back. Returns whether a caller was using it."""
         self._is_recalled = True
-        is_free = self._in_use.acquire(timeout=self._lender.engine.timing.recall)
-        if is_free:
-            self._in_use.release()
-        else:
+        is_free = self._wait_for_step()
+        if not is_free:
             # A signal handler blocks in the middle of a step, which may still be completed.
             self._connection.give_up(user=self)
         errand = self._place.get(None)
@@ -174,6 +173,16 @@ class Loan:
             link = self._connection.link
             link.lost(link.epoch, _BLOCKED_CALLER, monotonic())
         return errand is not None
+
+    def _wait_for_step(self) -> bool:
+        """Return whether the caller has done with the socket."""
+        errand = self._place.get(None)
+        if errand is not None and errand.sent and not errand.is_receiving:
+            return True  # Most signals arrive during send(), and their handlers may need the broker.
+        is_free = self._in_use.acquire(timeout=self._lender.engine.timing.recall)
+        if is_free:
+            self._in_use.release()
+        return is_free
 
     def _take_over(self, errand: Errand[T], *, may_be_sent: bool) -> None:
         """Let the engine catch up with the errand."""
