@@ -22,8 +22,11 @@ from ._owner import Owner
 from ._settings import Settings
 from ._stand_in import StandIn
 
+#: Without a buffer of its own, a connection would map and unmap 256 KiB for each read.
+_RECEIVE_SIZE_BYTES = 1 << 14
 
-class _Connection(asyncio.Protocol):
+
+class _Connection(asyncio.BufferedProtocol):
     """A TCP or TLS connection of a link."""
 
     def __init__(self, shell: Shell, link: Link, epoch: int) -> None:
@@ -31,6 +34,7 @@ class _Connection(asyncio.Protocol):
         self._link = link
         self._epoch = epoch
         self._paused = False
+        self._buffer = memoryview(bytearray(_RECEIVE_SIZE_BYTES))
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -41,9 +45,12 @@ class _Connection(asyncio.Protocol):
         self._transport.set_write_buffer_limits(high=1, low=0)
         self._shell.attach(self._link, self._epoch, self)
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
         try:
-            self._link.received(self._epoch, data, monotonic())
+            self._link.received(self._epoch, bytes(self._buffer[:nbytes]), monotonic())
         except Exception as error:
             self._shell.crash(error)
         self._shell.pump_soon()
