@@ -178,7 +178,7 @@ class Loan:
         """Return whether the caller has done with the socket."""
         errand = self._place.get(None)
         if errand is not None and errand.sent and not errand.is_receiving:
-            return True  # Most signals arrive during send(), and their handlers may need the broker.
+            return True  # Most signals arrive during send(); their handlers may need the broker.
         is_free = self._in_use.acquire(timeout=self._lender.engine.timing.recall)
         if is_free:
             self._in_use.release()
