@@ -3,7 +3,9 @@
 use crate::machine::TestMachine;
 use bytes::Bytes;
 use ticketing_raft_log::limits::{ENTRY_SIZE_BYTES_MAX, UNWRITTEN_SIZE_BYTES_MAX};
-use ticketing_raft_log::{Body, Entry, Message, NodeId, Output, Payload, RaftLog};
+use ticketing_raft_log::{
+    Body, Entry, Message, NodeId, Output, Payload, RaftLog, Role, SnapshotMeta,
+};
 
 const TERM: u64 = 2;
 /// So many of the largest entries reach the limit.
@@ -68,4 +70,21 @@ fn a_follower_drops_appends_while_too_much_is_unwritten() {
 
     assert_eq!(follower.finish_write(), Some(Body::Appended { index: last, commit: 1 }));
     assert_eq!(follower.flood_after(last), last + ENTRY_COUNT_MAX, "the write has made room");
+}
+
+#[test]
+fn a_follower_does_not_campaign_before_its_disk_has_the_snapshot() {
+    let mut follower = Follower::new();
+    let membership = follower.log.membership().clone();
+    let meta = SnapshotMeta { index: 9, term: TERM, membership };
+    follower
+        .receive(Body::Snapshot { meta, data: [9_u64, 0].map(u64::to_be_bytes).concat().into() });
+    follower.receive(Body::TimeoutNow);
+    assert_eq!(follower.log.role(), Role::Follower);
+
+    follower.log.pin();
+    follower.log.take_write_after_pin();
+    follower.finish_write();
+    follower.receive(Body::TimeoutNow);
+    assert_eq!(follower.log.role(), Role::Candidate);
 }
