@@ -53,8 +53,8 @@ impl Admissions {
         members: &Membership,
     ) -> Option<(u64, NodeId)> {
         let (_, incarnation) = self.proposed.remove(&proposal)?;
-        let MembershipChange::AddLearner(node) = change? else { return None };
         self.admitted.retain(|_, node| members.contains(*node));
+        let MembershipChange::AddLearner(node) = change? else { return None };
         self.admitted.insert(incarnation, node);
         Some((incarnation, node))
     }

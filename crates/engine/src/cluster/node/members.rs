@@ -382,10 +382,13 @@ impl Node {
             return;
         }
         if !log.membership().contains(report.node) {
-            // A learner sends nothing else, so after a restart it would wait for ever.
-            let is_removed = log.membership().has_removed(report.node);
-            if is_removed && is_linked && self.lineages.is_resumed(incarnation) {
+            // A learner sends nothing else, so once it is removed it would wait for ever.
+            let is_removed = is_linked && log.membership().has_removed(report.node);
+            let is_replaced = log.membership().voter_in(slot) > Some(report.node);
+            if is_removed && self.lineages.is_resumed(incarnation) {
                 self.send(slot, PeerMessage::Removed { node: report.node });
+            } else if is_removed && !is_replaced {
+                self.admit_joiner(slot, incarnation, now);
             }
             return;
         }

@@ -200,6 +200,36 @@ fn a_process_admitted_by_two_leaders_takes_the_later_id() {
     }
 }
 
+/// The process no longer asks once it has an id, but an earlier Join may reach the next leader.
+#[test]
+fn a_learner_that_a_late_join_has_removed_is_admitted_again() {
+    for seed in 0..10 {
+        let (mut simulation, first, slot) = restart_follower(seed);
+        let second = 3 - first - slot;
+        let own = simulation.slots[usize::from(slot)].as_ref().expect("lives").incarnation;
+        simulation.world.set_link(slot, second, LinkState::Silent);
+        while simulation.member_in(slot).is_none() {
+            simulation.run(100);
+        }
+        simulation.world.set_link(slot, first, LinkState::Silent);
+        simulation.begin_hand_over(first);
+        simulation.run(JOIN_MICROSECONDS);
+        let leader = simulation.slots[usize::from(second)].as_ref().expect("lives").incarnation;
+        simulation.with(second, leader, |process, now| {
+            let taken = process.engine.peer_message(slot, own, PeerMessage::Join, now);
+            taken.expect("from an honest peer");
+        });
+        simulation.run(SETTLING_MICROSECONDS);
+        assert!(simulation.log_of(second).membership().learners.is_empty(), "seed {seed}");
+        for peer in [first, second] {
+            simulation.world.set_link(slot, peer, LinkState::Up);
+        }
+        simulation.run(JOIN_MICROSECONDS);
+        assert_eq!(simulation.member_in(slot), NodeId::new(3, slot), "seed {seed}");
+        assert!(simulation.is_voter(slot), "seed {seed}");
+    }
+}
+
 /// The link may change while an admission waits for a majority.
 #[test]
 fn a_delayed_admission_is_not_sent_to_another_process() {
