@@ -293,7 +293,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "removed-learner-not-told",
         package: ENGINE,
         file: "cluster/node/members.rs",
-        right: "«is_removed» && is_linked",
+        right: "«is_removed» && self.lineages",
         wrong: "false",
     },
     Mutant {
