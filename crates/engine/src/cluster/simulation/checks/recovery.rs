@@ -107,8 +107,7 @@ impl Simulation {
             require(status.is_some_and(|status| status.disk_fault.is_none()), "a disk fails")?;
             let disk = self.disks[usize::from(slot)].as_ref();
             require(disk.is_none_or(|disk| disk.hangs_until <= self.world.now), "a disk hangs")?;
-            // A node notices that only when a file has to grow.
-            require(disk.is_none_or(|disk| !disk.files.faults().is_full), "a disk is full")?;
+            require(disk.is_none_or(|disk| disk.mended_at <= self.world.now), "a disk is faulty")?;
             let is_open = |own: &Process| !own.engine.locks.is_stopped();
             let serves = self.running(slot).is_some_and(is_open) && !locks.replica.has_old_leases();
             require(serves || !self.is_single(), "a single server refuses requests")?;

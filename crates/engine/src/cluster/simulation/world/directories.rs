@@ -22,6 +22,8 @@ pub(crate) struct Disk {
     /// A job takes at least half of this, in microseconds.
     pub(crate) latency_max: u64,
     pub(crate) hangs_until: u64,
+    /// The end of the last random fault. A node notices a full disk only when a file has to grow.
+    pub(crate) mended_at: u64,
     /// Only a single server uses it.
     pub(crate) state: StateFile,
 }
@@ -42,8 +44,14 @@ impl Simulation {
         for slot in slots {
             let latency_max = if random.one_in(8) { 20_000 } else { 100 + random.below(3_000) };
             let files = SimulatedFiles::new(Directory::default());
-            self.disks[usize::from(slot)] =
-                Some(Disk { files, sizes, latency_max, hangs_until: 0, state: StateFile::NEW });
+            self.disks[usize::from(slot)] = Some(Disk {
+                files,
+                sizes,
+                latency_max,
+                hangs_until: 0,
+                mended_at: 0,
+                state: StateFile::NEW,
+            });
         }
         self.crash_together(self.all_slots());
     }
@@ -185,6 +193,7 @@ impl Simulation {
             _ if self.may_crash(slot) => drop(self.lose_directory(slot)),
             _ => {}
         }
+        self.disk(slot).mended_at = self.world.now + time;
         self.world.after(time, Event::Mend { slot });
     }
 
