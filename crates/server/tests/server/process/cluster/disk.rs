@@ -139,6 +139,7 @@ fn a_node_whose_locks_exceed_its_memory_exits_and_loses_nothing() {
     is_refused(&cluster, limited, &[], &words);
 
     cluster.start_all();
-    assert!(cluster.ready(0).contains(&format!("locks {}", BATCH_COUNT * 1_000 + 1)));
+    let all = format!("locks {}", BATCH_COUNT * 1_000 + 1);
+    eventually("a node has all locks", || cluster.ready(0).contains(&all));
     cluster.expect_held("held", token);
 }

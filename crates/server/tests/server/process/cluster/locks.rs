@@ -53,13 +53,14 @@ fn the_client_of_a_lock_is_known_after_all_nodes_were_replaced_and_restarted() {
     for slot in 0..NODE_COUNT {
         cluster.start_with_directory(slot);
         cluster.ready(slot);
-        assert!(is_shown(&cluster, slot), "slot {slot} after its replacement");
+        // A node is ready while it still lacks the last entries.
+        eventually("a replaced node knows the client", || is_shown(&cluster, slot));
     }
     for slot in 0..NODE_COUNT {
         cluster.take(slot).and_then(|process| process.stop(PATIENCE)).expect("it exits");
     }
     cluster.start_with_directory(0);
-    assert!(is_shown(&cluster, 0), "after a restart");
+    eventually("a node knows the client from its disk alone", || is_shown(&cluster, 0));
 }
 
 #[test]
