@@ -178,20 +178,26 @@ fn a_learner_is_removed_when_the_member_of_its_slot_returns() {
 
 #[test]
 fn a_removed_learner_that_returns_joins_again() {
-    let mut simulation = Simulation::with_directories(1, 3);
-    let slot = simulation.a_follower();
-    let own = simulation.restart_with(slot, Directory::default());
-    while !simulation.has_log(slot) {
-        simulation.run(10);
+    for later_member_count in 0..2 {
+        let mut simulation = Simulation::with_directories(1, 3);
+        let slot = simulation.a_follower();
+        let own = simulation.restart_with(slot, Directory::default());
+        while !simulation.has_log(slot) {
+            simulation.run(10);
+        }
+        assert_eq!(simulation.log_of(slot).role(), Role::Learner);
+        let learner = simulation.restart_with(slot, own);
+        simulation.run(START_MICROSECONDS);
+        assert_eq!(simulation.generation(slot), Some(1));
+        for _ in 0..later_member_count {
+            simulation.restart_with(slot, Directory::default());
+            simulation.run(START_MICROSECONDS);
+        }
+        simulation.restart_with(slot, learner);
+        simulation.run(START_MICROSECONDS);
+        assert_eq!(simulation.generation(slot), Some(3 + later_member_count));
+        simulation.heal_and_check();
     }
-    assert_eq!(simulation.log_of(slot).role(), Role::Learner);
-    let learner = simulation.restart_with(slot, own);
-    simulation.run(START_MICROSECONDS);
-    assert_eq!(simulation.generation(slot), Some(1));
-    simulation.restart_with(slot, learner);
-    simulation.run(START_MICROSECONDS);
-    assert_eq!(simulation.generation(slot), Some(3));
-    simulation.heal_and_check();
 }
 
 /// The node that returns has never heard of the processes that ran meanwhile.
