@@ -338,7 +338,8 @@ fn locks_that_do_not_fit_into_the_memory_are_not_given_up() {
         assert!(refused.errors.contains("need more memory"), "{}", refused.errors);
         assert_eq!(home.contents(), before);
         server = home.start(DURABLE);
-        assert!(home.run(&["status"]).output.contains("\nlocks 140000\n"));
+        // The last entries of a killed server count after the first sync of the next.
+        eventually("all locks", || home.run(&["status"]).output.contains("\nlocks 140000\n"));
     }
 }
 

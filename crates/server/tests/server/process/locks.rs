@@ -116,7 +116,9 @@ fn a_release_frees_exactly_the_grant_that_was_seen() {
     second.send(&release(2, next, "k"));
     assert_eq!(second.receive(), Reply::Released { request_id: id(2) });
 
-    let log = std::fs::read_to_string(rig.home.path().join("log")).expect("the log");
+    let log = || std::fs::read_to_string(rig.home.path().join("log")).expect("the log");
+    eventually("the release is logged", || log().contains("an operator has"));
+    let log = log();
     let lines: Vec<_> = log.lines().filter(|line| line.contains("an operator has")).collect();
     // SAFETY: the call has no preconditions and cannot fail.
     let user = format!("uid={}", unsafe { libc::getuid() });

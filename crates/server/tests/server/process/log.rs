@@ -56,6 +56,7 @@ fn at_level_debug_the_log_says_why_a_connection_ended() {
 #[test]
 fn the_first_line_has_the_version_and_the_limits_in_force() {
     let server = Watched::start("info");
+    eventually("a line is logged", || server.log().contains('\n'));
     let log = server.log();
     let line = log.lines().next().unwrap_or_default();
     let version = format!(" version=\"{}\" ", env!("CARGO_PKG_VERSION"));
