@@ -117,6 +117,10 @@ impl Membership {
         }
         match change {
             MembershipChange::AddLearner(id) => {
+                // A node that joins knows no voters before its first snapshot.
+                if self.voters.is_empty() {
+                    return Err(MembershipFault::Shape);
+                }
                 if self.was_given_out(id) {
                     return Err(MembershipFault::GenerationUsed);
                 }

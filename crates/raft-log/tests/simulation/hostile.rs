@@ -210,6 +210,18 @@ fn elect(node: &mut RaftLog<Any>) {
     panic!("not elected");
 }
 
+#[test]
+fn a_change_before_the_first_snapshot_is_refused() {
+    let id = |slot| NodeId::new(1, slot).expect("valid");
+    let mut node = RaftLog::join(id(0), 1);
+    let payload = Payload::Membership(MembershipChange::AddLearner(id(0)));
+    let entries = vec![Entry { index: 1, term: 1, payload }];
+    let body = Body::Append { previous_index: 0, previous_term: 0, commit: 1, entries };
+    let message = Message { from: id(1), to: id(0), term: 1, body };
+    perform(&mut node, Act::Step(message), &mut Output::default());
+    assert_eq!(*node.membership(), Membership::default());
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 1500, ..ProptestConfig::default() })]
 
