@@ -1,9 +1,12 @@
 #!/usr/bin/env bash
-# Runs every command and code block of the README and the handbook. Those of the tutorial are in ticket-shop.sh.
+# Runs every command and code block of the README and the handbook, and its steps for a rotation and a lost node.
+# Those of the tutorial are in ticket-shop.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 .ci/install/handbook.sh
+. .ci/lib/programs.sh
 
 "${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python" conformance/documents/fencing.py
+PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/operating.py
 .ci/lib/xtask docs --run

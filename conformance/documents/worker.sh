@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tests the single active worker of the page "Long jobs and scheduled jobs": worker.sh COMMAND...
+# Tests the single active worker of the page "Leases and long jobs": worker.sh COMMAND...
 # The program holds the key `mailer` at the server on port 5225.
 set -euo pipefail
 

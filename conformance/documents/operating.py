@@ -1,0 +1,154 @@
+"""Follows the handbook's steps to rotate the client token and to replace a lost node.
+
+The cluster is that of `cluster new --tls`, and one lock is held from the first step to the last.
+"""
+
+import contextlib
+import re
+import shutil
+import signal
+import subprocess
+import sys
+
+import ticketing
+from servers import PATIENCE_SECONDS, SLOTS, eventually, free_address, temporary_processes
+
+LEASE_SECONDS = 250
+FIRST_LINE = "TICKETING_TOKEN_FILE:1"
+SECOND_LINE = "TICKETING_TOKEN_FILE:2"
+
+
+def run(directory, *command):
+    """Run a command in a directory, and return its output."""
+    return subprocess.check_output(command, cwd=directory, text=True)
+
+
+class Node:
+    """The machine of one slot: a directory, and the server that runs in it."""
+
+    def __init__(self, processes, directory):
+        self.directory = directory
+        command = ["ticketing-server", "--env-file", "node.env", "--state-dir", "state"]
+        processes.start(directory.name, "env", "--chdir", directory, *command)
+        self.process = processes.running[directory.name]
+
+    def status(self, *options):
+        """Return the node's status."""
+        return run(self.directory, "ticketing-server", "status", "--env-file", "node.env", *options)
+
+    def wait_healthy(self):
+        """Wait until the node is ready and misses no other."""
+        self.status("--wait-healthy", str(PATIENCE_SECONDS))
+
+    def connections(self):
+        """Return the number of connections by the place of their token."""
+        places = re.findall(r"^token place=(\S+) .*connections=(\d+)", self.status(), re.MULTILINE)
+        return {place: int(count) for place, count in places}
+
+    def accept(self, *tokens):
+        """Write the client tokens, and wait until the server has read them."""
+        (self.directory / "token").write_text("".join(f"{token}\n" for token in tokens))
+        self.process.send_signal(signal.SIGHUP)
+        eventually(self.check_token_count, len(tokens))
+
+    def check_token_count(self, count):
+        """The server has this many client tokens."""
+        assert len(self.connections()) == count
+
+    def lose(self):
+        """End the server, and destroy its files."""
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.directory)
+
+
+class Site:
+    """Three nodes, and the folder that their operator keeps."""
+
+    def __init__(self, processes):
+        self.processes = processes
+        self.directory = processes.directory
+        self.kept = self.directory / "ticketing-cluster"
+        self.addresses = [free_address() for _ in SLOTS]
+        slots = ",".join(f"{address}/{free_address()}" for address in self.addresses)
+        run(self.directory, "ticketing-server", "cluster", "new", "--tls", "--slots", slots)
+        self.nodes = []
+        for slot in SLOTS:
+            machine = self.directory / f"node-{slot}"
+            shutil.copytree(self.kept / f"slot-{slot}", machine)
+            self.nodes.append(Node(processes, machine))
+
+    def broker(self, token):
+        """Return a client that has this token before the `@` of its URL."""
+        url = (self.kept / "url").read_text().strip()
+        return ticketing.Broker.from_url(re.sub(r"//[^@]+@", f"//{token}@", url))
+
+    def connections(self, place):
+        """Return the number of connections that the nodes count for a token."""
+        return sum(node.connections()[place] for node in self.nodes)
+
+    def new_certificates(self):
+        """Make a certificate for each slot, and return their folder."""
+        hosts = ",".join(address.split(":")[0] for address in self.addresses)
+        options = ["--hosts", hosts, "--authority", self.kept, "--out", "renewed"]
+        run(self.directory, "ticketing-server", "certificates", *options)
+        return self.directory / "renewed"
+
+    def replace(self, slot, certificates):
+        """Lose a node, and take the steps of "A node is lost" in docs/src/runbooks.md."""
+        self.nodes[slot].lose()
+        other = self.nodes[slot - 1]
+        machine = self.directory / f"replacement-{slot}"
+        shutil.copytree(other.directory, machine, ignore=shutil.ignore_patterns("state"))
+        settings = (machine / "node.env").read_text()
+        for name, value in (("TICKETING_SLOT", slot), ("TICKETING_LISTEN", self.addresses[slot])):
+            settings = re.sub(rf"(?m)^{name}=.*", f"{name}={value}", settings)
+        (machine / "node.env").write_text(settings)
+        for name in ("cert.pem", "key.pem"):
+            shutil.copy(certificates / f"slot-{slot}" / name, machine)
+        self.nodes[slot] = Node(self.processes, machine)
+        self.nodes[slot].wait_healthy()
+
+
+def check_unused(site, place):
+    """No client is connected with a token."""
+    assert site.connections(place) == 0
+
+
+def check_refused(site, token):
+    """A client with this token gets no lock. Raises the client's error during an election."""
+    with site.broker(token) as broker, contextlib.suppress(ticketing.UnauthorizedError):
+        broker.acquire("free", wait=0, lease=1).release()
+        sys.exit("the old token is accepted")
+
+
+def main():
+    with temporary_processes() as processes:
+        site = Site(processes)
+        old = (site.kept / "slot-0" / "token").read_text().strip()
+        new = run(site.directory, "openssl", "rand", "-hex", "32").strip()
+
+        # "Rotate the client token" in docs/src/tls.md.
+        for node in site.nodes:
+            node.wait_healthy()
+            node.accept(new, old)
+        with site.broker(old) as broker, broker.acquire("old", wait=PATIENCE_SECONDS, lease=60):
+            assert site.connections(SECOND_LINE) > 0
+        with site.broker(new) as broker:
+            ticket = broker.acquire("held", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
+            assert site.connections(FIRST_LINE) > 0
+            eventually(check_unused, site, SECOND_LINE)
+            for node in site.nodes:
+                node.accept(new)
+            eventually(check_refused, site, old)
+
+            # In the end, every node is a replacement, so one of those leads.
+            renewed = site.new_certificates()
+            for slot, certificates in zip(SLOTS, (site.kept, renewed, site.kept), strict=True):
+                site.replace(slot, certificates)
+            eventually(check_refused, site, old)
+            assert ticket.release(), "the lock was lost"
+
+
+if __name__ == "__main__":
+    main()
