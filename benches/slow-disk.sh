@@ -26,5 +26,5 @@ chmod +x "$home/ticketing-server"
 for milliseconds; do
   echo "## Syncs take $milliseconds ms longer"
   echo "slow $milliseconds" >"$home/fault"
-  "$programs/ticketing-benches" --server "$home/ticketing-server" --systems ticketing --cells durable-64x1,durable-64x16 --runs 5
+  "$programs/ticketing-benches" --server "$home/ticketing-server" --profile release --systems ticketing --cells durable-64x1,durable-64x16 --runs 5
 done

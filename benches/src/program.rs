@@ -47,7 +47,11 @@ pub(crate) fn describe(program: &Path, stated: Option<&str>) -> io::Result<Strin
     let is_in = |folder: &str| program.parent().is_some_and(|parent| parent.ends_with(folder));
     let found = PROFILES.into_iter().find(|(folder, _)| is_in(folder)).map(|(_, name)| name);
     let profile = found.or(stated).unwrap_or("unknown");
-    let has_glibc = fs::read(program)?.windows(GLIBC_MARK.len()).any(|bytes| bytes == GLIBC_MARK);
+    let contents = fs::read(program)?;
+    if contents.starts_with(b"#!") {
+        return Ok(format!("profile {profile}, started by a script"));
+    }
+    let has_glibc = contents.windows(GLIBC_MARK.len()).any(|bytes| bytes == GLIBC_MARK);
     let library = if has_glibc { "gnu" } else { "musl" };
     Ok(format!("profile {profile}, {ARCH}-unknown-linux-{library}"))
 }
@@ -55,6 +59,14 @@ pub(crate) fn describe(program: &Path, stated: Option<&str>) -> io::Result<Strin
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_script_has_no_target() {
+        let script = tempfile::NamedTempFile::new().expect("a file");
+        fs::write(&script, "#!/bin/sh\nexec ticketing-server\n").expect("written");
+        let description = describe(script.path(), Some("release")).expect("read");
+        assert_eq!(description, "profile release, started by a script");
+    }
 
     #[test]
     fn the_profile_follows_from_the_folder_and_the_target_from_the_contents() {
