@@ -17,19 +17,25 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
 
 /// The admin socket of a server.
-pub(crate) struct AdminSocket(PathBuf);
+pub(crate) enum AdminSocket {
+    /// The path that a setting names.
+    Named(PathBuf),
+    /// This user's default path. The server may start after the command, so each request looks for
+    /// the socket and checks its directory.
+    Default(PathBuf),
+}
 
 impl AdminSocket {
     /// The socket of the server with these settings. Warns if the user may mean another server.
     ///
     /// # Errors
-    /// If there is none, or if another user could have made it.
+    /// If the settings name none.
     pub(crate) fn of(settings: &Settings) -> Result<Self, String> {
         if let Some(refusal) = admin_socket::REFUSAL {
             return Err(refusal.into());
         }
         if let Some(path) = &settings.admin_socket {
-            return Ok(Self(path.clone()));
+            return Ok(Self::Named(path.clone()));
         }
         let Some(path) = place::default_path(settings) else {
             return Err("TICKETING_ADMIN_SOCKET: not set; use the path that is set for the \
@@ -37,19 +43,26 @@ impl AdminSocket {
                 .into());
         };
         warn_of_other_url(settings);
-        let socket = Self(place::find(path, Path::new(SERVICE_SOCKET)));
-        if socket.0 != Path::new(SERVICE_SOCKET) {
-            place::check(&socket.0).map_err(|error| socket.explain(&error))?;
+        Ok(Self::Default(path))
+    }
+
+    fn path(&self) -> PathBuf {
+        match self {
+            Self::Named(path) => path.clone(),
+            Self::Default(own) => place::find(own.clone(), Path::new(SERVICE_SOCKET)),
         }
-        Ok(socket)
     }
 
     /// Sends a request, which is a line or nothing, and returns the answer.
     ///
     /// # Errors
-    /// If no server listens on the socket.
+    /// If no server listens on the socket, or if another user could have made it.
     fn ask(&self, request: &str) -> io::Result<BlockingStream> {
-        let mut stream = admin_socket::connect(&self.0)?;
+        let path = self.path();
+        if matches!(self, Self::Default(own) if *own == path) {
+            place::check(&path)?;
+        }
+        let mut stream = admin_socket::connect(&path)?;
         stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
         stream.write_all(request.as_bytes())?;
         // Tells the server that nothing follows. It may have answered and closed already.
@@ -97,7 +110,7 @@ impl AdminSocket {
 
     /// Adds what to do about an error of [`Self::status`].
     pub(crate) fn explain(&self, error: &io::Error) -> String {
-        let path = visible_path(&self.0);
+        let path = visible_path(&self.path());
         if error.kind() == io::ErrorKind::WouldBlock {
             return format!(
                 "TICKETING_ADMIN_SOCKET: {path}: the server does not answer; its log says whether \

@@ -1,6 +1,6 @@
 //! The admin socket of a server whose settings name none.
 
-use super::rig::{Server, run};
+use super::rig::{Server, command, end, run};
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use ticketing_test_servers::free_address;
@@ -37,5 +37,22 @@ fn commands_find_a_server_by_its_address() {
     std::fs::set_permissions(directory.path(), open).expect("ours");
     let server = start(&listen);
     assert!(status().errors.contains("others can open it"), "{}", status().errors);
+    server.stop();
+}
+
+#[test]
+fn status_waits_for_the_first_server_of_a_machine() {
+    let home = tempfile::tempdir().expect("a directory");
+    let listen = free_address(Ipv4Addr::LOCALHOST).expect("a free port").to_string();
+    let settings = [("TMPDIR", home.path().to_str().expect("text")), ("TICKETING_LISTEN", &listen)];
+    let status = |seconds| command(&["status", "--wait-ready", seconds], &settings);
+    let waiting = status("60").spawn().expect("it starts");
+
+    // Meanwhile, the first command finds no directory either.
+    let impatient = end(status("1"));
+    assert!(impatient.errors.contains("check that the server runs"), "{}", impatient.errors);
+    let server = Server::start_with(&[], &settings);
+    let waited = waiting.wait_with_output().expect("it ends");
+    assert!(waited.status.success(), "{}", String::from_utf8_lossy(&waited.stderr));
     server.stop();
 }
