@@ -99,7 +99,8 @@ class Site:
         self.nodes[slot].lose()
         other = self.nodes[slot - 1]
         machine = self.directory / f"replacement-{slot}"
-        shutil.copytree(other.directory, machine, ignore=shutil.ignore_patterns("state"))
+        own = shutil.ignore_patterns("state", "cert.pem", "key.pem")
+        shutil.copytree(other.directory, machine, ignore=own)
         settings = (machine / "node.env").read_text()
         for name, value in (("TICKETING_SLOT", slot), ("TICKETING_LISTEN", self.addresses[slot])):
             settings = re.sub(rf"(?m)^{name}=.*", f"{name}={value}", settings)
