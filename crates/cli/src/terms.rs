@@ -131,7 +131,8 @@ impl Terms {
             ),
             Some(_) => (
                 "the hold is ending",
-                "no server has confirmed it in time: check the servers, or give a longer --lease"
+                "no server has confirmed it in time: check the servers and the client token, or \
+                 give a longer --lease"
                     .into(),
             ),
         }

@@ -83,6 +83,8 @@ async fn an_unconfirmed_hold_ends_the_command_in_time() {
     let output = run(&server, "1h", ENDLESS).await;
     assert_eq!((code(&output), stdout(&output)), (124, "term\n"), "{output:?}");
     assert!(stderr(&output).contains("no server has confirmed it in time"), "{output:?}");
+    // Servers that refuse a removed token do not answer a renewal either.
+    assert!(stderr(&output).contains("the client token"), "{output:?}");
 }
 
 #[tokio::test]
