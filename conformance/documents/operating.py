@@ -1,6 +1,6 @@
-"""Follows the handbook's steps to rotate the client token and to replace a lost node.
+"""Follows the handbook's steps to rotate a leaked client token and to replace a lost node.
 
-The cluster is that of `cluster new --tls`, and one lock is held from the first step to the last.
+The cluster is that of `cluster new --tls`, and one lock is held throughout the faults.
 """
 
 import contextlib
@@ -32,17 +32,17 @@ class Node:
         processes.start(directory.name, "env", "--chdir", directory, *command)
         self.process = processes.running[directory.name]
 
-    def status(self, *options):
-        """Return the node's status."""
-        return run(self.directory, "ticketing-server", "status", "--env-file", "node.env", *options)
+    def ask(self, command, *options):
+        """Run one of the server's commands, and return its output."""
+        return run(self.directory, "ticketing-server", command, "--env-file", "node.env", *options)
 
     def wait_healthy(self):
         """Wait until the node is ready and misses no other."""
-        self.status("--wait-healthy", str(PATIENCE_SECONDS))
+        self.ask("status", "--wait-healthy", str(PATIENCE_SECONDS))
 
     def connections(self):
         """Return the number of connections by the place of their token."""
-        places = re.findall(r"^token place=(\S+) .*connections=(\d+)", self.status(), re.MULTILINE)
+        places = re.findall(r"(?m)^token place=(\S+) .*connections=(\d+)", self.ask("status"))
         return {place: int(count) for place, count in places}
 
     def accept(self, *tokens):
@@ -53,7 +53,7 @@ class Node:
 
     def check_token_count(self, count):
         """The server has this many client tokens."""
-        assert len(self.connections()) == count
+        assert len(self.connections().keys() - {"removed"}) == count
 
     def lose(self):
         """End the server, and destroy its files."""
@@ -94,6 +94,13 @@ class Site:
         run(self.directory, "ticketing-server", "certificates", *options)
         return self.directory / "renewed"
 
+    def restart(self, slot):
+        """Take the steps of "Replace, upgrade, restart" in docs/src/cluster.md for one node."""
+        with self.nodes[slot].process as process:
+            process.terminate()
+        self.nodes[slot] = Node(self.processes, self.nodes[slot].directory)
+        self.nodes[slot].wait_healthy()
+
     def replace(self, slot, certificates):
         """Lose a node, and take the steps of "A node is lost" in docs/src/runbooks.md."""
         self.nodes[slot].lose()
@@ -116,9 +123,9 @@ def check_unused(site, place):
     assert site.connections(place) == 0
 
 
-def check_refused(site, token):
-    """A client with this token gets no lock. Raises the client's error during an election."""
-    with site.broker(token) as broker, contextlib.suppress(ticketing.UnauthorizedError):
+def check_refused(broker):
+    """A client gets no lock because of its token. Raises its error during an election."""
+    with contextlib.suppress(ticketing.UnauthorizedError):
         broker.acquire("free", wait=0, lease=1).release()
         sys.exit("the old token is accepted")
 
@@ -135,19 +142,27 @@ def main():
             node.accept(new, old)
         with site.broker(old) as broker, broker.acquire("old", wait=PATIENCE_SECONDS, lease=60):
             assert site.connections(SECOND_LINE) > 0
-        with site.broker(new) as broker:
+        with site.broker(new) as broker, contextlib.ExitStack() as stack:
             ticket = broker.acquire("held", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
             assert site.connections(FIRST_LINE) > 0
             eventually(check_unused, site, SECOND_LINE)
+
+            # "If the token has leaked". The thief's ticket is kept, or Python would release it.
+            thief = stack.enter_context(site.broker(old))
+            stolen = thief.acquire("stolen", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
             for node in site.nodes:
                 node.accept(new)
-            eventually(check_refused, site, old)
+            for slot in SLOTS:
+                site.restart(slot)
+            eventually(check_refused, thief)
+            answer = site.nodes[0].ask("release", "stolen", "--token", str(stolen.token))
+            assert answer == "stolen released\n"
 
             # In the end, every node is a replacement, so one of those leads.
             renewed = site.new_certificates()
             for slot, certificates in zip(SLOTS, (site.kept, renewed, site.kept), strict=True):
                 site.replace(slot, certificates)
-            eventually(check_refused, site, old)
+            eventually(check_refused, thief)
             assert ticket.release(), "the lock was lost"
 
 
