@@ -1,54 +1,30 @@
-//! The Rust client with a real server.
+//! The Rust client with a real server process.
 
-use clap::Parser;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, Error, ReleaseOutcome, Ticket};
-use ticketing_conformance::ClusterProcess;
-use ticketing_server::config::Settings;
-use ticketing_server::net::{End, Server};
+use ticketing_conformance::{ClusterProcess, ServerProcess};
 use ticketing_test_servers::free_address;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 
 /// Time limit for anything that should happen at once, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-struct Running {
-    address: SocketAddr,
-    stop: oneshot::Sender<()>,
-    end: JoinHandle<End>,
-}
-
-impl Running {
-    fn start(address: &str, arguments: &[&str]) -> Self {
-        let settings = [&["ticketing-server", "--listen", address], arguments].concat();
-        let server = Server::bind(&Settings::parse_from(settings)).expect("it starts");
-        let address = server.addresses()[0];
-        let (stop, stopped) = oneshot::channel();
-        let end = tokio::spawn(server.serve(async {
-            let _ = stopped.await;
-        }));
-        Self { address, stop, end }
-    }
-
-    async fn stop(self) {
-        self.stop.send(()).expect("it runs");
-        self.end.await.expect("no panic");
-    }
-}
-
-async fn connected() -> (Running, Broker) {
-    let server = Running::start("127.0.0.1:0", &[]);
-    let broker = broker(server.address);
+async fn connected() -> (ServerProcess, Broker) {
+    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    let server = ServerProcess::start_at(address, &[]).await.expect("it starts");
+    let broker = Broker::builder().address(address.to_string()).build().expect("valid settings");
     broker.ready(PATIENCE).await.expect("the server runs");
     (server, broker)
 }
 
-fn broker(address: SocketAddr) -> Broker {
-    Broker::builder().address(address.to_string()).build().expect("valid settings")
+async fn restart(server: ServerProcess) -> ServerProcess {
+    let address = server.address;
+    server.stop().await.expect("it stops");
+    ServerProcess::start_at(address, &[]).await.expect("it starts again")
 }
 
 fn options(wait: u64, lease: u64) -> AcquireOptions {
@@ -95,7 +71,7 @@ async fn a_key_has_one_holder_and_waiters_are_served_in_order() {
     }
     tasks.join_all().await;
     assert_eq!(indexes, (0..20).collect::<Vec<_>>());
-    server.stop().await;
+    server.stop().await.expect("it stops");
 }
 
 #[tokio::test]
@@ -155,7 +131,9 @@ async fn dropped_tickets_and_cancelled_acquires_are_released() {
 
 #[tokio::test]
 async fn a_wrong_token_is_unauthorized() {
-    let server = Running::start("127.0.0.1:0", &["--token", "the right token, long enough"]);
+    let server = ServerProcess::start(&["--token", "the right token, long enough"])
+        .await
+        .expect("it starts");
     let builder = Broker::builder().address(server.address.to_string());
     let right = builder.clone().token("the right token, long enough").build().expect("valid");
     right.ready(PATIENCE).await.expect("accepted");
@@ -185,13 +163,9 @@ async fn hundreds_of_callers_share_two_connections() {
 
 #[tokio::test]
 async fn the_client_reconnects_to_a_restarted_server_and_tokens_grow() {
-    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port").to_string();
-    let server = Running::start(&address, &[]);
-    let broker = broker(server.address);
-    broker.ready(PATIENCE).await.expect("the server runs");
+    let (server, broker) = connected().await;
     let before = broker.acquire("k", options(5, 250)).await.expect("free");
-    server.stop().await;
-    let _server = Running::start(&address, &[]);
+    let _server = restart(server).await;
     let after = broker.acquire("k", options(60, 250)).await.expect("granted after reconnecting");
     assert!(after.token() > before.token());
     assert_eq!(before.release().await, Ok(ReleaseOutcome::NotHeld));
@@ -200,10 +174,7 @@ async fn the_client_reconnects_to_a_restarted_server_and_tokens_grow() {
 
 #[tokio::test]
 async fn a_waiting_call_survives_a_restart_of_the_server() {
-    let address = free_address(Ipv4Addr::LOCALHOST).expect("a free port").to_string();
-    let server = Running::start(&address, &[]);
-    let broker = broker(server.address);
-    broker.ready(PATIENCE).await.expect("the server runs");
+    let (server, broker) = connected().await;
     let before = broker.acquire("k", options(5, 250)).await.expect("free");
     let waiting = acquiring(&broker, "k");
     // Each probe uses one of the two connections. After both, the server has queued the request.
@@ -211,8 +182,7 @@ async fn a_waiting_call_survives_a_restart_of_the_server() {
         broker.acquire("probe", options(5, 30)).await.expect("free").release().await.expect("held");
     }
     assert!(!waiting.is_finished());
-    server.stop().await;
-    let _server = Running::start(&address, &[]);
+    let _server = restart(server).await;
     let after = waiting.await.expect("no panic").expect("the new server has no other holder");
     assert!(after.token() > before.token());
 }

@@ -33,7 +33,7 @@ const NORMAL: &[(&str, &[&str])] = &[
 const DEVELOPMENT: &[(&str, &[&str])] = &[
     ("cli", &["test-models", "test-servers"]),
     ("client", &["test-models"]),
-    ("conformance", &["client", "server"]),
+    ("conformance", &["client"]),
     ("engine", &["test-models"]),
     ("lock-core", &["test-models"]),
     ("raft-log", &["test-models"]),
