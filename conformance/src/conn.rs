@@ -5,7 +5,9 @@ use crate::failure::{Check, fail, hex, same, same_bytes};
 use crate::frame::{HEAD_SIZE_BYTES, Identity, Note, PROOF_SIZE_BYTES, Request};
 use crate::limits::{SPLIT_PAUSE, STEP_LIMIT};
 use ring::rand::{SecureRandom, SystemRandom};
+use socket2::SockRef;
 use std::future::{Future, poll_fn};
+use std::net::Shutdown;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -42,7 +44,7 @@ pub(crate) enum Stream {
 /// How the mock server ends a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// Like a process that exits: FIN, or RST if there are unread bytes.
+    /// Like a server that stops: FIN, and then RST if there are unread bytes.
     Close,
     /// Like a host that was restarted: RST.
     Reset,
@@ -186,12 +188,13 @@ impl Conn {
     }
 
     pub(crate) fn cut(&mut self, how: Cut) {
-        if let Some(stream) = self.stream.take()
-            && how == Cut::Reset
-        {
-            // Fails only if the socket is already closed.
-            let _ = stream.tcp().set_zero_linger();
-        }
+        let Some(stream) = self.stream.take() else { return };
+        // Both fail only if the socket is already closed.
+        let _ = match how {
+            // The drop alone sends nothing while a starting driver has a copy of the socket.
+            Cut::Close => SockRef::from(stream.tcp()).shutdown(Shutdown::Write),
+            Cut::Reset => stream.tcp().set_zero_linger(),
+        };
     }
 
     /// Closes the sending direction only. The client reads an end of stream but can still write.
@@ -285,4 +288,22 @@ pub(crate) fn first_readable(conns: &[Conn]) -> impl Future<Output = usize> + '_
         let found = conns.iter().position(|conn| conn.poll_readable(cx).is_ready());
         found.map_or(Poll::Pending, Poll::Ready)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::net::TcpListener;
+
+    #[tokio::test]
+    async fn a_close_reaches_the_client_while_the_socket_has_a_copy() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let address = listener.local_addr().expect("bound");
+        let mut client = TcpStream::connect(address).await.expect("connects");
+        let (accepted, _) = listener.accept().await.expect("a connection");
+        let _copy = SockRef::from(&accepted).try_clone().expect("a copy");
+        Conn::new(0, Stream::Plain(accepted)).cut(Cut::Close);
+        let read = tokio::time::timeout(STEP_LIMIT, client.read(&mut [0])).await;
+        assert_eq!(read.expect("the end arrives").expect("no reset"), 0);
+    }
 }

@@ -9,7 +9,7 @@ use crate::frame::{
 use crate::limits::{QUIET_TIME, STEP_LIMIT};
 use socket2::SockRef;
 use std::future::poll_fn;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use ticketing_test_servers::free_address;
@@ -150,7 +150,10 @@ impl MockServer {
 
     /// Makes the operating system refuse connections to the slot.
     pub(crate) fn refuse(&mut self, slot: usize) {
-        self.slots[slot].listener = None;
+        if let Some(listener) = self.slots[slot].listener.take() {
+            // A starting driver may have a copy of it. On Linux, this stops the copy too.
+            let _ = SockRef::from(&listener).shutdown(Shutdown::Both);
+        }
     }
 
     /// Ends [`Self::refuse`].
@@ -504,6 +507,18 @@ mod tests {
         let event = server.event_within(QUIET_TIME).await.expect("no fault of the client");
         assert!(event.is_none(), "{event:?}");
         assert_eq!(server.given_up, 1);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn a_port_refuses_and_listens_again_while_its_listener_has_a_copy() {
+        let mut server = MockServer::listen(Identity::single()).await.expect("listens");
+        let listener = server.slots[0].listener.as_ref().expect("listens");
+        let _copy = SockRef::from(listener).try_clone().expect("a copy");
+        server.refuse(0);
+        TcpStream::connect(server.addresses()).await.expect_err("refused");
+        server.listen_again(0).await.expect("the port is free");
+        TcpStream::connect(server.addresses()).await.expect("connects");
     }
 
     #[tokio::test]

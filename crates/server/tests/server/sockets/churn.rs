@@ -27,6 +27,9 @@ fn connection_churn_leaves_no_waiters_behind() {
                     // Disconnect while replies are unread or in flight.
                     if round % 2 == 0 {
                         client.reset();
+                    } else {
+                        // The drop alone may reach the server late: see `DISCONNECTS`.
+                        client.half_close();
                     }
                 }
             });

@@ -2,7 +2,7 @@
 
 use super::rig::Rig;
 use crate::support::{
-    Client, acquire, acquire_set, id, many_connections, now, release, release_set,
+    Client, acquire, acquire_set, eventually, id, many_connections, now, release, release_set,
 };
 use std::time::Duration;
 use ticketing_server::limits::{FRAME_TIME_MAX, LINGER_COUNT_MAX};
@@ -128,5 +128,6 @@ fn a_stop_flushes_replies_and_closes_connections() {
         drop((one, two));
     });
     assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
-    assert!(std::net::TcpStream::connect(rig.address).is_err());
+    // A process that another test is starting may still have a copy of the listener.
+    eventually("the port is closed", || std::net::TcpStream::connect(rig.address).is_err());
 }
