@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What fuzzing, the chaos scenarios and the README's server need.
+# What fuzzing, the chaos scenarios, the test of the wall clock and the README's server need.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
