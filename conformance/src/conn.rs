@@ -189,11 +189,11 @@ impl Conn {
 
     pub(crate) fn cut(&mut self, how: Cut) {
         let Some(stream) = self.stream.take() else { return };
-        // Both fail only if the socket is already closed.
+        // The drop alone sends nothing while a starting driver has a copy of the socket. Both calls
+        // fail only if the connection has ended already.
         let _ = match how {
-            // The drop alone sends nothing while a starting driver has a copy of the socket.
             Cut::Close => SockRef::from(stream.tcp()).shutdown(Shutdown::Write),
-            Cut::Reset => stream.tcp().set_zero_linger(),
+            Cut::Reset => ticketing_test_servers::reset(stream.tcp()),
         };
     }
 
@@ -295,15 +295,24 @@ mod tests {
     use super::*;
     use tokio::net::TcpListener;
 
-    #[tokio::test]
-    async fn a_close_reaches_the_client_while_the_socket_has_a_copy() {
+    /// What a client reads after the cut of a socket that has a copy.
+    async fn read_after(how: Cut) -> std::io::Result<usize> {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let mut client = TcpStream::connect(address).await.expect("connects");
         let (accepted, _) = listener.accept().await.expect("a connection");
         let _copy = SockRef::from(&accepted).try_clone().expect("a copy");
-        Conn::new(0, Stream::Plain(accepted)).cut(Cut::Close);
+        Conn::new(0, Stream::Plain(accepted)).cut(how);
         let read = tokio::time::timeout(STEP_LIMIT, client.read(&mut [0])).await;
-        assert_eq!(read.expect("the end arrives").expect("no reset"), 0);
+        read.expect("the end arrives")
+    }
+
+    #[tokio::test]
+    async fn a_cut_reaches_the_client_while_the_socket_has_a_copy() {
+        assert_eq!(read_after(Cut::Close).await.expect("no reset"), 0);
+        if cfg!(target_os = "linux") {
+            let error = read_after(Cut::Reset).await.expect_err("a reset");
+            assert_eq!(error.kind(), std::io::ErrorKind::ConnectionReset);
+        }
     }
 }

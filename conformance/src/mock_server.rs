@@ -500,9 +500,8 @@ mod tests {
             let mut hello = [0; 28];
             stream.read_exact(&mut hello).await.expect("a hello");
             let nonce = std::array::from_fn(|at| hello[12 + at]);
-            // On drop the connection is reset.
-            SockRef::from(&stream).set_linger(Some(Duration::ZERO)).expect("an option");
             stream.write_all(&identity.proof(0, &nonce)).await.expect("sent");
+            ticketing_test_servers::reset(&stream).expect("the socket is open");
         });
         let event = server.event_within(QUIET_TIME).await.expect("no fault of the client");
         assert!(event.is_none(), "{event:?}");

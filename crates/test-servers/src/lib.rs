@@ -3,6 +3,7 @@
 
 mod address;
 mod client;
+mod closing;
 #[cfg(unix)]
 mod cluster;
 pub mod frames;
@@ -18,6 +19,7 @@ mod tearing;
 
 pub use address::free_address;
 pub use client::{Client, connect};
+pub use closing::{closed_pipe, reset};
 #[cfg(unix)]
 pub use cluster::{Cluster, Settings};
 pub use http::{Http, Response};

@@ -58,10 +58,8 @@ async fn a_token_with_a_prefix_and_few_connections_can_ping() {
 #[tokio::test]
 async fn it_ends_without_an_error_if_its_output_is_closed() {
     let servers = Servers::start(ONE).await;
-    let (reader, writer) = std::io::pipe().expect("a pipe");
-    drop(reader);
     let mut command = ping(servers.address);
-    command.stdout(writer);
+    command.stdout(ticketing_test_servers::closed_pipe().expect("a pipe"));
     let output = output(command).await;
     assert_eq!((code(&output), stderr(&output)), (0, ""));
     assert_eq!(servers.counts(), (1 + 1, 0));

@@ -31,8 +31,7 @@ fn short(server: &Server, script: &str) -> Command {
 /// pipe keeps it open.
 fn broken_outputs() -> Vec<(&'static str, Stdio, Option<PipeReader>)> {
     let mut outputs = Vec::new();
-    let (reader, writer) = pipe().expect("a pipe");
-    drop(reader);
+    let writer = ticketing_test_servers::closed_pipe().expect("a pipe");
     outputs.push(("closed", writer.into(), None));
     let (reader, writer) = pipe().expect("a pipe");
     fill(&writer);

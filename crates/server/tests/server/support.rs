@@ -1,6 +1,5 @@
 //! The blocking test client, with methods that panic if something fails.
 
-use socket2::SockRef;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -176,21 +175,8 @@ impl Client {
     }
 
     /// Resets the connection.
-    #[cfg(not(target_os = "linux"))]
     pub(crate) fn reset(self) {
-        let socket = SockRef::from(self.socket());
-        socket.set_linger(Some(Duration::ZERO)).expect("a socket option");
-    }
-
-    /// Resets the connection.
-    #[cfg(target_os = "linux")]
-    pub(crate) fn reset(self) {
-        use socket2::{SockAddr, SockAddrStorage};
-        // The system resets a connection whose socket is connected to no address.
-        let size = size_of::<libc::sa_family_t>() as libc::socklen_t;
-        // SAFETY: the family is AF_UNSPEC, which is 0 and has no further fields.
-        let nowhere = unsafe { SockAddr::new(SockAddrStorage::zeroed(), size) };
-        SockRef::from(self.socket()).connect(&nowhere).expect("the socket is open");
+        ticketing_test_servers::reset(self.socket()).expect("the socket is open");
     }
 
     pub(crate) fn socket(&self) -> &TcpStream {

@@ -227,7 +227,7 @@ fn it_outlives_the_thread_that_has_started_it() {
 #[test]
 fn closed_outputs_do_not_end_it() {
     let home = home();
-    let closed = || io::pipe().expect("a pipe").1;
+    let closed = || ticketing_test_servers::closed_pipe().expect("a pipe");
     let mut command = dev(home.path(), &["--log", "info"]);
     let process = Process::spawn(command.stdout(closed()).stderr(closed())).expect("it starts");
     eventually("it has a directory", || file_count(&home) == 1);

@@ -17,8 +17,7 @@ fn full() -> Stdio {
 
 /// An output whose reader has closed it.
 fn closed() -> Stdio {
-    let (_, writer) = UnixStream::pair().expect("a pair");
-    OwnedFd::from(writer).into()
+    ticketing_test_servers::closed_pipe().expect("a pipe").into()
 }
 
 /// An output whose reader is blocked and whose buffer is full.
