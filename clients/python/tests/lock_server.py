@@ -29,6 +29,8 @@ class LockServer:
 
     def __init__(self) -> None:
         self.address = ""
+        #: The connections that it has accepted so far.
+        self.connection_count = 0
         self._queues: defaultdict[bytes, list[_Acquire]] = defaultdict(list)
         self._numbers = itertools.count(1 << 50)
         self._changed = threading.Condition()
@@ -54,6 +56,7 @@ class LockServer:
         server.close()
 
     async def _serve(self, reader: asyncio.StreamReader, peer: asyncio.StreamWriter) -> None:
+        self.connection_count += 1
         nonce = next(self._numbers).to_bytes(16, "big")
         peer.write(hello(nonce=nonce))
         data = b""

@@ -5,6 +5,9 @@ Celery's soft time limit and Ctrl-C raise an exception there. The tests do so at
 
 from __future__ import annotations
 
+import contextlib
+import dataclasses
+import itertools
 import sys
 from collections.abc import Callable, Iterator
 from types import FrameType
@@ -14,7 +17,8 @@ import pytest
 
 import ticketing
 from lock_server import serve_locks, works
-from scripted import QuickBroker
+from scripted import QUICK, QuickBroker
+from support import PATIENCE
 from ticketing import Broker, Cancellation
 
 
@@ -93,3 +97,40 @@ def test_a_signal_handler_can_cancel_the_call_that_it_interrupts(broker: Broker)
                 break
         number += 1
     assert cancelled > 10
+
+
+def test_an_interrupted_release_can_be_called_again(broker: Broker) -> None:
+    for number in itertools.count(1):
+        ticket = broker.acquire("k", wait=5, lease=30)
+        with contextlib.suppress(HandlerError):
+            if not at_line(number, raise_error, ticket.release):
+                break
+        assert ticket.release() is True
+    assert number > 20
+
+
+class PatientBroker(Broker):
+    """Takes no connection for silent, however busy the machine is."""
+
+    _timing = dataclasses.replace(QUICK, silence=PATIENCE)
+
+
+def use_in_handler(broker: Broker) -> None:
+    assert broker.acquire("other", wait=5, lease=30).release() is True
+
+
+@pytest.mark.parametrize("delay", [use_in_handler, works], ids=["signal-handler", "other-thread"])
+def test_a_caller_that_is_held_up_while_the_broker_is_used_costs_no_connection(
+    delay: Callable[[Broker], None],
+) -> None:
+    def pair(broker: Broker) -> None:
+        assert broker.acquire("k", wait=5, lease=30).release() is True
+
+    with serve_locks() as server, PatientBroker(server.address) as broker:
+        for number in itertools.count(1):
+            for _ in range(3):  # The caller has been alone for a while.
+                pair(broker)
+            if not at_line(number, lambda: delay(broker), lambda: pair(broker)):
+                break
+            assert server.connection_count <= 2
+    assert number > 50

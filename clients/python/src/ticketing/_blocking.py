@@ -10,7 +10,6 @@ from ._acquiring import AcquireCall
 from ._broker import BaseBroker
 from ._cancellation import Cancellation
 from ._clocks import monotonic
-from ._errands import AcquireErrand, ReleaseErrand
 from ._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
 from ._grant import Grant
 from ._keys import check_key, check_keys
@@ -57,10 +56,7 @@ class Ticket(BaseTicket):
         worker = self._broker._worker
         worker.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
-        if worker.loan is None:
-            worker.submit(lambda: self._begin_release(waiter, monotonic()))
-        elif worker.run(ReleaseErrand(worker.engine, self, waiter, monotonic())):
-            return True
+        worker.submit(lambda: self._begin_release(waiter, monotonic()))
         timing = self._broker._timing
         return waiter.wait(timing.release_window + timing.caller_margin, ReleaseUnconfirmedError)
 
@@ -178,29 +174,20 @@ class Broker(BaseBroker):
         worker, engine = self._worker, self._engine
         worker.check_caller()
         waiter: Waiter[Grant | TicketingError] = Waiter()
-        now = monotonic()
-        call = AcquireCall(engine, keys, terms, waiter, now)
+        call = AcquireCall(engine, keys, terms, waiter, monotonic())
         timing = self._timing
         limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
         if terms.hold_max:
             limit += timing.release_window
-        errand = AcquireErrand(engine, call, now) if worker.loan and not terms.hold_max else None
-        job = errand or call
-
-        def obtain() -> Ticket:
-            grant = worker.run(errand) if errand else None
-            return Ticket(keys, grant or unwrap(waiter.wait(limit, job.overdue)), self)
-
         try:
-            if errand is None:
-                worker.submit(lambda: engine.acquire(call, monotonic()))
+            worker.submit(lambda: engine.acquire(call, monotonic()))
             if cancellation is None:
-                return obtain()
-            with cancellation._watch(lambda: worker.post(lambda: job.cancel(monotonic()))):
-                return obtain()
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+            with cancellation._watch(lambda: worker.post(lambda: call.cancel(monotonic()))):
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
         except BaseException:
             # After a signal or the time limit, the lock may be held without a ticket.
-            worker.post(lambda: job.discard(monotonic()))
+            worker.post(lambda: call.discard(monotonic()))
             raise
 
     def ready(self, timeout: float) -> None:

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import selectors
 import socket
 import ssl
-import weakref
 
 from ._clocks import monotonic
 from ._link import Link, connect_failure, loss
@@ -76,28 +74,6 @@ class Connection:
             self._selector.unregister(self._socket)
             self._socket.close()
             self._socket = None
-
-    # For a loan.
-
-    @property
-    def stream(self) -> socket.socket:
-        """The socket of an open connection."""
-        assert self._socket is not None
-        return self._socket
-
-    def resume(self, unsent: bytes, received: bytes) -> None:
-        """Go on after a caller has written the start of a request, and has read these bytes."""
-        self._unsent = unsent
-        if received:
-            self.link.received(self._epoch, received, monotonic())
-
-    def give_up(self, user: object) -> None:
-        """End the connection, but keep its descriptor from being reused while its user lives."""
-        stream, self._socket = self.stream, None
-        self._selector.unregister(stream)
-        with contextlib.suppress(OSError):  # It has ended already.
-            stream.shutdown(socket.SHUT_RDWR)
-        weakref.finalize(user, stream.close)
 
     # The steps.
 

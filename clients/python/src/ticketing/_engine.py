@@ -111,12 +111,6 @@ class Engine:
             for slot, address in enumerate(self.settings.addresses)
         ]
 
-    def idle_link(self) -> Link | None:
-        """Return the link for the next request, if that would be the only one under way."""
-        if self.closing or self._acquires or self._releases or self._withdrawals or self.kept:
-            return None
-        return self.router.current if all(link.is_idle for link in self.links) else None
-
     # Inputs.
 
     def start(self, now: float) -> None:

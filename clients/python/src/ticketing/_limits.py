@@ -109,7 +109,3 @@ class Timing:
     lease_watch: float = 1.0
     #: Time for an event loop to show that it runs, before a thread renews its overdue holds.
     loop_answer: float = 0.25
-    #: Time for which a caller waits for its reply itself. Then the broker's thread takes over.
-    errand: float = 0.02
-    #: Time for a caller to end its step on a lent connection. Then the connection is given up.
-    recall: float = 0.25

@@ -15,7 +15,6 @@ from ._silence import SilenceWatch
 
 if TYPE_CHECKING:
     from ._engine import Engine
-    from ._grant import Moment
     from ._names import Found
     from ._settings import Address
 
@@ -130,11 +129,6 @@ class Link:
         if self.phase is Phase.LOOK_UP:
             return f"the name {self.address.host} is still being looked up; check the resolver"
         return f"no hello yet; {_SERVER_SPEAKS_FIRST}" if self._awaits_plain_hello() else ""
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether no request is queued or unanswered."""
-        return not self._queue and (self.session is None or self.session.is_idle)
 
     def is_silent(self, since: float) -> bool:
         """Whether the link is usable and has received nothing after that time."""
@@ -279,12 +273,8 @@ class Link:
             return b""
         if not self._queue:
             return b""
-        return self.take_queue(session, (now, self._engine.clocks.wall() - now))
-
-    def take_queue(self, session: Session[Request], moment: Moment) -> bytes:
-        """Encode queued requests. They count as sent at that moment."""
-        session.moment = moment
-        queue, now = self._queue, moment[0]
+        session.moment = (now, self._engine.clocks.wall() - now)
+        queue = self._queue
         frames: list[bytes] = []
         size = 0
         while queue and size < BATCH_SIZE_BYTES_MAX:

@@ -41,11 +41,6 @@ class Router:
             self._current = self.choose_besides(())
         return self._current
 
-    @property
-    def current(self) -> Link | None:
-        """The link that took the last request, if it will also take the next one."""
-        return self._current
-
     def choose_besides(self, silent: Sequence[Session[Request]]) -> Link | None:
         """Choose like choose(), but prefer links without an unanswered attempt.
 

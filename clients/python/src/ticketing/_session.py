@@ -71,11 +71,6 @@ class Session(Generic[T]):
         return len(self._outstanding)
 
     @property
-    def is_idle(self) -> bool:
-        """Whether all requests are answered, and no reply is incomplete."""
-        return not (self._outstanding or self._input)
-
-    @property
     def awaits_first_byte(self) -> bool:
         """Whether the server has sent nothing yet."""
         return not (self.accepted or self._input)

@@ -34,8 +34,8 @@ class BaseTicket:
         self._grant = grant
         self._broker = broker  # Keeps the broker open.
         self._lease_end: LeaseEnd | None = None
-        #: The last release. Only the engine's thread changes it, or an errand while that sleeps. It
-        #: must be set last: __del__ needs the others.
+        #: The last release. Only the engine's thread changes it. It must be set last: __del__ needs
+        #: the others.
         self._release: ReleaseCall | None = None
 
     @property

@@ -11,7 +11,6 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import TypeVar
 
 from . import _names as names
 from ._clocks import monotonic
@@ -19,14 +18,10 @@ from ._connection import Connection
 from ._connectors import SelectorConnector
 from ._dialing import Dialer
 from ._engine import Engine
-from ._errands import Errand
-from ._lending import Lender, Loan
 from ._limits import Timing
 from ._link import Action, Link, Phase
 from ._owner import Owner
 from ._settings import Settings
-
-T = TypeVar("T")
 
 
 class Worker:
@@ -54,11 +49,6 @@ class Worker:
         #: The last sleep that a post has ended.
         self._woken = 0
         self._ended = False
-        self._lender: Lender | None = None
-        #: The connection that callers may use, while the thread sleeps and has nothing under way.
-        self.loan: Loan | None = None
-        #: The posts and errands that the thread has handled since the engine was last idle.
-        self._job_count = 0
         #: Whether the broker was closed.
         self.stopping = False
         # A daemon thread does not keep a program running that does not close the broker.
@@ -71,9 +61,6 @@ class Worker:
                 self._descriptors.callback(end.close)
                 end.setblocking(False)
             self._selector.register(self._bell, selectors.EVENT_READ, self._silence)
-            if connects and Lender.can_lend(self.engine, self._selector):
-                self._lender = Lender(self.engine, self._inbox, self._selector)
-                self._descriptors.callback(self._lender.close)
             if connects:
                 self.engine.start(monotonic())
             self._thread.start()
@@ -110,18 +97,6 @@ class Worker:
                 self._inbox.remove(work)
                 work()
                 self.engine.report()
-
-    def run(self, errand: Errand[T]) -> T | None:
-        """Return the outcome of an errand after check_caller(), or None if the engine goes on."""
-        try:
-            loan = self.loan
-            outcome = None if loan is None else loan.run(errand)
-            if outcome is None:
-                self.submit(lambda: errand.start(monotonic()))
-        except BaseException:
-            self.submit(lambda: None)  # The thread recalls the loan, and so finds the errand.
-            raise
-        return outcome
 
     def _wake(self) -> None:
         sleep = self._sleep
@@ -171,30 +146,12 @@ class Worker:
             sleeps += 1
             self._sleep = sleeps
             # After this change, every post wakes the thread. So an earlier one is in the inbox.
-            patience = 0 if self._inbox else self._patience()
-            self._lend()
-            try:
-                ready = self._selector.select(patience)
-            finally:
-                self._sleep = 0
-                self._recall()
+            ready = self._selector.select(0 if self._inbox else self._patience())
+            self._sleep = 0
             for key, _ in ready:
                 key.data()
             self._run_inbox()
             self.engine.tick(monotonic())
-
-    def _lend(self) -> None:
-        """Lend the connection if the last call was alone. Many callers gain by sharing writes."""
-        if self._lender is None or self._inbox or (link := self.engine.idle_link()) is None:
-            return
-        job_count, self._job_count = self._job_count, 0
-        if job_count <= 1 and isinstance(connection := self._connections.get(link), Connection):
-            self.loan = self._lender.lend(connection)
-
-    def _recall(self) -> None:
-        loan, self.loan = self.loan, None
-        if loan is not None and loan.recall():
-            self._job_count += 2  # The errand, and what has ended the loan.
 
     def _patience(self) -> float | None:
         at = self.engine.timers.earliest
@@ -205,7 +162,6 @@ class Worker:
 
     def _run_inbox(self) -> None:
         while self._inbox:
-            self._job_count += 1
             self._inbox.popleft()()
 
     def _pump(self) -> None:
