@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from ticketing import TicketingError
-from ticketing._acquiring import AcquireCall
-from ticketing._engine import Engine
-from ticketing._grant import Clocks, Grant
-from ticketing._keys import check_keys
+from ticketing._config.keys import check_keys
+from ticketing._config.settings import Settings, Terms, check_terms
+from ticketing._core.acquire import AcquireCall
+from ticketing._core.connection import Action, Connection
+from ticketing._core.engine import Engine
+from ticketing._core.lease import Clocks, Grant
+from ticketing._core.ready import ReadyCall
+from ticketing._core.release import ReleaseCall
 from ticketing._limits import Timing
-from ticketing._link import Action, Link
-from ticketing._readiness import ReadyCall
-from ticketing._releasing import ReleaseCall
-from ticketing._settings import Settings, Terms, check_terms
 
 SOURCES = Path(__file__).resolve().parents[1] / "src"
 VECTORS = Path(__file__).resolve().parents[3] / "vectors"
@@ -198,15 +198,15 @@ class World:
         clocks = Clocks(lambda: self.now, lambda: self.now + self.lead)
         self.engine = Engine(self.settings, self.timing, lambda: 1, clocks)
         #: The look-ups, which end at once unless `resolves` is false.
-        self.look_ups: list[Link] = []
+        self.look_ups: list[Connection] = []
         #: The notes that sent() has taken.
-        self.notes: list[tuple[Link, Request]] = []
-        self.connects: list[tuple[float, Link]] = []
-        self.disconnects: list[Link] = []
-        #: The nonce of each link's last connection.
-        self.nonces: dict[Link, bytes] = {}
+        self.notes: list[tuple[Connection, Request]] = []
+        self.connects: list[tuple[float, Connection]] = []
+        self.disconnects: list[Connection] = []
+        #: The nonce of each connection's last connection.
+        self.nonces: dict[Connection, bytes] = {}
         #: The probes that sent() has taken.
-        self.probes: list[tuple[float, Link, Request]] = []
+        self.probes: list[tuple[float, Connection, Request]] = []
         self.engine.start(self.now)
         self.pump()
 
@@ -217,64 +217,67 @@ class World:
 
     @classmethod
     def cluster(cls, voters: int = 3) -> World:
-        """Return an engine for a cluster, with all links usable."""
+        """Return an engine for a cluster, with all connections usable."""
         addresses = [f"127.0.0.1:{port}" for port in range(1, voters + 1)]
         return cls(settings(addresses, fingerprint=FINGERPRINT)).up()
 
     def pump(self) -> None:
         """Record the engine's actions."""
-        for action, link in self.engine.actions:
+        for action, connection in self.engine.actions:
             if action is Action.LOOK_UP:
-                self.look_ups.append(link)
+                self.look_ups.append(connection)
                 if self.resolves:
-                    link.looked_up([()], self.now)
+                    connection.looked_up([()], self.now)
             elif action is Action.CONNECT:
-                self.connects.append((self.now, link))
+                self.connects.append((self.now, connection))
             else:
-                self.disconnects.append(link)
+                self.disconnects.append(connection)
         self.engine.actions.clear()
 
-    def up(self, *links: Link, slot: int | None = None) -> World:
-        """Perform the handshake on these links, by default on all."""
-        for link in links or self.engine.links:
-            link.connected(link.epoch, self.now)
-            position = self.engine.links.index(link) if slot is None else slot
-            nonce = self.nonces[link] = bytes((self.engine.links.index(link), link.epoch)) * 8
-            self.feed(
-                link, hello(1, position, nonce) if self.settings.voters else hello(nonce=nonce)
+    def up(self, *connections: Connection, slot: int | None = None) -> World:
+        """Perform the handshake on these connections, by default on all."""
+        for connection in connections or self.engine.connections:
+            connection.connected(connection.epoch, self.now)
+            position = self.engine.connections.index(connection) if slot is None else slot
+            nonce = self.nonces[connection] = (
+                bytes((self.engine.connections.index(connection), connection.epoch)) * 8
             )
-            assert len(link.output(link.epoch, self.now)) == 32
-            self.feed(link, b"\x01")
+            self.feed(
+                connection,
+                hello(1, position, nonce) if self.settings.voters else hello(nonce=nonce),
+            )
+            assert len(connection.output(connection.epoch, self.now)) == 32
+            self.feed(connection, b"\x01")
         return self
 
-    def feed(self, link: Link, data: bytes) -> None:
+    def feed(self, connection: Connection, data: bytes) -> None:
         """Send bytes to the client."""
-        link.received(link.epoch, data, self.now)
+        connection.received(connection.epoch, data, self.now)
         self.pump()
 
-    def reply(self, link: Link, op: str, request_id: int = 0, value: int = 0) -> None:
+    def reply(self, connection: Connection, op: str, request_id: int = 0, value: int = 0) -> None:
         """Send a reply to the client."""
-        self.feed(link, reply_frame(op, request_id, value))
+        self.feed(connection, reply_frame(op, request_id, value))
 
-    def cut(self, link: Link) -> None:
+    def cut(self, connection: Connection) -> None:
         """Close a connection."""
-        link.lost(link.epoch, "cut", self.now)
+        connection.lost(connection.epoch, "cut", self.now)
         self.pump()
 
-    def keep_alive(self, link: Link) -> None:
-        """Let a link receive bytes that answer no call."""
-        assert link.session is not None
-        link.session.note(1, 1)
-        self.reply(link, "E", link.session.last_id, 1)
+    def keep_alive(self, connection: Connection) -> None:
+        """Let a connection receive bytes that answer no call."""
+        assert connection.session is not None
+        connection.session.note(1, 1)
+        self.reply(connection, "E", connection.session.last_id, 1)
 
-    def make_old(self, link: Link) -> None:
-        """Let the link, which must be the one in turn, refuse a withdrawal like an older server."""
+    def make_old(self, connection: Connection) -> None:
+        """Let the connection whose turn it is refuse a withdrawal, like an older server."""
         call = self.acquire("cancelled")
         _, acquire = self.one()
         call.cancel(self.now)
-        _, withdrawal = self.withdrawal(link, acquire)
-        self.reply(link, "T", acquire.request_id)
-        self.reply(link, "N", withdrawal.request_id)
+        _, withdrawal = self.withdrawal(connection, acquire)
+        self.reply(connection, "T", acquire.request_id)
+        self.reply(connection, "N", withdrawal.request_id)
 
     def pass_time(self, seconds: float) -> None:
         """Advance the time from deadline to deadline."""
@@ -285,34 +288,34 @@ class World:
             self.pump()
         self.now = end
 
-    def sent(self) -> list[tuple[Link, Request]]:
-        """Take the output of all links and return the requests in it, without probes and notes."""
+    def sent(self) -> list[tuple[Connection, Request]]:
+        """Take the output of all connections, and return its requests without probes and notes."""
         requests = []
-        for link in self.engine.links:
-            while data := link.output(link.epoch, self.now):
+        for connection in self.engine.connections:
+            while data := connection.output(connection.epoch, self.now):
                 while data:
                     decoded = decode_request(data)
                     assert decoded is not None
                     request, size = decoded
-                    if request.withdraws(request, self.nonces[link]):
-                        self.probes.append((self.now, link, request))
+                    if request.withdraws(request, self.nonces[connection]):
+                        self.probes.append((self.now, connection, request))
                     elif request.is_note:
-                        self.notes.append((link, request))
+                        self.notes.append((connection, request))
                     else:
-                        requests.append((link, request))
+                        requests.append((connection, request))
                     data = data[size:]
         self.pump()
         return requests
 
-    def one(self) -> tuple[Link, Request]:
+    def one(self) -> tuple[Connection, Request]:
         """Return the only request that was sent."""
-        ((link, request),) = self.sent()
-        return link, request
+        ((connection, request),) = self.sent()
+        return connection, request
 
-    def withdrawal(self, link: Link, acquire: Request) -> tuple[Link, Request]:
-        """Return the only request that was sent. It must withdraw an acquire of this link."""
+    def withdrawal(self, connection: Connection, acquire: Request) -> tuple[Connection, Request]:
+        """Return the only request that was sent. It must withdraw an acquire of this connection."""
         over, request = self.one()
-        assert request.withdraws(acquire, self.nonces[link])
+        assert request.withdraws(acquire, self.nonces[connection])
         return over, request
 
     def acquire(
@@ -338,7 +341,7 @@ class World:
         return call
 
     def ready(self, timeout: float) -> Ready:
-        """Start to wait for a usable link."""
+        """Start to wait for a usable connection."""
         call = Ready(self.engine, timeout)
         self.engine.ready(call, self.now)
         return call

@@ -14,7 +14,7 @@ import ticketing
 from scripted import Peer, QuickAsyncBroker, Server, serve
 from support import PATIENCE, Request
 from ticketing import AsyncBroker, AsyncTicket
-from ticketing._link import Phase
+from ticketing._core.connection import Phase
 
 T = TypeVar("T")
 
@@ -29,7 +29,10 @@ class Bench:
     async def accept(self) -> None:
         for _ in range(2):
             await self.call(self.server.accept)
-        while not all(link.phase is Phase.USABLE for link in self.broker._shell.engine.links):
+        while not all(
+            connection.phase is Phase.USABLE
+            for connection in self.broker._backend.engine.connections
+        ):
             await asyncio.sleep(0.001)
 
     async def call(self, work: Callable[[], T]) -> T:
@@ -148,7 +151,7 @@ def test_cancelling_just_after_the_grant_releases_it() -> None:
     async def test(table: Bench) -> None:
         task = asyncio.create_task(table.broker.acquire("k", wait=5, lease=30))
         peer, request = await table.next()
-        engine = table.broker._shell.engine
+        engine = table.broker._backend.engine
         peer.reply("A", request.request_id, 7)
         while engine._acquires:
             # Ends after the reply was handled, but before the task continues.

@@ -18,8 +18,8 @@ import ticketing
 from scripted import Peer, QuickBroker, Server, serve
 from support import PATIENCE, Request
 from ticketing import Broker, Cancellation, Ticket
-from ticketing._link import Phase
-from ticketing._waiter import Waiter
+from ticketing._api.waiter import Waiter
+from ticketing._core.connection import Phase
 
 T = TypeVar("T")
 
@@ -62,8 +62,8 @@ def bench() -> Iterator[Bench]:
             for _ in range(2):
                 server.accept()
             broker.ready(PATIENCE)
-            links = broker._worker.engine.links
-            while not all(link.phase is Phase.USABLE for link in links):
+            connections = broker._backend.engine.connections
+            while not all(connection.phase is Phase.USABLE for connection in connections):
                 broker.ready(PATIENCE)
             yield table
             for peer in server.peers:
@@ -185,7 +185,7 @@ def test_a_dropped_broker_closes_after_its_tickets() -> None:
         answered = pool.submit(server.answer, "A", 41)
         ticket = broker.acquire("k", wait=5, lease=30)
         answered.result(PATIENCE)
-        thread = broker._worker._thread
+        thread = broker._backend._thread
         del broker
         assert thread.is_alive()  # The ticket needs it.
         ticket.abandon()
@@ -246,7 +246,7 @@ def test_close_ends_acquires_and_waits_for_releases(bench: Bench) -> None:
 def test_a_caller_that_wakes_after_the_worker_has_ended_gets_its_error(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    worker = bench.broker._worker
+    worker = bench.broker._backend
     wait = Waiter.wait
 
     def wait_for_the_end(waiter: Waiter[object], *limit: Any) -> object:

@@ -17,9 +17,9 @@ import ticketing
 from lock_server import LockServer, serve_locks
 from scripted import QUICK, QuickAsyncBroker, QuickBroker
 from support import PATIENCE, SOURCES, World
-from ticketing._grant import Grant
-from ticketing._lease_end import LeaseEnd
-from ticketing._session import Session
+from ticketing._core.lease import Grant
+from ticketing._core.lease_end import LeaseEnd
+from ticketing._core.session import Session
 
 
 @pytest.fixture
@@ -58,9 +58,9 @@ def test_calls_end_while_the_thread_is_stuck(locks: LockServer) -> None:
         may_go_on.clear()
         broker._post(stick)
         broker.close()
-        assert not broker._worker.ended
+        assert not broker._backend.ended
         may_go_on.set()
-    broker._worker._thread.join(PATIENCE)
+    broker._backend._thread.join(PATIENCE)
 
 
 def fail(*_: object) -> None:
@@ -114,9 +114,9 @@ def test_a_dropped_ticket_warns_by_default(locks: LockServer) -> None:
 
 def granted(world: World, suspension: float = 0, budget: float = 0) -> object:
     call = world.acquire("k", lease=30, budget=budget)
-    link, request = world.one()
+    connection, request = world.one()
     world.lead += suspension
-    world.reply(link, "A", request.request_id, 7)
+    world.reply(connection, "A", request.request_id, 7)
     return call.outcome
 
 

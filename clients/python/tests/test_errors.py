@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import gc
+import json
 import pickle
 import weakref
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
@@ -27,6 +29,18 @@ def test_errors_can_be_pickled(error: TicketingError) -> None:
     assert type(copy) is type(error)
     assert str(copy) == str(error)
     assert getattr(copy, "code", None) == getattr(error, "code", None)
+
+
+def test_errors_and_domains_that_an_earlier_release_pickled_still_load() -> None:
+    stored = json.loads((Path(__file__).parent / "released/c947ddb-pickles.json").read_text())
+    loaded = [pickle.loads(text.encode("latin-1")) for text in stored.values()]
+    assert list(map(repr, loaded)) == list(stored)
+    assert {type(error) for error in every_error()} <= set(map(type, loaded))
+    assert ticketing.Domain(bytes(range(32))) in loaded
+
+
+def test_an_earlier_release_finds_the_class_of_a_pickled_domain() -> None:
+    assert b"cticketing\nDomain\n" in pickle.dumps(ticketing.Domain(), protocol=0)
 
 
 class Local:
@@ -98,8 +112,8 @@ def test_an_error_takes_several_arguments_like_its_base_classes() -> None:
 def test_a_refused_key_is_named_with_the_rights(keys: list[str], beginning: str) -> None:
     world = World().up()
     call = world.acquire(*keys)
-    link, request = world.one()
-    world.reply(link, "E", request.request_id, 1)
+    connection, request = world.one()
+    world.reply(connection, "E", request.request_id, 1)
     error = pickle.loads(pickle.dumps(call.outcome))
     assert error.code is ticketing.RejectionCode.BAD_KEY
     assert str(error).startswith(f"the server refused the {beginning}")

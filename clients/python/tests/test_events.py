@@ -56,7 +56,7 @@ class Table:
 def test_connections() -> None:
     recorder = Recorder()
     world = World(settings("[::1]:5225", listener=recorder)).up()
-    world.cut(world.engine.links[0])
+    world.cut(world.engine.connections[0])
     world.engine.report()
     connected = ("connected", "[::1]:5225")
     assert recorder.events == [connected, connected, ("disconnected", "[::1]:5225", "cut")]
@@ -66,15 +66,15 @@ def test_a_lock_from_the_call_to_its_release() -> None:
     table = Table()
     world = table.world
     call = world.acquire("b", "a")
-    link, request = world.one()
+    connection, request = world.one()
     world.pass_time(0.5)
-    world.reply(link, "S", request.request_id, 7)
+    world.reply(connection, "S", request.request_id, 7)
     assert table.news() == [("acquired", ("a", "b"), 0.5)]
     world.pass_time(0.25)
     call.discard(world.now)  # A release in the background.
-    link, request = world.one()
+    connection, request = world.one()
     world.pass_time(0.25)
-    world.reply(link, "G", request.request_id)
+    world.reply(connection, "G", request.request_id)
     assert table.news() == [("released", ("a", "b"), True, 0.5)]
 
 
@@ -82,9 +82,9 @@ def test_failed_acquires() -> None:
     table = Table()
     world = table.world
     world.acquire("k")
-    link, request = world.one()
+    connection, request = world.one()
     world.pass_time(0.5)
-    world.reply(link, "T", request.request_id)
+    world.reply(connection, "T", request.request_id)
     assert table.news() == [("acquire_failed", ("k",), ticketing.TimeoutError, 0.5)]
     world.acquire("k").cancel(world.now)
     assert table.news() == [("acquire_failed", ("k",), ticketing.CancelledError, 0)]
@@ -98,8 +98,8 @@ def test_a_withdrawal_is_no_release() -> None:
     table = Table()
     world = table.world
     world.acquire("k")
-    link, _ = world.one()
-    world.cut(link)
+    connection, _ = world.one()
+    world.cut(connection)
     over, withdrawal = world.one()
     world.reply(over, "R", withdrawal.request_id)
     assert [event[0] for event in table.news()] == ["disconnected"]

@@ -1,4 +1,4 @@
-"""Long holds: the lease is restarted until the bound, and a lost hold never comes back."""
+"""Long holds: the lease is renewed until the bound, and a lost hold never comes back."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ import pytest
 import ticketing
 from scripted import QuickBroker, serve
 from support import PATIENCE, Acquire, World
-from ticketing._grant import Grant
-from ticketing._settings import check_terms
+from ticketing._config.settings import check_terms
+from ticketing._core.lease import Grant
 
 
 def answer(world: World, op: str, value: int = 0) -> None:
-    """Answer the only request, which must be a restart."""
-    link, request = world.one()
+    """Answer the only request, which must be a renewal."""
+    connection, request = world.one()
     assert (request.op, request.token, request.keys) == ("G", 41, (b" ", b"k"))
-    world.reply(link, op, request.request_id, value)
+    world.reply(connection, op, request.request_id, value)
 
 
 def granted(world: World, hold_max: int = 100) -> Acquire:
     call = world.acquire("k", hold_max=hold_max)
-    link, request = world.one()
-    world.reply(link, "A", request.request_id, 41)
+    connection, request = world.one()
+    world.reply(connection, "A", request.request_id, 41)
     return call
 
 
@@ -48,7 +48,7 @@ def test_a_bad_bound_is_refused(hold_max: float) -> None:
         check_terms(5, 30, 0, hold_max)
 
 
-def test_the_lease_is_restarted_until_the_bound() -> None:
+def test_the_lease_is_renewed_until_the_bound() -> None:
     world = World().up()
     hold = held(world, 55)
     for end in (1040, 1050, 1055):
@@ -61,14 +61,14 @@ def test_the_lease_is_restarted_until_the_bound() -> None:
 @pytest.mark.parametrize(
     ("op", "error"), [("E", ticketing.HoldRefusedError), ("N", ticketing.InsufficientLeaseError)]
 )
-def test_a_failed_first_restart_releases_the_lock(op: str, error: type[Exception]) -> None:
+def test_a_failed_first_renewal_releases_the_lock(op: str, error: type[Exception]) -> None:
     world = World().up()
     call = granted(world)
     answer(world, op, 1)
     assert isinstance(call.outcome, error)
-    link, release = world.one()
+    connection, release = world.one()
     assert (release.op, release.token) == ("R", 41)
-    world.reply(link, "R", release.request_id)
+    world.reply(connection, "R", release.request_id)
     assert_stopped(world)
 
 
@@ -79,9 +79,9 @@ def test_a_later_refusal_is_tried_again_at_another_node() -> None:
     refusing, request = world.one()
     world.reply(refusing, "E", request.request_id, 1)
     world.pass_time(0.5)
-    link, request = world.one()
-    assert link is not refusing
-    world.reply(link, "G", request.request_id)
+    connection, request = world.one()
+    assert connection is not refusing
+    world.reply(connection, "G", request.request_id)
     assert hold.valid_before() == 1040
 
 
@@ -98,9 +98,9 @@ def test_a_confirmation_after_a_pause_revives_nothing() -> None:
     world = World().up()
     hold = held(world)
     world.pass_time(10)
-    link, request = world.one()
+    connection, request = world.one()
     world.now += 21
-    world.reply(link, "G", request.request_id)
+    world.reply(connection, "G", request.request_id)
     assert hold.valid_before() == 1030
     assert_stopped(world)
 
@@ -116,7 +116,7 @@ def test_a_suspension_counts_for_the_lease_and_the_bound() -> None:
     assert_stopped(world)
 
 
-def test_a_hold_that_a_suspension_has_ended_is_not_restarted() -> None:
+def test_a_hold_that_a_suspension_has_ended_is_not_renewed() -> None:
     world = World().up()
     held(world)
     world.lead += 25

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from support import Request, World
-from ticketing._link import Link
+from ticketing._core.connection import Connection
 
 
 class Table:
@@ -13,7 +13,7 @@ class Table:
 
     def __init__(self, keeps_order: bool) -> None:
         self.world = World().up()
-        self.link, other = self.world.engine.links
+        self.connection, other = self.world.engine.connections
         self.world.cut(other)
         call = self.world.acquire("cancelled")
         _, acquire = self.world.one()
@@ -23,7 +23,7 @@ class Table:
         self.reply("R" if keeps_order else "N", withdrawal)
 
     def reply(self, op: str, request: Request, value: int = 0) -> None:
-        self.world.reply(self.link, op, request.request_id, value)
+        self.world.reply(self.connection, op, request.request_id, value)
 
     def validity(self, op: str, value: int = 0) -> float:
         """Return the validity of a lock whose grant comes after the answer to a later request."""
@@ -59,47 +59,47 @@ def test_other_answers_prove_nothing(op: str, value: int) -> None:
     assert Table(keeps_order=True).validity(op, value) == 30
 
 
-def probe_times(world: World, link: Link, seconds: int, answer: str) -> list[float]:
+def probe_times(world: World, connection: Connection, seconds: int, answer: str) -> list[float]:
     """Return the times of the probes, which the server answers at once."""
     began = world.now
     for _ in range(4 * seconds):
         world.pass_time(0.25)
         assert world.sent() == []
         if answer and world.probes and world.probes[-1][0] == world.now:
-            world.reply(link, answer, world.probes[-1][2].request_id)
+            world.reply(connection, answer, world.probes[-1][2].request_id)
     return [at - began for at, _, _ in world.probes]
 
 
 def test_a_waiting_acquire_is_probed_once_a_second() -> None:
     world = World().up()
     call = world.acquire("k", wait=20, lease=30)
-    link, acquire = world.one()
+    connection, acquire = world.one()
     began = world.now
-    assert probe_times(world, link, 4, "R") == [1, 2, 3, 4]
-    world.reply(link, "A", acquire.request_id, 7)
+    assert probe_times(world, connection, 4, "R") == [1, 2, 3, 4]
+    world.reply(connection, "A", acquire.request_id, 7)
     assert call.grant is not None
     assert call.grant.valid_before() == pytest.approx(began + 4 + 30)
-    assert probe_times(world, link, 2, "R")[4:] == []
+    assert probe_times(world, connection, 2, "R")[4:] == []
 
 
 @pytest.mark.parametrize("answer", ["N", ""])
 def test_an_older_or_silent_server_is_probed_once(answer: str) -> None:
     world = World().up()
     world.acquire("k", wait=20)
-    link, _ = world.one()
-    assert probe_times(world, link, 4, answer) == [1]
+    connection, _ = world.one()
+    assert probe_times(world, connection, 4, answer) == [1]
 
 
 @pytest.mark.parametrize(("op", "value"), [("M", 1), ("I", 0), ("E", 3), ("E", 4)])
 def test_a_node_that_does_not_lead_is_probed_again(op: str, value: int) -> None:
     world = World.cluster()
     world.acquire("k", wait=20)
-    link, _ = world.one()
+    connection, _ = world.one()
     for count in (1, 2):
         world.pass_time(1)
         world.sent()
         assert len(world.probes) == count
-        world.reply(link, op, world.probes[-1][2].request_id, value)
+        world.reply(connection, op, world.probes[-1][2].request_id, value)
 
 
 def test_an_older_server_that_does_not_answer_a_probe_is_left_after_five_seconds() -> None:
@@ -111,9 +111,9 @@ def test_an_older_server_that_does_not_answer_a_probe_is_left_after_five_seconds
     assert world.sent() == []
     assert len(world.probes) == 1
     world.pass_time(4.9)
-    assert table.link not in world.disconnects
+    assert table.connection not in world.disconnects
     world.pass_time(0.1)
-    assert table.link in world.disconnects
+    assert table.connection in world.disconnects
 
 
 def test_a_connection_with_another_answer_after_a_probe_stays_open() -> None:
@@ -128,7 +128,7 @@ def test_a_connection_with_another_answer_after_a_probe_stays_open() -> None:
     world.pass_time(1)
     table.reply("T", first)
     world.pass_time(10)
-    assert table.link not in world.disconnects
+    assert table.connection not in world.disconnects
 
 
 def test_other_answers_replace_probes() -> None:
@@ -147,7 +147,7 @@ def test_quick_answers_need_no_probe() -> None:
     world = World().up()
     for _ in range(10):
         world.acquire("k")
-        link, acquire = world.one()
+        connection, acquire = world.one()
         world.pass_time(0.5)
-        world.reply(link, "A", acquire.request_id, 7)
+        world.reply(connection, "A", acquire.request_id, 7)
     assert world.probes == []

@@ -14,8 +14,8 @@ import pytest
 import ticketing
 from lock_server import serve_locks
 from support import FINGERPRINT, PATIENCE, World, hello, settings
-from ticketing._dialing import Dialer
-from ticketing._link import Phase
+from ticketing._backends.dialer import Dialer
+from ticketing._core.connection import Phase
 
 
 def cluster() -> World:
@@ -25,8 +25,8 @@ def cluster() -> World:
 def moved_until_the_end(world: World, slot: int) -> str:
     call = world.acquire("k", wait=1)
     while call.outcome is None:
-        for link, request in world.sent():
-            world.reply(link, "M", request.request_id, slot)
+        for connection, request in world.sent():
+            world.reply(connection, "M", request.request_id, slot)
         world.pass_time(0.125)
     assert isinstance(call.outcome, ticketing.NotConnectedError)
     return str(call.outcome)
@@ -34,17 +34,17 @@ def moved_until_the_end(world: World, slot: int) -> str:
 
 def test_addresses_in_any_order() -> None:
     world = cluster()
-    links = world.engine.links
-    for link, slot in zip(links, (0, 2, 1), strict=True):
-        world.up(link, slot=slot)
-    world.reply(links[0], "L", 0, 2)
+    connections = world.engine.connections
+    for connection, slot in zip(connections, (0, 2, 1), strict=True):
+        world.up(connection, slot=slot)
+    world.reply(connections[0], "L", 0, 2)
     world.acquire("k")
-    assert world.one()[0] is links[1]
+    assert world.one()[0] is connections[1]
 
 
 def test_two_addresses_of_one_slot() -> None:
     world = cluster()
-    first, second, _ = world.engine.links
+    first, second, _ = world.engine.connections
     second.connected(second.epoch, world.now)
     world.feed(second, hello(1, 0))
     world.up(first)
@@ -55,7 +55,7 @@ def test_two_addresses_of_one_slot() -> None:
 
 def test_a_hint_hurries_the_connections_that_have_never_had_a_hello() -> None:
     world = cluster()
-    first, second, third = world.engine.links
+    first, second, third = world.engine.connections
     world.up(first, second)
     for _ in range(6):
         world.cut(second)
@@ -66,19 +66,19 @@ def test_a_hint_hurries_the_connections_that_have_never_had_a_hello() -> None:
     world.connects.clear()
     world.reply(first, "L", 0, 2)
     world.pass_time(0.1)
-    assert [link for _, link in world.connects] == [third]
+    assert [connection for _, connection in world.connects] == [third]
 
 
 def test_a_leader_that_cannot_be_reached_is_named() -> None:
     world = World.cluster()
-    world.cut(world.engine.links[2])
+    world.cut(world.engine.connections[2])
     message = moved_until_the_end(world, 2)
     assert message == "the leader (slot 2) at 127.0.0.1:3 cannot be reached: cut"
 
 
 def test_a_leader_without_a_known_address() -> None:
     world = cluster()
-    first, second, third = world.engine.links
+    first, second, third = world.engine.connections
     world.up(first, slot=2)
     world.cut(second)
     world.cut(third)
@@ -88,8 +88,8 @@ def test_a_leader_without_a_known_address() -> None:
 @pytest.mark.parametrize("seconds", [1, 10.05])
 def test_a_server_that_does_not_speak_first(seconds: float) -> None:
     world = World()
-    for link in world.engine.links:
-        link.connected(link.epoch, world.now)
+    for connection in world.engine.connections:
+        connection.connected(connection.epoch, world.now)
     call = world.ready(seconds)
     world.pass_time(seconds)
     assert "a proxy may wait for the client's first byte" in str(call.outcome)
@@ -97,7 +97,7 @@ def test_a_server_that_does_not_speak_first(seconds: float) -> None:
 
 def test_a_slow_look_up_has_its_own_time_and_is_not_repeated() -> None:
     world = World(resolves=False)
-    first, second = world.engine.links
+    first, second = world.engine.connections
     call = world.ready(29)
     world.pass_time(29)
     assert "is still being looked up" in str(call.outcome)
@@ -128,14 +128,14 @@ class SilentConnector:
 
 def test_sixteen_addresses_are_tried_and_each_has_five_seconds() -> None:
     world = World(resolves=False)
-    link = world.engine.links[0]
-    link.looked_up([(socket.AF_INET, socket.SOCK_STREAM, 0, "", None)] * 20, world.now)
+    connection = world.engine.connections[0]
+    connection.looked_up([(socket.AF_INET, socket.SOCK_STREAM, 0, "", None)] * 20, world.now)
     connector = SilentConnector(world)
-    Dialer(world.engine, link, connector, lambda _: None).advance(world.now)
+    Dialer(world.engine, connection, connector, lambda _: None).advance(world.now)
     world.pass_time(8.8)
     assert connector.begun == [1000 + step / 4 for step in range(16)]
     assert connector.aborted == [at + 5 for at in connector.begun]
-    assert "no connection within 5 s" in link.failure
+    assert "no connection within 5 s" in connection.failure
 
 
 @contextlib.contextmanager

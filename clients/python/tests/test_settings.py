@@ -9,8 +9,8 @@ import pytest
 
 from support import FINGERPRINT, settings
 from ticketing import Domain, InvalidInputError
-from ticketing._keys import check_key, check_keys
-from ticketing._settings import check_terms
+from ticketing._config.keys import check_key, check_keys
+from ticketing._config.settings import check_terms
 
 TOKEN = b"0123456789abcdef"
 

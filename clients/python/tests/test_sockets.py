@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from ticketing._sockets import open_socket
+from ticketing._backends.sockets import open_socket
 
 
 @pytest.mark.skipif(not hasattr(socket, "TCP_KEEPIDLE"), reason="this platform lacks the options")

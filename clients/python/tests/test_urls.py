@@ -18,11 +18,11 @@ import pytest
 
 from lock_server import serve_locks
 from ticketing import AsyncBroker, Broker, InvalidInputError, Listener
-from ticketing._environment import read_environment
+from ticketing._config.environment import read_environment
+from ticketing._config.settings import Settings
+from ticketing._config.target import Target
+from ticketing._config.url import parse_url
 from ticketing._limits import TOKEN_FILE_SIZE_BYTES_MAX
-from ticketing._settings import Settings
-from ticketing._target import Target
-from ticketing._url import parse_url
 
 TABLE = json.loads((Path(__file__).parents[3] / "vectors/inputs/urls.json").read_text("utf-8"))
 SECRET: str = TABLE["secret"]

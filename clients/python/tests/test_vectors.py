@@ -14,8 +14,8 @@ from support import (
 )
 from ticketing import InvalidInputError
 from ticketing import _wire as wire
-from ticketing._keys import check_key, check_keys
-from ticketing._session import Session
+from ticketing._config.keys import check_key, check_keys
+from ticketing._core.session import Session
 
 Case = dict[str, Any]
 

@@ -8,13 +8,13 @@ import threading
 
 import pytest
 
-from ticketing import _waiter
-from ticketing._waiter import Waiter
+from ticketing._api import waiter
+from ticketing._api.waiter import Waiter
 
 
 @pytest.fixture(autouse=True)
 def in_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_waiter, "_WAITS_IN_STEPS", True, raising=False)
+    monkeypatch.setattr(waiter, "_WAITS_IN_STEPS", True, raising=False)
 
 
 def test_a_signal_that_wakes_no_thread_ends_a_call() -> None:

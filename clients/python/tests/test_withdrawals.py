@@ -4,7 +4,7 @@ import pytest
 
 import ticketing
 from support import World, settings
-from ticketing._grant import Grant
+from ticketing._core.lease import Grant
 
 
 def single(**changes: object) -> World:
@@ -14,14 +14,14 @@ def single(**changes: object) -> World:
 def test_a_cancelled_acquire_is_withdrawn_once_over_its_own_connection() -> None:
     world = single(pending_limit=1)
     call = world.acquire("k")
-    link, acquire = world.one()
+    connection, acquire = world.one()
     call.cancel(world.now)
     assert isinstance(call.outcome, ticketing.CancelledError)
     assert not world.engine._acquires
-    over, request = world.withdrawal(link, acquire)
-    assert over is link
-    world.reply(link, "T", acquire.request_id)
-    world.reply(link, "R", request.request_id)
+    over, request = world.withdrawal(connection, acquire)
+    assert over is connection
+    world.reply(connection, "T", acquire.request_id)
+    world.reply(connection, "R", request.request_id)
     world.pass_time(20)
     assert world.sent() == []
     assert world.disconnects == []
@@ -30,9 +30,9 @@ def test_a_cancelled_acquire_is_withdrawn_once_over_its_own_connection() -> None
 def test_a_grant_that_races_with_the_withdrawal_is_released() -> None:
     world = single()
     call = world.acquire("k")
-    link, acquire = world.one()
+    connection, acquire = world.one()
     call.cancel(world.now)
-    world.reply(link, "A", acquire.request_id, 77)
+    world.reply(connection, "A", acquire.request_id, 77)
     withdrawal, release = sorted((request for _, request in world.sent()), key=lambda r: r.token)
     assert withdrawal.token == acquire.request_id
     assert (release.op, release.token, release.keys) == ("R", 77, (b"k",))
@@ -41,19 +41,19 @@ def test_a_grant_that_races_with_the_withdrawal_is_released() -> None:
 @pytest.mark.parametrize("ends", ["answered", "lost"])
 def test_an_older_server_keeps_a_cancelled_acquire_pending(ends: str) -> None:
     world = single(pending_limit=1)
-    world.cut(world.engine.links[1])
+    world.cut(world.engine.connections[1])
     for _ in range(2):
         # The client learns from the first answer that the server does not know withdrawals.
         call = world.acquire("k")
-        link, acquire = world.one()
+        connection, acquire = world.one()
         call.cancel(world.now)
-        _, request = world.withdrawal(link, acquire)
-        world.reply(link, "N", request.request_id)
+        _, request = world.withdrawal(connection, acquire)
+        world.reply(connection, "N", request.request_id)
     assert isinstance(world.acquire("k").outcome, ticketing.ClientCapacityError)
     if ends == "answered":
-        world.reply(link, "T", acquire.request_id)
+        world.reply(connection, "T", acquire.request_id)
     else:
-        world.cut(link)
+        world.cut(connection)
     world.acquire("k")
 
 
@@ -61,15 +61,15 @@ def test_an_older_server_keeps_a_cancelled_acquire_pending(ends: str) -> None:
 def test_a_lost_acquire_is_withdrawn_and_sent_again(leadership_is_lost: bool) -> None:
     world = single()
     call = world.acquire("k", wait=10)
-    link, acquire = world.one()
+    connection, acquire = world.one()
     world.pass_time(2.5)
     if leadership_is_lost:
-        world.reply(link, "I", acquire.request_id)
-        assert world.disconnects == [link]
+        world.reply(connection, "I", acquire.request_id)
+        assert world.disconnects == [connection]
     else:
-        world.cut(link)
-    over, request = world.withdrawal(link, acquire)
-    assert over is not link
+        world.cut(connection)
+    over, request = world.withdrawal(connection, acquire)
+    assert over is not connection
     world.reply(over, "R", request.request_id)
     over, again = world.one()
     assert (again.op, again.keys, again.wait) == ("A", (b"k",), 8)
@@ -80,9 +80,9 @@ def test_a_lost_acquire_is_withdrawn_and_sent_again(leadership_is_lost: bool) ->
 def test_a_lost_acquire_times_out_if_it_is_withdrawn_after_its_wait() -> None:
     world = single()
     call = world.acquire("k", wait=1)
-    link, acquire = world.one()
-    world.cut(link)
-    over, request = world.withdrawal(link, acquire)
+    connection, acquire = world.one()
+    world.cut(connection)
+    over, request = world.withdrawal(connection, acquire)
     world.pass_time(1)
     assert call.outcome is None
     world.reply(over, "R", request.request_id)
@@ -93,9 +93,9 @@ def test_a_lost_acquire_times_out_if_it_is_withdrawn_after_its_wait() -> None:
 def test_a_lost_acquire_is_indeterminate_with_an_older_server(op: str, value: int) -> None:
     world = single()
     call = world.acquire("k")
-    link, acquire = world.one()
-    world.cut(link)
-    over, request = world.withdrawal(link, acquire)
+    connection, acquire = world.one()
+    world.cut(connection)
+    over, request = world.withdrawal(connection, acquire)
     world.reply(over, op, request.request_id, value)
     assert isinstance(call.outcome, ticketing.IndeterminateError)
     world.pass_time(20)
@@ -106,8 +106,8 @@ def test_a_lost_acquire_is_indeterminate_without_an_answer_within_the_grace() ->
     world = single()
     call = world.acquire("k", wait=2)
     world.one()
-    for link in world.engine.links:
-        world.cut(link)
+    for connection in world.engine.connections:
+        world.cut(connection)
     world.pass_time(6.9)
     assert call.outcome is None
     world.pass_time(0.1)
@@ -120,12 +120,12 @@ def test_a_cancelled_acquire_is_withdrawn_until_that_is_confirmed_if_its_connect
 ):
     world = single()
     call = world.acquire("k", wait=60)
-    link, acquire = world.one()
+    connection, acquire = world.one()
     call.cancel(world.now)
-    world.withdrawal(link, acquire)
-    world.cut(link)
+    world.withdrawal(connection, acquire)
+    world.cut(connection)
     for _ in range(10):
-        over, request = world.withdrawal(link, acquire)
+        over, request = world.withdrawal(connection, acquire)
         world.keep_alive(over)
         world.pass_time(2)
     world.reply(over, "R", request.request_id)
@@ -136,9 +136,9 @@ def test_a_cancelled_acquire_is_withdrawn_until_that_is_confirmed_if_its_connect
 def test_close_waits_for_the_withdrawal_of_a_lost_acquire() -> None:
     world = single()
     call = world.acquire("k")
-    link, acquire = world.one()
-    world.cut(link)
-    over, request = world.withdrawal(link, acquire)
+    connection, acquire = world.one()
+    world.cut(connection)
+    over, request = world.withdrawal(connection, acquire)
     world.engine.close(world.now)
     assert isinstance(call.outcome, ticketing.IndeterminateError)
     assert not world.closed

@@ -8,8 +8,9 @@ AsyncBroker is the same for asyncio. Times are in seconds. Every error is a Tick
 class says whether the lock is held. After IndeterminateError, do not enter the critical section.
 """
 
-from ._aio import AsyncBroker, AsyncTicket
-from ._blocking import Broker, Cancellation, Ticket
+from ._api.aio import AsyncBroker, AsyncTicket
+from ._api.blocking import Broker, Cancellation, Ticket
+from ._config.settings import Domain
 from ._errors import (
     BusyError,
     CancelledError,
@@ -30,7 +31,6 @@ from ._errors import (
     UnauthorizedError,
 )
 from ._listener import Listener
-from ._settings import Domain
 
 __all__ = [
     "AsyncBroker",

@@ -8,13 +8,13 @@ import math
 import re
 from typing import Final, Generic, TypeVar
 
+from ._api.ticket import BaseTicket
 from ._clocks import monotonic
+from ._core.lease import Grant
+from ._core.renewal import Hold
+from ._core.timers import TimerOwner
 from ._errors import InvalidInputError
-from ._grant import Grant
-from ._holding import Hold
 from ._limits import HOLD_SECONDS_MAX, KEY_SIZE_BYTES_MAX
-from ._ticket import BaseTicket
-from ._timers import TimerOwner
 
 T = TypeVar("T", bound=BaseTicket)
 

@@ -31,8 +31,8 @@ FINGERPRINT_SIZE_BYTES: Final = 32
 
 #: Longest hold: 30 days.
 HOLD_SECONDS_MAX: Final = 30 * 86_400
-#: Restarts of a long hold in the time of one lease.
-RESTARTS_PER_LEASE: Final = 3
+#: Renewals of a long hold in the time of one lease.
+RENEWALS_PER_LEASE: Final = 3
 
 #: The port of an address that has none.
 PORT_DEFAULT: Final = 5225
@@ -46,7 +46,7 @@ PENDING_LIMIT_MAX: Final = 16_384
 OUTSTANDING_MAX: Final = 2 * PENDING_LIMIT_MAX
 
 #: Releases and withdrawals that go on after their time. Further ones end with their leases.
-LEFTOVER_COUNT_MAX: Final = 16_384
+BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 
 #: Addresses of one host that are tried.
 ADDRESS_COUNT_MAX: Final = 16
@@ -96,9 +96,9 @@ class Timing:
     #: Time that closing waits for pending releases and withdrawals.
     close_drain: float = 5.0
     #: Time after the start of a release or withdrawal at which it ends even in the background.
-    leftover_window: float = 600.0
+    background_window: float = 600.0
     #: Pause between attempts after the release window.
-    leftover_pause: float = 1.0
+    background_pause: float = 1.0
     #: Time without a byte after a release, withdrawal or probe that makes a connection suspect.
     silence: float = 2.0
     #: Time for a suspect connection to receive a byte.

@@ -28,8 +28,8 @@ NO_SLOT: Final = 255
 NOT_ACTIVE: Final = 3
 NO_LEADER: Final = 4
 
-#: The first of two keys in a RELEASE_SET that restarts a lease.
-RESTART_MARKER: Final = b" "
+#: The first of two keys in a RELEASE_SET that renewals a lease.
+RENEWAL_MARKER: Final = b" "
 
 HELLO_SIZE_BYTES: Final = 28
 ACCEPTED: Final = 1

@@ -25,13 +25,13 @@ from ._adapting import (
     key_of,
     log_loss,
 )
-from ._aio import AsyncBroker, AsyncTicket
-from ._blocking import Broker, Ticket
+from ._api.aio import AsyncBroker, AsyncTicket
+from ._api.blocking import Broker, Ticket
+from ._api.ticket import BaseTicket
 from ._clocks import monotonic
+from ._config.settings import check_terms
 from ._errors import InsufficientLeaseError, InvalidInputError, TimeoutError
 from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX
-from ._settings import check_terms
-from ._ticket import BaseTicket
 
 __all__ = ["current_ticket", "run_once"]
 

@@ -15,14 +15,14 @@ from types import SimpleNamespace, TracebackType
 from typing import Final, Generic, Literal, NoReturn, TypeVar
 
 from ._adapting import LOGGER, Held, TimeLimit, check_seconds, key_of
-from ._aio import AsyncBroker, AsyncTicket
-from ._blocking import Broker, Ticket
+from ._api.aio import AsyncBroker, AsyncTicket
+from ._api.blocking import Broker, Ticket
+from ._api.waiter import Waiter
 from ._clocks import monotonic
+from ._config.settings import check_terms
+from ._core.request import Promise
 from ._errors import InvalidInputError, TimeoutError
 from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, WAIT_SECONDS_MAX
-from ._requests import Promise
-from ._settings import check_terms
-from ._waiter import Waiter
 
 __all__ = ["AsyncLock", "Lock", "LockError", "LockNotOwnedError"]
 

@@ -8,10 +8,10 @@ from weakref import WeakSet
 
 import pytest
 
-from ._blocking import Broker
-from ._environment import URL, VARIABLES
-from ._target import Target
-from ._url import parse_url
+from ._api.blocking import Broker
+from ._config.environment import URL, VARIABLES
+from ._config.target import Target
+from ._config.url import parse_url
 from .testing import DevServer
 
 __all__ = ["ticketing_broker", "ticketing_server"]

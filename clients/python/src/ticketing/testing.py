@@ -22,10 +22,10 @@ from types import TracebackType
 from typing import IO, Final
 
 from . import _limits as limits
-from ._blocking import Broker
-from ._environment import URL
+from ._api.blocking import Broker
+from ._backends.fork import Owner
+from ._config.environment import URL
 from ._listener import Listener
-from ._owner import Owner
 
 __all__ = ["DevServer", "DevServerError"]
 

@@ -22,9 +22,12 @@ def broker(process: int) -> Broker:
 
 INHERITED = broker(os.getpid())
 # A thread that wants the interpreter at the moment of such a fork can block the child.
-while not all(link.session and link.session.accepted for link in INHERITED._engine.links):
+while not all(
+    connection.session and connection.session.accepted
+    for connection in INHERITED._engine.connections
+):
     time.sleep(0.01)
-while not INHERITED._worker._sleep:
+while not INHERITED._backend._sleep:
     time.sleep(0.01)
 
 

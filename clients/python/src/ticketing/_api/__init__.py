@@ -1,0 +1,1 @@
+"""The public API: the blocking and the asyncio broker, and their tickets."""

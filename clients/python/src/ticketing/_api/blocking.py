@@ -1,0 +1,235 @@
+"""The blocking client."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable
+from types import TracebackType
+
+from .._backends.thread import ThreadBackend
+from .._clocks import monotonic
+from .._config.keys import check_key, check_keys
+from .._config.settings import Settings, Terms, check_terms
+from .._config.target import Target
+from .._core.acquire import AcquireCall
+from .._core.lease import Grant
+from .._core.ready import ReadyCall
+from .._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
+from .._listener import run_in_thread
+from .broker import BaseBroker
+from .cancellation import Cancellation
+from .ticket import BaseTicket
+from .waiter import Waiter
+
+__all__ = ["Broker", "Cancellation", "Ticket"]
+
+
+class Ticket(BaseTicket):
+    """A held lock. As a context manager, it is released at the end of the block. Thread-safe.
+
+    A ticket that is garbage-collected while it is held is released in the background, with a
+    RuntimeWarning.
+    """
+
+    __slots__ = ()
+
+    _broker: Broker
+
+    def release(self) -> bool:
+        """Release the lock and wait up to 5 s for a definite answer.
+
+        Returns True if the lock was released, False if it was no longer held. A second call returns
+        the result of the first. After an error, it tries again.
+
+        If the release is not confirmed, the broker goes on with it in the background. The lock ends
+        with its lease at the latest.
+
+        Raises:
+            ReleaseUnconfirmedError: no definite answer came within 5 s.
+            RejectedError: the server rejected the request.
+            ClosedError: the broker is closed.
+
+        """
+        return unwrap(self._released())
+
+    def _released(self) -> bool | TicketingError:
+        backend = self._broker._backend
+        backend.check_caller()
+        waiter: Waiter[bool | TicketingError] = Waiter()
+        backend.submit(lambda: self._begin_release(waiter, monotonic()))
+        timing = self._broker._timing
+        return waiter.wait(timing.release_window + timing.caller_margin, ReleaseUnconfirmedError)
+
+    @staticmethod
+    def _run(callback: Callable[[], object]) -> None:
+        run_in_thread(callback)
+
+    def __enter__(self) -> Ticket:
+        return self
+
+    def __exit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        if self._broker._owner.is_current():
+            has_overrun = self._has_overrun()
+            self._end_block(exc, has_overrun, self._released())
+
+
+class Broker(BaseBroker):
+    """A blocking client of one lock server or one cluster. Thread-safe.
+
+    It connects in a background thread and reconnects until it is closed. Share one broker in the
+    whole process. A broker that is garbage-collected, with all its tickets, closes in the
+    background, with a ResourceWarning.
+
+        with Broker("127.0.0.1:5225") as broker:
+            with broker.acquire("order-1234", wait=5, lease=30) as ticket:
+                ...
+
+    In a fork of the process (os.fork, or multiprocessing with the start method "fork"), calls on
+    the broker and its tickets raise ClosedError. Create a new broker in the child.
+    """
+
+    def _start(self) -> None:
+        self._backend = ThreadBackend(self._settings, self._timing, self._owner)
+        self._engine = self._backend.engine
+
+    def _move_to(self, target: Target) -> None:
+        """Go on with other servers, unless it is closed. For tests: no call may be pending."""
+        if self._backend.stopping or not self._owner.is_current():
+            return
+        self._backend.close()
+        self._settings = Settings.check(
+            [str(address) for address in target.addresses],
+            fingerprint=target.fingerprint,
+            token=target.read_token(),
+            ssl=target.trust(),
+            server_hostname=target.server_name,
+            pending_limit=self._settings.pending_limit,
+            listener=self._settings.listener,
+        )
+        self._start()
+
+    def _post(self, work: Callable[[], None]) -> None:
+        self._backend.post(work)
+
+    def acquire(
+        self,
+        key: str,
+        *,
+        wait: float,
+        lease: float,
+        budget: float = 0,
+        hold_max: float | None = None,
+        cancellation: Cancellation | None = None,
+    ) -> Ticket:
+        """Acquire the lock on one key.
+
+        Requests for a key are granted in the order they arrive. Locks are not re-entrant. If the
+        calling thread is interrupted (KeyboardInterrupt), the request is withdrawn in the
+        background, and the lock is not held.
+
+        Args:
+            key: 1 to 128 bytes of UTF-8 without space, LF and CR.
+            wait: longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one
+                immediate try.
+            lease: time after which the lock ends unless it is released: 1 to 250 s, whole seconds
+                only. Time in the queue costs at most 2 s of it.
+            budget: least time that the work needs, shorter than the lease. A lock granted with less
+                time left is released and reported as InsufficientLeaseError.
+            hold_max: keeps the lock for up to this time by renewing its lease: whole seconds,
+                from the lease to 30 days. The server must allow long holds.
+            cancellation: lets another thread cancel the call with CancelledError.
+
+        Raises:
+            TicketingError: the class of the error says whether the lock is held.
+
+        """
+        keys = (check_key(key),)
+        return self._acquire(keys, check_terms(wait, lease, budget, hold_max), cancellation)
+
+    def acquire_set(
+        self,
+        keys: Iterable[str],
+        *,
+        wait: float,
+        lease: float,
+        budget: float = 0,
+        hold_max: float | None = None,
+        cancellation: Cancellation | None = None,
+    ) -> Ticket:
+        """Acquire the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+
+        The order of the keys does not matter, and duplicates are ignored. See acquire().
+        """
+        checked = check_keys(keys)
+        return self._acquire(checked, check_terms(wait, lease, budget, hold_max), cancellation)
+
+    def _acquire(
+        self, keys: tuple[bytes, ...], terms: Terms, cancellation: Cancellation | None
+    ) -> Ticket:
+        backend, engine = self._backend, self._engine
+        backend.check_caller()
+        waiter: Waiter[Grant | TicketingError] = Waiter()
+        call = AcquireCall(engine, keys, terms, waiter, monotonic())
+        timing = self._timing
+        limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
+        if terms.hold_max:
+            limit += timing.release_window
+        try:
+            backend.submit(lambda: engine.acquire(call, monotonic()))
+            if cancellation is None:
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+            with cancellation._watch(lambda: backend.post(lambda: call.cancel(monotonic()))):
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+        except BaseException:
+            # After a signal or the time limit, the lock may be held without a ticket.
+            backend.post(lambda: call.discard(monotonic()))
+            raise
+
+    def ready(self, timeout: float) -> None:
+        """Wait up to `timeout` seconds until a connection is usable. Acquires do this themselves.
+
+        Raises:
+            NotConnectedError: no server could be reached.
+            UnauthorizedError: the server refused the token.
+
+        """
+        self._backend.check_caller()
+        engine = self._engine
+        waiter: Waiter[bool | TicketingError] = Waiter()
+        call = ReadyCall(engine, timeout, waiter)
+        self._backend.post(lambda: engine.ready(call, monotonic()))
+        limit = min(max(0, timeout) + self._timing.caller_margin, threading.TIMEOUT_MAX)
+        unwrap(waiter.wait(limit, stalled))
+
+    def __del__(self) -> None:
+        backend: ThreadBackend | None = getattr(
+            self, "_backend", None
+        )  # None after an invalid setting.
+        if backend is not None and not backend.stopping and self._owner.is_current():
+            backend.stop()
+            self._warn_of_drop()
+
+    def close(self) -> None:
+        """Refuse new acquires, withdraw pending ones, and close the connections.
+
+        It waits up to 5 s for that and for releases, also for those that begin in the meantime.
+        Pending acquires fail at once: with IndeterminateError if the request may have been sent,
+        otherwise with ClosedError. It can be called more than once.
+        """
+        self._backend.close()
+
+    def __enter__(self) -> Broker:
+        return self
+
+    def __exit__(
+        self,
+        exc_type: type[BaseException] | None,
+        exc: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self.close()

@@ -1,0 +1,176 @@
+"""The common part of the two brokers."""
+
+from __future__ import annotations
+
+import os
+import ssl as _ssl
+import warnings
+from collections.abc import Callable, Mapping, Sequence
+from typing import ClassVar, NoReturn, TypeVar
+
+from .. import _limits as limits
+from .._backends.fork import Owner
+from .._config.environment import read_environment
+from .._config.settings import Domain, Settings
+from .._config.target import Target
+from .._config.url import parse_url
+from .._core.engine import Engine
+from .._listener import Listener
+
+B = TypeVar("B", bound="BaseBroker")
+
+
+class BaseBroker:
+    """A client of one lock server or one cluster."""
+
+    _timing: ClassVar[limits.Timing] = limits.Timing()
+    _engine: Engine
+
+    def __init__(
+        self,
+        addresses: str | Sequence[str],
+        *,
+        fingerprint: str | bytes | None = None,
+        token: bytes | str | None = None,
+        ssl: bool | str | os.PathLike[str] | _ssl.SSLContext = False,
+        server_hostname: str | None = None,
+        pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
+        listener: Listener | None = None,
+        release_queue_limit: int | None = None,
+    ) -> None:
+        """Check the settings and connect in the background.
+
+        Args:
+            addresses: "host:port", or "[addr]:port" for IPv6: 1 for a single server; 3 or 5 for a
+                cluster, in any order. The port is 5225 if it is left out.
+            fingerprint: the cluster's identity: 32 bytes, or 64 hexadecimal digits. Required for a
+                cluster, refused for a single server.
+            token: client token: 16 to 4096 bytes after a final line end is removed. Without a
+                token, every address must be a loopback address.
+            ssl: True to trust the system's certificate authorities, the path of a PEM file to trust
+                those in it, or an ssl.SSLContext.
+            server_hostname: name that the server's certificate must be valid for. The default is
+                the host of the address.
+            pending_limit: number of acquires that may be pending: 1 to 16,384.
+            listener: gets the events of connections, acquires and releases.
+            release_queue_limit: deprecated, and without effect: releases have no limit.
+
+        Raises:
+            InvalidInputError: a setting is invalid.
+            RuntimeError: AsyncBroker was created without a running event loop.
+
+        """
+        if release_queue_limit is not None:
+            warnings.warn(
+                "release_queue_limit has no effect, because releases have no limit; remove it",
+                DeprecationWarning,
+                stacklevel=2,
+            )
+        self._settings = Settings.check(
+            addresses,
+            fingerprint=fingerprint,
+            token=token,
+            ssl=ssl,
+            server_hostname=server_hostname,
+            pending_limit=pending_limit,
+            listener=listener,
+        )
+        self._owner = Owner()
+        self._start()
+
+    # Python shows this name in errors about the arguments.
+    __init__.__qualname__ = "Broker.__init__"
+
+    @classmethod
+    def from_url(
+        cls: type[B],
+        url: str,
+        *,
+        token: bytes | str | None = None,
+        ssl: _ssl.SSLContext | None = None,
+        pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
+        listener: Listener | None = None,
+    ) -> B:
+        """Create a broker for a URL, and connect in the background.
+
+        Args:
+            url: ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]. With
+                ticketings:// it uses TLS, and can also have ca=PATH and server_name=NAME.
+            token: the client token, for a URL that has none.
+            ssl: replaces the system's authorities, for a URL with TLS and without ca.
+            pending_limit: number of acquires that may be pending: 1 to 16,384.
+            listener: gets the events of connections, acquires and releases.
+
+        Raises:
+            InvalidInputError: the URL or a file is invalid, or an argument contradicts the URL.
+
+        """
+        return cls._of(parse_url(url).beside(token, ssl), pending_limit, listener)
+
+    @classmethod
+    def from_env(
+        cls: type[B],
+        environment: Mapping[str, str] | None = None,
+        *,
+        pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
+        listener: Listener | None = None,
+    ) -> B:
+        """Create a broker for TICKETING_URL or the other variables of the command line.
+
+        Without any of them, the address is 127.0.0.1:5225.
+
+        Args:
+            environment: the variables. The default is os.environ.
+            pending_limit: number of acquires that may be pending: 1 to 16,384.
+            listener: gets the events of connections, acquires and releases.
+
+        Raises:
+            InvalidInputError: a variable or a file is invalid, or variables contradict each other.
+
+        """
+        target = read_environment(os.environ if environment is None else environment)
+        broker = cls._of(target, pending_limit, listener)
+        broker._made_from_env(target)
+        return broker
+
+    def _made_from_env(self, target: Target) -> None:
+        """The fixture ticketing_server replaces this, to learn of the brokers of a test."""
+
+    @classmethod
+    def _of(cls: type[B], target: Target, pending_limit: int, listener: Listener | None) -> B:
+        target.check()
+        return cls(
+            [str(address) for address in target.addresses],
+            fingerprint=target.fingerprint,
+            token=target.read_token(),
+            ssl=target.trust(),
+            server_hostname=target.server_name,
+            pending_limit=pending_limit,
+            listener=listener,
+        )
+
+    def _start(self) -> None:
+        """Create the engine and start to connect."""
+        raise NotImplementedError
+
+    def _post(self, work: Callable[[], None]) -> None:
+        """Run a function in the engine's thread. Can be called in any thread."""
+        raise NotImplementedError
+
+    def _warn_of_drop(self) -> None:
+        """Warn that the broker was not closed. Call it last, because a warning can raise."""
+        warnings.warn(
+            f"{self!r} was dropped without being closed", ResourceWarning, stacklevel=3, source=self
+        )
+
+    def __reduce__(self) -> NoReturn:
+        # Called by copy and pickle.
+        raise TypeError(
+            f"a {type(self).__name__} cannot be copied or pickled: pass the object itself, or "
+            "create another one"
+        )
+
+    @property
+    def domain(self) -> Domain:
+        """The fencing domain of this broker's tokens."""
+        return self._settings.domain

@@ -1,0 +1,195 @@
+"""The common part of the two tickets."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+import warnings
+from collections.abc import Callable
+from typing import NoReturn
+
+from .._clocks import faked_lead, monotonic
+from .._config.keys import decoded
+from .._config.settings import Domain
+from .._core.lease import Grant
+from .._core.lease_end import LeaseEnd
+from .._core.release import ReleaseCall
+from .._core.request import Promise
+from .._errors import LeaseEndedError, TicketingError
+from .._listener import run
+from .broker import BaseBroker
+
+LOGGER = logging.getLogger("ticketing")
+
+
+class BaseTicket:
+    """A held lock."""
+
+    __slots__ = ("_broker", "_grant", "_keys", "_lease_end", "_release")
+
+    _broker: BaseBroker
+
+    def __init__(self, keys: tuple[bytes, ...], grant: Grant, broker: BaseBroker) -> None:
+        self._keys = keys
+        self._grant = grant
+        self._broker = broker  # Keeps the broker open.
+        self._lease_end: LeaseEnd | None = None
+        #: The last release. Only the engine's thread changes it. It must be set last: __del__ needs
+        #: the others.
+        self._release: ReleaseCall | None = None
+
+    @property
+    def key(self) -> str:
+        """The key, or the first of a set."""
+        return self._keys[0].decode()
+
+    @property
+    def keys(self) -> tuple[str, ...]:
+        """All keys, ascending bytewise."""
+        return decoded(self._keys)
+
+    @property
+    def token(self) -> int:
+        """The fencing token, larger than every token granted before in the same domain.
+
+        Send it with every protected write. The database must refuse a token below the highest it
+        has seen, in the same transaction.
+        """
+        return self._grant.token
+
+    @property
+    def domain(self) -> Domain:
+        """The fencing domain of the token."""
+        return self._broker.domain
+
+    @property
+    def valid_before(self) -> float:
+        """The time from which the holder must not rely on the lock, on time.monotonic()'s clock.
+
+        It is never later than the end of the lease at the server, and at most about 2 s earlier.
+        It moves earlier when the wall clock shows that the machine was suspended. With
+        hold_max, it moves later with each renewal of the lease, until it has passed once.
+        """
+        return self._grant.valid_before() + faked_lead()
+
+    @property
+    def remaining(self) -> float:
+        """Seconds until valid_before. Negative after that time."""
+        now = monotonic()  # First, so that a hold that seems to have ended stays so.
+        return self._grant.valid_before() - now
+
+    def on_lease_end(self, callback: Callable[[], object]) -> None:
+        """Call a function at valid_before, unless the lock is released before that.
+
+        With asyncio, it is called in the event loop, so it must return soon. Otherwise it is called
+        in a thread of its own, where sys.exit() does not end the program. It is called even if
+        the broker has closed. Thread-safe.
+        """
+        self._broker._owner.check()
+        self._broker._post(lambda: self._watch_lease(callback))
+
+    def abandon(self) -> None:
+        """Release the lock in the background, without waiting for the outcome. Thread-safe."""
+        self._broker._owner.check()
+        self._broker._post(lambda: self._begin_release(None, monotonic()))
+
+    # In the engine's thread.
+
+    @staticmethod
+    def _run(callback: Callable[[], object]) -> None:
+        """Run a function of the program at the end of the lease."""
+        run(callback)
+
+    def _watch_lease(self, callback: Callable[[], object]) -> None:
+        if self._release is None:
+            if self._lease_end is None:
+                broker = self._broker
+                self._lease_end = LeaseEnd(broker._engine, self._grant, self._run, broker._post)
+            self._lease_end.add(callback, monotonic())
+
+    def _begin_release(self, promise: Promise[bool | TicketingError] | None, now: float) -> None:
+        """Release the lock. Calls during a release share its outcome."""
+        call = self._release
+        if call is not None and not call.failed:
+            call.join(promise)
+            return
+        engine, grant = self._broker._engine, self._grant
+        grant.stop()
+        if call is not None:
+            call.supersede(now)
+        if self._lease_end is not None:
+            self._lease_end.cancel()
+        call = self._release = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
+        call.join(promise)
+        engine.release(call, now)
+
+    # In any thread.
+
+    def __del__(self) -> None:
+        try:
+            if self._release is not None:
+                return
+        except AttributeError:  # A signal handler has interrupted the constructor.
+            return
+        engine, grant, lease_end = self._broker._engine, self._grant, self._lease_end
+        # The server ends a lease later than valid_before.
+        if engine.closed or not self._broker._owner.is_current():
+            return
+        call = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
+
+        def release() -> None:
+            grant.stop()
+            if lease_end is not None:
+                lease_end.cancel()
+            engine.release(call, monotonic())
+
+        self._broker._post(release)
+        if grant.needs_release:
+            self._warn_of_drop()
+
+    def _warn_of_drop(self) -> None:
+        """Warn that the ticket was not released. Call it last, because a warning can raise."""
+        if self.remaining <= 0:
+            message = f"{self!r} was dropped without being released"
+            warnings.warn(message, ResourceWarning, stacklevel=3, source=self)
+            return
+        frame = inspect.currentframe()
+        while frame is not None and frame.f_back is not None and frame.f_globals is globals():
+            frame = frame.f_back
+        # Python hides a ResourceWarning by default, and warn() would remember each text for ever.
+        warnings.warn_explicit(
+            f"{self!r} was dropped without being released, so its lock is released now; keep the "
+            "ticket while the work goes on, and use a with block or call release()",
+            RuntimeWarning,
+            frame.f_code.co_filename if frame else __file__,
+            frame.f_lineno if frame else 0,
+            frame.f_globals.get("__name__", __name__) if frame else __name__,
+            source=self,
+        )
+
+    def __reduce__(self) -> NoReturn:
+        # Called by copy and pickle. Dropping a copy would release the lock.
+        raise TypeError(
+            f"a ticket cannot be copied or pickled ({self!r}): pass the object itself or its token"
+        )
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.keys} token={self.token} domain={self.domain}>"
+
+    def _has_overrun(self) -> bool:
+        """Whether the lease has ended before the lock was released."""
+        return self._release is None and self.remaining <= 0
+
+    def _end_block(
+        self, error: BaseException | None, has_overrun: bool, outcome: bool | TicketingError
+    ) -> None:
+        """Raise LeaseEndedError if a with block took too long, unless it has raised an error.
+
+        A failed release is only logged: the work is done.
+        """
+        if has_overrun and error is None:
+            raise LeaseEndedError
+        if outcome is False:
+            LOGGER.warning("%r was no longer held when it was released", self)
+        elif outcome is not True:
+            LOGGER.warning("%r was not released and ends with its lease: %s", self, outcome)

@@ -1,0 +1,61 @@
+"""Blocks threads until a call has ended."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from .._clocks import monotonic
+
+T = TypeVar("T")
+
+#: On Windows, Ctrl-C does not end the wait for a lock. Python handles it between two waits.
+_WAITS_IN_STEPS = sys.platform == "win32"
+_STEP_SECONDS = 0.1
+
+
+class Waiter(Generic[T]):
+    """Blocks a thread until another one passes the outcome of its call.
+
+    threading.Event would not do: a signal handler that raises an exception can leave its lock
+    locked, and then the thread of the broker would block too.
+    """
+
+    __slots__ = ("_lock", "_outcome")
+
+    _outcome: T
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def done(self) -> bool:
+        """Whether no thread waits any more. That is not known."""
+        return False
+
+    def set_result(self, outcome: T) -> None:
+        """Wake the thread."""
+        self._outcome = outcome
+        self._lock.release()
+
+    def wait(self, seconds: float, overdue: Callable[[], T]) -> T:
+        """Block the thread and return the outcome, once. Python still handles signals.
+
+        After the time, it returns the result of `overdue`. The time does not depend on the clock
+        of the engine.
+        """
+        if not (self._step(seconds) if _WAITS_IN_STEPS else self._lock.acquire(True, seconds)):
+            return overdue()
+        outcome = self._outcome
+        del self._outcome
+        return outcome
+
+    def _step(self, seconds: float) -> bool:
+        end = monotonic() + seconds
+        while not self._lock.acquire(True, min(seconds, _STEP_SECONDS)):
+            seconds = end - monotonic()
+            if seconds <= 0:
+                return False
+        return True

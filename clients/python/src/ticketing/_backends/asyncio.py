@@ -1,0 +1,314 @@
+"""Connects an engine to asyncio. The engine makes all decisions."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Callable, Coroutine
+from math import inf
+from threading import Timer, get_ident
+from typing import Any, cast
+
+from .._clocks import faked_lead, monotonic
+from .._config.settings import Settings
+from .._core.connection import Action, Connection, Phase, connect_failure, loss
+from .._core.engine import Engine
+from .._core.renewal import Hold
+from .._limits import Timing
+from . import resolver
+from .connectors import LoopConnector
+from .dialer import Dialer
+from .fork import Owner
+from .renewal_thread import RenewalThread
+
+#: Without a buffer of its own, a transport would map and unmap 256 KiB for each read.
+_RECEIVE_SIZE_BYTES = 1 << 14
+
+
+class _Transport(asyncio.BufferedProtocol):
+    """A TCP or TLS transport of a connection."""
+
+    def __init__(self, backend: AsyncioBackend, connection: Connection, epoch: int) -> None:
+        self._backend = backend
+        self._connection = connection
+        self._epoch = epoch
+        self._paused = False
+        self._buffer = memoryview(bytearray(_RECEIVE_SIZE_BYTES))
+        self._stream: asyncio.Transport | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        # The transports of uvloop are not subclasses of asyncio.Transport.
+        self._stream = cast(asyncio.Transport, transport)
+        # Requests stay in the engine, and so unsent, until the kernel accepts them. With a limit of
+        # 0, asyncio's TLS transport would always pause.
+        self._stream.set_write_buffer_limits(high=1, low=0)
+        self._backend.attach(self._connection, self._epoch, self)
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        try:
+            self._connection.received(self._epoch, bytes(self._buffer[:nbytes]), monotonic())
+        except Exception as error:
+            self._backend.crash(error)
+        self._backend.pump_soon()
+
+    def pause_writing(self) -> None:
+        self._paused = True
+
+    def resume_writing(self) -> None:
+        self._paused = False
+        self._backend.engine.writable[self._connection] = None
+        self._backend.pump_soon()
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._backend.detach(self._connection, self)
+        self._backend.run(lambda: self._connection.lost(self._epoch, loss(error), monotonic()))
+
+    def write(self) -> None:
+        """Write the connection's output while the socket accepts it."""
+        stream = self._stream
+        if stream is None or stream.is_closing():
+            return
+        while not self._paused:
+            data = self._connection.output(self._epoch, monotonic())
+            if not data:
+                return
+            stream.write(data)
+
+    def abort(self) -> None:
+        if self._stream is not None:
+            self._stream.abort()
+
+
+class AsyncioBackend:
+    """Runs an engine in the current event loop."""
+
+    def __init__(self, settings: Settings, timing: Timing, owner: Owner) -> None:
+        """Create a backend in the running loop. It connects after start()."""
+        self._owner = owner
+        self.loop = asyncio.get_running_loop()
+        self._thread = get_ident()
+        self.engine = Engine(settings, timing)
+        self._settings = settings
+        self._transports: dict[Connection, _Transport] = {}
+        self._live: set[_Transport] = set()
+        self._none_live = asyncio.Event()
+        self._none_live.set()
+        #: Stops what a connection does before it has a transport.
+        self._connecting: dict[Connection, Callable[[], object]] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
+        self._connector = LoopConnector(self._spawn, self.run)
+        self._timer: asyncio.TimerHandle | Timer | None = None
+        self._timer_at = inf
+        self._pumping = False
+        self._ended = asyncio.Event()
+        self._renewal_thread: RenewalThread | None = None
+
+    def start(self) -> None:
+        """Start to connect."""
+        self.engine.start(monotonic())
+        self.pump_soon()
+
+    def check_caller(self) -> None:
+        """Raise ClosedError in a fork, and RuntimeError in another event loop.
+
+        A call in another loop could not get its outcome.
+        """
+        self._owner.check()
+        # asyncio.get_running_loop() makes a system call.
+        if get_ident() != self._thread or not self.loop.is_running():
+            raise RuntimeError(
+                "the broker belongs to another event loop; create one in this loop, or use Broker, "
+                "which works in every thread"
+            )
+
+    def run(self, work: Callable[[], None]) -> None:
+        """Run a function that uses the engine."""
+        try:
+            work()
+        except Exception as error:
+            self.crash(error)
+        self.pump_soon()
+
+    def crash(self, error: Exception) -> None:
+        """End all calls after an unexpected error. Otherwise their callers could wait for ever."""
+        self.engine.crash(error, monotonic())
+        self.pump_soon()
+
+    def keep(self, hold: Hold) -> None:
+        """Have a hold renewed even while the loop runs long steps."""
+        if self._renewal_thread is None and not self.engine.closing:
+            self._renewal_thread = RenewalThread.start(self.engine, self.loop, self._owner)
+        if self._renewal_thread is not None:
+            self._renewal_thread.watch(hold)
+
+    def dismiss_renewal_thread(self) -> None:
+        """Let its thread end. Can be called in any thread."""
+        if self._renewal_thread is not None:
+            self._renewal_thread.backend.stop()
+
+    def begin_close(self) -> None:
+        """Close the engine without waiting for it."""
+        self.engine.close(monotonic())
+        self.dismiss_renewal_thread()
+        self.pump_soon()
+
+    async def close(self) -> None:
+        """Close the engine and wait for its transports and tasks."""
+        self.loop.call_soon(self.begin_close)  # After the releases that are posted already.
+        await self._ended.wait()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._none_live.wait()
+        if self._renewal_thread is not None:
+            self._renewal_thread.backend.close()  # It has no release to wait for.
+        if self._timer is not None:
+            self._timer.cancel()
+
+    # Transports.
+
+    def attach(self, connection: Connection, epoch: int, transport: _Transport) -> None:
+        """Add a transport. Closes it if the connection no longer needs it."""
+        self._live.add(transport)
+        self._none_live.clear()
+        if connection.epoch == epoch and connection.phase is Phase.HANDSHAKE:
+            self._transports[connection] = transport
+        else:
+            transport.abort()
+
+    def detach(self, connection: Connection, transport: _Transport) -> None:
+        """Remove a transport that has ended."""
+        self._live.discard(transport)
+        if not self._live:
+            self._none_live.set()
+        if self._transports.get(connection) is transport:
+            del self._transports[connection]
+
+    # The pump.
+
+    def pump_soon(self) -> None:
+        """Perform the engine's actions after all ready tasks have run.
+
+        Their requests then share a write.
+        """
+        # A thread can still cancel a call after the loop has ended.
+        if not self._pumping and not self.loop.is_closed():
+            self._pumping = True
+            self.loop.call_soon(self._pump)
+
+    def _pump(self) -> None:
+        self._pumping = False
+        try:
+            self._perform()
+        except Exception as error:
+            self.crash(error)
+
+    def _perform(self) -> None:
+        engine = self.engine
+        while engine.writable and not engine.actions:
+            transport = self._transports.get(engine.next_writable())
+            if transport is not None:
+                transport.write()
+        if engine.actions:
+            actions, engine.actions = engine.actions, []
+            for action, connection in actions:
+                self._act(action, connection)
+            # A transport closes in the next round of the loop. Only then may others withdraw its
+            # acquires.
+            self.pump_soon()
+        elif engine.closed:
+            self._ended.set()
+        engine.report()
+        self._arm()
+
+    def _arm(self) -> None:
+        """Schedule a tick for the next deadline, or earlier."""
+        at = self.engine.timers.earliest
+        if at >= self._timer_at:
+            return
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer_at = at
+        if faked_lead():  # The loop's timers may stand still.
+            self._timer = Timer(at - monotonic(), self._tick_soon)
+            self._timer.daemon = True
+            self._timer.start()
+        else:
+            self._timer = self.loop.call_later(at - monotonic(), self._tick)
+
+    def _tick_soon(self) -> None:
+        with contextlib.suppress(RuntimeError):  # The loop has closed.
+            self.loop.call_soon_threadsafe(self._tick)
+
+    def _tick(self) -> None:
+        self._timer_at = inf
+        try:
+            self.engine.tick(monotonic())
+        except Exception as error:
+            self.crash(error)
+        self._pump()
+
+    def _act(self, action: Action, connection: Connection) -> None:
+        if action is Action.LOOK_UP:
+            self._look_up(connection)
+        elif action is Action.CONNECT:
+            self._dial(connection)
+        elif (transport := self._transports.pop(connection, None)) is not None:
+            transport.abort()
+        elif (stop := self._connecting.pop(connection, None)) is not None:
+            stop()
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Start a task that close() waits for."""
+        task = self.loop.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    # Connecting.
+
+    def _look_up(self, connection: Connection) -> None:
+        """Find the addresses of the host. At its end, the loop would wait for its own look-ups."""
+
+        def done(found: resolver.Found) -> None:
+            with contextlib.suppress(RuntimeError):  # The loop has closed.
+                self.loop.call_soon_threadsafe(
+                    self.run, lambda: connection.looked_up(found, monotonic())
+                )
+
+        resolver.look_up(connection.address, done)
+
+    def _dial(self, connection: Connection) -> None:
+        epoch = connection.epoch
+
+        def connected(tcp: socket.socket) -> None:
+            connection.connected(epoch, monotonic())
+            task = self._spawn(self._open(connection, epoch, tcp))
+            task.add_done_callback(lambda task: tcp.close() if task.cancelled() else None)
+            self._connecting[connection] = task.cancel
+
+        if connection.phase is Phase.CONNECTING:
+            dialer = Dialer(self.engine, connection, self._connector, connected)
+            self._connecting[connection] = dialer.close
+            dialer.advance(monotonic())
+
+    async def _open(self, connection: Connection, epoch: int, tcp: socket.socket) -> None:
+        """Give a connected socket to the loop, which does TLS."""
+        settings = self._settings
+        transport = _Transport(self, connection, epoch)
+        try:
+            if settings.ssl is None:
+                await self.loop.create_connection(lambda: transport, sock=tcp)
+            else:
+                await self.loop.create_connection(
+                    lambda: transport,
+                    sock=tcp,
+                    ssl=settings.ssl,
+                    server_hostname=settings.server_name(connection.address),
+                    ssl_handshake_timeout=self.engine.timing.handshake,
+                )
+        except (OSError, ValueError) as error:  # ValueError: invalid host name.
+            connection.lost(epoch, connect_failure(error), monotonic())
+            self.pump_soon()

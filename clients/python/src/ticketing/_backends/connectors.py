@@ -1,0 +1,81 @@
+"""The two ways to wait for a socket that connects: a selector, and an event loop of asyncio."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import selectors
+import socket
+import sys
+from collections.abc import Callable, Coroutine
+from typing import Any, TypeAlias
+
+from .._clocks import monotonic
+
+_Done: TypeAlias = Callable[[Exception | None, float], None]
+
+
+def _socket_error(code: int) -> OSError:
+    if sys.platform == "win32":  # There, os.strerror() calls every error of a socket unknown.
+        import ctypes  # noqa: PLC0415
+
+        return ctypes.WinError(code)
+    return OSError(code, os.strerror(code))
+
+
+class SelectorConnector:
+    """Connects sockets for the thread of the blocking client."""
+
+    def __init__(self, selector: selectors.BaseSelector) -> None:
+        self._selector = selector
+
+    def begin(self, tcp: socket.socket, address: Any, done: _Done) -> None:
+        """Start to connect."""
+
+        def ready() -> None:
+            if tcp.fileno() < 0:
+                return  # Another socket has won in the same round.
+            self._selector.unregister(tcp)
+            code = tcp.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
+            done(_socket_error(code) if code else None, monotonic())
+
+        with contextlib.suppress(BlockingIOError):
+            tcp.connect(address)
+        self._selector.register(tcp, selectors.EVENT_WRITE, ready)
+
+    def abort(self, tcp: socket.socket) -> None:
+        """Close a socket that still connects."""
+        self._selector.unregister(tcp)
+        tcp.close()
+
+
+class LoopConnector:
+    """Connects sockets in tasks, which every kind of event loop can do."""
+
+    def __init__(
+        self,
+        spawn: Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]],
+        run: Callable[[Callable[[], None]], None],
+    ) -> None:
+        """Create it with the backend's functions that start a task and that use the engine."""
+        self._spawn = spawn
+        self._run = run
+        self._tasks: dict[socket.socket, asyncio.Task[None]] = {}
+
+    def begin(self, tcp: socket.socket, address: Any, done: _Done) -> None:
+        """Start to connect."""
+
+        def ended(task: asyncio.Task[None]) -> None:
+            error = OSError("the task was cancelled") if task.cancelled() else task.exception()
+            if self._tasks.pop(tcp, None) is None:
+                tcp.close()  # Only now the loop has let go of it.
+            elif error is None or isinstance(error, Exception):
+                self._run(lambda: done(error, monotonic()))
+
+        task = self._tasks[tcp] = self._spawn(asyncio.get_running_loop().sock_connect(tcp, address))
+        task.add_done_callback(ended)
+
+    def abort(self, tcp: socket.socket) -> None:
+        """Close a socket that still connects."""
+        self._tasks.pop(tcp).cancel()

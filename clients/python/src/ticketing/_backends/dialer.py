@@ -1,0 +1,108 @@
+"""Connects to the first address of a host that answers."""
+
+from __future__ import annotations
+
+import socket
+from collections import deque
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING, Any, Protocol
+
+from .._core.connection import Connection, connect_failure, connect_timeout
+from .sockets import open_socket
+
+if TYPE_CHECKING:
+    from .._core.engine import Engine
+
+
+class Connector(Protocol):
+    """Connects sockets without blocking."""
+
+    def begin(
+        self, tcp: socket.socket, address: Any, done: Callable[[Exception | None, float], None]
+    ) -> None:
+        """Start to connect, or raise OSError. Later, done gets the error or None, and the time."""
+
+    def abort(self, tcp: socket.socket) -> None:
+        """Close a socket that still connects. Its function is not called."""
+
+
+class Dialer:
+    """Tries the addresses of a connection in their order. A slow one does not hold up the next."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        connection: Connection,
+        connector: Connector,
+        connected: Callable[[socket.socket], None],
+    ) -> None:
+        """Create a dialer. `connected` gets the first socket, or the connection the last error."""
+        self._engine = engine
+        self._connection = connection
+        self._epoch = connection.epoch
+        self._connector = connector
+        self._connected = connected
+        self._untried = deque(connection.found)
+        #: The sockets that are connecting, and the end of each one's time.
+        self._attempts: dict[socket.socket, float] = {}
+        self._next_at = inf
+        self._failure = f"{connection.address.host} has no address"
+
+    def advance(self, now: float) -> None:
+        """Start to connect to the next address."""
+        while self._untried:
+            try:
+                self._attempts[self._open(self._untried.popleft())] = (
+                    now + self._engine.timing.connect
+                )
+                break
+            except OSError as error:
+                self._failure = connect_failure(error)
+        self._next_at = now + self._engine.timing.connect_stagger if self._untried else inf
+        self._wait(now)
+
+    def expired(self, now: float) -> None:
+        """End the attempts whose time is over, and start the next one if it is due."""
+        for tcp, deadline in list(self._attempts.items()):
+            if now >= deadline:
+                del self._attempts[tcp]
+                self._connector.abort(tcp)
+                self._failure = connect_timeout(self._engine.timing)
+        if now >= self._next_at or not self._attempts:
+            self.advance(now)
+        else:
+            self._wait(now)
+
+    def close(self) -> None:
+        """End all attempts."""
+        self._engine.timers.cancel(self)
+        while self._attempts:
+            self._connector.abort(self._attempts.popitem()[0])
+
+    def _open(self, found: tuple[Any, ...]) -> socket.socket:
+        family, kind, protocol, _, address = found
+        tcp = open_socket(family, kind, protocol)
+        try:
+            self._connector.begin(tcp, address, lambda error, now: self._done(tcp, error, now))
+        except OSError:
+            tcp.close()
+            raise
+        return tcp
+
+    def _done(self, tcp: socket.socket, error: Exception | None, now: float) -> None:
+        del self._attempts[tcp]
+        if error is None:
+            self.close()
+            self._connected(tcp)
+        else:
+            tcp.close()
+            self._failure = connect_failure(error)
+            self.advance(now)
+
+    def _wait(self, now: float) -> None:
+        if self._attempts:
+            self._engine.timers.set(self, min(self._next_at, *self._attempts.values()))
+        else:
+            self.close()
+            self._connection.lost(self._epoch, self._failure, now)

@@ -1,0 +1,41 @@
+"""Look-ups of host names."""
+
+from __future__ import annotations
+
+import socket
+import threading
+from collections.abc import Callable
+from typing import Any, TypeAlias
+
+from .._config.settings import Address
+
+#: The result of socket.getaddrinfo(), or the reason why there is none.
+Found: TypeAlias = list[tuple[Any, ...]] | Exception
+
+
+def look_up(address: Address, done: Callable[[Found], None]) -> None:
+    """Find the addresses of a host. done is called in this thread or in another one.
+
+    A look-up can take long, and nothing can stop it. So each has a daemon thread, for which neither
+    close() nor the end of the program waits.
+    """
+    numeric = _found(address, socket.AI_NUMERICHOST)
+    if not isinstance(numeric, Exception):
+        done(numeric)
+        return
+    thread = threading.Thread(
+        target=lambda: done(_found(address)), name="ticketing-names", daemon=True
+    )
+    try:
+        thread.start()
+    except RuntimeError as error:  # The system has no more threads.
+        done(error)
+
+
+def _found(address: Address, flags: int = 0) -> Found:
+    try:
+        return list(
+            socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM, flags=flags)
+        )
+    except (OSError, UnicodeError) as error:  # UnicodeError: invalid host name.
+        return error

@@ -1,0 +1,1 @@
+"""Checks what a program gives to a broker: settings, URLs, variables, files and keys."""

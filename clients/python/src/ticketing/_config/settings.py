@@ -1,0 +1,265 @@
+"""Settings and arguments, with the same checks as on the server."""
+
+from __future__ import annotations
+
+import functools
+import ipaddress
+import math
+import os
+import ssl as _ssl
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from .. import _limits as limits
+from .._errors import InvalidInputError
+from .._listener import Listener
+from .tls import lenient, trusting
+
+
+@dataclass(frozen=True)
+class Domain:
+    """The domain of a fencing token. Tokens from different domains must never be compared."""
+
+    #: The cluster's identity: 32 bytes. None for a single server.
+    fingerprint: bytes | None = None
+
+    def __str__(self) -> str:
+        """Return "single", or the fingerprint in hexadecimal digits."""
+        return "single" if self.fingerprint is None else self.fingerprint.hex()
+
+
+# Pickles name this module, in which every release finds the class.
+Domain.__module__ = "ticketing"
+
+
+class Address(NamedTuple):
+    """A server address."""
+
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        """Return the address as in the settings."""
+        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The checked settings of a broker."""
+
+    addresses: tuple[Address, ...]
+    domain: Domain
+    token: bytes = field(repr=False)
+    ssl: _ssl.SSLContext | None
+    server_hostname: str | None
+    pending_limit: int
+    listener: Listener | None
+
+    @property
+    def voters(self) -> int:
+        """Number of slots; 0 in single mode."""
+        return 0 if self.domain.fingerprint is None else len(self.addresses)
+
+    def server_name(self, address: Address) -> str:
+        """Return the name that the server's certificate must have."""
+        return (self.server_hostname or address.host).lower().removesuffix(".")
+
+    @classmethod
+    def check(
+        cls,
+        addresses: str | Sequence[str],
+        *,
+        fingerprint: str | bytes | None,
+        token: bytes | str | None,
+        ssl: bool | str | os.PathLike[str] | _ssl.SSLContext,
+        server_hostname: str | None,
+        pending_limit: int,
+        listener: Listener | None,
+    ) -> Settings:
+        """Check the arguments of a broker."""
+        listed = _listed(addresses)
+        if len(listed) not in ((1,) if fingerprint is None else (3, 5)):
+            raise InvalidInputError(
+                f"{len(listed)} addresses and {'no' if fingerprint is None else 'a'} fingerprint: "
+                "give 1 address and no fingerprint for a single server, or 3 or 5 addresses "
+                "and a fingerprint for a cluster"
+            )
+        if server_hostname is not None and not isinstance(server_hostname, str):
+            raise InvalidInputError(f"server_hostname must be a str, not {server_hostname!r}")
+        if server_hostname is not None and ssl is False:
+            raise InvalidInputError(
+                "server_hostname without ssl: enable ssl, or remove server_hostname"
+            )
+        secret = check_token(token)
+        parsed = tuple(_address(text, secret) for text in listed)
+        if not isinstance(pending_limit, int):
+            raise InvalidInputError(f"pending_limit must be an int, not {pending_limit!r}")
+        if not 1 <= pending_limit <= limits.PENDING_LIMIT_MAX:
+            raise InvalidInputError(
+                f"pending_limit {pending_limit}: it must be 1 to {limits.PENDING_LIMIT_MAX}"
+            )
+        if listener is not None and not isinstance(listener, Listener):
+            raise InvalidInputError(f"listener must be a ticketing.Listener, not {listener!r}")
+        return cls(
+            parsed,
+            Domain(None if fingerprint is None else _fingerprint(fingerprint)),
+            secret,
+            _context(ssl),
+            server_hostname,
+            pending_limit,
+            listener,
+        )
+
+
+def _listed(addresses: str | Sequence[str]) -> list[str]:
+    listed: object = [addresses] if isinstance(addresses, str) else addresses
+    if not isinstance(listed, Sequence) or not all(isinstance(text, str) for text in listed):
+        raise InvalidInputError(
+            f"addresses must be a str or a list of them, not this {type(addresses).__name__}"
+        )
+    if any("://" in text or "@" in text for text in listed):  # It can have a token.
+        raise InvalidInputError(
+            "an address is host:port, not a URL; give a URL to Broker.from_url or "
+            "AsyncBroker.from_url"
+        )
+    for text in listed:
+        refuse_semicolons(text)
+    return list(listed)
+
+
+def refuse_semicolons(addresses: str) -> None:
+    """Raise InvalidInputError for a list with the wrong separator."""
+    if ";" in addresses:
+        raise InvalidInputError("separate addresses with commas, not with semicolons")
+
+
+def _bytes(name: str, value: object) -> bytes:
+    """Convert a value to bytes. It must not be an int: bytes(32) is 32 zeros."""
+    if isinstance(value, str):
+        return value.encode(errors="surrogateescape")  # As os.environ has bytes that are no UTF-8.
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return bytes(value)
+    raise InvalidInputError(f"{name} must be a str or bytes, not {type(value).__name__}")
+
+
+def _context(ssl: bool | str | os.PathLike[str] | _ssl.SSLContext) -> _ssl.SSLContext | None:
+    if isinstance(ssl, _ssl.SSLContext):
+        return ssl
+    if isinstance(ssl, bool):
+        return lenient(_ssl.create_default_context()) if ssl else None
+    if not isinstance(ssl, (str, os.PathLike)):
+        raise InvalidInputError(
+            f"ssl must be True, False, the path of a CA file or an ssl.SSLContext, not {ssl!r}"
+        )
+    if not os.fspath(ssl):  # Python would use the system's authorities.
+        raise InvalidInputError("ssl is an empty path: give the path of a CA file, True or False")
+    return trusting(ssl)
+
+
+def check_token(token: bytes | str | None) -> bytes:
+    """Return the bytes of a token without a final line end, or none."""
+    if token is None:
+        return b""
+    secret = _bytes("token", token).removesuffix(b"\n").removesuffix(b"\r")
+    if not limits.TOKEN_SIZE_BYTES_MIN <= len(secret) <= limits.TOKEN_SIZE_BYTES_MAX:
+        raise InvalidInputError(
+            f"token: the token has {len(secret)} bytes; give the server's client token, "
+            f"{limits.TOKEN_SIZE_BYTES_MIN} to {limits.TOKEN_SIZE_BYTES_MAX} bytes"
+        )
+    return secret
+
+
+def _fingerprint(fingerprint: str | bytes) -> bytes:
+    if isinstance(fingerprint, str):
+        try:
+            raw = bytes.fromhex(fingerprint.strip())
+        except ValueError:
+            raw = b""
+    else:
+        raw = _bytes("fingerprint", fingerprint)
+    if len(raw) != limits.FINGERPRINT_SIZE_BYTES:
+        raise InvalidInputError(
+            f"fingerprint {fingerprint!r}: it must be {2 * limits.FINGERPRINT_SIZE_BYTES} "
+            "hexadecimal digits, as the server prints it"
+        )
+    return raw
+
+
+def _address(text: str, token: bytes) -> Address:
+    invalid = InvalidInputError(
+        f"address {text!r} is invalid; write it as host:port, and an IPv6 address in brackets: "
+        f"[::1]:{limits.PORT_DEFAULT}"
+    )
+    text = text.strip()
+    has_port = ":" in text and not text.endswith("]")
+    host, digits = text.rsplit(":", 1) if has_port else (text, str(limits.PORT_DEFAULT))
+    if host.startswith("[") and host.endswith("]"):
+        host = host[1:-1]
+        try:
+            ipaddress.IPv6Address(host)
+        except ValueError as error:
+            raise invalid from error
+    elif not host or any(character in host for character in ":[], /"):
+        raise invalid
+    port = int(digits) if digits.isascii() and digits.isdecimal() and len(digits) <= 5 else 0
+    if not 1 <= port <= 65535:
+        raise invalid
+    if not token and not is_loopback(host):
+        raise InvalidInputError(
+            f"address {text} without a token: give the server's client token; only loopback "
+            "addresses work without one"
+        )
+    return Address(host, port)
+
+
+def is_loopback(host: str) -> bool:
+    """Whether a host can be reached without a token."""
+    if host == "localhost":
+        return True
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return False
+
+
+class Terms(NamedTuple):
+    """The checked times of an acquire. Wait and lease are whole seconds."""
+
+    wait: int
+    lease: int
+    budget: float
+    #: The bound of a long hold, or 0.
+    hold_max: int
+
+
+def check_terms(wait: float, lease: float, budget: float, hold_max: float | None = None) -> Terms:
+    """Check the times of an acquire. Rounds the wait up."""
+    try:
+        return _check_terms(wait, lease, budget, hold_max)
+    except TypeError as error:
+        raise InvalidInputError(
+            f"wait, lease, budget and hold_max must be numbers: {error}"
+        ) from None
+
+
+@functools.lru_cache  # Most calls of a program use the same few times.
+def _check_terms(wait: float, lease: float, budget: float, hold_max: float | None) -> Terms:
+    # Comparisons with NaN are false, so NaN is refused.
+    if not 0 <= wait <= limits.WAIT_SECONDS_MAX:
+        raise InvalidInputError(f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s")
+    if not limits.LEASE_SECONDS_MIN <= lease <= limits.LEASE_SECONDS_MAX or lease % 1:
+        raise InvalidInputError(
+            f"lease {lease} s: it must be {limits.LEASE_SECONDS_MIN} to "
+            f"{limits.LEASE_SECONDS_MAX} whole seconds"
+        )
+    if not 0 <= budget < lease:
+        raise InvalidInputError(
+            f"work budget {budget} s: it must be from 0 to less than the lease of {lease} s"
+        )
+    if hold_max is not None and (not lease <= hold_max <= limits.HOLD_SECONDS_MAX or hold_max % 1):
+        raise InvalidInputError(
+            f"hold_max {hold_max} s: it must be whole seconds, from the lease of {lease} s to "
+            f"{limits.HOLD_SECONDS_MAX} s (30 days)"
+        )
+    return Terms(math.ceil(wait), int(lease), float(budget), int(hold_max or 0))

@@ -1,0 +1,81 @@
+"""What a URL or the environment says of the servers. BEHAVIOUR.md, "URL and environment"."""
+
+from __future__ import annotations
+
+import ssl
+from dataclasses import dataclass, field, replace
+from typing import Literal, TypeAlias
+
+from .._errors import InvalidInputError
+from .settings import Address, check_token, is_loopback
+from .token_file import read_token_file
+
+Tls: TypeAlias = Literal["off", "system", "ca", "insecure"]
+
+
+@dataclass(frozen=True, repr=False)  # A token can stand in the wrong place.
+class Target:
+    """The servers and the way to them. No file has been read yet."""
+
+    addresses: tuple[Address, ...]
+    tls: Tls = "off"
+    #: In lower case.
+    fingerprint: str | None = None
+    token: bytes | None = None
+    token_file: str | None = None
+    ca: str | None = None
+    server_name: str | None = None
+    #: The program's own replacement for the system's authorities.
+    context: ssl.SSLContext | None = field(default=None, compare=False)
+
+    def beside(self, token: bytes | str | None, context: ssl.SSLContext | None) -> Target:
+        """Add the arguments that a program gives beside a URL."""
+        secret = self.token if token is None else check_token(token)
+        if token is not None and (self.token_file or self.token not in (None, secret)):
+            raise InvalidInputError(
+                "the URL has another token, or a token_file, beside the argument token; "
+                "remove one of them"
+            )
+        if context is not None and not isinstance(context, ssl.SSLContext):
+            raise InvalidInputError(
+                f"ssl beside a URL must be an ssl.SSLContext, not {type(context).__name__}; "
+                "ticketings:// turns TLS on, and its parameter ca names a CA file"
+            )
+        if context is not None and self.tls != "system":
+            raise InvalidInputError(
+                "the argument ssl contradicts the URL; remove it, or use ticketings:// without ca"
+            )
+        return replace(self, token=secret, context=context)
+
+    def check(self) -> None:
+        """Check that the parts fit together. The constructor's messages would quote them."""
+        if len(self.addresses) > 1 and self.fingerprint is None:
+            raise InvalidInputError(
+                "a cluster needs its fingerprint: add ?fingerprint=HEX to the URL, or set "
+                "TICKETING_FINGERPRINT for from_env"
+            )
+        if len(self.addresses) == 1 and self.fingerprint is not None:
+            raise InvalidInputError(
+                "a single server has no fingerprint: remove it, or name all nodes of the cluster"
+            )
+        has_token = self.token is not None or self.token_file is not None
+        if not has_token and not all(is_loopback(address.host) for address in self.addresses):
+            raise InvalidInputError(
+                "a host that is not loopback needs the server's client token: write TOKEN@ before "
+                "the hosts of the URL, add token_file=PATH, or set TICKETING_TOKEN for from_env"
+            )
+
+    def read_token(self) -> bytes | None:
+        """Return the argument token of a broker, from the file if there is one."""
+        token = self.token if self.token_file is None else read_token_file(self.token_file)
+        # The broker removes a final line end, and this token has lost its own already.
+        return None if token is None else token + b"\r\n"
+
+    def trust(self) -> bool | str | ssl.SSLContext:
+        """Return the argument ssl of a broker."""
+        if self.tls == "insecure":
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
+            return context
+        return self.context or self.ca or self.tls == "system"

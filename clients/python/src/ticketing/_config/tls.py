@@ -1,0 +1,68 @@
+"""Reads a CA file as editors and shells save it."""
+
+from __future__ import annotations
+
+import base64
+import codecs
+import contextlib
+import os
+import re
+import ssl
+
+from .._errors import InvalidInputError
+from .._limits import CA_FILE_SIZE_BYTES_MAX
+
+_CERTIFICATE = re.compile(
+    rb"-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END (?:X509 )?CERTIFICATE-----"
+)
+
+
+def trusting(path: str | os.PathLike[str]) -> ssl.SSLContext:
+    """Return a context that trusts the certificates of a file, and no others."""
+    context: ssl.SSLContext | None = None
+    try:
+        text = _read(path)
+        # Only OpenSSL's own reader knows the rules of trust in such a block.
+        if b"-----BEGIN TRUSTED CERTIFICATE-----" in text:
+            context = ssl.create_default_context(cafile=path)
+    except (OSError, ValueError) as error:  # Includes ssl.SSLError.
+        raise _refusal(path, str(error)) from error
+    for body in _CERTIFICATE.findall(text):
+        with contextlib.suppress(ValueError, ssl.SSLError):  # It is damaged.
+            certificate = base64.b64decode(body)  # This skips white space and BOMs.
+            if context is not None:
+                context.load_verify_locations(cadata=certificate)
+            elif certificate:  # With an empty one, Python would trust the system's authorities.
+                context = ssl.create_default_context(cadata=certificate)
+    if context is None:
+        is_damaged = b"CERTIFICATE-----" in text
+        raise _refusal(
+            path, "its certificate is damaged" if is_damaged else "it has no certificate"
+        )
+    return lenient(context)
+
+
+def lenient(context: ssl.SSLContext) -> ssl.SSLContext:
+    """Trust an intermediate authority by itself, and an authority without key usage.
+
+    The defaults of both depend on the version of Python.
+    """
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def _read(path: str | os.PathLike[str]) -> bytes:
+    with open(path, "rb") as file:
+        data = file.read(CA_FILE_SIZE_BYTES_MAX + 1)
+    if len(data) > CA_FILE_SIZE_BYTES_MAX:
+        raise ValueError(f"it is larger than {CA_FILE_SIZE_BYTES_MAX >> 20} MiB")
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return data.decode("utf-16", "replace").encode()
+    return data
+
+
+def _refusal(path: str | os.PathLike[str], cause: str) -> InvalidInputError:
+    return InvalidInputError(
+        f"TLS CA file {os.fspath(path)}: {cause}; use a PEM file with CA certificates"
+    )

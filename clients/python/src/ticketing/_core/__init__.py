@@ -1,0 +1,5 @@
+"""The decisions of a broker, without I/O, so that both backends share them.
+
+From the top: the engine starts the calls (acquire, release, renewal, withdrawal). The router gives
+each request to a connection, which reconnects to one address. A session is one established socket.
+"""

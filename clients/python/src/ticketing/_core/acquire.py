@@ -1,0 +1,319 @@
+"""An acquire, as a state machine without I/O. BEHAVIOUR.md, "Acquire"."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING
+
+from .. import _wire as wire
+from .._config.keys import decoded
+from .._errors import (
+    BusyError,
+    CancelledError,
+    ClosedError,
+    HoldRefusedError,
+    IndeterminateError,
+    InsufficientLeaseError,
+    NotConnectedError,
+    RejectedError,
+    TicketingError,
+    TimeoutError,
+    rejected,
+    stalled,
+)
+from .lease import Grant, Moment
+from .renewal import Hold
+from .request import Pauses, Promise, Request, was_not_taken
+
+if TYPE_CHECKING:
+    from .._config.settings import Address, Terms
+    from .._listener import Listener
+    from .connection import Connection
+    from .engine import Engine
+    from .session import Session
+
+
+class AcquireCall:
+    """An acquire. It is sent again only if the server has not accepted it or has withdrawn it."""
+
+    __slots__ = (
+        "_answer_due",
+        "_deadline",
+        "_engine",
+        "_first",
+        "_found_connection",
+        "_hold",
+        "_named_leader",
+        "_pauses",
+        "_went_silent",
+        "began_at",
+        "connection",
+        "grant",
+        "keys",
+        "promise",
+        "request_id",
+        "session",
+        "terms",
+    )
+
+    #: The end of the time for an answer to the sent request.
+    _answer_due: float
+    began_at: float
+    request_id: int
+
+    def __init__(
+        self,
+        engine: Engine,
+        keys: tuple[bytes, ...],
+        terms: Terms,
+        promise: Promise[Grant | TicketingError],
+        now: float,
+    ) -> None:
+        """Create a call with checked arguments. The promise gets the outcome."""
+        self._engine = engine
+        self.keys = keys
+        self.terms = terms
+        self._deadline = now + self._longest()
+        #: None after the end of the call. An error is not kept: it refers to its caller, which
+        #: refers to the call.
+        self.promise: Promise[Grant | TicketingError] | None = promise
+        self.grant: Grant | None = None
+        #: A long hold whose first renewal has no answer yet.
+        self._hold: Hold | None = None
+        self.connection: Connection | None = None
+        #: It stays set while a request whose connection was lost is withdrawn.
+        self.session: Session[Request] | None = None
+        self._found_connection = False
+        #: When the request was first sent, in µs, or 0. It is the call's place in the queue.
+        self._first = 0
+        #: The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
+        self._named_leader: int | None = None
+        #: The address of the last attempt, if its connection was closed as silent.
+        self._went_silent: Address | None = None
+        self._pauses: Pauses | None = None
+
+    def begin(self, now: float) -> None:
+        """Start the call. It may end at once."""
+        self.began_at = now
+        self._engine.timers.set(self, self._deadline)
+        self.dispatch(now)
+
+    def _longest(self) -> float:
+        """Return the time in which a request can be sent."""
+        return self.terms.wait or self._engine.timing.immediate_find
+
+    def dispatch(self, now: float) -> None:
+        """Queue the request, or wait for a usable connection."""
+        connection = self._engine.router.choose()
+        if connection is None:
+            self._engine.waiting[self] = None
+            return
+        self._found_connection = True
+        connection.submit(self)
+
+    def send(self, session: Session[Request], now: float) -> bytes:
+        """Encode the request, unless the wait is over."""
+        wait = self.terms.wait
+        if wait:
+            left = self._deadline - now
+            if left <= 0:
+                self._finish(self._exhausted(), now)
+                return b""
+            # A rounding error could make `left` larger than the wait.
+            if left <= wait - 1:
+                wait = math.ceil(left)
+        self._answer_due = now + wait + self._engine.timing.answer_grace
+        note = b""
+        if not self._first:
+            self._first = self._engine.next_place(now)
+        elif wait:
+            note = session.note(self._first, self._engine.note_time(now))
+        frame = note + session.acquire(self, wait, self.terms.lease, self.keys)
+        self.session = session
+        self.request_id = session.last_id
+        return frame
+
+    def answered(
+        self, session: Session[Request], op: int, value: int, since: Moment, now: float
+    ) -> None:
+        """End the call, or retry it if the node is not the leader."""
+        if self.promise is None:
+            self._answered_late(op, value, now)
+            return
+        self.session = None
+        if op in wire.ACQUIRES and self.terms.hold_max:
+            self._begin_hold(value, now)
+        elif op in wire.ACQUIRES:
+            self._granted(Grant(value, since, self.terms.lease, now, self._engine.clocks), now)
+        elif was_not_taken(op, value):
+            self._named_leader = value if op == wire.MOVED else wire.NO_SLOT
+            self._went_silent = None
+            self._retry(now)
+        elif op == wire.TIMED_OUT:
+            self._finish(TimeoutError(), now)
+        elif op == wire.BUSY:
+            self._finish(BusyError(), now)
+        else:
+            self._finish(rejected(value, self.keys), now)
+
+    def _answered_late(self, op: int, value: int, now: float) -> None:
+        """Release a grant that no caller waits for."""
+        self._engine.kept.discard(self)
+        if op in wire.ACQUIRES:
+            self._engine.release_unwanted(self.keys, value, now, now)
+
+    def lost(self, session: Session[Request] | None, now: float) -> None:
+        """Retry at once if no byte was sent. Otherwise withdraw the request first."""
+        connection = self.connection
+        self._went_silent = (
+            connection.address if connection is not None and connection.went_silent else None
+        )
+        if session is None:
+            self._retry_at_once(now)
+            return
+        if self.promise is not None:
+            until = self._answer_due
+        else:
+            until = now + self._engine.timing.release_window
+            self._engine.kept.discard(self)
+        self._engine.withdraw_lost(self, session, until, now)
+
+    def withdrawn(self, confirmed: bool, now: float) -> None:
+        """Handle the end of the withdrawal after a lost connection."""
+        if self.promise is None:
+            return
+        if confirmed:
+            self._retry_at_once(now)
+        else:
+            self._finish(IndeterminateError(), now)
+
+    def expired(self, now: float) -> None:
+        """Handle the end of a pause, of the wait, or of the time for an answer."""
+        session, connection = self.session, self.connection
+        if session is not None:
+            if now < self._answer_due:
+                self._engine.timers.set(self, self._answer_due)
+                return
+            self._give_up(IndeterminateError(), now)
+            if connection is not None and connection.session is session:
+                connection.close_if_silent(session.sent_at(self.request_id), now)
+        elif connection is None and now < self._deadline:
+            self._engine.timers.set(self, self._deadline)
+            self.dispatch(now)
+        else:
+            self._give_up(self._exhausted(), now)
+
+    def cancel(self, now: float) -> None:
+        """Cancel the call if it has not ended. The request is withdrawn."""
+        if self.promise is not None:
+            self._give_up(CancelledError(), now)
+
+    @property
+    def was_sent(self) -> bool:
+        """Whether a server may have received an attempt."""
+        return self._first != 0
+
+    def overdue(self) -> TicketingError:
+        """Return the error for a caller that the engine has not answered in time. Thread-safe."""
+        return IndeterminateError() if self.was_sent else stalled()
+
+    def discard(self, now: float) -> None:
+        """Cancel the call, and release the lock even if it was granted."""
+        self.cancel(now)
+        if self.grant is not None:
+            self._release(self.grant, now)
+
+    def close(self, now: float) -> None:
+        """End the call because the broker closes."""
+        is_unsent = self.session is None and self._hold is None
+        self._give_up(ClosedError() if is_unsent else IndeterminateError(), now)
+
+    def _give_up(self, error: TicketingError, now: float) -> None:
+        """End the call without an answer."""
+        if self.session is not None:
+            self._engine.withdraw(self)
+        elif self._hold is not None:
+            self._release(self._hold, now)
+        self._finish(error, now)
+
+    def _retry(self, now: float) -> None:
+        """Send the request again after a pause."""
+        self.connection = None
+        if now >= self._deadline:
+            self._finish(self._exhausted(), now)
+            return
+        if self._pauses is None:
+            self._pauses = Pauses(self._engine.timing)
+        self._engine.timers.set(self, min(now + self._pauses.next(), self._deadline))
+
+    def _retry_at_once(self, now: float) -> None:
+        self.connection = self.session = None
+        if now >= self._deadline:
+            self._finish(self._exhausted(), now)
+        else:
+            self.dispatch(now)
+
+    def _begin_hold(self, token: int, now: float) -> None:
+        self.connection = None
+        self._engine.timers.cancel(self)
+        self._hold = Hold(self._engine, self.keys[0], token, self.terms, now)
+        self._hold.begin(self._renewed, now)
+
+    def _renewed(self, outcome: bool | TicketingError, now: float) -> None:
+        """Handle the end of the first renewal."""
+        assert self._hold is not None
+        if outcome is True:
+            self._hold.go_on()
+            self._granted(self._hold, now)
+        elif outcome is False:
+            self._give_up(InsufficientLeaseError(), now)
+        elif isinstance(outcome, RejectedError):
+            self._give_up(HoldRefusedError(), now)
+        else:
+            self._give_up(IndeterminateError(), now)
+
+    def _release(self, grant: Grant, now: float) -> None:
+        grant.stop()
+        self._engine.release_unwanted(self.keys, grant.token, grant.received_at, now)
+
+    def _granted(self, grant: Grant, now: float) -> None:
+        left = grant.valid_before() - now
+        if left > 0 and left >= self.terms.budget:
+            self.grant = grant
+            self._finish(grant, now)
+            return
+        self._release(grant, now)
+        self._finish(InsufficientLeaseError(), now)
+
+    def _exhausted(self) -> TicketingError:
+        """Return the error if the wait ends between attempts."""
+        if not self._found_connection:
+            return self._engine.router.unreachable()
+        if self._went_silent is not None:
+            return NotConnectedError(
+                f"the connection to {self._went_silent} went silent; check the server and the "
+                "network, or wait longer"
+            )
+        if self._named_leader is not None:
+            return self._engine.router.leaderless(self._named_leader)
+        return TimeoutError()
+
+    def _finish(self, outcome: Grant | TicketingError, now: float) -> None:
+        self.connection = self._hold = None
+        self._engine.finish_acquire(self)
+        self.end(outcome, now)
+
+    def end(self, outcome: Grant | TicketingError, now: float) -> None:
+        """Pass the outcome to the caller."""
+        if self._engine.listener is not None:
+            self._tell(self._engine.listener, outcome, now - self._deadline + self._longest())
+        promise, self.promise = self.promise, None
+        if promise is not None and not promise.done():
+            promise.set_result(outcome)
+
+    def _tell(self, listener: Listener, outcome: Grant | TicketingError, seconds: float) -> None:
+        keys = decoded(self.keys)
+        if isinstance(outcome, TicketingError):
+            self._engine.tell(listener.acquire_failed, keys, outcome, seconds)
+        else:
+            self._engine.tell(listener.acquired, keys, seconds)

@@ -1,0 +1,359 @@
+"""The connection to one address, without I/O. It reconnects until the broker closes."""
+
+from __future__ import annotations
+
+from collections import deque
+from enum import Enum
+from typing import TYPE_CHECKING, Any
+
+from .. import _wire as wire
+from .._limits import ADDRESS_COUNT_MAX, BATCH_SIZE_BYTES_MAX, OUTSTANDING_MAX, Timing
+from .liveness import LivenessCheck
+from .probe import Prober
+from .request import Request, is_not_serving
+from .session import Session
+
+if TYPE_CHECKING:
+    from .._backends.resolver import Found
+    from .._config.settings import Address
+    from .engine import Engine
+
+_SERVER_SPEAKS_FIRST = (
+    "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol "
+    "the server speaks first"
+)
+
+
+def loss(error: Exception | None) -> str:
+    """Describe the end of a connection. There is no error if the server closed it."""
+    reason = f"connection lost: {error}" if error else "the server closed the connection"
+    return f"{reason}; check that the server is running and reachable"
+
+
+def connect_failure(error: Exception) -> str:
+    """Describe a failed attempt to connect."""
+    return (
+        f"{str(error) or type(error).__name__}; check the address, the server and the TLS settings"
+    )
+
+
+def connect_timeout(timing: Timing) -> str:
+    """Describe an address that does not answer."""
+    remedy = "check the address and the firewalls in between"
+    return f"no connection within {timing.connect:g} s; {remedy}"
+
+
+class Phase(Enum):
+    """The state of a connection."""
+
+    IDLE = 0
+    CONNECTING = 1
+    HANDSHAKE = 2
+    USABLE = 3
+    BACKOFF = 4
+    LOOK_UP = 5
+
+
+class Action(Enum):
+    """An action that the backend performs for a connection."""
+
+    CONNECT = 0
+    DISCONNECT = 1
+    LOOK_UP = 2
+
+
+class Connection:
+    """The connection to one address.
+
+    Each connection has an epoch. The backend passes it with every event, so that events of earlier
+    connections can be ignored.
+    """
+
+    __slots__ = (
+        "_backoff",
+        "_engine",
+        "_handshake_output",
+        "_identity",
+        "_looks_up",
+        "_opened_at",
+        "_paused_at",
+        "_prober",
+        "_queue",
+        "_received_at",
+        "_silence",
+        "address",
+        "epoch",
+        "failure",
+        "found",
+        "had_hello",
+        "phase",
+        "session",
+        "slot",
+        "went_silent",
+    )
+
+    def __init__(
+        self, engine: Engine, address: Address, slot: int | None, identity: wire.Identity
+    ) -> None:
+        """Create a connection of an engine. In single mode, slot is None."""
+        self._engine = engine
+        self.address = address
+        #: The slot of the last hello, or at first the position. None if another connection has it.
+        self.slot = slot
+        self.had_hello = False
+        #: The addresses of the host, as socket.getaddrinfo() returns them.
+        self.found: list[tuple[Any, ...]] = []
+        #: Whether a look-up is under way. It can outlast its attempt, and then serves the next.
+        self._looks_up = False
+        #: Why the last connection or attempt has ended.
+        self.failure = ""
+        #: Whether the last connection was closed as silent.
+        self.went_silent = False
+        self._identity = identity
+        self.epoch = 0
+        self.phase = Phase.IDLE
+        self._backoff = engine.timing.backoff_min
+        self._queue: deque[Request] = deque()
+        #: The session on the current connection.
+        self.session: Session[Request] | None = None
+        self._handshake_output = b""
+        self._prober = Prober(engine, self)
+        self._silence = LivenessCheck(engine, self)
+        self._opened_at = 0.0
+        self._received_at = 0.0
+        self._paused_at = 0.0
+
+    @property
+    def delay(self) -> str:
+        """What the current attempt to connect waits for, if that may be the cause of an error."""
+        if self.phase is Phase.LOOK_UP:
+            return f"the name {self.address.host} is still being looked up; check the resolver"
+        return f"no hello yet; {_SERVER_SPEAKS_FIRST}" if self._awaits_plain_hello() else ""
+
+    def is_silent(self, since: float) -> bool:
+        """Whether the connection is usable and has received nothing after that time."""
+        return self.phase is Phase.USABLE and self._received_at <= since
+
+    # Inputs.
+
+    def connect(self, now: float) -> None:
+        """Start to connect."""
+        self.phase = Phase.LOOK_UP
+        self.epoch += 1
+        self.went_silent = False
+        if not self._looks_up:
+            self._looks_up = True
+            self._engine.actions.append((Action.LOOK_UP, self))
+        self._engine.timers.set(self, now + self._engine.timing.look_up)
+
+    def looked_up(self, found: Found, now: float) -> None:
+        """Handle the addresses of the host."""
+        self._looks_up = False
+        if self.phase is not Phase.LOOK_UP:
+            return
+        if isinstance(found, Exception):
+            self._ended(connect_failure(found), now)
+            return
+        self.phase = Phase.CONNECTING
+        self.found = found[:ADDRESS_COUNT_MAX]
+        self._engine.actions.append((Action.CONNECT, self))
+        timing = self._engine.timing
+        last_start = now + timing.connect_stagger * len(self.found[1:])
+        self._engine.timers.set(self, last_start + timing.connect)
+
+    def connected(self, epoch: int, now: float) -> None:
+        """Handle a new TCP connection. TLS and the handshake follow."""
+        if epoch != self.epoch or self.phase is not Phase.CONNECTING:
+            return
+        self.phase = Phase.HANDSHAKE
+        engine = self._engine
+        self.session = Session(self._identity, engine.settings.token)
+        engine.timers.set(self, now + engine.timing.handshake)
+
+    def received(self, epoch: int, data: bytes, now: float) -> None:
+        """Handle bytes from the server."""
+        session = self.session
+        if epoch != self.epoch or session is None:
+            return
+        self._received_at = now
+        self._silence.clear()
+        if not session.accepted:
+            if not self._handshake(session, data, now):
+                return
+            data = b""
+        try:
+            for request, op, value, since in session.receive(data):
+                if op not in wire.PROOFS:
+                    self._learn(op, value, now)
+                if request is not None:
+                    request.answered(session, op, value, since, now)
+                if self.session is not session:
+                    return  # The reply has closed the broker.
+        except wire.LeadershipLostError as fault:
+            self._fail(str(fault), now)
+        except wire.ProtocolError as fault:
+            self._fail(f"the server broke the protocol: {fault}; {wire.VERSION_REMEDY}", now)
+        if self._queue:
+            self._engine.writable[self] = None  # There can be room for it now.
+
+    def lost(self, epoch: int, reason: str, now: float) -> None:
+        """Handle a failed or lost connection."""
+        if epoch == self.epoch and self.phase not in (Phase.IDLE, Phase.BACKOFF):
+            self._ended(reason, now)
+
+    def expired(self, now: float) -> None:
+        """Handle the end of the back-off, or a connection attempt that takes too long."""
+        timing = self._engine.timing
+        if self.phase is Phase.BACKOFF:
+            self.connect(now)
+        elif self.phase is Phase.LOOK_UP:
+            what = f"the lookup of the name {self.address.host}"
+            self._fail(f"{what} took more than {timing.look_up:g} s; check the resolver", now)
+        elif self.phase is Phase.CONNECTING:
+            self._fail(connect_timeout(timing), now)
+        else:
+            remedy = "check that both sides use TLS or neither"
+            hint = _SERVER_SPEAKS_FIRST if self._awaits_plain_hello() else remedy
+            self._fail(f"no handshake within {timing.handshake:g} s; {hint}", now)
+
+    def wake(self, now: float) -> None:
+        """End a back-off pause early, because this node may be the leader now."""
+        if self.phase is Phase.BACKOFF:
+            at = max(now, self._paused_at + self._engine.timing.backoff_hinted)
+            self._engine.timers.bring_forward(self, at)
+
+    def submit(self, request: Request) -> None:
+        """Queue a request."""
+        request.connection = self
+        self._queue.append(request)
+        self._engine.writable[self] = None
+
+    def close_if_silent(self, since: float, now: float) -> None:
+        """Suspect the connection if no bytes were received since then, or else close it."""
+        if self.session is None or not self.is_silent(since):
+            return
+        if self.session.may_be_suspected:
+            self._silence.suspect(now)
+        else:
+            self.close_as_silent(now)
+
+    def close_as_silent(self, now: float) -> None:
+        """Close the connection, because the server does not answer."""
+        self.went_silent = True
+        self._fail("the server stopped answering; check that it is running and reachable", now)
+
+    def doubt(self, now: float) -> None:
+        """Ask for a sign of life if requests are unanswered, because another node says it leads."""
+        session = self.session
+        if session is not None and session.outstanding and session.may_be_suspected:
+            self._silence.suspect(now)
+            self._prober.ask(now)
+
+    def close(self, now: float) -> None:
+        """Close the connection for good."""
+        if self.phase not in (Phase.IDLE, Phase.BACKOFF):
+            self._fail("the broker is closed; create a new one", now)
+        self.phase = Phase.IDLE
+        self._engine.timers.cancel(self)
+        self._engine.timers.cancel(self._prober)
+        self._engine.timers.cancel(self._silence)
+
+    # Output.
+
+    def output(self, epoch: int, now: float) -> bytes:
+        """Return the next bytes to write. Requests in them count as sent."""
+        session = self.session
+        if epoch != self.epoch or session is None:
+            return b""
+        if self._handshake_output:
+            proof, self._handshake_output = self._handshake_output, b""
+            return proof
+        if session.outstanding >= OUTSTANDING_MAX:
+            self.close_if_silent(now - self._engine.timing.answer_grace, now)
+            return b""
+        if not self._queue:
+            return b""
+        session.moment = (now, self._engine.clocks.wall() - now)
+        queue = self._queue
+        frames: list[bytes] = []
+        size = 0
+        while queue and size < BATCH_SIZE_BYTES_MAX:
+            request = queue.popleft()
+            # The request may have ended, or have moved to another connection.
+            if request.connection is self and request.session is None:
+                frame = request.send(session, now)
+                frames.append(frame)
+                size += len(frame)
+        if frames:
+            self._prober.watch(now)
+            if not self._silence.watches and session.asked_at is not None:
+                self._silence.watch(session.asked_at)
+        return b"".join(frames)
+
+    # Helpers.
+
+    def _awaits_plain_hello(self) -> bool:
+        session = self.session
+        return session is not None and session.awaits_first_byte and not self._engine.settings.ssl
+
+    def _handshake(self, session: Session[Request], data: bytes, now: float) -> bool:
+        """Continue the handshake. Returns whether it is done."""
+        try:
+            proof = session.handshake(data)
+            # After the hello, and again after the verdict: another connection can have been faster.
+            if session.slot is not None:
+                self.had_hello = True
+                self._engine.router.claim(self, session.slot)
+        except (wire.ProtocolError, wire.TokenRefusedError) as fault:
+            if isinstance(fault, wire.TokenRefusedError):
+                self._engine.router.refused = True
+            self._fail(str(fault), now)
+            return False
+        if proof:
+            self._handshake_output = proof
+            self._engine.writable[self] = None
+        if not session.accepted:
+            return False
+        self.phase = Phase.USABLE
+        self.failure = ""
+        self._opened_at = now
+        self._engine.timers.cancel(self)
+        self._engine.connection_usable(self, now)
+        return True
+
+    def _learn(self, op: int, value: int, now: float) -> None:
+        """Learn from a reply which node is the leader."""
+        router = self._engine.router
+        if op == wire.MOVED or is_not_serving(op, value):
+            router.pass_over(self)
+        if op in (wire.LEADER, wire.MOVED):
+            router.set_leader(value, now)
+        if op == wire.LEADER and value == self.slot:
+            for connection in self._engine.connections:
+                if connection is not self:
+                    connection.doubt(now)
+
+    def _fail(self, reason: str, now: float) -> None:
+        """Close the connection."""
+        self._engine.actions.append((Action.DISCONNECT, self))
+        self._ended(reason, now)
+
+    def _ended(self, reason: str, now: float) -> None:
+        engine, session = self._engine, self.session
+        if self.phase is Phase.USABLE and now - self._opened_at >= engine.timing.session_long:
+            self._backoff = engine.timing.backoff_min
+        self.phase = Phase.BACKOFF
+        self.session = None
+        self._handshake_output = b""
+        self.failure = reason
+        self._silence.clear()
+        self._paused_at = now
+        engine.timers.set(self, now + self._backoff * engine.jitter())
+        self._backoff = min(self._backoff * 2, engine.timing.backoff_max)
+        engine.connection_ended(self)
+        unsent, self._queue = self._queue, deque()
+        for request in session.abandon() if session is not None else ():
+            request.lost(session, now)
+        for request in unsent:
+            if request.connection is self and request.session is None:
+                request.lost(None, now)

@@ -1,0 +1,52 @@
+"""A granted lock and the end of its lease. BEHAVIOUR.md, "Lease"."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import ClassVar, NamedTuple, TypeAlias
+
+from .. import _clocks
+from .._limits import SUSPENSION_SECONDS_MIN
+from .timers import TimerOwner
+
+#: A time on the monotonic clock, and how far the wall clock was ahead of it then.
+Moment: TypeAlias = tuple[float, float]
+
+
+class Clocks(NamedTuple):
+    """The monotonic clock can stand still while the machine is suspended, unlike the wall clock."""
+
+    monotonic: Callable[[], float] = _clocks.monotonic
+    wall: Callable[[], float] = _clocks.wall
+
+
+class Grant:
+    """A granted lock. The times are on the monotonic clock."""
+
+    __slots__ = ("_clocks", "_end", "_lead", "_valid_before", "received_at", "token")
+
+    #: Whether a program must release the lock, and is warned if it drops the ticket instead.
+    needs_release: ClassVar[bool] = True
+
+    def __init__(self, token: int, since: Moment, lease: int, now: float, clocks: Clocks) -> None:
+        """Create a grant that the server has decided after `since`."""
+        self.token = token
+        self.received_at = now
+        self._end = self._valid_before = since[0] + lease
+        self._lead = since[1]
+        self._clocks = clocks
+
+    def valid_before(self) -> float:
+        """Return the end of the lease. A suspension makes it earlier, and nothing later."""
+        monotonic, wall = self._clocks
+        # In this order, a delay between the two readings does not look like a suspension.
+        suspended = wall() - monotonic() - self._lead
+        if suspended > SUSPENSION_SECONDS_MIN:
+            self._valid_before = min(self._end - suspended, self._valid_before)
+        return self._valid_before
+
+    def watch(self, watcher: TimerOwner) -> None:
+        """Wake the watcher if the server ends the lock early. Only a long hold learns of that."""
+
+    def stop(self) -> None:
+        """Stop keeping the lock. Only a long hold does anything to keep it."""

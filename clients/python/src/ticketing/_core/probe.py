@@ -1,0 +1,87 @@
+"""Probes, which show that waiting acquires are not granted yet. BEHAVIOUR.md, "Lease"."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from .. import _wire as wire
+from .request import was_not_taken
+
+if TYPE_CHECKING:
+    from .connection import Connection
+    from .engine import Engine
+    from .lease import Moment
+    from .request import Request
+    from .session import Session
+
+
+class Prober:
+    """Asks a server once a second while acquires wait and no other answer shows that they do.
+
+    A probe is a withdrawal that names itself, so it changes nothing. If nothing comes back, the
+    connection is closed.
+    """
+
+    __slots__ = ("_asked_at", "_engine", "_watched", "_watches", "connection", "session")
+
+    def __init__(self, engine: Engine, connection: Connection) -> None:
+        self._engine = engine
+        self._watched = connection
+        #: Whether it has a deadline.
+        self._watches = False
+        self._asked_at = 0.0
+        # Of the unanswered probe.
+        self.connection: Connection | None = None
+        self.session: Session[Request] | None = None
+
+    def watch(self, now: float) -> None:
+        """Look for waiting acquires from now on."""
+        if not self._watches:
+            self._watches = True
+            self._engine.timers.set(self, now + self._engine.timing.probe_pause)
+
+    def expired(self, now: float) -> None:
+        """Send a probe if it is needed, or look for an answer to the last one."""
+        self._watches = False
+        pause = self._engine.timing.probe_pause
+        session = self._watched.session
+        if session is None or not session.answers_probes:
+            return
+        since = session.undecided_since()
+        if since is None:
+            return
+        is_due = now >= since + pause
+        self._watches = True
+        self._engine.timers.set(self, (now if is_due else since) + pause)
+        if is_due and self.connection is None:
+            self._submit(now)
+        elif is_due and now >= self._asked_at + self._engine.timing.answer_grace:
+            self._watched.close_if_silent(self._asked_at, now)
+
+    def ask(self, now: float) -> None:
+        """Give a suspect server something to answer, unless a probe is unanswered."""
+        if self.connection is None:
+            self._submit(now)
+
+    def _submit(self, now: float) -> None:
+        self._asked_at = now
+        self._watched.submit(self)
+
+    def send(self, session: Session[Request], now: float) -> bytes:
+        """Encode the probe. Its id is the next one."""
+        self.session = session
+        return session.withdraw(self, session.last_id + 1)
+
+    def answered(
+        self, session: Session[Request], op: int, value: int, since: Moment, now: float
+    ) -> None:
+        """Send no more probes to an older server."""
+        self.connection = self.session = None
+        # A node that does not lead now may lead later, and then leases need probes.
+        if op != wire.INDETERMINATE and not was_not_taken(op, value):
+            session.withdrawal_answered(op)
+            session.answers_probes = op == wire.RELEASE
+
+    def lost(self, session: Session[Request] | None, now: float) -> None:
+        """Forget the probe. It is never sent again."""
+        self.connection = self.session = None

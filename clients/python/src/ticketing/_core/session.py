@@ -1,0 +1,186 @@
+"""A session on one connection, without I/O: the handshake, then requests and their replies."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Generic, TypeVar
+
+from .. import _wire as wire
+from .lease import Moment
+
+T = TypeVar("T")
+
+
+class Session(Generic[T]):
+    """The client's side of a connection. Each request has an owner of type T."""
+
+    __slots__ = (
+        "_identity",
+        "_input",
+        "_outstanding",
+        "_proven",
+        "_token",
+        "_voters",
+        "accepted",
+        "answers_probes",
+        "asked_at",
+        "confirms_withdrawals",
+        "keeps_order",
+        "last_id",
+        "may_be_suspected",
+        "moment",
+        "slot",
+        "withdrawal_key",
+    )
+
+    def __init__(self, identity: wire.Identity, token: bytes) -> None:
+        """Create a session with the expected server."""
+        self._identity = identity
+        self._token = token
+        self._voters = identity.voters
+        self._input = b""
+        #: The opcode, the owner and the time of sending of each unanswered request, by its id.
+        #: A note has no owner.
+        self._outstanding: dict[int, tuple[int, T | None, Moment]] = {}
+        #: The latest time of sending of an answered request. Not all answers count.
+        self._proven: Moment = (0.0, 0.0)
+        #: The time of the write that the next requests are part of.
+        self.moment: Moment = (0.0, 0.0)
+        #: When the first release, withdrawal or probe was sent after the last received byte.
+        self.asked_at: float | None = None
+        #: False while the server is too old to withdraw the acquires of a closed connection.
+        self.may_be_suspected = True
+        #: The slot in the hello of a cluster's node.
+        self.slot: int | None = None
+        #: The id of the last request.
+        self.last_id = 0
+        #: Whether the handshake is done.
+        self.accepted = False
+        #: The key that withdraws the acquires of this session.
+        self.withdrawal_key = b""
+        #: Whether the server confirmed the last withdrawal. True until it has answered one.
+        self.confirms_withdrawals = True
+        #: Whether the server confirmed the last probe. True until it has answered one.
+        self.answers_probes = True
+        #: Whether the server sends its answers in the order in which it decided them.
+        self.keeps_order = False
+
+    @property
+    def outstanding(self) -> int:
+        """Number of unanswered requests."""
+        return len(self._outstanding)
+
+    @property
+    def awaits_first_byte(self) -> bool:
+        """Whether the server has sent nothing yet."""
+        return not (self.accepted or self._input)
+
+    def handshake(self, data: bytes) -> bytes:
+        """Handle received bytes until the handshake is done. Returns the bytes to send.
+
+        Bytes after the handshake are kept for receive().
+        """
+        size = wire.HELLO_SIZE_BYTES
+        before = len(self._input)
+        self._input += data
+        proof = b""
+        if before < size <= len(self._input):
+            hello = self._input[:size]
+            proof = self._identity.proof(hello, self._token)
+            self.withdrawal_key = wire.withdrawal_key(hello)
+            self.slot = wire.hello_slot(hello)
+        if len(self._input) > size:
+            verdict = self._input[size]
+            if verdict == wire.REFUSED_TOKEN:
+                raise wire.TokenRefusedError("the server refused the token")
+            if verdict != wire.ACCEPTED:
+                raise wire.ProtocolError(
+                    f"handshake: unknown result {verdict}; {wire.VERSION_REMEDY}"
+                )
+            self.accepted = True
+            self._input = self._input[size + 1 :]
+        return proof
+
+    def acquire(self, owner: T, wait: int, lease: int, keys: Sequence[bytes]) -> bytes:
+        """Register an acquire and return its frame."""
+        self.last_id = request_id = self.last_id + 1
+        frame = wire.acquire_frame(request_id, wait, lease, keys)
+        self._outstanding[request_id] = (frame[0], owner, self.moment)
+        return frame
+
+    def release(self, owner: T, token: int, keys: Sequence[bytes]) -> bytes:
+        """Register a release and return its frame."""
+        self.last_id = request_id = self.last_id + 1
+        frame = wire.release_frame(request_id, token, keys)
+        self._outstanding[request_id] = (frame[0], owner, self.moment)
+        if self.asked_at is None:
+            self.asked_at = self.moment[0]
+        return frame
+
+    def note(self, first: int, now: int) -> bytes:
+        """Register a note about the next acquire and return its frame. Its answer is ignored."""
+        self.last_id = request_id = self.last_id + 1
+        self._outstanding[request_id] = (wire.RELEASE, None, self.moment)
+        return wire.note_frame(request_id, first, now)
+
+    def withdraw(self, owner: T, request_id: int) -> bytes:
+        """Register the withdrawal of an acquire of this session and return its frame."""
+        return self.release(owner, request_id, (self.withdrawal_key,))
+
+    def withdrawal_answered(self, op: int) -> None:
+        """Learn from the answer to a withdrawal. Older servers do not confirm it."""
+        self.confirms_withdrawals = op == wire.RELEASE
+        self.keeps_order |= self.confirms_withdrawals
+        self.may_be_suspected = op != wire.NOT_HELD
+
+    def receive(self, data: bytes) -> Iterator[tuple[T | None, int, int, Moment]]:
+        """Decode received bytes.
+
+        Yields the owner of each answered request, the opcode and the value of the reply, and a time
+        after which the server decided it. LEADER has no owner.
+
+        Raises:
+            ProtocolError: the server broke the protocol. The session must end.
+            LeadershipLostError: leadership was lost during an acquire. The session must end.
+
+        """
+        self.asked_at = None
+        if self._input:
+            data = self._input + data
+            self._input = b""
+        offset = 0
+        while reply := wire.decode_reply(data, offset, self._voters):
+            op, request_id, value, offset = reply
+            if op == wire.LEADER:
+                yield None, op, value, self._proven
+                continue
+            request = self._outstanding.get(request_id)
+            if request is None:
+                raise wire.ProtocolError("reply to an unknown or answered request id")
+            kind, owner, sent = request
+            if op != kind:
+                wire.check_answer(op, value, kind)
+            del self._outstanding[request_id]
+            if owner is None:
+                continue  # The answer to a note can overtake a grant, so it proves nothing.
+            if sent[0] > self._proven[0] and op in wire.PROOFS:
+                self._proven = sent
+            yield owner, op, value, self._proven if self.keeps_order else sent
+        self._input = data[offset:]
+
+    def sent_at(self, request_id: int) -> float:
+        """Return the time at which an unanswered request was sent."""
+        return self._outstanding[request_id][2][0]
+
+    def undecided_since(self) -> float | None:
+        """Return a time at which the oldest waiting acquire was certainly not granted yet."""
+        for kind, _, (sent_at, _) in self._outstanding.values():
+            if kind in wire.ACQUIRES:
+                return max(sent_at, self._proven[0]) if self.keeps_order else sent_at
+        return None
+
+    def abandon(self) -> list[T]:
+        """End the session and return the owners of unanswered requests."""
+        owners = [owner for _, owner, _ in self._outstanding.values() if owner is not None]
+        self._outstanding.clear()
+        return owners
