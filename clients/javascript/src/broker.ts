@@ -1,6 +1,6 @@
 // The broker, which owns the connections.
 
-import { Acquire, type AcquireCall, type AcquireContext } from "./acquiring.js";
+import { Acquire, type AcquireCall, type AcquireContext } from "./acquire.js";
 import { now, pause } from "./clock.js";
 import { ClientCapacityError, ClosedError, LeaseEndedError, TicketingError, traced } from "./errors.js";
 import { tell, type BrokerListener } from "./events.js";
@@ -9,7 +9,7 @@ import type { Lease } from "./lease.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
 import { Once } from "./once.js";
 import { checkedBrokerOptions, checkedTimes, type AcquireOptions, type BrokerOptions, type UrlOptions } from "./options.js";
-import { Releaser } from "./releasing.js";
+import { Releaser } from "./releaser.js";
 import { Router } from "./router.js";
 import { brokerOptions, targetOfEnvironment, targetOfUrl } from "./target.js";
 import { Ticket, type TicketDomain } from "./ticket.js";

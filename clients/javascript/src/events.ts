@@ -1,7 +1,7 @@
 // The events of a broker.
 
 import type { TicketingError } from "./errors.js";
-import type { ReleaseOutcome } from "./releasing.js";
+import type { ReleaseOutcome } from "./lock.js";
 
 /**
  * Gets the events of a broker, for example for metrics. It is called in the event loop, so it must return soon. Its functions

@@ -24,5 +24,5 @@ export type { BrokerListener } from "./events.js";
 export type { BrokerLike, TicketLike } from "./interfaces.js";
 export type { Key } from "./keys.js";
 export type { AcquireOptions, BrokerOptions, TlsOptions, UrlOptions } from "./options.js";
-export type { ReleaseOutcome } from "./releasing.js";
+export type { ReleaseOutcome } from "./lock.js";
 export { Ticket, type TicketDomain } from "./ticket.js";

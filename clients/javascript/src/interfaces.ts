@@ -1,8 +1,8 @@
 // The types for code that a test runs without a server. The classes have private fields, so only they are of their own types.
 
 import type { Key } from "./keys.js";
+import type { ReleaseOutcome } from "./lock.js";
 import type { AcquireOptions } from "./options.js";
-import type { ReleaseOutcome } from "./releasing.js";
 import type { TicketDomain } from "./ticket.js";
 
 /** The members of a `Ticket`, which a fake can have too. */

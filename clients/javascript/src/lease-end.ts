@@ -2,9 +2,9 @@
 
 import { Alarm } from "./clock.js";
 import { LeaseEndedError } from "./errors.js";
-import { Hold } from "./hold.js";
 import type { Lease } from "./lease.js";
 import { LEASE_CHECK_MS } from "./limits.js";
+import { Hold } from "./renewal.js";
 import type { Ticket } from "./ticket.js";
 
 export class LeaseEnd {

@@ -2,7 +2,7 @@
 
 import { now, unseenSince, type Moment } from "./clock.js";
 import { SUSPENSION_MS_MIN } from "./limits.js";
-import type { Lock } from "./releasing.js";
+import type { Lock } from "./lock.js";
 
 export class Lease {
   readonly #from: Moment;

@@ -2,7 +2,6 @@
 
 import { Alarm, now } from "./clock.js";
 import { rejected, ReleaseUnconfirmedError } from "./errors.js";
-import type { Hold } from "./hold.js";
 import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import {
@@ -13,8 +12,9 @@ import {
   RETRY_PAUSE_MS_MAX,
   RETRY_PAUSE_MS_MIN,
 } from "./limits.js";
+import type { Lock, ReleaseResult } from "./lock.js";
 import { isNotServing } from "./protocol.js";
-import type { Lock, ReleaseResult } from "./releasing.js";
+import type { Hold } from "./renewal.js";
 import type { Answer, Outcome, Request } from "./request.js";
 import type { Caller, Router } from "./router.js";
 import type { Session } from "./session.js";

@@ -2,8 +2,8 @@
 
 import type { Moment } from "./clock.js";
 import { ANSWER_GRACE_MS } from "./limits.js";
-import type { Place } from "./line.js";
 import { encodeAcquire, encodeNote, encodeRelease, encodeRestart, type Reply, type RequestKind } from "./protocol.js";
+import type { Place } from "./queue-position.js";
 import type { Session } from "./session.js";
 
 export type Answer = Exclude<Reply, { op: "L" }>;

@@ -4,9 +4,9 @@ import { Connection } from "./connection.js";
 import { NotConnectedError, unauthorized, type TicketingError } from "./errors.js";
 import { tell } from "./events.js";
 import type { Expected } from "./handshake.js";
-import { LineClock } from "./line.js";
 import { tlsConnectionOptions, type BrokerConfig, type Endpoint } from "./options.js";
 import type { VoterCount } from "./protocol.js";
+import { LineClock } from "./queue-position.js";
 import type { Session, SessionOwner } from "./session.js";
 import { Slots } from "./slots.js";
 

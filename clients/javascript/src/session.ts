@@ -2,9 +2,9 @@
 
 import type { Socket } from "node:net";
 import { moment, now, type Moment } from "./clock.js";
-import { Decisions } from "./decisions.js";
+import { Decisions } from "./lease-start.js";
 import { EARLY_WRITE_MS, WRITE_BUFFER_SIZE_BYTES } from "./limits.js";
-import type { LineClock } from "./line.js";
+import { Silence } from "./liveness.js";
 import {
   answers,
   ERROR_NOT_ACTIVE,
@@ -15,8 +15,8 @@ import {
   type Reply,
   type VoterCount,
 } from "./protocol.js";
+import type { LineClock } from "./queue-position.js";
 import { noteRequest, type Request } from "./request.js";
-import { Silence } from "./silence.js";
 import { soon } from "./timers.js";
 
 /** What the sessions of a broker share, and who learns what they hear. */

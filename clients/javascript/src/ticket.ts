@@ -5,7 +5,8 @@ import { traced } from "./errors.js";
 import { escaped, keyText } from "./keys.js";
 import { LeaseEnd } from "./lease-end.js";
 import type { Lease } from "./lease.js";
-import type { Releaser, ReleaseOutcome, ReleaseResult } from "./releasing.js";
+import type { ReleaseOutcome, ReleaseResult } from "./lock.js";
+import type { Releaser } from "./releaser.js";
 
 /** The domain of a fencing token: a single server or a cluster. */
 export type TicketDomain = { readonly mode: "single" } | { readonly mode: "cluster"; readonly fingerprint: string };

@@ -4,8 +4,8 @@ import { Alarm, moment, now, type Moment } from "./clock.js";
 import { HoldRefusedError, IndeterminateError, InsufficientLeaseError, RejectedError, type TicketingError } from "./errors.js";
 import { Lease } from "./lease.js";
 import { LATE_RENEWAL_ANSWER_MS, LATE_RENEWAL_LEASE_FRACTION, RELEASE_WINDOW_MS, RESTARTS_PER_LEASE_COUNT } from "./limits.js";
+import type { Lock, ReleaseResult } from "./lock.js";
 import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
-import type { Lock, ReleaseResult } from "./releasing.js";
 import { restartRequest } from "./request.js";
 
 let blockedAt = -Infinity;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LineClock } from "../src/line.js";
+import { LineClock } from "../src/queue-position.js";
 import { encodeNote } from "../src/protocol.js";
 import { connect, friendly, serve, TIMES } from "./support/broker.js";
 import type { Received } from "./support/server.js";

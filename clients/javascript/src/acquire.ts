@@ -17,10 +17,11 @@ import {
 import { quotedKeys } from "./keys.js";
 import { Lease } from "./lease.js";
 import { IMMEDIATE_MS, RELEASE_WINDOW_MS, RETRY_PAUSE_MS_MAX, RETRY_PAUSE_MS_MIN } from "./limits.js";
-import type { Place } from "./line.js";
+import type { Lock } from "./lock.js";
 import type { AcquireTimes } from "./options.js";
 import { isNotServing } from "./protocol.js";
-import type { Lock, Releaser } from "./releasing.js";
+import type { Place } from "./queue-position.js";
+import type { Releaser } from "./releaser.js";
 import { acquireRequest, type Answer, type Outcome, type Request } from "./request.js";
 import type { Caller, Router } from "./router.js";
 

@@ -2,29 +2,17 @@
 
 import { now, pause } from "./clock.js";
 import { DroppedTickets, warnIfHeld } from "./dropped.js";
-import { ClosedError, type TicketingError } from "./errors.js";
+import { ClosedError } from "./errors.js";
 import { tell, type BrokerListener } from "./events.js";
-import { Hold } from "./hold.js";
 import { keyText } from "./keys.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
+import type { Lock, ReleaseResult } from "./lock.js";
 import { Once } from "./once.js";
 import { Release, type CreateRequest, type ReleaseContext, type Subject } from "./release.js";
+import { Hold } from "./renewal.js";
 import { releaseRequest, withdrawalRequest, type Request } from "./request.js";
 import type { Router } from "./router.js";
 import { nextTurn } from "./timers.js";
-
-/** A definite answer to a release. With `"not-held"`, the token held no lock, for example because the lease had ended. */
-export type ReleaseOutcome = "not-held" | "released";
-
-/** How a release or a withdrawal ended. */
-export type ReleaseResult = ReleaseOutcome | TicketingError;
-
-/** A granted lock. */
-export interface Lock {
-  readonly keys: readonly Buffer[];
-  readonly token: bigint;
-  readonly grantedAt: number;
-}
 
 export class Releaser {
   readonly dropped = new DroppedTickets((lease) => {
