@@ -20,7 +20,7 @@ import { IMMEDIATE_MS, RELEASE_WINDOW_MS, RETRY_PAUSE_MS_MAX, RETRY_PAUSE_MS_MIN
 import type { Lock } from "./lock.js";
 import type { AcquireTimes } from "./options.js";
 import { isNotServing } from "./protocol.js";
-import type { Place } from "./queue-position.js";
+import type { QueuePosition } from "./queue-position.js";
 import type { Releaser } from "./releaser.js";
 import { acquireRequest, type Answer, type Outcome, type Request } from "./request.js";
 import type { Caller, Router } from "./router.js";
@@ -40,7 +40,7 @@ export interface AcquireContext {
   readonly pending: Set<Acquire>;
 }
 
-export class Acquire implements Caller, Place {
+export class Acquire implements Caller, QueuePosition {
   readonly turn: number;
   firstSentAt = 0;
   readonly #context: AcquireContext;
@@ -57,7 +57,7 @@ export class Acquire implements Caller, Place {
   #refusal: Answer | undefined;
   /** The address of the connection that took the last attempt with it, if it was closed as silent. */
   #silentAddress: string | undefined;
-  /** The grant of a long hold, from its first restart on. */
+  /** The grant of a long hold, from its first renewal on. */
   #held: Lock | undefined;
   #ended = false;
 

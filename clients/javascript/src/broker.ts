@@ -169,7 +169,7 @@ export class Broker {
     this.#releaser.stopHolds();
     await this.#releaser.drained(RELEASE_WINDOW_MS);
     await this.#router.close();
-    this.#releaser.stopLeftovers();
+    this.#releaser.stopBackgroundRetries();
     // Without connections, the remaining work ends.
     await this.#releaser.drained(RELEASE_WINDOW_MS);
   }

@@ -8,7 +8,7 @@ import { checkVerdict, HELLO_SIZE, NONCE_OFFSET, ProofRefused, proofFor, SLOT_OF
 import { BACKOFF_MS_MAX, BACKOFF_MS_MIN, HANDSHAKE_MS, LONG_SESSION_MS } from "./limits.js";
 import { Once } from "./once.js";
 import type { Endpoint } from "./options.js";
-import { ProtocolFault } from "./protocol.js";
+import { ProtocolError } from "./protocol.js";
 import { Session, type SessionOwner } from "./session.js";
 import { readExactly, waitFor } from "./socket.js";
 
@@ -138,7 +138,7 @@ export class Connection {
   async #performHandshake(plain: net.Socket): Promise<{ socket: net.Socket; hello: Buffer }> {
     const limit = new Alarm(() => {
       const late = `no handshake within ${HANDSHAKE_MS / 1000} s`;
-      this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolFault(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
+      this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
     });
     limit.set(HANDSHAKE_MS);
     try {
@@ -182,6 +182,6 @@ export class Connection {
 /** Describes the end of a session for users. */
 function describe(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
-  const remedy = error instanceof ProtocolFault ? "" : "; check the address, the server and the TLS settings";
+  const remedy = error instanceof ProtocolError ? "" : "; check the address, the server and the TLS settings";
   return `${message}${remedy}`;
 }

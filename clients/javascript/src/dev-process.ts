@@ -40,10 +40,10 @@ export class DevProcess {
   async ready(remedy: string, startMsMax = START_MS_MAX): Promise<string> {
     const child = this.#child;
     let cancelLimit: (() => void) | undefined;
-    const late = new Promise<{ fault: string }>((resolve) => {
-      cancelLimit = startTimer(() => resolve({ fault: `was not ready after ${startMsMax / 1000} s` }), startMsMax, true);
+    const late = new Promise<{ reason: string }>((resolve) => {
+      cancelLimit = startTimer(() => resolve({ reason: `was not ready after ${startMsMax / 1000} s` }), startMsMax, true);
     });
-    const early = this.#ended.then(() => ({ fault: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
+    const early = this.#ended.then(() => ({ reason: `ended (${child.signalCode ?? `status ${String(child.exitCode)}`})` }));
     const first = await Promise.race([this.#firstLine(), late, early]);
     cancelLimit?.();
     if (typeof first === "string" && first.startsWith(URL_PREFIX)) {
@@ -54,8 +54,8 @@ export class DevProcess {
     await this.stop();
     const cause = this.#startError;
     if (cause !== undefined) throw new Error(`${child.spawnfile} cannot be started (${cause.message}); ${remedy}`, { cause });
-    const fault = typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.fault;
-    throw new Error(`\`${child.spawnfile} dev\` ${fault}; its standard error:\n${this.#errors}`);
+    const reason = typeof first === "string" ? `printed another first line than ${URL_PREFIX}` : first.reason;
+    throw new Error(`\`${child.spawnfile} dev\` ${reason}; its standard error:\n${this.#errors}`);
   }
 
   /** Resolves when the process has ended. */

@@ -1,7 +1,7 @@
 // The client's side of the handshake, without I/O. Protocol, "Connection".
 
 import { createHash, createHmac } from "node:crypto";
-import { ProtocolFault } from "./protocol.js";
+import { ProtocolError } from "./protocol.js";
 
 export const HELLO_SIZE = 28;
 export const SLOT_OFFSET = 11;
@@ -28,17 +28,17 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
   const [mode, fingerprint] = expected.mode === "single" ? [0, SINGLE_FINGERPRINT] : [1, expected.fingerprint];
   if (hello.length !== HELLO_SIZE || !hello.subarray(0, 8).equals(MAGIC)) {
     const remedy = "check the address, and that both sides use TLS or neither";
-    throw new ProtocolFault(`handshake: not a Ticketing server (wrong magic); ${remedy}`);
+    throw new ProtocolError(`handshake: not a Ticketing server (wrong magic); ${remedy}`);
   }
   const version = hello.readUInt16BE(8);
   if (version !== VERSION) {
     const versions = `${version}, expected ${VERSION}`;
-    throw new ProtocolFault(`handshake: server speaks another wire version (${versions}); ${VERSION_REMEDY}`);
+    throw new ProtocolError(`handshake: server speaks another wire version (${versions}); ${VERSION_REMEDY}`);
   }
-  if (hello[10] !== mode) throw new ProtocolFault(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
+  if (hello[10] !== mode) throw new ProtocolError(`handshake: the server runs in the other mode; ${MODE_REMEDY}`);
   const slot = hello[SLOT_OFFSET]!;
   if (expected.mode === "single" ? slot !== SINGLE_SLOT : slot >= expected.voterCount) {
-    throw new ProtocolFault(`handshake: the server's slot ${slot} is outside the cluster; ${MODE_REMEDY}`);
+    throw new ProtocolError(`handshake: the server's slot ${slot} is outside the cluster; ${MODE_REMEDY}`);
   }
   const head = Buffer.from([0, VERSION, mode]);
   return createHmac("sha256", token)
@@ -49,5 +49,5 @@ export function proofFor(hello: Buffer, expected: Expected, token: Buffer): Buff
 /** Checks the result byte. */
 export function checkVerdict(verdict: number): void {
   if (verdict === 0) throw new ProofRefused("the server refused the token");
-  if (verdict !== 1) throw new ProtocolFault(`handshake: unknown result ${verdict}; ${VERSION_REMEDY}`);
+  if (verdict !== 1) throw new ProtocolError(`handshake: unknown result ${verdict}; ${VERSION_REMEDY}`);
 }

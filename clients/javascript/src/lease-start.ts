@@ -10,7 +10,7 @@ import type { Session } from "./session.js";
 const PROOFS: ReadonlySet<string> = new Set(["A", "S", "R", "G", "N", "T"]);
 
 /** The times of a session's answers. Asks the server for more if an acquire waits for long. */
-export class Decisions {
+export class LeaseStart {
   readonly #session: Session;
   readonly #unanswered: ReadonlyMap<bigint, Request>;
   /** Whether the server sends answers in the order in which it decided them. Only those that confirm withdrawals do. */

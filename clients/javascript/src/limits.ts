@@ -57,12 +57,12 @@ export const IMMEDIATE_MS = 5_000;
 export const RELEASE_WINDOW_MS = 5_000;
 /** Time to wait for an answer before the release is sent again. */
 export const RELEASE_ATTEMPT_MS = 2_000;
-/** Time for which a release or a withdrawal goes on in all, if it was not confirmed in time. */
-export const LEFTOVER_MS = 600_000;
+/** Time for which a release or a withdrawal is retried in all, if it was not confirmed in time. */
+export const BACKGROUND_RETRY_MS = 600_000;
 /** Pause between its further attempts. */
-export const LEFTOVER_PAUSE_MS = 1_000;
+export const BACKGROUND_RETRY_PAUSE_MS = 1_000;
 /** Most of them for each broker. Further locks end with their leases. */
-export const LEFTOVER_COUNT_MAX = 16_384;
+export const BACKGROUND_RETRY_COUNT_MAX = 16_384;
 /** Time without a byte after a release, a withdrawal or a probe, from which the connection is suspected. */
 export const SILENCE_MS = 2_000;
 /** Time in which a suspected connection has to receive a byte. */
@@ -73,8 +73,8 @@ export const SUSPENSION_MS_MIN = 50;
 export const LEASE_CHECK_MS = 500;
 /** Largest bound of a long hold: 30 days. */
 export const HOLD_SECONDS_MAX = 30 * 24 * 3600;
-/** How often a long hold restarts its lease within the length of one. */
-export const RESTARTS_PER_LEASE_COUNT = 3;
+/** How often a long hold renews its lease within the length of one. */
+export const RENEWALS_PER_LEASE_COUNT = 3;
 /** A renewal that is late by more than this part of the lease shows that the work blocks the event loop. */
 export const LATE_RENEWAL_LEASE_FRACTION = 0.1;
 /** Time that its answer then gets before the work goes on. */

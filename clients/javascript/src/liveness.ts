@@ -1,11 +1,11 @@
-// Finds out whether a connection has gone silent.
+// The liveness check, which finds out whether a connection has gone silent.
 
 import { Alarm, now, pause } from "./clock.js";
 import { SILENCE_MS, SUSPICION_MS } from "./limits.js";
 import { Once } from "./once.js";
 import { nextTurn } from "./timers.js";
 
-export class Silence {
+export class LivenessCheck {
   /** Called if a suspicion is confirmed. If an overdue answer raised it, `owedSince` says when that request was sent. */
   readonly #onSilent: (owedSince: number | undefined) => void;
   readonly #sweep = new Alarm(() => this.#look(), false);

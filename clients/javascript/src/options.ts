@@ -61,7 +61,7 @@ export interface AcquireOptions {
   /** Least time in seconds that the work needs, shorter than the lease. Default: 0. */
   readonly budget?: number | undefined;
   /**
-   * Makes the lock a long hold: the broker restarts the lease until the release, but for no longer than this. Whole seconds,
+   * Makes the lock a long hold: the broker renews the lease until the release, but for no longer than this. Whole seconds,
    * from the lease to 30 days. The lease then need not cover the work. The server must allow long holds.
    */
   readonly holdMax?: number | undefined;

@@ -14,10 +14,10 @@ export type Reply =
 export type VoterCount = 0 | 1 | 3 | 5;
 
 /** The peer broke the protocol. The session ends. */
-export class ProtocolFault extends Error {}
+export class ProtocolError extends Error {}
 
-export function faultInReply(fault: string): ProtocolFault {
-  return new ProtocolFault(`the server broke the protocol: ${fault}; use a client and a server of the same protocol version`);
+export function invalidReply(reason: string): ProtocolError {
+  return new ProtocolError(`the server broke the protocol: ${reason}; use a client and a server of the same protocol version`);
 }
 
 export const ERROR_NOT_ACTIVE = 3;
@@ -76,15 +76,18 @@ export function encodeRelease(requestId: bigint, token: bigint, keys: readonly B
   return frame;
 }
 
-/** Encodes the note about the acquire with the next id: an `R` whose key begins with a space. The times are microseconds. */
-export function encodeNote(requestId: bigint, firstSentAt: number, now: number): Buffer {
+/**
+ * Encodes the queue position hint for the acquire with the next id: an `R` whose key begins with a space. The times are
+ * microseconds.
+ */
+export function encodeHint(requestId: bigint, firstSentAt: number, now: number): Buffer {
   const key = Buffer.alloc(9, " ");
   key.writeBigUInt64BE(BigInt(now), 1);
   return encodeRelease(requestId, BigInt(firstSentAt), [key]);
 }
 
-/** Encodes a restart: a `G` with a space and the grant's first key. */
-export function encodeRestart(requestId: bigint, token: bigint, key: Buffer): Buffer {
+/** Encodes a renewal: a `G` with a space and the grant's first key. */
+export function encodeRenewal(requestId: bigint, token: bigint, key: Buffer): Buffer {
   return encodeRelease(requestId, token, [Buffer.from(" "), key]);
 }
 
@@ -113,7 +116,7 @@ export class ReplyDecoder {
 
   constructor(readonly voterCount: VoterCount) {}
 
-  /** Passes each complete reply to `take`. Throws {@link ProtocolFault} at the first invalid one. */
+  /** Passes each complete reply to `take`. Throws {@link ProtocolError} at the first invalid one. */
   push(chunk: Buffer, take: (reply: Reply) => void): void {
     const bytes = this.#tail.length === 0 ? chunk : Buffer.concat([this.#tail, chunk]);
     let offset = 0;
@@ -133,10 +136,10 @@ export class ReplyDecoder {
     const opcode = bytes[offset]!;
     const op = String.fromCharCode(opcode);
     const bodySize = opcode <= SEVEN_BIT && Object.hasOwn(BODY_SIZES, op) ? BODY_SIZES[op] : undefined;
-    if (bodySize === undefined) throw faultInReply(`unknown reply opcode ${opcode}`);
-    if (op === "L" && this.voterCount === 0) throw faultInReply("leader announcement outside cluster mode");
+    if (bodySize === undefined) throw invalidReply(`unknown reply opcode ${opcode}`);
+    if (op === "L" && this.voterCount === 0) throw invalidReply("leader announcement outside cluster mode");
     if (bytes.length - offset < HEAD_SIZE) return undefined;
-    if (bytes.readUInt16BE(offset + 1) !== bodySize) throw faultInReply("reply body length does not match the opcode");
+    if (bytes.readUInt16BE(offset + 1) !== bodySize) throw invalidReply("reply body length does not match the opcode");
     return HEAD_SIZE + bodySize;
   }
 
@@ -145,17 +148,17 @@ export class ReplyDecoder {
     const body = offset + HEAD_SIZE;
     if (op === "L") return { op, leader: this.#slot(bytes[body]!) };
     const requestId = bytes.readBigUInt64BE(body);
-    if (requestId === 0n) throw faultInReply("request id of a reply is 0");
+    if (requestId === 0n) throw invalidReply("request id of a reply is 0");
     switch (op) {
       case "A":
       case "S": {
         const token = bytes.readBigUInt64BE(body + 8);
-        if (token === 0n) throw faultInReply("grant with token 0");
+        if (token === 0n) throw invalidReply("grant with token 0");
         return { op, requestId, token };
       }
       case "E": {
         const code = bytes[body + 8]!;
-        if (code < 1 || code > ERROR_CODE_MAX) throw faultInReply(`unknown error code ${code}`);
+        if (code < 1 || code > ERROR_CODE_MAX) throw invalidReply(`unknown error code ${code}`);
         return { op, requestId, code };
       }
       case "M":
@@ -167,7 +170,7 @@ export class ReplyDecoder {
 
   #slot(slot: number): number | undefined {
     if (slot === NO_SLOT) return undefined;
-    if (slot >= this.voterCount) throw faultInReply(`slot ${slot} is outside the cluster`);
+    if (slot >= this.voterCount) throw invalidReply(`slot ${slot} is outside the cluster`);
     return slot;
   }
 }

@@ -1,13 +1,13 @@
 // The times by which a request that is sent again keeps its place in the queue. Protocol, "Note".
 
-/** The place of a call with a wait. */
-export interface Place {
-  /** When its acquire was first sent, on the broker's {@link LineClock}. 0 until then. */
+/** The queue position of a call with a wait. */
+export interface QueuePosition {
+  /** When its acquire was first sent, on the broker's {@link EnqueueClock}. 0 until then. */
   firstSentAt: number;
 }
 
 /** The monotonic clock in microseconds. No two calls of a broker get the same time, and none gets 0. */
-export class LineClock {
+export class EnqueueClock {
   #last = 0;
 
   /** Returns the time of a first sending. */
@@ -16,7 +16,7 @@ export class LineClock {
     return this.#last;
   }
 
-  /** Returns the time of a note, which is before no first sending. */
+  /** Returns the time of a queue position hint, which is before no first sending. */
   read(nowMs: number): number {
     return Math.max(this.#last, Math.floor(nowMs * 1000));
   }

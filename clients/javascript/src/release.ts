@@ -1,13 +1,13 @@
-// The attempts of one release, withdrawal or restart.
+// The attempts of one release, withdrawal or renewal.
 
 import { Alarm, now } from "./clock.js";
 import { rejected, ReleaseUnconfirmedError } from "./errors.js";
 import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import {
-  LEFTOVER_COUNT_MAX,
-  LEFTOVER_MS,
-  LEFTOVER_PAUSE_MS,
+  BACKGROUND_RETRY_COUNT_MAX,
+  BACKGROUND_RETRY_MS,
+  BACKGROUND_RETRY_PAUSE_MS,
   RELEASE_ATTEMPT_MS,
   RETRY_PAUSE_MS_MAX,
   RETRY_PAUSE_MS_MIN,
@@ -28,19 +28,19 @@ export type Subject = Lock | Request;
 export interface ReleaseContext {
   readonly router: Router;
   /** Those that were not confirmed in time and go on, by their subjects. */
-  readonly leftovers: Map<object, Release>;
-  /** The long holds whose restarts go on. */
+  readonly backgroundRetries: Map<object, Release>;
+  /** The long holds whose renewals go on. */
   readonly holds: Map<Lock, Hold>;
 }
 
 /**
- * An answer to any attempt counts. Without a definite one by the deadline, it reports that and goes on as a leftover: the lock
- * may outlast an outage of the server, because a saved lease does not run meanwhile.
+ * An answer to any attempt counts. Without a definite one by the deadline, it reports that and continues in the
+ * background: the lock may outlast an outage of the server, because a saved lease does not run meanwhile.
  */
 export class Release implements Caller {
   readonly turn: number;
   readonly #context: ReleaseContext;
-  /** A restart has none, and never goes on as a leftover. */
+  /** A renewal has none, and never continues in the background. */
   readonly #subject: Subject | undefined;
   readonly #createRequest: CreateRequest;
   /** Sessions with an unanswered attempt of this release. */
@@ -118,18 +118,19 @@ export class Release implements Caller {
 
   /** Makes the next attempt after a pause. */
   #retry(): void {
-    const pause = this.#onEnd === undefined ? LEFTOVER_PAUSE_MS : this.#retryPause;
+    const pause = this.#onEnd === undefined ? BACKGROUND_RETRY_PAUSE_MS : this.#retryPause;
     this.#nextAttempt.set(Math.min(pause, this.#deadline - now()));
     this.#retryPause = Math.min(this.#retryPause * 2, RETRY_PAUSE_MS_MAX);
   }
 
   #timeOver(): void {
-    const { leftovers } = this.#context;
+    const { backgroundRetries } = this.#context;
     const onEnd = this.#onEnd;
-    if (onEnd === undefined || this.#subject === undefined || leftovers.size >= LEFTOVER_COUNT_MAX) return this.stop();
-    leftovers.set(this.#subject, this);
+    if (onEnd === undefined || this.#subject === undefined || backgroundRetries.size >= BACKGROUND_RETRY_COUNT_MAX)
+      return this.stop();
+    backgroundRetries.set(this.#subject, this);
     this.#onEnd = undefined;
-    this.#deadline = this.#begin + LEFTOVER_MS;
+    this.#deadline = this.#begin + BACKGROUND_RETRY_MS;
     this.#nextAttempt.isAwaited = false;
     this.#retry();
     onEnd(new ReleaseUnconfirmedError());
@@ -139,7 +140,7 @@ export class Release implements Caller {
     this.#done = true;
     this.#nextAttempt.clear();
     this.#context.router.stopWaiting(this);
-    if (this.#onEnd === undefined) this.#context.leftovers.delete(this.#subject!);
+    if (this.#onEnd === undefined) this.#context.backgroundRetries.delete(this.#subject!);
     else this.#onEnd(result ?? new ReleaseUnconfirmedError());
   }
 }

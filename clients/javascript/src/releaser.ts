@@ -27,7 +27,7 @@ export class Releaser {
   #idle = new Once();
 
   constructor(router: Router, listener: BrokerListener | undefined) {
-    this.#context = { router, leftovers: new Map(), holds: new Map() };
+    this.#context = { router, backgroundRetries: new Map(), holds: new Map() };
     this.#listener = listener;
   }
 
@@ -36,10 +36,10 @@ export class Releaser {
       if (this.#listener !== undefined) this.#report(this.#listener, lock, result);
       onEnd(result);
     };
-    const { router, leftovers, holds } = this.#context;
+    const { router, backgroundRetries, holds } = this.#context;
     if (holds.size > 0) holds.get(lock)?.stop();
     if (router.closed) return end(new ClosedError());
-    if (leftovers.size > 0) leftovers.get(lock)?.stop();
+    if (backgroundRetries.size > 0) backgroundRetries.get(lock)?.stop();
     this.#start(lock, (listener) => releaseRequest(lock.keys, lock.token, listener), RELEASE_WINDOW_MS, end);
   }
 
@@ -87,8 +87,8 @@ export class Releaser {
   }
 
   /** Ends the releases and withdrawals that went on after their time. */
-  stopLeftovers(): void {
-    for (const release of this.#context.leftovers.values()) release.stop();
+  stopBackgroundRetries(): void {
+    for (const release of this.#context.backgroundRetries.values()) release.stop();
   }
 
   #report(listener: BrokerListener, { keys, grantedAt }: Lock, outcome: ReleaseResult): void {

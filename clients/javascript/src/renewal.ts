@@ -1,12 +1,12 @@
-// A long hold: a lease that is restarted up to a bound. BEHAVIOUR.md, "Long holds".
+// A long hold: a lease that is renewed up to a bound. BEHAVIOUR.md, "Long holds".
 
 import { Alarm, moment, now, type Moment } from "./clock.js";
 import { HoldRefusedError, IndeterminateError, InsufficientLeaseError, RejectedError, type TicketingError } from "./errors.js";
 import { Lease } from "./lease.js";
-import { LATE_RENEWAL_ANSWER_MS, LATE_RENEWAL_LEASE_FRACTION, RELEASE_WINDOW_MS, RESTARTS_PER_LEASE_COUNT } from "./limits.js";
+import { LATE_RENEWAL_ANSWER_MS, LATE_RENEWAL_LEASE_FRACTION, RELEASE_WINDOW_MS, RENEWALS_PER_LEASE_COUNT } from "./limits.js";
 import type { Lock, ReleaseResult } from "./lock.js";
 import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
-import { restartRequest } from "./request.js";
+import { renewalRequest } from "./request.js";
 
 let blockedAt = -Infinity;
 
@@ -26,10 +26,10 @@ export class Hold extends Lease {
   onLost: (() => void) | undefined;
   readonly #context: ReleaseContext;
   readonly #leaseSeconds: number;
-  readonly #nextRestart = new Alarm(() => this.#restart(), false);
-  /** When the last restart began. */
+  readonly #nextRenewal = new Alarm(() => this.#renew(), false);
+  /** When the last renewal began. */
   #began: Moment;
-  /** From the beginning of the last confirmed restart. */
+  /** From the beginning of the last confirmed renewal. */
   #lease: Lease;
   #lostAt = Infinity;
   #attempts: Release | undefined;
@@ -48,43 +48,43 @@ export class Hold extends Lease {
     return Math.min(super.validBefore, this.#lease.validBefore, this.#lostAt);
   }
 
-  /** Sends the first restart, and reports its result unless the hold is stopped before. */
+  /** Sends the first renewal, and reports its result unless the hold is stopped before. */
   begin(onEnd: (error: TicketingError | undefined) => void): void {
     this.#context.holds.set(this.lock, this);
     this.#send(true, (result) => {
       if (result === "not-held") return onEnd(new InsufficientLeaseError());
       if (result !== "released")
         return onEnd(result instanceof RejectedError ? new HoldRefusedError() : new IndeterminateError());
-      this.#scheduleRestart();
+      this.#scheduleRenewal();
       onEnd(undefined);
     });
   }
 
-  /** Ends the restarts for good. Later answers are ignored. */
+  /** Ends the renewals for good. Later answers are ignored. */
   stop(): void {
     this.#stopped = true;
     this.#context.holds.delete(this.lock);
-    this.#nextRestart.clear();
+    this.#nextRenewal.clear();
     this.#attempts?.stop();
   }
 
-  #scheduleRestart(): void {
+  #scheduleRenewal(): void {
     if (this.#lease.validBefore >= super.validBefore) return this.stop();
-    this.#nextRestart.set(this.#dueAt - now());
+    this.#nextRenewal.set(this.#dueAt - now());
   }
 
   get #dueAt(): number {
-    return this.#began.monotonic + (this.#leaseSeconds * 1000) / RESTARTS_PER_LEASE_COUNT;
+    return this.#began.monotonic + (this.#leaseSeconds * 1000) / RENEWALS_PER_LEASE_COUNT;
   }
 
-  #restart(): void {
+  #renew(): void {
     const isLate = now() - this.#dueAt > this.#leaseSeconds * 1000 * LATE_RENEWAL_LEASE_FRACTION;
     this.#began = moment();
     this.#send(false, (result) => {
       if (this.remainingMs === 0 || typeof result !== "string") return this.stop();
       if (result === "released") {
         this.#lease = new Lease(this.lock, this.#began, this.#leaseSeconds);
-        return this.#scheduleRestart();
+        return this.#scheduleRenewal();
       }
       this.#lostAt = now();
       this.stop();
@@ -95,7 +95,7 @@ export class Hold extends Lease {
 
   #send(isFirst: boolean, onEnd: (result: ReleaseResult) => void): void {
     const { keys, token } = this.lock;
-    const create: CreateRequest = (listener) => restartRequest(keys[0]!, token, isFirst, listener);
+    const create: CreateRequest = (listener) => renewalRequest(keys[0]!, token, isFirst, listener);
     const windowMs = isFirst ? RELEASE_WINDOW_MS : this.remainingMs;
     this.#attempts = new Release(this.#context, undefined, create, windowMs, (result) => {
       this.#attempts = undefined;

@@ -2,8 +2,8 @@
 
 import type { Moment } from "./clock.js";
 import { ANSWER_GRACE_MS } from "./limits.js";
-import { encodeAcquire, encodeNote, encodeRelease, encodeRestart, type Reply, type RequestKind } from "./protocol.js";
-import type { Place } from "./queue-position.js";
+import { encodeAcquire, encodeHint, encodeRelease, encodeRenewal, type Reply, type RequestKind } from "./protocol.js";
+import type { QueuePosition } from "./queue-position.js";
 import type { Session } from "./session.js";
 
 export type Answer = Exclude<Reply, { op: "L" }>;
@@ -37,9 +37,9 @@ export class Request {
     readonly encode: (request: Request) => Buffer,
     readonly listener: (outcome: Outcome) => void,
     /** What an `R` or `G` is that releases no lock. */
-    readonly role?: "later-restart" | "note" | "probe" | "withdrawal",
+    readonly role?: "later-renewal" | "hint" | "probe" | "withdrawal",
     /** Of an acquire with a wait. */
-    readonly place?: Place,
+    readonly position?: QueuePosition,
   ) {}
 
   get isAcquire(): boolean {
@@ -67,7 +67,7 @@ export class Request {
 export function acquireRequest(
   keys: readonly Buffer[],
   leaseSeconds: number,
-  place: Place | undefined,
+  position: QueuePosition | undefined,
   waitSeconds: (now: number) => number,
   listener: (outcome: Outcome) => void,
 ): Request {
@@ -76,16 +76,16 @@ export function acquireRequest(
     request.overdueAt = request.sentAt.monotonic + wait * 1000 + ANSWER_GRACE_MS;
     return encodeAcquire(request.id, wait, leaseSeconds, keys);
   };
-  return new Request(keys.length === 1 ? "A" : "S", encode, listener, undefined, place);
+  return new Request(keys.length === 1 ? "A" : "S", encode, listener, undefined, position);
 }
 
-/** Creates the note that lets the next acquire keep its place. Its answer means nothing. */
-export function noteRequest(firstSentAt: number, now: number): Request {
+/** Creates the queue position hint that lets the next acquire keep its place. Its answer means nothing. */
+export function hintRequest(firstSentAt: number, now: number): Request {
   return new Request(
     "R",
-    ({ id }) => encodeNote(id, firstSentAt, now),
+    ({ id }) => encodeHint(id, firstSentAt, now),
     () => undefined,
-    "note",
+    "hint",
   );
 }
 
@@ -94,9 +94,9 @@ export function releaseRequest(keys: readonly Buffer[], token: bigint, listener:
   return new Request(keys.length === 1 ? "R" : "G", ({ id }) => encodeRelease(id, token, keys), listener);
 }
 
-/** Creates a restart of the lease. `key` is the grant's first. */
-export function restartRequest(key: Buffer, token: bigint, isFirst: boolean, listener: (outcome: Outcome) => void): Request {
-  return new Request("G", ({ id }) => encodeRestart(id, token, key), listener, isFirst ? undefined : "later-restart");
+/** Creates a renewal of the lease. `key` is the grant's first. */
+export function renewalRequest(key: Buffer, token: bigint, isFirst: boolean, listener: (outcome: Outcome) => void): Request {
+  return new Request("G", ({ id }) => encodeRenewal(id, token, key), listener, isFirst ? undefined : "later-renewal");
 }
 
 /** Creates the withdrawal of an acquire that was sent. Protocol, "Withdraw". */

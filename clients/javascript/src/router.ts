@@ -6,7 +6,7 @@ import { tell } from "./events.js";
 import type { Expected } from "./handshake.js";
 import { tlsConnectionOptions, type BrokerConfig, type Endpoint } from "./options.js";
 import type { VoterCount } from "./protocol.js";
-import { LineClock } from "./queue-position.js";
+import { EnqueueClock } from "./queue-position.js";
 import type { Session, SessionOwner } from "./session.js";
 import { Slots } from "./slots.js";
 
@@ -27,7 +27,7 @@ export class Router implements SessionOwner {
   closed = false;
   /** Whether the last completed handshake was refused. */
   refused = false;
-  readonly lineClock = new LineClock();
+  readonly enqueueClock = new EnqueueClock();
   readonly voterCount: VoterCount;
 
   readonly #connections: Connection[] = [];

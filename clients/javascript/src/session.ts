@@ -2,27 +2,27 @@
 
 import type { Socket } from "node:net";
 import { moment, now, type Moment } from "./clock.js";
-import { Decisions } from "./lease-start.js";
+import { LeaseStart } from "./lease-start.js";
 import { EARLY_WRITE_MS, WRITE_BUFFER_SIZE_BYTES } from "./limits.js";
-import { Silence } from "./liveness.js";
+import { LivenessCheck } from "./liveness.js";
 import {
   answers,
   ERROR_NOT_ACTIVE,
-  faultInReply,
+  invalidReply,
   isFromFollower,
   isNotServing,
   ReplyDecoder,
   type Reply,
   type VoterCount,
 } from "./protocol.js";
-import type { LineClock } from "./queue-position.js";
-import { noteRequest, type Request } from "./request.js";
+import type { EnqueueClock } from "./queue-position.js";
+import { hintRequest, type Request } from "./request.js";
 import { soon } from "./timers.js";
 
 /** What the sessions of a broker share, and who learns what they hear. */
 export interface SessionOwner {
   readonly voterCount: VoterCount;
-  readonly lineClock: LineClock;
+  readonly enqueueClock: EnqueueClock;
   /** An `L` has arrived, with the leader if the node knows one. */
   leaderAnnounced(by: Session, slot: number | undefined): void;
   /** A request was answered with `M`. */
@@ -53,8 +53,8 @@ export class Session {
   #flushing = false;
   /** Whether a request that needs an answer at once was queued since the last write. */
   #expectsAnswer = false;
-  readonly #decisions = new Decisions(this, this.#sent);
-  readonly #silence = new Silence((owedSince) => {
+  readonly #leaseStart = new LeaseStart(this, this.#sent);
+  readonly #liveness = new LivenessCheck((owedSince) => {
     this.#closeAsSilent();
     if (owedSince !== undefined) this.#owner.wentSilent(owedSince);
   });
@@ -80,7 +80,7 @@ export class Session {
     this.#queue.push(request);
     this.#expectsAnswer ||= !request.isAcquire;
     // The work may block the event loop before the next write, and again before the answer is read.
-    if (request.role === "later-restart") this.#flushOrFail();
+    if (request.role === "later-renewal") this.#flushOrFail();
     else this.#scheduleFlush();
   }
 
@@ -94,20 +94,20 @@ export class Session {
 
   /** Closes the socket if it has been silent for as long as another one that was closed for it. */
   closeWithSilentOne(since: number): void {
-    if (this.#silence.maySuspect && this.receivedAt <= since) this.#closeAsSilent();
+    if (this.#liveness.maySuspect && this.receivedAt <= since) this.#closeAsSilent();
   }
 
   /** Another node is the leader now. If this one owes an answer, it has to show that it is alive. */
   suspectIfAsked(): void {
-    if (!this.#silence.maySuspect || (this.#sent.size === 0 && this.#queue.length === 0)) return;
-    this.#decisions.askForSignOfLife();
-    void this.#silence.suspect();
+    if (!this.#liveness.maySuspect || (this.#sent.size === 0 && this.#queue.length === 0)) return;
+    this.#leaseStart.askForSignOfLife();
+    void this.#liveness.suspect();
   }
 
   /** Ends the requests, because the socket has closed. */
   end(): void {
-    this.#decisions.stop();
-    this.#silence.stop();
+    this.#leaseStart.stop();
+    this.#liveness.stop();
     for (const request of this.#sent.values()) request.settle({ type: "lost" });
     for (const request of this.#queue) request.settle({ type: "unsent" });
   }
@@ -149,7 +149,7 @@ export class Session {
     if (socket.destroyed || this.#queue.length === 0) return;
     const time = moment();
     // Also if the socket accepts no more bytes.
-    if (this.#expectsAnswer) this.#silence.expectAnswer(time.monotonic);
+    if (this.#expectsAnswer) this.#liveness.expectAnswer(time.monotonic);
     this.#expectsAnswer = false;
     if (socket.writableLength >= WRITE_BUFFER_SIZE_BYTES) return;
     const frames: Buffer[] = [];
@@ -159,17 +159,17 @@ export class Session {
       if (size >= WRITE_BUFFER_SIZE_BYTES) break;
       taken += 1;
       if (request.state !== "queued") continue;
-      const { place } = request;
-      const { lineClock } = this.#owner;
-      if (place?.firstSentAt === 0) place.firstSentAt = lineClock.take(time.monotonic);
-      else if (place !== undefined)
-        size += this.#send(noteRequest(place.firstSentAt, lineClock.read(time.monotonic)), time, frames);
+      const { position } = request;
+      const { enqueueClock } = this.#owner;
+      if (position?.firstSentAt === 0) position.firstSentAt = enqueueClock.take(time.monotonic);
+      else if (position !== undefined)
+        size += this.#send(hintRequest(position.firstSentAt, enqueueClock.read(time.monotonic)), time, frames);
       size += this.#send(request, time, frames);
     }
     this.#queue = this.#queue.slice(taken);
     if (frames.length > 0) socket.write(frames.length === 1 ? frames[0]! : Buffer.concat(frames, size));
     if (this.#queue.length > 0 && socket.writableLength < WRITE_BUFFER_SIZE_BYTES) this.#scheduleFlush();
-    this.#decisions.watch();
+    this.#leaseStart.watch();
   }
 
   /** Adds the request to the frames of a write. Returns its size. */
@@ -183,7 +183,7 @@ export class Session {
 
   #receive(chunk: Buffer): void {
     this.receivedAt = now();
-    this.#silence.heard();
+    this.#liveness.heard();
     try {
       this.#decoder.push(chunk, (reply) => this.#route(reply));
     } catch (error) {
@@ -195,21 +195,21 @@ export class Session {
   #route(reply: Reply): void {
     if (reply.op === "L") return this.#owner.leaderAnnounced(this, reply.leader);
     const request = this.#sent.get(reply.requestId);
-    if (request === undefined) throw faultInReply("reply to an unknown or answered request id");
-    if (!answers(reply, request.kind)) throw faultInReply("reply of the wrong kind");
+    if (request === undefined) throw invalidReply("reply to an unknown or answered request id");
+    if (!answers(reply, request.kind)) throw invalidReply("reply of the wrong kind");
     if (reply.op === "I" && request.isAcquire) throw new LeadershipLost("the node is no longer the leader");
     this.#sent.delete(reply.requestId);
-    if (request.role === "note") return;
+    if (request.role === "hint") return;
     // Another node may still accept it.
-    if (request.role === "later-restart" && reply.op === "E") reply = { ...reply, code: ERROR_NOT_ACTIVE };
+    if (request.role === "later-renewal" && reply.op === "E") reply = { ...reply, code: ERROR_NOT_ACTIVE };
     if (reply.op === "M") this.#owner.moved(this, reply.leader);
     else if (isNotServing(reply)) this.#owner.notServing(this);
     if (request.role === "withdrawal" || (request.role === "probe" && !isFromFollower(reply))) {
       this.confirmsWithdrawals = reply.op === "R";
-      this.#silence.maySuspect = reply.op !== "N";
+      this.#liveness.maySuspect = reply.op !== "N";
     }
-    const decidedAfter = this.#decisions.timeBefore(request);
-    this.#decisions.learn(request, reply);
+    const decidedAfter = this.#leaseStart.timeBefore(request);
+    this.#leaseStart.learn(request, reply);
     request.settle({ type: "answered", reply, decidedAfter });
   }
 }

@@ -1,7 +1,7 @@
 // Which connection leads to which slot of a cluster. The addresses may be in any order: the hello names the slot.
 
 import type { Connection } from "./connection.js";
-import { ProtocolFault } from "./protocol.js";
+import { ProtocolError } from "./protocol.js";
 
 export class Slots {
   readonly #connections: readonly Connection[];
@@ -24,7 +24,7 @@ export class Slots {
     const other = this.#owners.get(slot);
     if (other?.session !== undefined) {
       const both = `${other.address} and ${connection.address} both answer as slot ${slot}`;
-      throw new ProtocolFault(`handshake: ${both}; give the address of each node once`);
+      throw new ProtocolError(`handshake: ${both}; give the address of each node once`);
     }
     this.#owners.set(slot, connection);
   }

@@ -5,7 +5,7 @@ import { PORT_DEFAULT } from "./limits.js";
 import { checkUrlOptions, isLoopback, type BrokerOptions, type UrlOptions } from "./options.js";
 import { cleaned } from "./pasted.js";
 import { readToken } from "./token-file.js";
-import { fault, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
+import { invalidInput, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -44,7 +44,7 @@ export function targetOfEnvironment(environment: Environment): Target {
     serverName: url?.serverName ?? given.serverName,
   };
   if (target.tls === "off" && target.serverName !== undefined) {
-    throw fault(VARIABLES.serverName, `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`);
+    throw invalidInput(VARIABLES.serverName, `it needs TLS; set ${VARIABLES.tls} or ${VARIABLES.ca}, or remove it`);
   }
   return complete(target, url === undefined ? VARIABLES.addresses : URL_VARIABLE);
 }
@@ -58,18 +58,21 @@ export function brokerOptions(target: Target, options: UrlOptions): BrokerOption
   return { addresses, fingerprint, token, tls, pendingCountMax: options.pendingCountMax, listener: options.listener };
 }
 
-/** The broker would find these faults too, but it quotes the host, which may be a token in the wrong place. */
+/** The broker would find these errors too, but it quotes the host, which may be a token in the wrong place. */
 function complete(target: Target, source: string): Target {
   const isCluster = target.addresses.length > 1;
   if (isCluster && target.fingerprint === undefined) {
-    throw fault(source, "a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed");
+    throw invalidInput(source, "a cluster needs a fingerprint; give the one that `ticketing-server cluster new` printed");
   }
   if (!isCluster && target.fingerprint !== undefined) {
-    throw fault(source, "a single server has no fingerprint; remove it, or give the hosts of all nodes");
+    throw invalidInput(source, "a single server has no fingerprint; remove it, or give the hosts of all nodes");
   }
   const hosts = target.addresses.map((address) => address.replace(/^\[|\]?:\d+$/g, ""));
   if ((target.token ?? target.tokenFile) === undefined && !hosts.every(isLoopback)) {
-    throw fault(source, "a host without a token; give the server's client token: only loopback addresses work without one");
+    throw invalidInput(
+      source,
+      "a host without a token; give the server's client token: only loopback addresses work without one",
+    );
   }
   return target;
 }
@@ -79,7 +82,7 @@ function readVariables(environment: Environment): Variables {
   const hosts = setting(VARIABLES.addresses);
   const tls = setting(VARIABLES.tls)?.toLowerCase();
   if (tls !== undefined && tls !== "off" && tls !== "system" && tls !== "insecure") {
-    throw fault(VARIABLES.tls, "it must be off, system or insecure");
+    throw invalidInput(VARIABLES.tls, "it must be off, system or insecure");
   }
   const given: Variables = {
     addresses: hosts === undefined ? undefined : parseHosts(hosts, VARIABLES.addresses),
@@ -102,9 +105,9 @@ function readVariables(environment: Environment): Variables {
 function variable(environment: Environment, name: string, clean = (text: string): string => text): string | undefined {
   const text = environment[name];
   const value = text === undefined ? undefined : clean(text);
-  if (value === "") throw fault(name, "it is empty; give its value, or remove the variable");
+  if (value === "") throw invalidInput(name, "it is empty; give its value, or remove the variable");
   if (name !== URL_VARIABLE && name !== VARIABLES.token && value?.includes("://") === true) {
-    throw fault(name, `it is a URL; set ${URL_VARIABLE} instead`);
+    throw invalidInput(name, `it is a URL; set ${URL_VARIABLE} instead`);
   }
   return value;
 }

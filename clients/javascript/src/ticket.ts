@@ -35,7 +35,7 @@ export class Ticket {
   /**
    * The time from which the holder must not rely on the lock, on the clock of `performance.now()`. It is never later than
    * the end of the lease at the server, and at most about 2 s earlier. It moves earlier if the machine was suspended, so
-   * read it again instead of keeping it. That of a long hold moves later with each restart, but never once it has passed.
+   * read it again instead of keeping it. That of a long hold moves later with each renewal, but never once it has passed.
    */
   declare readonly validBefore: number;
   readonly #releaser: Releaser;

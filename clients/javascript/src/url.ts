@@ -33,16 +33,16 @@ export function parseUrl(given: string, source: string): Target {
 
 function parseCleanedUrl(url: string, source: string): Target {
   const scheme = /^ticketing(s?):\/\//i.exec(url);
-  if (scheme === null) throw fault(source, "it must begin with ticketing://, or with ticketings:// for TLS");
-  if (url.includes("#")) throw fault(source, "it has a #; write it as %23");
+  if (scheme === null) throw invalidInput(source, "it must begin with ticketing://, or with ticketings:// for TLS");
+  if (url.includes("#")) throw invalidInput(source, "it has a #; write it as %23");
   if (/[ \p{Control}]/u.test(url)) {
-    throw fault(source, "it has a space or a control character; remove it, or write it as %20 and so on");
+    throw invalidInput(source, "it has a space or a control character; remove it, or write it as %20 and so on");
   }
   const [location, query = ""] = cut(url.slice(scheme[0].length), "?");
   const [authority, path = ""] = cut(location, "/");
-  if (path !== "") throw fault(source, "it has a path; remove it, or write a / in the token as %2F");
+  if (path !== "") throw invalidInput(source, "it has a path; remove it, or write a / in the token as %2F");
   const at = authority.lastIndexOf("@");
-  if (at === 0) throw fault(source, "the token before the @ is empty; give it, or remove the @");
+  if (at === 0) throw invalidInput(source, "the token before the @ is empty; give it, or remove the @");
   const token = at < 0 ? undefined : decoded(authority.slice(0, at), source, "the token");
   const addresses = parseHosts(authority.slice(at + 1), source);
   const parameters = parseQuery(query, source);
@@ -53,30 +53,30 @@ function parseCleanedUrl(url: string, source: string): Target {
     return value === undefined ? undefined : cleaned(value);
   });
   if (serverName !== undefined && (serverName === "" || hasBlank(serverName))) {
-    throw fault(source, "server_name is empty or has a blank; give a name that the server's certificate has");
+    throw invalidInput(source, "server_name is empty or has a blank; give a name that the server's certificate has");
   }
   if (tls === "off" && (ca ?? serverName) !== undefined) {
-    throw fault(source, "ca and server_name need TLS; begin the URL with ticketings://");
+    throw invalidInput(source, "ca and server_name need TLS; begin the URL with ticketings://");
   }
-  if (token !== undefined && tokenFile !== undefined) throw fault(source, "it has a token and token_file; give only one");
+  if (token !== undefined && tokenFile !== undefined) throw invalidInput(source, "it has a token and token_file; give only one");
   return { addresses, tls, fingerprint: parseFingerprint(fingerprint, source), token, tokenFile, ca, serverName };
 }
 
 /** Returns the addresses, each with its port. */
 export function parseHosts(hosts: string, source: string): string[] {
-  if (hosts.includes(";")) throw fault(source, "it has a ; between hosts; separate them with a comma");
+  if (hosts.includes(";")) throw invalidInput(source, "it has a ; between hosts; separate them with a comma");
   const addresses = hosts.split(",").map((host) => parseHost(withoutOuterBlanks(host), source));
   if ([1, 3, 5].includes(addresses.length)) return addresses;
-  throw fault(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
+  throw invalidInput(source, `it has ${addresses.length} hosts; give 1 for a single server, or all 3 or 5 of a cluster`);
 }
 
 /** Returns the digits in lower case. */
 export function parseFingerprint(digits: string | undefined, source: string): string | undefined {
   if (digits === undefined || /^[0-9a-f]{64}$/i.test(digits)) return digits?.toLowerCase();
-  throw fault(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");
+  throw invalidInput(source, "the fingerprint must be 64 hexadecimal digits, as the server prints it");
 }
 
-export function fault(source: string, text: string): InvalidInputError {
+export function invalidInput(source: string, text: string): InvalidInputError {
   return new InvalidInputError(`${source}: ${text}`);
 }
 
@@ -84,13 +84,13 @@ function parseHost(text: string, source: string): string {
   const bracketed = /^(\[([0-9a-f:.]+)\])(?::(.*))?$/is.exec(text);
   const [host, port = String(PORT_DEFAULT)] = bracketed === null ? cut(text, ":") : [bracketed[1]!, bracketed[3]];
   if (bracketed === null ? /[[\]]/.test(text) || port.includes(":") : isIP(bracketed[2]!) !== 6) {
-    throw fault(source, `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`);
+    throw invalidInput(source, `a host is invalid; put an IPv6 address in brackets, and nothing else: [::1]:${PORT_DEFAULT}`);
   }
   if (bracketed === null && !/^[\w.-]+$/.test(host)) {
-    throw fault(source, "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'");
+    throw invalidInput(source, "a host is missing or invalid; write it with letters, digits, '.', '-' and '_'");
   }
   if (!/^\d+$/.test(port) || Number(port) < 1 || Number(port) > PORT_MAX) {
-    throw fault(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
+    throw invalidInput(source, `a port is invalid; give a number from 1 to ${PORT_MAX}`);
   }
   return `${host}:${Number(port)}`;
 }
@@ -100,18 +100,19 @@ function parseQuery(query: string, source: string): Map<string, string> {
   for (const pair of query === "" ? [] : query.split("&")) {
     const [name, value = ""] = cut(pair, "=");
     if (!PARAMETERS.includes(name)) {
-      throw fault(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`);
+      throw invalidInput(source, `a parameter is unknown; use ${PARAMETERS.join(", ")}; a token stands before @, with %3F for ?`);
     }
-    if (parameters.has(name)) throw fault(source, `${name} stands twice; give it once`);
-    if (value === "") throw fault(source, `${name} is empty; give its value, or remove it`);
+    if (parameters.has(name)) throw invalidInput(source, `${name} stands twice; give it once`);
+    if (value === "") throw invalidInput(source, `${name} is empty; give its value, or remove it`);
     parameters.set(name, decoded(value, source, name));
   }
   return parameters;
 }
 
 function decoded(text: string, source: string, part: string): string {
-  if (/%(?![0-9a-f]{2})/i.test(text)) throw fault(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
-  const invalid = (): Error => fault(source, `${part} is not UTF-8 without a zero; correct its escapes`);
+  if (/%(?![0-9a-f]{2})/i.test(text))
+    throw invalidInput(source, `${part} has a % without two hexadecimal digits; write a % as %25`);
+  const invalid = (): Error => invalidInput(source, `${part} is not UTF-8 without a zero; correct its escapes`);
   if (/%00|\p{Surrogate}/u.test(text)) throw invalid();
   try {
     return decodeURIComponent(text);

@@ -9,18 +9,18 @@ import { InvalidInputError, LeaseEndedError } from "../src/index.js";
 import { connect, friendly, serve } from "./support/broker.js";
 import { until } from "./support/server.js";
 
-test("a restart that is confirmed while the event loop is blocked does not revive the hold", async () => {
+test("a renewal that is confirmed while the event loop is blocked does not revive the hold", async () => {
   const answer = friendly();
   const server = await serve({
     onRequest: (request) => {
       answer(request);
-      const restarts = server.requests.filter(({ op }) => op === "G");
-      // Until the lease has ended, but not the one that this restart would begin.
-      if (request === restarts[1]) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_400);
+      const renewals = server.requests.filter(({ op }) => op === "G");
+      // Until the lease has ended, but not the one that this renewal would begin.
+      if (request === renewals[1]) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_400);
     },
   });
   const work = connect(server.address).withLock("a", { wait: 0, lease: 2, holdMax: 60 }, async (ticket) => {
-    await until(() => server.requests.filter(({ op }) => op === "G").length === 2, "the second restart");
+    await until(() => server.requests.filter(({ op }) => op === "G").length === 2, "the second renewal");
     await sleep(50);
     assert.equal(ticket.remainingMs, 0);
     assert.ok(ticket.signal.aborted);
@@ -28,7 +28,7 @@ test("a restart that is confirmed while the event loop is blocked does not reviv
   await assert.rejects(work, LeaseEndedError);
 });
 
-test("the restarts do not keep a forgotten ticket", async () => {
+test("the renewals do not keep a forgotten ticket", async () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const server = await serve({ onRequest: friendly() });

@@ -5,7 +5,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkVerdict, ProofRefused, proofFor, type Expected } from "../src/handshake.js";
 import { checkedKey, checkedKeySet } from "../src/keys.js";
-import { answers, encodeAcquire, encodeRelease, ProtocolFault, ReplyDecoder } from "../src/protocol.js";
+import { answers, encodeAcquire, encodeRelease, ProtocolError, ReplyDecoder } from "../src/protocol.js";
 import type { Reply, RequestKind, VoterCount } from "../src/protocol.js";
 
 interface Case {
@@ -89,7 +89,7 @@ function check(vector: Case): void {
       checkProof(vector);
       return;
     case "result":
-      assert.throws(() => checkVerdict(Number.parseInt(vector.hex, 16)), vector.hex === "00" ? ProofRefused : ProtocolFault);
+      assert.throws(() => checkVerdict(Number.parseInt(vector.hex, 16)), vector.hex === "00" ? ProofRefused : ProtocolError);
   }
 }
 
@@ -127,7 +127,7 @@ function checkReply(vector: Case): void {
     } else if (vector.layer === "correlation") {
       assert.ok(uncorrelated(decode(bytes, vector.voter_count, cut), vector.requests_hex ?? []), vector.id);
     } else {
-      assert.throws(() => decode(bytes, vector.voter_count, cut), ProtocolFault, vector.id);
+      assert.throws(() => decode(bytes, vector.voter_count, cut), ProtocolError, vector.id);
     }
   }
 }
@@ -166,7 +166,7 @@ function checkHello(vector: Case): void {
   const expected: Expected = vector.mode === "single" ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
   const run = (): unknown => proofFor(Buffer.from(vector.hex, "hex"), expected, Buffer.alloc(0));
   if (vector.expect === "ok") run();
-  else assert.throws(run, ProtocolFault, vector.id);
+  else assert.throws(run, ProtocolError, vector.id);
 }
 
 function checkProof({ id, fields, hex, mode }: Case): void {

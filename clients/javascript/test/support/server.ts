@@ -25,7 +25,7 @@ export interface Script {
   onConnect?: (peer: Peer) => void;
   onRequest?: (request: Received) => void;
   /** Default: answers `E` 1, as every server does. */
-  onNote?: (note: Received) => void;
+  onHint?: (hint: Received) => void;
 }
 
 /** A connected client. */
@@ -66,9 +66,9 @@ export function replyFrame(op: string, requestId: bigint, ...rest: Buffer[]): Bu
 
 export class ScriptedServer {
   readonly peers: Peer[] = [];
-  /** All but the notes. */
+  /** All but the hints. */
   readonly requests: Received[] = [];
-  readonly notes: Received[] = [];
+  readonly hints: Received[] = [];
   #accepted = 0;
 
   private constructor(
@@ -135,9 +135,9 @@ export class ScriptedServer {
         const token = op === "R" || op === "G" ? frame.readBigUInt64BE(11) : 0n;
         const request = { op, requestId: frame.readBigUInt64BE(3), frame, peer, token, wait: frame[11]! };
         if (op === "R" && frame[19] === 0x20) {
-          this.notes.push(request);
-          if (this.script.onNote === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
-          else this.script.onNote(request);
+          this.hints.push(request);
+          if (this.script.onHint === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
+          else this.script.onHint(request);
         } else {
           this.requests.push(request);
           this.script.onRequest?.(request);
