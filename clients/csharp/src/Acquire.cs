@@ -196,7 +196,7 @@ namespace Ticketing
                 ? (Exception)new OperationCanceledException("the acquire was cancelled", caller)
                 : new IndeterminateException();
 
-        /// <summary>Returns the grant if the server confirms its first restart. Releases it otherwise.</summary>
+        /// <summary>Returns the grant if the server confirms its first renewal. Releases it otherwise.</summary>
         private async Task<Grant> BeginHold(Grant grant)
         {
             var hold = new LongHold(router, keys, grant, options);

@@ -33,8 +33,8 @@ namespace Ticketing
         /// <summary>Longest hold: 30 days.</summary>
         internal const int HoldSecondsMax = 30 * 86_400;
 
-        /// <summary>Restarts of a long hold in the time of one lease.</summary>
-        internal const int RestartsPerLease = 3;
+        /// <summary>Renewals of a long hold in the time of one lease.</summary>
+        internal const int RenewalsPerLease = 3;
 
         /// <summary>Pending acquires of a broker.</summary>
         internal const int PendingCountDefault = 1024;

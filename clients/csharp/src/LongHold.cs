@@ -5,19 +5,19 @@ using System.Threading.Tasks;
 namespace Ticketing
 {
     /// <summary>
-    /// Keeps a lock until its bound by restarting its lease. It does not keep the ticket from the garbage collector, unless
+    /// Keeps a lock until its bound by renewing its lease. It does not keep the ticket from the garbage collector, unless
     /// the program has asked for the end of the lease.
     /// </summary>
     internal sealed class LongHold
     {
         private readonly Router router;
-        private readonly byte[][] restartKeys;
+        private readonly byte[][] renewalKeys;
         private readonly TimeSpan lease;
         private readonly Grant bound;
         private readonly Bell bell = new Bell();
         private readonly object gate = new object();
 
-        /// <summary>The lease that the last confirmed restart began. No caller sees it before the first.</summary>
+        /// <summary>The lease that the last confirmed renewal began. No caller sees it before the first.</summary>
         private Grant term;
 
         /// <summary>The earliest ends that were seen of the term and of the whole hold.</summary>
@@ -25,14 +25,14 @@ namespace Ticketing
 
         private TimeSpan holdEnd = TimeSpan.MaxValue;
         private TimeSpan begunAt = Clock.Now;
-        private Release? restart;
+        private Release? renewal;
         private volatile bool isStopped;
         private volatile LeaseWatch? watch;
 
         internal LongHold(Router router, byte[][] keys, Grant grant, AcquireOptions options)
         {
             this.router = router;
-            restartKeys = Protocol.RestartKeys(keys[0]);
+            renewalKeys = Protocol.RenewalKeys(keys[0]);
             lease = TimeSpan.FromSeconds(options.LeaseSeconds);
             bound = grant.From(begunAt, options.HoldMax);
             term = grant.From(begunAt, lease);
@@ -57,12 +57,12 @@ namespace Ticketing
         internal void Watch(LeaseWatch leaseWatch) => watch = leaseWatch;
 
         /// <summary>
-        /// Sends the first restart, which shows whether the server allows long holds. The outcome is that of a release.
+        /// Sends the first renewal, which shows whether the server allows long holds. The outcome is that of a release.
         /// </summary>
         internal Task<ReleaseOutcome?> Confirm() =>
-            Run(new Release(router, restartKeys, bound.Token, begunAt + Limits.ReleaseWindow, false));
+            Run(new Release(router, renewalKeys, bound.Token, begunAt + Limits.ReleaseWindow, false));
 
-        /// <summary>Restarts the lease in the background, until the hold ends or stops.</summary>
+        /// <summary>Renews the lease in the background, until the hold ends or stops.</summary>
         internal async Task Keep(PendingWork work, CancellationToken closing)
         {
             work.Begin();
@@ -75,7 +75,7 @@ namespace Ticketing
                     {
                         await UntilDue().ConfigureAwait(false);
                     }
-                    while (IsNeeded() && await RestartAgain().ConfigureAwait(false));
+                    while (IsNeeded() && await RenewAgain().ConfigureAwait(false));
                 }
 
                 watch?.LookSoon();
@@ -86,13 +86,13 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Restarts the lease no more, and ignores later answers.</summary>
+        /// <summary>Renews the lease no more, and ignores later answers.</summary>
         internal void Stop()
         {
             lock (gate)
             {
                 isStopped = true;
-                restart?.Stop();
+                renewal?.Stop();
             }
 
             bell.Ring();
@@ -110,7 +110,7 @@ namespace Ticketing
 
         private async Task UntilDue()
         {
-            TimeSpan due = begunAt + (lease / Limits.RestartsPerLease);
+            TimeSpan due = begunAt + (lease / Limits.RenewalsPerLease);
             for (TimeSpan left = due - Clock.Now; left > TimeSpan.Zero && !isStopped; left = due - Clock.Now)
             {
                 await bell.Wait(left).ConfigureAwait(false);
@@ -118,11 +118,11 @@ namespace Ticketing
         }
 
         /// <summary>Returns whether the hold goes on.</summary>
-        private async Task<bool> RestartAgain()
+        private async Task<bool> RenewAgain()
         {
             begunAt = Clock.Now;
             Grant next = bound.From(begunAt, lease);
-            var request = new LaterRestart(this, Clock.Now + Remaining);
+            var request = new LaterRenewal(this, Clock.Now + Remaining);
             ReleaseOutcome? outcome = await Run(request).ConfigureAwait(false);
             lock (gate)
             {
@@ -154,7 +154,7 @@ namespace Ticketing
                         return null;
                     }
 
-                    restart = request;
+                    renewal = request;
                 }
 
                 await request.Repeat().ConfigureAwait(false);
@@ -163,13 +163,13 @@ namespace Ticketing
             }
         }
 
-        /// <summary>A restart while the work goes on. No refusal ends it, because another node may accept it.</summary>
-        private sealed class LaterRestart : Release
+        /// <summary>A renewal while the work goes on. No refusal ends it, because another node may accept it.</summary>
+        private sealed class LaterRenewal : Release
         {
             private readonly LongHold hold;
 
-            internal LaterRestart(LongHold hold, TimeSpan deadline)
-                : base(hold.router, hold.restartKeys, hold.bound.Token, deadline, false)
+            internal LaterRenewal(LongHold hold, TimeSpan deadline)
+                : base(hold.router, hold.renewalKeys, hold.bound.Token, deadline, false)
             {
                 this.hold = hold;
             }

@@ -156,7 +156,7 @@ namespace Ticketing
         internal TimeSpan HoldMax { get; private set; }
 
         /// <summary>
-        /// Returns a copy that keeps the lock for up to this time by restarting its lease. The server must allow long holds.
+        /// Returns a copy that keeps the lock for up to this time by renewing its lease. The server must allow long holds.
         /// </summary>
         /// <param name="holdMax">Whole seconds, from the lease to 30 days.</param>
         /// <returns>The new options.</returns>

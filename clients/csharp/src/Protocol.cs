@@ -139,8 +139,8 @@ namespace Ticketing
             return new[] { Encoding.ASCII.GetBytes("\0" + digits) };
         }
 
-        /// <summary>Returns the keys of the <c>G</c> that restarts the lease of a grant with this first key.</summary>
-        internal static byte[][] RestartKeys(byte[] key) => new[] { new[] { (byte)' ' }, key };
+        /// <summary>Returns the keys of the <c>G</c> that renews the lease of a grant with this first key.</summary>
+        internal static byte[][] RenewalKeys(byte[] key) => new[] { new[] { (byte)' ' }, key };
 
         /// <summary>
         /// Decodes the reply at the start of <paramref name="bytes"/>. Returns its size, 0 if it is incomplete.

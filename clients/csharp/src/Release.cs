@@ -15,7 +15,7 @@ namespace Ticketing
     }
 
     /// <summary>
-    /// A release, a restart of a lease, or a withdrawal after the end of the acquire's session. It is repeated until its
+    /// A release, a renewal of a lease, or a withdrawal after the end of the acquire's session. It is repeated until its
     /// deadline or until an attempt gets a definite answer.
     /// </summary>
     internal class Release : IDisposable

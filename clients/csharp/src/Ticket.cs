@@ -70,7 +70,7 @@ namespace Ticketing
 
         /// <summary>
         /// How long the holder can still rely on the lock, at least zero. A suspension of the machine counts. In a long hold,
-        /// it grows with each restart of the lease, until it has been zero once.
+        /// it grows with each renewal of the lease, until it has been zero once.
         /// </summary>
         public TimeSpan Remaining
         {

@@ -7,7 +7,7 @@ using NUnit.Framework;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Long holds: the lease is restarted until the bound, and a lost hold never comes back.</summary>
+    /// <summary>Long holds: the lease is renewed until the bound, and a lost hold never comes back.</summary>
     [TestFixture]
     [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
     [Parallelizable(ParallelScope.Children)]
@@ -18,7 +18,7 @@ namespace Ticketing.Tests
 
         private ScriptedServer server = null!;
         private volatile int sleptSeconds;
-        private int restartCount;
+        private int renewalCount;
 
         [TestCase(0)]
         [TestCase(29)]
@@ -29,7 +29,7 @@ namespace Ticketing.Tests
 
         [TestCase("E", ErrorCode.HoldRefused)]
         [TestCase("N", ErrorCode.InsufficientLease)]
-        public async Task AFailedFirstRestartReleasesTheLock(string answer, ErrorCode error)
+        public async Task AFailedFirstRenewalReleasesTheLock(string answer, ErrorCode error)
         {
             await Fails(error, () => Start(answer).AcquireAsync("k", Short));
             await Released();
@@ -45,7 +45,7 @@ namespace Ticketing.Tests
             {
                 CancellationToken end = ticket.LeaseEnd;
                 await ScriptedServer.Until(() => end.IsCancellationRequested, "the end of the hold");
-                Assert.That(restartCount, Is.EqualTo(2));
+                Assert.That(renewalCount, Is.EqualTo(2));
             }));
 
         [Test]
@@ -62,14 +62,14 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task AHoldThatASuspensionHasEndedIsNotRestarted()
+        public async Task AHoldThatASuspensionHasEndedIsNotRenewed()
         {
             await using Ticket ticket = await Start("G").AcquireAsync("k", Short);
             sleptSeconds = 5;
             Assert.That(ticket.Remaining, Is.EqualTo(TimeSpan.Zero));
             sleptSeconds = 0;
             await Task.Delay(TimeSpan.FromSeconds(2));
-            Assert.That((ticket.Remaining, restartCount), Is.EqualTo((TimeSpan.Zero, 1)));
+            Assert.That((ticket.Remaining, renewalCount), Is.EqualTo((TimeSpan.Zero, 1)));
         }
 
         [Test]
@@ -93,7 +93,7 @@ namespace Ticketing.Tests
 
         private Task Released() => ScriptedServer.Until(() => server.Requests.Any(IsRelease), "the release");
 
-        /// <summary>The restarts get these answers in turn, and then the last one again.</summary>
+        /// <summary>The renewals get these answers in turn, and then the last one again.</summary>
         private Broker Start(string answers)
         {
             server = Serve(request =>
@@ -104,7 +104,7 @@ namespace Ticketing.Tests
                     return;
                 }
 
-                char op = request.Op == 'G' ? answers[Math.Min(Interlocked.Increment(ref restartCount), answers.Length) - 1] : 'R';
+                char op = request.Op == 'G' ? answers[Math.Min(Interlocked.Increment(ref renewalCount), answers.Length) - 1] : 'R';
                 request.Peer.Reply(op, request.RequestId, op == 'E' ? new byte[] { 1 } : Array.Empty<byte>());
             });
             return Connect(new BrokerOptions(server.Address)
