@@ -40,7 +40,7 @@ class Peer:
     def next(self) -> Request:
         """Read one request. A note before it is answered as by a server."""
         request = self._read()
-        if not request.is_note:
+        if not request.is_hint:
             return request
         self.reply("E", request.request_id, 1)
         return self._read()

@@ -12,11 +12,11 @@ from ticketing import TicketingError
 from ticketing._config.keys import check_keys
 from ticketing._config.settings import Settings, Terms, check_terms
 from ticketing._core.acquire import AcquireCall
-from ticketing._core.connection import Action, Connection
+from ticketing._core.connection import Connection
 from ticketing._core.engine import Engine
-from ticketing._core.lease import Clocks, Grant
-from ticketing._core.ready import ReadyCall
-from ticketing._core.release import ReleaseCall
+from ticketing._core.lease import Grant
+from ticketing._core.outbox import Action
+from ticketing._core.timers import Clocks
 from ticketing._limits import Timing
 
 SOURCES = Path(__file__).resolve().parents[1] / "src"
@@ -46,7 +46,7 @@ class Request:
     token: int = 0
 
     @property
-    def is_note(self) -> bool:
+    def is_hint(self) -> bool:
         """Whether this says when the next acquire was first sent."""
         return self.op == "R" and self.keys[0].startswith(b" ")
 
@@ -138,49 +138,28 @@ def settings(addresses: Any = "127.0.0.1:5225", **changes: Any) -> Settings:
     return Settings.check(addresses, **{**defaults, **changes})
 
 
-class Acquire(AcquireCall):
+class Outcome:
+    """A promise that keeps its outcome."""
+
+    outcome: object = None
+
+    def done(self) -> bool:
+        """Whether no caller waits."""
+        return False
+
+    def set_result(self, outcome: object) -> None:
+        """Keep the outcome."""
+        self.outcome = outcome
+
+
+class Acquire(Outcome, AcquireCall):
     """An acquire that keeps its outcome."""
 
-    outcome: Grant | TicketingError | None = None
+    outcome: Grant | TicketingError | None
 
     def __init__(self, engine: Engine, keys: tuple[bytes, ...], terms: Terms, now: float) -> None:
-        super().__init__(engine, keys, terms, self, now)
-
-    def done(self) -> bool:
-        """As a promise: whether no caller waits."""
-        return False
-
-    def set_result(self, outcome: Grant | TicketingError) -> None:
-        """As a promise: keep the outcome."""
-        self.outcome = outcome
-
-
-class Release(ReleaseCall):
-    """A release that keeps its error too."""
-
-    error: TicketingError | None = None
-
-    def end(self, outcome: bool | TicketingError, now: float) -> None:
-        """Keep the error."""
-        self.error = outcome if isinstance(outcome, TicketingError) else None
-        super().end(outcome, now)
-
-
-class Ready(ReadyCall):
-    """A ready call that keeps its outcome."""
-
-    outcome: bool | TicketingError | None = None
-
-    def __init__(self, engine: Engine, timeout: float) -> None:
-        super().__init__(engine, timeout, self)
-
-    def done(self) -> bool:
-        """As a promise: whether no caller waits."""
-        return False
-
-    def set_result(self, outcome: bool | TicketingError) -> None:
-        """As a promise: keep the outcome."""
-        self.outcome = outcome
+        parts = (engine, engine._router, engine.timers, engine._withdrawals)
+        super().__init__(*parts, keys, terms, self, now)
 
 
 @dataclass
@@ -197,10 +176,11 @@ class World:
         self.lead = 1e9
         clocks = Clocks(lambda: self.now, lambda: self.now + self.lead)
         self.engine = Engine(self.settings, self.timing, lambda: 1, clocks)
+        self.connections = list(self.engine._router.connections)
         #: The look-ups, which end at once unless `resolves` is false.
         self.look_ups: list[Connection] = []
-        #: The notes that sent() has taken.
-        self.notes: list[tuple[Connection, Request]] = []
+        #: The queue position hints that sent() has taken.
+        self.hints: list[tuple[Connection, Request]] = []
         self.connects: list[tuple[float, Connection]] = []
         self.disconnects: list[Connection] = []
         #: The nonce of each connection's last connection.
@@ -223,7 +203,11 @@ class World:
 
     def pump(self) -> None:
         """Record the engine's actions."""
-        for action, connection in self.engine.actions:
+        while actions := self.engine.outbox.take_actions():
+            self._record(actions)
+
+    def _record(self, actions: list[tuple[Action, Connection]]) -> None:
+        for action, connection in actions:
             if action is Action.LOOK_UP:
                 self.look_ups.append(connection)
                 if self.resolves:
@@ -232,15 +216,14 @@ class World:
                 self.connects.append((self.now, connection))
             else:
                 self.disconnects.append(connection)
-        self.engine.actions.clear()
 
     def up(self, *connections: Connection, slot: int | None = None) -> World:
         """Perform the handshake on these connections, by default on all."""
-        for connection in connections or self.engine.connections:
+        for connection in connections or self.connections:
             connection.connected(connection.epoch, self.now)
-            position = self.engine.connections.index(connection) if slot is None else slot
+            position = self.connections.index(connection) if slot is None else slot
             nonce = self.nonces[connection] = (
-                bytes((self.engine.connections.index(connection), connection.epoch)) * 8
+                bytes((self.connections.index(connection), connection.epoch)) * 8
             )
             self.feed(
                 connection,
@@ -267,7 +250,7 @@ class World:
     def keep_alive(self, connection: Connection) -> None:
         """Let a connection receive bytes that answer no call."""
         assert connection.session is not None
-        connection.session.note(1, 1)
+        connection.session.position_hint(1, 1)
         self.reply(connection, "E", connection.session.last_id, 1)
 
     def make_old(self, connection: Connection) -> None:
@@ -289,9 +272,9 @@ class World:
         self.now = end
 
     def sent(self) -> list[tuple[Connection, Request]]:
-        """Take the output of all connections, and return its requests without probes and notes."""
+        """Take the output of all connections, and return its requests without probes and hints."""
         requests = []
-        for connection in self.engine.connections:
+        for connection in self.connections:
             while data := connection.output(connection.epoch, self.now):
                 while data:
                     decoded = decode_request(data)
@@ -299,8 +282,8 @@ class World:
                     request, size = decoded
                     if request.withdraws(request, self.nonces[connection]):
                         self.probes.append((self.now, connection, request))
-                    elif request.is_note:
-                        self.notes.append((connection, request))
+                    elif request.is_hint:
+                        self.hints.append((connection, request))
                     else:
                         requests.append((connection, request))
                     data = data[size:]
@@ -333,15 +316,15 @@ class World:
         self.pump()
         return call
 
-    def release(self, token: int = 41, key: bytes = b"k") -> Release:
+    def release(self, token: int = 41, key: bytes = b"k") -> Outcome:
         """Start a release."""
-        call = Release(self.engine, (key,), token, self.now)
-        self.engine.release(call, self.now)
+        call = Outcome()
+        self.engine.release((key,), token, self.now, self.now, call)
         self.pump()
         return call
 
-    def ready(self, timeout: float) -> Ready:
+    def ready(self, timeout: float) -> Outcome:
         """Start to wait for a usable connection."""
-        call = Ready(self.engine, timeout)
-        self.engine.ready(call, self.now)
+        call = Outcome()
+        self.engine.ready(timeout, call, self.now)
         return call

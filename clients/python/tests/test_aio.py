@@ -31,7 +31,7 @@ class Bench:
             await self.call(self.server.accept)
         while not all(
             connection.phase is Phase.USABLE
-            for connection in self.broker._backend.engine.connections
+            for connection in self.broker._backend.engine._router.connections
         ):
             await asyncio.sleep(0.001)
 

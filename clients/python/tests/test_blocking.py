@@ -62,7 +62,7 @@ def bench() -> Iterator[Bench]:
             for _ in range(2):
                 server.accept()
             broker.ready(PATIENCE)
-            connections = broker._backend.engine.connections
+            connections = broker._backend.engine._router.connections
             while not all(connection.phase is Phase.USABLE for connection in connections):
                 broker.ready(PATIENCE)
             yield table

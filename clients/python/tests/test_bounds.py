@@ -140,8 +140,9 @@ def test_the_end_of_the_lease_is_reported_within_a_second_of_a_suspension() -> N
     grant = granted(world)
     assert isinstance(grant, Grant)
     ended: list[float] = []
-    lease_end = LeaseEnd(world.engine, grant, lambda _: ended.append(world.now), fail)
-    lease_end.add(lambda: None, world.now)
+    lease_end = LeaseEnd(world.engine.timers, grant, lambda _: ended.append(world.now), fail)
+    lease_end.add(lambda: None)
+    world.engine.watch_lease(lease_end, world.now)
     world.pass_time(3.5)
     world.lead += 40
     world.pass_time(60)

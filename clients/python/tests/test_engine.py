@@ -88,7 +88,7 @@ def test_the_wait_sent_is_the_remaining_wait_rounded_up() -> None:
     world = World()
     call = world.acquire("k", wait=2.5)  # Rounded up to 3.
     world.pass_time(1.5)
-    world.up(*(connection for connection in world.engine.connections))
+    world.up(*(connection for connection in world.connections))
     connection, request = world.one()
     assert request.wait == 2
     world.reply(connection, "T", request.request_id)
@@ -123,7 +123,7 @@ def test_an_immediate_try_waits_five_seconds_for_a_server() -> None:
 def test_a_queued_acquire_moves_to_another_connection() -> None:
     world = single()
     call = world.acquire("k")
-    queued = next(connection for connection in world.engine.connections if connection._queue)
+    queued = next(connection for connection in world.connections if connection._queue)
     world.cut(queued)
     assert call.outcome is None
     connection, request = world.one()  # Without a pause.
@@ -134,7 +134,7 @@ def test_a_queued_acquire_moves_to_another_connection() -> None:
 
 def test_an_older_server_without_any_reply_is_left_after_the_answer_grace() -> None:
     world = single()
-    world.make_old(world.engine.connections[0])
+    world.make_old(world.connections[0])
     world.pass_time(1)
     call = world.acquire("k", wait=0)
     connection, _ = world.one()
@@ -199,7 +199,7 @@ def test_an_acquire_without_a_connection_ends_with_its_wait() -> None:
     world = World()
     call = world.acquire("k", wait=3)
     ready = world.ready(2)
-    for connection in world.engine.connections:
+    for connection in world.connections:
         connection.lost(connection.epoch, "refused", world.now)
     world.pass_time(3)
     assert isinstance(ready.outcome, ticketing.NotConnectedError)
@@ -210,7 +210,7 @@ def test_an_acquire_without_a_connection_ends_with_its_wait() -> None:
 def test_unauthorized_is_reported_until_a_handshake_succeeds() -> None:
     world = World()
     call, ready = world.acquire("k", wait=3), world.ready(2)
-    for connection in world.engine.connections:
+    for connection in world.connections:
         connection.connected(connection.epoch, world.now)
         world.feed(connection, hello())
         connection.output(connection.epoch, world.now)
@@ -218,7 +218,7 @@ def test_unauthorized_is_reported_until_a_handshake_succeeds() -> None:
     world.pass_time(3)
     assert isinstance(ready.outcome, ticketing.UnauthorizedError)
     assert isinstance(call.outcome, ticketing.UnauthorizedError)
-    world.up(world.engine.connections[0])
+    world.up(world.connections[0])
     ready = world.ready(0)
     assert ready.outcome is True
 
@@ -250,8 +250,8 @@ def test_release_refused() -> None:
     call = world.release()
     connection, request = world.one()
     world.reply(connection, "E", request.request_id, 6)
-    assert isinstance(call.error, ticketing.RejectedError)
-    assert call.error.code is RejectionCode.GROUP_MISMATCH
+    assert isinstance(call.outcome, ticketing.RejectedError)
+    assert call.outcome.code is RejectionCode.GROUP_MISMATCH
 
 
 def test_a_release_is_sent_again_after_an_indefinite_answer() -> None:
@@ -295,16 +295,16 @@ def test_the_release_window() -> None:
     call = world.release()
     world.sent()
     world.pass_time(4.9)
-    assert call.error is None
+    assert call.outcome is None
     world.pass_time(0.1)
-    assert isinstance(call.error, ticketing.ReleaseUnconfirmedError)
+    assert isinstance(call.outcome, ticketing.ReleaseUnconfirmedError)
 
 
 def test_release_waits_for_a_connection() -> None:
     world = World()
     call = world.release()
     world.pass_time(1)
-    world.up(world.engine.connections[0])
+    world.up(world.connections[0])
     connection, request = world.one()
     world.reply(connection, "R", request.request_id)
     assert call.outcome is True
@@ -312,7 +312,7 @@ def test_release_waits_for_a_connection() -> None:
 
 def test_releases_are_never_refused() -> None:
     world = single()
-    world.cut(world.engine.connections[1])
+    world.cut(world.connections[1])
     releases = [world.release(token) for token in range(1, 40_001)]
     while requests := world.sent():
         for connection, request in requests:
@@ -327,7 +327,7 @@ def test_two_connections_for_a_single_address() -> None:
     world = World()
     assert len(world.connects) == 2
     world.up()
-    first, second = world.engine.connections
+    first, second = world.connections
     world.cut(first)
     world.acquire("a")
     assert world.one()[0] is second
@@ -335,7 +335,7 @@ def test_two_connections_for_a_single_address() -> None:
 
 def test_back_off() -> None:
     world = World()
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     times = []
     for _ in range(8):
         times.append(world.now)
@@ -350,7 +350,7 @@ def test_back_off() -> None:
 def test_only_a_long_session_resets_the_back_off() -> None:
     for lasted, pause in [(0.9, 0.4), (1.0, 0.1)]:
         world = World(timing=Timing())
-        connection = world.engine.connections[0]
+        connection = world.connections[0]
         for _ in range(2):
             world.cut(connection)
             world.pass_time(0.2)
@@ -369,7 +369,7 @@ def test_the_pauses_of_many_clients_differ() -> None:
     for _ in range(20):
         engine = Engine(settings(), Timing())
         engine.start(0)
-        connection = engine.connections[0]
+        connection = engine._router.connections[0]
         for _ in range(5):
             connection.connect(0)
             connection.lost(connection.epoch, "cut", 0)
@@ -381,7 +381,7 @@ def test_the_pauses_of_many_clients_differ() -> None:
 @pytest.mark.parametrize("op", ["L", "M"])
 def test_a_pause_ends_if_the_node_becomes_the_leader(op: str) -> None:
     world = World.cluster()
-    connection = world.engine.connections[1]
+    connection = world.connections[1]
     world.cut(connection)
     for _ in range(4):
         world.pass_time(5)
@@ -403,7 +403,7 @@ def test_a_pause_ends_if_the_node_becomes_the_leader(op: str) -> None:
 
 def test_connecting_and_the_handshake_time_out() -> None:
     world = World()
-    one, other = world.engine.connections
+    one, other = world.connections
     other.connected(other.epoch, world.now)
     world.pass_time(5)
     assert world.disconnects == [one]
@@ -422,7 +422,7 @@ def test_connecting_and_the_handshake_time_out() -> None:
 )
 def test_a_bad_handshake_ends_the_connection(data: bytes) -> None:
     world = World()
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     connection.connected(connection.epoch, world.now)
     world.feed(connection, data)
     assert world.disconnects == [connection]
@@ -446,7 +446,7 @@ def test_an_invalid_reply_withdraws_sent_requests_and_moves_unsent_ones() -> Non
 
 def test_events_of_an_earlier_connection_are_ignored() -> None:
     world = single()
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     old = connection.epoch
     world.cut(connection)
     world.pass_time(0.1)
@@ -458,7 +458,7 @@ def test_events_of_an_earlier_connection_are_ignored() -> None:
 
 def test_a_silent_server_gets_a_limited_number_of_requests() -> None:
     world = single()
-    silent, other = world.engine.connections
+    silent, other = world.connections
     world.cut(other)
     world.make_old(silent)
     for token in range(1, OUTSTANDING_MAX + 10_001):
@@ -484,42 +484,42 @@ def test_requests_go_to_the_leader() -> None:
     for _ in range(3):
         world.acquire("more")
     assert {connection.slot for connection, _ in world.sent()} == {leader}
-    world.reply(world.engine.connections[0], "L", 0, 2)
+    world.reply(world.connections[0], "L", 0, 2)
     world.acquire("k")
     assert world.one()[0].slot == 2
-    world.reply(world.engine.connections[0], "L", 0, 255)
-    assert world.engine.router._leader is None
+    world.reply(world.connections[0], "L", 0, 255)
+    assert world.engine._router._leader is None
 
 
 @pytest.mark.parametrize("code", [3, 4])
 def test_a_leader_that_has_lost_leadership_is_forgotten(code: int) -> None:
     world = World.cluster()
-    world.reply(world.engine.connections[0], "L", 0, 1)
+    world.reply(world.connections[0], "L", 0, 1)
     world.acquire("k")
     connection, request = world.one()
     world.reply(connection, "E", request.request_id, code)
-    assert world.engine.router._leader is None
+    assert world.engine._router._leader is None
     # The same reply from another node does not change the leader.
     world.acquire("k")
     connection, request = world.one()
-    world.reply(world.engine.connections[0], "L", 0, (int(connection.slot or 0) + 1) % 3)
+    world.reply(world.connections[0], "L", 0, (int(connection.slot or 0) + 1) % 3)
     world.reply(connection, "E", request.request_id, code)
-    assert world.engine.router._leader is not None
+    assert world.engine._router._leader is not None
 
 
 def test_a_lost_leader_is_forgotten() -> None:
     world = World.cluster()
-    world.reply(world.engine.connections[0], "L", 0, 1)
-    world.cut(world.engine.connections[2])
-    assert world.engine.router._leader == 1
-    world.cut(world.engine.connections[1])
-    assert world.engine.router._leader is None
+    world.reply(world.connections[0], "L", 0, 1)
+    world.cut(world.connections[2])
+    assert world.engine._router._leader == 1
+    world.cut(world.connections[1])
+    assert world.engine._router._leader is None
 
 
 def test_an_unreachable_leader_is_skipped() -> None:
     world = World.cluster()
-    world.cut(world.engine.connections[1])
-    world.reply(world.engine.connections[0], "L", 0, 1)
+    world.cut(world.connections[1])
+    world.reply(world.connections[0], "L", 0, 1)
     world.acquire("k")
     assert world.one()[0].slot != 1
 
@@ -548,8 +548,8 @@ def test_close() -> None:
         world.reply(releasing, "R", request_id)
     assert world.closed
     assert release.outcome is late.outcome is True
-    assert isinstance(world.release(44).error, ticketing.ClosedError)
-    assert set(world.disconnects) == set(world.engine.connections)
+    assert isinstance(world.release(44).outcome, ticketing.ClosedError)
+    assert set(world.disconnects) == set(world.connections)
     world.engine.close(world.now)
 
 
@@ -571,7 +571,7 @@ def test_close_waits_five_seconds_for_releases() -> None:
     world.engine.close(world.now)
     world.pass_time(5)
     assert world.closed
-    assert isinstance(release.error, ticketing.ReleaseUnconfirmedError)
+    assert isinstance(release.outcome, ticketing.ReleaseUnconfirmedError)
 
 
 def test_close_ends_calls_that_wait_for_a_connection() -> None:

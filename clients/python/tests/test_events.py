@@ -56,7 +56,7 @@ class Table:
 def test_connections() -> None:
     recorder = Recorder()
     world = World(settings("[::1]:5225", listener=recorder)).up()
-    world.cut(world.engine.connections[0])
+    world.cut(world.connections[0])
     world.engine.report()
     connected = ("connected", "[::1]:5225")
     assert recorder.events == [connected, connected, ("disconnected", "[::1]:5225", "cut")]
@@ -114,7 +114,7 @@ def test_an_exception_of_the_listener_is_logged(caplog: pytest.LogCaptureFixture
     with caplog.at_level(logging.ERROR, "ticketing"):
         world.engine.report()
     assert "LookupError" in caplog.text
-    assert world.acquire("k").promise is not None
+    assert world.acquire("k")._promise is not None
 
 
 def test_the_listener_must_be_one() -> None:

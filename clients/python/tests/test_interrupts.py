@@ -112,7 +112,7 @@ def test_an_interrupted_release_can_be_called_again(broker: Broker) -> None:
 class PatientBroker(Broker):
     """Takes no connection for silent, however busy the machine is."""
 
-    _timing = dataclasses.replace(QUICK, silence=PATIENCE)
+    _timing = dataclasses.replace(QUICK, liveness_timeout=PATIENCE)
 
 
 def use_in_handler(broker: Broker) -> None:

@@ -13,7 +13,7 @@ class Table:
 
     def __init__(self, keeps_order: bool) -> None:
         self.world = World().up()
-        self.connection, other = self.world.engine.connections
+        self.connection, other = self.world.connections
         self.world.cut(other)
         call = self.world.acquire("cancelled")
         _, acquire = self.world.one()

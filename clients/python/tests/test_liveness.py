@@ -14,7 +14,7 @@ def test_all_silent_connections_are_closed_after_two_and_a_half_seconds() -> Non
     world.pass_time(2.49)
     assert world.disconnects == []
     world.pass_time(0.02)
-    assert world.disconnects == world.engine.connections
+    assert world.disconnects == world.connections
     world.pass_time(0.1)
     connection, request = world.up().one()
     world.reply(connection, "R", request.request_id)
@@ -23,7 +23,7 @@ def test_all_silent_connections_are_closed_after_two_and_a_half_seconds() -> Non
 
 def test_a_connection_that_has_received_a_byte_is_not_closed_with_a_silent_one() -> None:
     world = World().up()
-    silent, other = world.engine.connections
+    silent, other = world.connections
     world.release()
     world.one()
     world.pass_time(0.1)
@@ -47,7 +47,7 @@ def test_a_client_that_was_stopped_reads_before_it_closes() -> None:
 
 def test_an_older_server_is_not_suspected() -> None:
     world = World().up()
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     world.make_old(connection)
     world.release()
     world.one()
@@ -72,7 +72,7 @@ def test_a_wait_that_ends_on_a_silent_connection_says_so() -> None:
 
 def test_a_frozen_leader_is_left_half_a_second_after_the_election() -> None:
     world = World.cluster()
-    frozen, leader, _ = world.engine.connections
+    frozen, leader, _ = world.connections
     call = world.acquire("k", wait=0)
     _, acquire = world.one()
     world.reply(leader, "L", 0, 1)
@@ -87,7 +87,7 @@ def test_a_frozen_leader_is_left_half_a_second_after_the_election() -> None:
 
 def test_a_stale_announcement_closes_nothing_and_ends_no_probes() -> None:
     world = World.cluster()
-    serving, stale, third = world.engine.connections
+    serving, stale, third = world.connections
     world.acquire("k")
     world.one()
     world.reply(third, "L", 0, 1)  # It names another node.

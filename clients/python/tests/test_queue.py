@@ -33,7 +33,7 @@ def test_calls_that_wait_for_a_connection_go_in_the_order_in_which_they_began() 
     world.acquire("first")
     connection, request = world.one()
     world.reply(connection, "E", request.request_id, 3)
-    for connection in world.engine.connections:
+    for connection in world.connections:
         world.cut(connection)
     world.pass_time(0.005)
     world.acquire("second")  # The first call still pauses.
@@ -47,15 +47,15 @@ def test_a_request_that_is_sent_again_has_a_note_with_its_place() -> None:
     for key in "abc":
         world.acquire(key)
     sent = world.sent()
-    assert world.notes == []
+    assert world.hints == []
     for connection, request in sent:
         world.reply(connection, "M", request.request_id, 2)
     world.pass_time(0.25)
     again = world.sent()
-    assert [(connection, note.request_id + 1) for connection, note in world.notes] == [
+    assert [(connection, note.request_id + 1) for connection, note in world.hints] == [
         (connection, request.request_id) for connection, request in again
     ]
-    assert [times(note) for _, note in world.notes] == [
+    assert [times(note) for _, note in world.hints] == [
         (1_000_000_000 + tie, 1_000_250_000) for tie in range(3)
     ]
 
@@ -69,7 +69,7 @@ def test_a_place_is_never_later_than_its_note() -> None:
     for over, withdrawal in world.sent():
         world.reply(over, "R", withdrawal.request_id)
     world.sent()
-    assert [now - first for first, now in (times(note) for _, note in world.notes)] == [1, 0]
+    assert [now - first for first, now in (times(note) for _, note in world.hints)] == [1, 0]
 
 
 def test_wait_0_has_no_note() -> None:
@@ -79,13 +79,13 @@ def test_wait_0_has_no_note() -> None:
     world.reply(connection, "E", request.request_id, 3)
     world.pass_time(0.1)
     world.one()
-    assert world.notes == []
+    assert world.hints == []
 
 
 @pytest.mark.parametrize(("op", "value"), [("E", 1), ("R", 0), ("N", 0), ("M", 2), ("I", 0)])
 def test_the_answer_to_a_note_is_ignored(op: str, value: int) -> None:
     world = World.cluster()
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     world.reply(connection, "L", 0, 0)
     older = world.acquire("older")
     _, acquire = world.one()
@@ -96,7 +96,7 @@ def test_the_answer_to_a_note_is_ignored(op: str, value: int) -> None:
     world.reply(connection, "M", world.one()[1].request_id, 0)
     world.pass_time(0.5)
     world.one()
-    world.reply(connection, op, world.notes[0][1].request_id, value)
+    world.reply(connection, op, world.hints[0][1].request_id, value)
     world.reply(connection, "A", acquire.request_id, 7)
     assert older.grant is not None
     assert older.grant.valid_before() == 1001 + 30
@@ -128,10 +128,10 @@ def test_a_release_goes_on_once_a_second_for_ten_minutes_without_an_event() -> N
     world = World(settings(listener=listener)).up()
     call = world.release()
     late = [at - 1000 for at in refuse_for(world, 610) if at > 1005]
-    assert isinstance(call.error, ticketing.ReleaseUnconfirmedError)
+    assert isinstance(call.outcome, ticketing.ReleaseUnconfirmedError)
     assert late == list(range(6, 600))
     world.engine.report()
-    assert listener.outcomes == [call.error]
+    assert listener.outcomes == [call.outcome]
 
 
 @pytest.mark.parametrize("answer", ["R", "N"])

@@ -34,7 +34,7 @@ def moved_until_the_end(world: World, slot: int) -> str:
 
 def test_addresses_in_any_order() -> None:
     world = cluster()
-    connections = world.engine.connections
+    connections = world.connections
     for connection, slot in zip(connections, (0, 2, 1), strict=True):
         world.up(connection, slot=slot)
     world.reply(connections[0], "L", 0, 2)
@@ -44,7 +44,7 @@ def test_addresses_in_any_order() -> None:
 
 def test_two_addresses_of_one_slot() -> None:
     world = cluster()
-    first, second, _ = world.engine.connections
+    first, second, _ = world.connections
     second.connected(second.epoch, world.now)
     world.feed(second, hello(1, 0))
     world.up(first)
@@ -55,7 +55,7 @@ def test_two_addresses_of_one_slot() -> None:
 
 def test_a_hint_hurries_the_connections_that_have_never_had_a_hello() -> None:
     world = cluster()
-    first, second, third = world.engine.connections
+    first, second, third = world.connections
     world.up(first, second)
     for _ in range(6):
         world.cut(second)
@@ -71,14 +71,14 @@ def test_a_hint_hurries_the_connections_that_have_never_had_a_hello() -> None:
 
 def test_a_leader_that_cannot_be_reached_is_named() -> None:
     world = World.cluster()
-    world.cut(world.engine.connections[2])
+    world.cut(world.connections[2])
     message = moved_until_the_end(world, 2)
     assert message == "the leader (slot 2) at 127.0.0.1:3 cannot be reached: cut"
 
 
 def test_a_leader_without_a_known_address() -> None:
     world = cluster()
-    first, second, third = world.engine.connections
+    first, second, third = world.connections
     world.up(first, slot=2)
     world.cut(second)
     world.cut(third)
@@ -88,7 +88,7 @@ def test_a_leader_without_a_known_address() -> None:
 @pytest.mark.parametrize("seconds", [1, 10.05])
 def test_a_server_that_does_not_speak_first(seconds: float) -> None:
     world = World()
-    for connection in world.engine.connections:
+    for connection in world.connections:
         connection.connected(connection.epoch, world.now)
     call = world.ready(seconds)
     world.pass_time(seconds)
@@ -97,7 +97,7 @@ def test_a_server_that_does_not_speak_first(seconds: float) -> None:
 
 def test_a_slow_look_up_has_its_own_time_and_is_not_repeated() -> None:
     world = World(resolves=False)
-    first, second = world.engine.connections
+    first, second = world.connections
     call = world.ready(29)
     world.pass_time(29)
     assert "is still being looked up" in str(call.outcome)
@@ -128,10 +128,10 @@ class SilentConnector:
 
 def test_sixteen_addresses_are_tried_and_each_has_five_seconds() -> None:
     world = World(resolves=False)
-    connection = world.engine.connections[0]
+    connection = world.connections[0]
     connection.looked_up([(socket.AF_INET, socket.SOCK_STREAM, 0, "", None)] * 20, world.now)
     connector = SilentConnector(world)
-    Dialer(world.engine, connection, connector, lambda _: None).advance(world.now)
+    Dialer(world.engine.timers, connection, connector, lambda _: None).advance(world.now)
     world.pass_time(8.8)
     assert connector.begun == [1000 + step / 4 for step in range(16)]
     assert connector.aborted == [at + 5 for at in connector.begun]

@@ -41,7 +41,7 @@ def test_a_grant_that_races_with_the_withdrawal_is_released() -> None:
 @pytest.mark.parametrize("ends", ["answered", "lost"])
 def test_an_older_server_keeps_a_cancelled_acquire_pending(ends: str) -> None:
     world = single(pending_limit=1)
-    world.cut(world.engine.connections[1])
+    world.cut(world.connections[1])
     for _ in range(2):
         # The client learns from the first answer that the server does not know withdrawals.
         call = world.acquire("k")
@@ -106,7 +106,7 @@ def test_a_lost_acquire_is_indeterminate_without_an_answer_within_the_grace() ->
     world = single()
     call = world.acquire("k", wait=2)
     world.one()
-    for connection in world.engine.connections:
+    for connection in world.connections:
         world.cut(connection)
     world.pass_time(6.9)
     assert call.outcome is None

@@ -76,7 +76,7 @@ class Held(Generic[T]):
         ticket, grant = self.ticket, self.ticket._grant
         grant.stop()
         engine = ticket._broker._engine
-        engine.release_unwanted(ticket._keys, grant.token, grant.received_at, monotonic())
+        engine.release(ticket._keys, grant.token, grant.received_at, monotonic())
 
 
 def log_loss(ticket: BaseTicket) -> None:

@@ -45,7 +45,7 @@ PENDING_LIMIT_MAX: Final = 16_384
 #: Unanswered requests per session. Further ones wait, so that a silent server costs little memory.
 OUTSTANDING_MAX: Final = 2 * PENDING_LIMIT_MAX
 
-#: Releases and withdrawals that go on after their time. Further ones end with their leases.
+#: Releases and withdrawals that continue in the background. Further ones end with their leases.
 BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 
 #: Addresses of one host that are tried.
@@ -100,9 +100,9 @@ class Timing:
     #: Pause between attempts after the release window.
     background_pause: float = 1.0
     #: Time without a byte after a release, withdrawal or probe that makes a connection suspect.
-    silence: float = 2.0
+    liveness_timeout: float = 2.0
     #: Time for a suspect connection to receive a byte.
-    suspicion: float = 0.5
+    liveness_grace: float = 0.5
     #: Time beyond the limit of a call for which a blocked caller waits for the broker's thread.
     caller_margin: float = 1.0
     #: Time between two looks for a suspension while a program waits for the end of a lease.

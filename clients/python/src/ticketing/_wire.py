@@ -28,8 +28,8 @@ NO_SLOT: Final = 255
 NOT_ACTIVE: Final = 3
 NO_LEADER: Final = 4
 
-#: The first of two keys in a RELEASE_SET that renewals a lease.
-RENEWAL_MARKER: Final = b" "
+#: The first of two keys in a RELEASE_SET that renews a lease.
+RENEWAL_KEY: Final = b" "
 
 HELLO_SIZE_BYTES: Final = 28
 ACCEPTED: Final = 1
@@ -46,7 +46,7 @@ _MODE_REMEDY: Final = (
 
 _ACQUIRE_HEAD: Final = struct.Struct(">BHQBB")
 _RELEASE_HEAD: Final = struct.Struct(">BHQQ")
-_NOTE: Final = struct.Struct(">BHQQcQ")
+_HINT: Final = struct.Struct(">BHQQcQ")
 
 # Protocol, "Reply frames": opcode, body length, request id and value.
 _PLAIN: Final = struct.Struct(">BHQ")
@@ -134,9 +134,9 @@ def release_frame(request_id: int, token: int, keys: Sequence[bytes]) -> bytes:
     return _RELEASE_HEAD.pack(RELEASE_SET, 16 + len(records), request_id, token) + records
 
 
-def note_frame(request_id: int, first: int, now: int) -> bytes:
-    """Encode the note that says when the next acquire was first sent. Times are in µs."""
-    return _NOTE.pack(RELEASE, _NOTE.size - _HEAD_SIZE_BYTES, request_id, first, b" ", now)
+def position_hint_frame(request_id: int, first: int, now: int) -> bytes:
+    """Encode the hint that says when the next acquire was first sent. Times are in µs."""
+    return _HINT.pack(RELEASE, _HINT.size - _HEAD_SIZE_BYTES, request_id, first, b" ", now)
 
 
 def hello_slot(hello: bytes) -> int | None:

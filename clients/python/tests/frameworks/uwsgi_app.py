@@ -24,7 +24,7 @@ INHERITED = broker(os.getpid())
 # A thread that wants the interpreter at the moment of such a fork can block the child.
 while not all(
     connection.session and connection.session.accepted
-    for connection in INHERITED._engine.connections
+    for connection in INHERITED._engine._router.connections
 ):
     time.sleep(0.01)
 while not INHERITED._backend._sleep:

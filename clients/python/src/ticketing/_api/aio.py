@@ -12,9 +12,7 @@ from .._backends.asyncio import AsyncioBackend
 from .._clocks import monotonic
 from .._config.keys import check_key, check_keys
 from .._config.settings import check_terms
-from .._core.acquire import AcquireCall
 from .._core.lease import Grant
-from .._core.ready import ReadyCall
 from .._core.renewal import Hold
 from .._errors import TicketingError, unwrap
 from .broker import BaseBroker
@@ -139,7 +137,7 @@ class AsyncBroker(BaseBroker):
         self._engine = self._backend.engine
         self._backend.start()
 
-    def _post(self, work: Callable[[], None]) -> None:
+    def _post(self, work: Callable[[], object]) -> None:
         with contextlib.suppress(RuntimeError):  # The loop has closed.
             self._backend.loop.call_soon_threadsafe(self._backend.run, work)
 
@@ -205,7 +203,7 @@ class AsyncBroker(BaseBroker):
         terms = check_terms(wait, lease, budget, hold_max)
         future: asyncio.Future[Grant | TicketingError] = backend.loop.create_future()
         now = monotonic()
-        call = AcquireCall(backend.engine, checked, terms, future, now)
+        call = backend.engine.new_acquire(checked, terms, future, now)
         backend.engine.acquire(call, now)
         backend.pump_soon()
         try:
@@ -230,12 +228,12 @@ class AsyncBroker(BaseBroker):
         backend = self._backend
         backend.check_caller()
         future: asyncio.Future[bool | TicketingError] = backend.loop.create_future()
-        call = ReadyCall(backend.engine, timeout, future)
-        backend.run(lambda: backend.engine.ready(call, monotonic()))
+        call = backend.engine.ready(timeout, future, monotonic())
+        backend.pump_soon()
         try:
             unwrap(await future)
         finally:
-            call.cancel(monotonic())
+            call.cancel()
             del future  # As in unwrap().
 
     def __del__(self) -> None:

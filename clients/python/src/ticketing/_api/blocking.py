@@ -11,9 +11,7 @@ from .._clocks import monotonic
 from .._config.keys import check_key, check_keys
 from .._config.settings import Settings, Terms, check_terms
 from .._config.target import Target
-from .._core.acquire import AcquireCall
 from .._core.lease import Grant
-from .._core.ready import ReadyCall
 from .._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
 from .._listener import run_in_thread
 from .broker import BaseBroker
@@ -113,7 +111,7 @@ class Broker(BaseBroker):
         )
         self._start()
 
-    def _post(self, work: Callable[[], None]) -> None:
+    def _post(self, work: Callable[[], object]) -> None:
         self._backend.post(work)
 
     def acquire(
@@ -174,7 +172,7 @@ class Broker(BaseBroker):
         backend, engine = self._backend, self._engine
         backend.check_caller()
         waiter: Waiter[Grant | TicketingError] = Waiter()
-        call = AcquireCall(engine, keys, terms, waiter, monotonic())
+        call = engine.new_acquire(keys, terms, waiter, monotonic())
         timing = self._timing
         limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
         if terms.hold_max:
@@ -201,9 +199,8 @@ class Broker(BaseBroker):
         self._backend.check_caller()
         engine = self._engine
         waiter: Waiter[bool | TicketingError] = Waiter()
-        call = ReadyCall(engine, timeout, waiter)
-        self._backend.post(lambda: engine.ready(call, monotonic()))
         limit = min(max(0, timeout) + self._timing.caller_margin, threading.TIMEOUT_MAX)
+        self._backend.post(lambda: engine.ready(timeout, waiter, monotonic()))
         unwrap(waiter.wait(limit, stalled))
 
     def __del__(self) -> None:

@@ -153,7 +153,7 @@ class BaseBroker:
         """Create the engine and start to connect."""
         raise NotImplementedError
 
-    def _post(self, work: Callable[[], None]) -> None:
+    def _post(self, work: Callable[[], object]) -> None:
         """Run a function in the engine's thread. Can be called in any thread."""
         raise NotImplementedError
 

@@ -102,10 +102,13 @@ class BaseTicket:
 
     def _watch_lease(self, callback: Callable[[], object]) -> None:
         if self._release is None:
+            engine = self._broker._engine
             if self._lease_end is None:
-                broker = self._broker
-                self._lease_end = LeaseEnd(broker._engine, self._grant, self._run, broker._post)
-            self._lease_end.add(callback, monotonic())
+                self._lease_end = LeaseEnd(
+                    engine.timers, self._grant, self._run, self._broker._post
+                )
+            self._lease_end.add(callback)
+            engine.watch_lease(self._lease_end, monotonic())
 
     def _begin_release(self, promise: Promise[bool | TicketingError] | None, now: float) -> None:
         """Release the lock. Calls during a release share its outcome."""
@@ -116,12 +119,10 @@ class BaseTicket:
         engine, grant = self._broker._engine, self._grant
         grant.stop()
         if call is not None:
-            call.supersede(now)
+            call.supersede()
         if self._lease_end is not None:
             self._lease_end.cancel()
-        call = self._release = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
-        call.join(promise)
-        engine.release(call, now)
+        self._release = engine.release(self._keys, grant.token, grant.received_at, now, promise)
 
     # In any thread.
 
@@ -135,13 +136,13 @@ class BaseTicket:
         # The server ends a lease later than valid_before.
         if engine.closed or not self._broker._owner.is_current():
             return
-        call = ReleaseCall(engine, self._keys, grant.token, grant.received_at)
+        keys = self._keys
 
         def release() -> None:
             grant.stop()
             if lease_end is not None:
                 lease_end.cancel()
-            engine.release(call, monotonic())
+            engine.release(keys, grant.token, grant.received_at, monotonic())
 
         self._broker._post(release)
         if grant.needs_release:

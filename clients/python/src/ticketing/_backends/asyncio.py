@@ -12,8 +12,9 @@ from typing import Any, cast
 
 from .._clocks import faked_lead, monotonic
 from .._config.settings import Settings
-from .._core.connection import Action, Connection, Phase, connect_failure, loss
+from .._core.connection import Connection, Found, Phase, connect_failure, loss
 from .._core.engine import Engine
+from .._core.outbox import Action
 from .._core.renewal import Hold
 from .._limits import Timing
 from . import resolver
@@ -60,7 +61,7 @@ class _Transport(asyncio.BufferedProtocol):
 
     def resume_writing(self) -> None:
         self._paused = False
-        self._backend.engine.writable[self._connection] = None
+        self._backend.engine.outbox.add_writable(self._connection)
         self._backend.pump_soon()
 
     def connection_lost(self, error: Exception | None) -> None:
@@ -125,7 +126,7 @@ class AsyncioBackend:
                 "which works in every thread"
             )
 
-    def run(self, work: Callable[[], None]) -> None:
+    def run(self, work: Callable[[], object]) -> None:
         """Run a function that uses the engine."""
         try:
             work()
@@ -141,7 +142,9 @@ class AsyncioBackend:
     def keep(self, hold: Hold) -> None:
         """Have a hold renewed even while the loop runs long steps."""
         if self._renewal_thread is None and not self.engine.closing:
-            self._renewal_thread = RenewalThread.start(self.engine, self.loop, self._owner)
+            self._renewal_thread = RenewalThread.start(
+                self.engine, self._settings, self.loop, self._owner
+            )
         if self._renewal_thread is not None:
             self._renewal_thread.watch(hold)
 
@@ -207,12 +210,10 @@ class AsyncioBackend:
 
     def _perform(self) -> None:
         engine = self.engine
-        while engine.writable and not engine.actions:
-            transport = self._transports.get(engine.next_writable())
-            if transport is not None:
+        while (connection := engine.outbox.take_writable()) is not None:
+            if (transport := self._transports.get(connection)) is not None:
                 transport.write()
-        if engine.actions:
-            actions, engine.actions = engine.actions, []
+        if actions := engine.outbox.take_actions():
             for action, connection in actions:
                 self._act(action, connection)
             # A transport closes in the next round of the loop. Only then may others withdraw its
@@ -272,7 +273,7 @@ class AsyncioBackend:
     def _look_up(self, connection: Connection) -> None:
         """Find the addresses of the host. At its end, the loop would wait for its own look-ups."""
 
-        def done(found: resolver.Found) -> None:
+        def done(found: Found) -> None:
             with contextlib.suppress(RuntimeError):  # The loop has closed.
                 self.loop.call_soon_threadsafe(
                     self.run, lambda: connection.looked_up(found, monotonic())
@@ -290,7 +291,7 @@ class AsyncioBackend:
             self._connecting[connection] = task.cancel
 
         if connection.phase is Phase.CONNECTING:
-            dialer = Dialer(self.engine, connection, self._connector, connected)
+            dialer = Dialer(self.engine.timers, connection, self._connector, connected)
             self._connecting[connection] = dialer.close
             dialer.advance(monotonic())
 
@@ -307,7 +308,7 @@ class AsyncioBackend:
                     sock=tcp,
                     ssl=settings.ssl,
                     server_hostname=settings.server_name(connection.address),
-                    ssl_handshake_timeout=self.engine.timing.handshake,
+                    ssl_handshake_timeout=self.engine.timers.timing.handshake,
                 )
         except (OSError, ValueError) as error:  # ValueError: invalid host name.
             connection.lost(epoch, connect_failure(error), monotonic())

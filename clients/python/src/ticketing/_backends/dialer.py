@@ -6,13 +6,11 @@ import socket
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from .._core.connection import Connection, connect_failure, connect_timeout
+from .._core.timers import Timers
 from .sockets import open_socket
-
-if TYPE_CHECKING:
-    from .._core.engine import Engine
 
 
 class Connector(Protocol):
@@ -32,13 +30,13 @@ class Dialer:
 
     def __init__(
         self,
-        engine: Engine,
+        timers: Timers,
         connection: Connection,
         connector: Connector,
         connected: Callable[[socket.socket], None],
     ) -> None:
         """Create a dialer. `connected` gets the first socket, or the connection the last error."""
-        self._engine = engine
+        self._timers = timers
         self._connection = connection
         self._epoch = connection.epoch
         self._connector = connector
@@ -54,12 +52,12 @@ class Dialer:
         while self._untried:
             try:
                 self._attempts[self._open(self._untried.popleft())] = (
-                    now + self._engine.timing.connect
+                    now + self._timers.timing.connect
                 )
                 break
             except OSError as error:
                 self._failure = connect_failure(error)
-        self._next_at = now + self._engine.timing.connect_stagger if self._untried else inf
+        self._next_at = now + self._timers.timing.connect_stagger if self._untried else inf
         self._wait(now)
 
     def expired(self, now: float) -> None:
@@ -68,7 +66,7 @@ class Dialer:
             if now >= deadline:
                 del self._attempts[tcp]
                 self._connector.abort(tcp)
-                self._failure = connect_timeout(self._engine.timing)
+                self._failure = connect_timeout(self._timers.timing)
         if now >= self._next_at or not self._attempts:
             self.advance(now)
         else:
@@ -76,7 +74,7 @@ class Dialer:
 
     def close(self) -> None:
         """End all attempts."""
-        self._engine.timers.cancel(self)
+        self._timers.cancel(self)
         while self._attempts:
             self._connector.abort(self._attempts.popitem()[0])
 
@@ -102,7 +100,7 @@ class Dialer:
 
     def _wait(self, now: float) -> None:
         if self._attempts:
-            self._engine.timers.set(self, min(self._next_at, *self._attempts.values()))
+            self._timers.set(self, min(self._next_at, *self._attempts.values()))
         else:
             self.close()
             self._connection.lost(self._epoch, self._failure, now)

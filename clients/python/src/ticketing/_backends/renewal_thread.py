@@ -9,8 +9,9 @@ import logging
 from functools import partial
 from math import inf
 
+from .._config.settings import Settings
 from .._core.engine import Engine
-from .._core.renewal import Hold, LaterRenewal
+from .._core.renewal import Hold
 from .fork import Owner
 from .thread import ThreadBackend
 
@@ -25,12 +26,14 @@ class RenewalThread:
     a hold once for each sign of life, so a loop that hangs still loses its locks.
     """
 
-    def __init__(self, engine: Engine, loop: asyncio.AbstractEventLoop, owner: Owner) -> None:
+    def __init__(
+        self, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop, owner: Owner
+    ) -> None:
         """Start the thread for the holds of the loop's engine."""
         self._served = engine
         self._loop = loop
-        settings = dataclasses.replace(engine.settings, listener=None)
-        self.backend = ThreadBackend(settings, engine.timing, owner, connects=False)
+        settings = dataclasses.replace(settings, listener=None)
+        self.backend = ThreadBackend(settings, engine.timers.timing, owner, connects=False)
         self._has_connected = False
         self._look_at = inf
         #: Whether the loop has been asked for a sign of life, and has not given it yet.
@@ -40,11 +43,11 @@ class RenewalThread:
 
     @classmethod
     def start(
-        cls, engine: Engine, loop: asyncio.AbstractEventLoop, owner: Owner
+        cls, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop, owner: Owner
     ) -> RenewalThread | None:
         """Return None if the system lacks the means. The loop then renews its holds alone."""
         try:
-            return cls(engine, loop, owner)
+            return cls(engine, settings, loop, owner)
         except (OSError, RuntimeError) as error:
             _LOGGER.warning("no thread can renew long holds while the loop is busy: %s", error)
             return None
@@ -68,7 +71,7 @@ class RenewalThread:
         if self._loop.is_closed() or self._served.closed:
             self.backend.stop()
             return
-        holds = list(self._served.holds)  # One atomic step, while the loop may change the set.
+        holds = self._served.holds
         overdue = [hold for hold in holds if hold.overdue_at <= now]
         if overdue and not self._awaits_loop:
             self._ask_loop()
@@ -76,7 +79,7 @@ class RenewalThread:
             for hold in overdue:
                 self._renew(hold, now)
         if holds:
-            soonest = now + self.backend.engine.timing.loop_answer
+            soonest = now + self.backend.engine.timers.timing.loop_answer
             self._look_by(max(soonest, min(hold.overdue_at for hold in holds)))
 
     def _ask_loop(self) -> None:
@@ -93,6 +96,4 @@ class RenewalThread:
         if not self._has_connected:
             self._has_connected = True
             engine.start(now)
-        began = (now, engine.clocks.wall() - now)
-        renewal = LaterRenewal(engine, hold, partial(hold.renewed_aside, began))
-        renewal.begin(hold.valid_before(), now)
+        engine.renew_aside(hold, now)

@@ -5,12 +5,9 @@ from __future__ import annotations
 import socket
 import threading
 from collections.abc import Callable
-from typing import Any, TypeAlias
 
 from .._config.settings import Address
-
-#: The result of socket.getaddrinfo(), or the reason why there is none.
-Found: TypeAlias = list[tuple[Any, ...]] | Exception
+from .._core.connection import Found
 
 
 def look_up(address: Address, done: Callable[[Found], None]) -> None:

@@ -14,8 +14,9 @@ from math import inf
 
 from .._clocks import monotonic
 from .._config.settings import Settings
-from .._core.connection import Action, Connection, Phase
+from .._core.connection import Connection, Phase
 from .._core.engine import Engine
+from .._core.outbox import Action
 from .._limits import Timing
 from . import resolver
 from .connectors import SelectorConnector
@@ -43,7 +44,7 @@ class ThreadBackend:
         self._owner = owner
         self.engine = Engine(settings, timing)
         self._transports: dict[Connection, Dialer | Transport] = {}
-        self._inbox: deque[Callable[[], None]] = deque()
+        self._inbox: deque[Callable[[], object]] = deque()
         #: The number of the current sleep, or 0 while the thread is awake.
         self._sleep = 0
         #: The last sleep that a post has ended.
@@ -60,7 +61,7 @@ class ThreadBackend:
             for end in (self._bell, self._button):
                 self._descriptors.callback(end.close)
                 end.setblocking(False)
-            self._selector.register(self._bell, selectors.EVENT_READ, self._silence)
+            self._selector.register(self._bell, selectors.EVENT_READ, self._drain_bell)
             if connects:
                 self.engine.start(monotonic())
             self._thread.start()
@@ -79,12 +80,12 @@ class ThreadBackend:
         if threading.get_ident() == self._thread.ident and not self._ended:
             raise RuntimeError("a listener cannot wait for its broker; use another thread")
 
-    def post(self, work: Callable[[], None]) -> None:
+    def post(self, work: Callable[[], object]) -> None:
         """Run a function in the thread. Does nothing in a fork, which has no thread."""
         if self._owner.is_current():
             self.submit(work)
 
-    def submit(self, work: Callable[[], None]) -> None:
+    def submit(self, work: Callable[[], object]) -> None:
         """Post a function after check_caller(), without another system call."""
         try:
             self._inbox.append(work)
@@ -114,7 +115,7 @@ class ThreadBackend:
         """Close the engine and wait for the thread."""
         if self._owner.is_current():
             self.stop()
-            timing = self.engine.timing
+            timing = self.engine.timers.timing
             self._thread.join(timing.close_drain + timing.caller_margin)
 
     @property
@@ -157,7 +158,7 @@ class ThreadBackend:
         at = self.engine.timers.earliest
         return None if at == inf else max(0.0, at - monotonic())
 
-    def _silence(self) -> None:
+    def _drain_bell(self) -> None:
         self._bell.recv(4096)
 
     def _run_inbox(self) -> None:
@@ -166,15 +167,18 @@ class ThreadBackend:
 
     def _pump(self) -> None:
         """Perform the engine's actions, then write its output."""
-        engine = self.engine
-        while engine.actions or engine.writable:
-            if engine.actions:
-                actions, engine.actions = engine.actions, []
-                for action, connection in actions:
-                    self._act(action, connection)
-            elif isinstance(transport := self._transports.get(engine.next_writable()), Transport):
-                transport.write()
-        engine.report(BaseException)  # sys.exit() would only end this thread, and calls would hang.
+        outbox = self.engine.outbox
+        while True:
+            if (connection := outbox.take_writable()) is not None:
+                if isinstance(transport := self._transports.get(connection), Transport):
+                    transport.write()
+            elif actions := outbox.take_actions():
+                for action in actions:
+                    self._act(*action)
+            else:
+                break
+        # sys.exit() in a listener would only end this thread, and calls would hang.
+        self.engine.report(BaseException)
 
     def _act(self, action: Action, connection: Connection) -> None:
         if action is Action.LOOK_UP:
@@ -194,7 +198,9 @@ class ThreadBackend:
             )
 
         if connection.phase is Phase.CONNECTING:
-            dialer = Dialer(self.engine, connection, SelectorConnector(self._selector), connected)
+            dialer = Dialer(
+                self.engine.timers, connection, SelectorConnector(self._selector), connected
+            )
             self._transports[connection] = dialer
             dialer.advance(monotonic())
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from .. import _wire as wire
-from .._config.keys import decoded
+from .._config.settings import Address, Terms
 from .._errors import (
     BusyError,
     CancelledError,
@@ -21,16 +21,28 @@ from .._errors import (
     rejected,
     stalled,
 )
+from .connection import Connection
 from .lease import Grant, Moment
 from .renewal import Hold
 from .request import Pauses, Promise, Request, was_not_taken
+from .retry import Answer
+from .router import Router
+from .session import Session
+from .timers import Timers
+from .withdrawal import Withdrawals
 
-if TYPE_CHECKING:
-    from .._config.settings import Address, Terms
-    from .._listener import Listener
-    from .connection import Connection
-    from .engine import Engine
-    from .session import Session
+
+class AcquireOwner(Protocol):
+    """Keeps the pending acquires, and what follows their grants."""
+
+    def acquire_ended(self, call: AcquireCall, outcome: Grant | TicketingError, now: float) -> None:
+        """Handle the end of an acquire."""
+
+    def new_hold(self, key: bytes, token: int, terms: Terms, now: float) -> Hold:
+        """Return the long hold of a grant that has just come."""
+
+    def release(self, keys: tuple[bytes, ...], token: int, granted_at: float, now: float) -> object:
+        """Release a grant that no caller gets."""
 
 
 class AcquireCall:
@@ -39,44 +51,57 @@ class AcquireCall:
     __slots__ = (
         "_answer_due",
         "_deadline",
-        "_engine",
-        "_first",
+        "_enqueue_time",
         "_found_connection",
         "_hold",
         "_named_leader",
+        "_owner",
         "_pauses",
+        "_promise",
+        "_router",
+        "_terms",
+        "_timers",
         "_went_silent",
+        "_withdrawals",
         "began_at",
+        "called_at",
         "connection",
         "grant",
         "keys",
-        "promise",
         "request_id",
         "session",
-        "terms",
     )
 
     #: The end of the time for an answer to the sent request.
     _answer_due: float
+    #: When the engine took the call.
     began_at: float
     request_id: int
 
     def __init__(
         self,
-        engine: Engine,
+        owner: AcquireOwner,
+        router: Router,
+        timers: Timers,
+        withdrawals: Withdrawals,
         keys: tuple[bytes, ...],
         terms: Terms,
         promise: Promise[Grant | TicketingError],
         now: float,
     ) -> None:
         """Create a call with checked arguments. The promise gets the outcome."""
-        self._engine = engine
+        self._owner = owner
+        self._router = router
+        self._timers = timers
+        self._withdrawals = withdrawals
         self.keys = keys
-        self.terms = terms
-        self._deadline = now + self._longest()
+        self._terms = terms
+        self.called_at = now
+        #: The end of the time in which a request can be sent.
+        self._deadline = now + (terms.wait or timers.timing.immediate_find)
         #: None after the end of the call. An error is not kept: it refers to its caller, which
         #: refers to the call.
-        self.promise: Promise[Grant | TicketingError] | None = promise
+        self._promise: Promise[Grant | TicketingError] | None = promise
         self.grant: Grant | None = None
         #: A long hold whose first renewal has no answer yet.
         self._hold: Hold | None = None
@@ -85,7 +110,7 @@ class AcquireCall:
         self.session: Session[Request] | None = None
         self._found_connection = False
         #: When the request was first sent, in µs, or 0. It is the call's place in the queue.
-        self._first = 0
+        self._enqueue_time = 0
         #: The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
         self._named_leader: int | None = None
         #: The address of the last attempt, if its connection was closed as silent.
@@ -95,25 +120,21 @@ class AcquireCall:
     def begin(self, now: float) -> None:
         """Start the call. It may end at once."""
         self.began_at = now
-        self._engine.timers.set(self, self._deadline)
+        self._timers.set(self, self._deadline)
         self.dispatch(now)
-
-    def _longest(self) -> float:
-        """Return the time in which a request can be sent."""
-        return self.terms.wait or self._engine.timing.immediate_find
 
     def dispatch(self, now: float) -> None:
         """Queue the request, or wait for a usable connection."""
-        connection = self._engine.router.choose()
+        connection = self._router.choose()
         if connection is None:
-            self._engine.waiting[self] = None
+            self._router.wait(self)
             return
         self._found_connection = True
         connection.submit(self)
 
     def send(self, session: Session[Request], now: float) -> bytes:
         """Encode the request, unless the wait is over."""
-        wait = self.terms.wait
+        wait = self._terms.wait
         if wait:
             left = self._deadline - now
             if left <= 0:
@@ -122,13 +143,13 @@ class AcquireCall:
             # A rounding error could make `left` larger than the wait.
             if left <= wait - 1:
                 wait = math.ceil(left)
-        self._answer_due = now + wait + self._engine.timing.answer_grace
-        note = b""
-        if not self._first:
-            self._first = self._engine.next_place(now)
+        self._answer_due = now + wait + self._timers.timing.answer_grace
+        hint = b""
+        if not self._enqueue_time:
+            self._enqueue_time = self._router.next_enqueue_time(now)
         elif wait:
-            note = session.note(self._first, self._engine.note_time(now))
-        frame = note + session.acquire(self, wait, self.terms.lease, self.keys)
+            hint = session.position_hint(self._enqueue_time, self._router.hint_time(now))
+        frame = hint + session.acquire(self, wait, self._terms.lease, self.keys)
         self.session = session
         self.request_id = session.last_id
         return frame
@@ -137,14 +158,14 @@ class AcquireCall:
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
         """End the call, or retry it if the node is not the leader."""
-        if self.promise is None:
+        if self._promise is None:
             self._answered_late(op, value, now)
             return
         self.session = None
-        if op in wire.ACQUIRES and self.terms.hold_max:
+        if op in wire.ACQUIRES and self._terms.hold_max:
             self._begin_hold(value, now)
         elif op in wire.ACQUIRES:
-            self._granted(Grant(value, since, self.terms.lease, now, self._engine.clocks), now)
+            self._granted(Grant(value, since, self._terms.lease, now, self._timers.clocks), now)
         elif was_not_taken(op, value):
             self._named_leader = value if op == wire.MOVED else wire.NO_SLOT
             self._went_silent = None
@@ -158,9 +179,9 @@ class AcquireCall:
 
     def _answered_late(self, op: int, value: int, now: float) -> None:
         """Release a grant that no caller waits for."""
-        self._engine.kept.discard(self)
+        self._withdrawals.forget(self)
         if op in wire.ACQUIRES:
-            self._engine.release_unwanted(self.keys, value, now, now)
+            self._owner.release(self.keys, value, now, now)
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """Retry at once if no byte was sent. Otherwise withdraw the request first."""
@@ -171,16 +192,15 @@ class AcquireCall:
         if session is None:
             self._retry_at_once(now)
             return
-        if self.promise is not None:
+        if self._promise is not None:
             until = self._answer_due
         else:
-            until = now + self._engine.timing.release_window
-            self._engine.kept.discard(self)
-        self._engine.withdraw_lost(self, session, until, now)
+            until = now + self._timers.timing.release_window
+        self._withdrawals.withdraw_lost(self, session, until, now)
 
     def withdrawn(self, confirmed: bool, now: float) -> None:
         """Handle the end of the withdrawal after a lost connection."""
-        if self.promise is None:
+        if self._promise is None:
             return
         if confirmed:
             self._retry_at_once(now)
@@ -192,26 +212,26 @@ class AcquireCall:
         session, connection = self.session, self.connection
         if session is not None:
             if now < self._answer_due:
-                self._engine.timers.set(self, self._answer_due)
+                self._timers.set(self, self._answer_due)
                 return
             self._give_up(IndeterminateError(), now)
             if connection is not None and connection.session is session:
                 connection.close_if_silent(session.sent_at(self.request_id), now)
         elif connection is None and now < self._deadline:
-            self._engine.timers.set(self, self._deadline)
+            self._timers.set(self, self._deadline)
             self.dispatch(now)
         else:
             self._give_up(self._exhausted(), now)
 
     def cancel(self, now: float) -> None:
         """Cancel the call if it has not ended. The request is withdrawn."""
-        if self.promise is not None:
+        if self._promise is not None:
             self._give_up(CancelledError(), now)
 
     @property
     def was_sent(self) -> bool:
         """Whether a server may have received an attempt."""
-        return self._first != 0
+        return self._enqueue_time != 0
 
     def overdue(self) -> TicketingError:
         """Return the error for a caller that the engine has not answered in time. Thread-safe."""
@@ -231,7 +251,7 @@ class AcquireCall:
     def _give_up(self, error: TicketingError, now: float) -> None:
         """End the call without an answer."""
         if self.session is not None:
-            self._engine.withdraw(self)
+            self._withdrawals.withdraw(self)
         elif self._hold is not None:
             self._release(self._hold, now)
         self._finish(error, now)
@@ -243,8 +263,8 @@ class AcquireCall:
             self._finish(self._exhausted(), now)
             return
         if self._pauses is None:
-            self._pauses = Pauses(self._engine.timing)
-        self._engine.timers.set(self, min(now + self._pauses.next(), self._deadline))
+            self._pauses = Pauses(self._timers.timing)
+        self._timers.set(self, min(now + self._pauses.next(), self._deadline))
 
     def _retry_at_once(self, now: float) -> None:
         self.connection = self.session = None
@@ -255,15 +275,15 @@ class AcquireCall:
 
     def _begin_hold(self, token: int, now: float) -> None:
         self.connection = None
-        self._engine.timers.cancel(self)
-        self._hold = Hold(self._engine, self.keys[0], token, self.terms, now)
+        self._timers.cancel(self)
+        self._hold = self._owner.new_hold(self.keys[0], token, self._terms, now)
         self._hold.begin(self._renewed, now)
 
-    def _renewed(self, outcome: bool | TicketingError, now: float) -> None:
+    def _renewed(self, outcome: Answer, now: float) -> None:
         """Handle the end of the first renewal."""
         assert self._hold is not None
         if outcome is True:
-            self._hold.go_on()
+            self._hold.plan_renewal()
             self._granted(self._hold, now)
         elif outcome is False:
             self._give_up(InsufficientLeaseError(), now)
@@ -274,11 +294,11 @@ class AcquireCall:
 
     def _release(self, grant: Grant, now: float) -> None:
         grant.stop()
-        self._engine.release_unwanted(self.keys, grant.token, grant.received_at, now)
+        self._owner.release(self.keys, grant.token, grant.received_at, now)
 
     def _granted(self, grant: Grant, now: float) -> None:
         left = grant.valid_before() - now
-        if left > 0 and left >= self.terms.budget:
+        if left > 0 and left >= self._terms.budget:
             self.grant = grant
             self._finish(grant, now)
             return
@@ -288,32 +308,25 @@ class AcquireCall:
     def _exhausted(self) -> TicketingError:
         """Return the error if the wait ends between attempts."""
         if not self._found_connection:
-            return self._engine.router.unreachable()
+            return self._router.unreachable()
         if self._went_silent is not None:
             return NotConnectedError(
                 f"the connection to {self._went_silent} went silent; check the server and the "
                 "network, or wait longer"
             )
         if self._named_leader is not None:
-            return self._engine.router.leaderless(self._named_leader)
+            return self._router.leaderless(self._named_leader)
         return TimeoutError()
 
     def _finish(self, outcome: Grant | TicketingError, now: float) -> None:
         self.connection = self._hold = None
-        self._engine.finish_acquire(self)
+        self._router.stop_waiting(self)
+        self._timers.cancel(self)
         self.end(outcome, now)
 
     def end(self, outcome: Grant | TicketingError, now: float) -> None:
         """Pass the outcome to the caller."""
-        if self._engine.listener is not None:
-            self._tell(self._engine.listener, outcome, now - self._deadline + self._longest())
-        promise, self.promise = self.promise, None
+        self._owner.acquire_ended(self, outcome, now)
+        promise, self._promise = self._promise, None
         if promise is not None and not promise.done():
             promise.set_result(outcome)
-
-    def _tell(self, listener: Listener, outcome: Grant | TicketingError, seconds: float) -> None:
-        keys = decoded(self.keys)
-        if isinstance(outcome, TicketingError):
-            self._engine.tell(listener.acquire_failed, keys, outcome, seconds)
-        else:
-            self._engine.tell(listener.acquired, keys, seconds)

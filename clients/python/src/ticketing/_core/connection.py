@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from enum import Enum
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol, TypeAlias
 
 from .. import _wire as wire
+from .._config.settings import Address, Settings
 from .._limits import ADDRESS_COUNT_MAX, BATCH_SIZE_BYTES_MAX, OUTSTANDING_MAX, Timing
 from .liveness import LivenessCheck
+from .outbox import Action, Outbox
 from .probe import Prober
-from .request import Request, is_not_serving
+from .request import Request
 from .session import Session
+from .timers import Timers
 
-if TYPE_CHECKING:
-    from .._backends.resolver import Found
-    from .._config.settings import Address
-    from .engine import Engine
+#: The result of socket.getaddrinfo(), or the reason why there is none.
+Found: TypeAlias = list[tuple[Any, ...]] | Exception
 
 _SERVER_SPEAKS_FIRST = (
     "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol "
@@ -54,33 +56,50 @@ class Phase(Enum):
     LOOK_UP = 5
 
 
-class Action(Enum):
-    """An action that the backend performs for a connection."""
+class ConnectionOwner(Protocol):
+    """Learns what happens to the connections of a broker."""
 
-    CONNECT = 0
-    DISCONNECT = 1
-    LOOK_UP = 2
+    def claim(self, connection: Connection, slot: int) -> None:
+        """Give a connection the slot of its hello. Raises ProtocolError if the slot is in use."""
+
+    def token_refused(self) -> None:
+        """Handle a handshake that the server has refused."""
+
+    def connection_usable(self, connection: Connection, now: float) -> None:
+        """Handle a completed handshake."""
+
+    def connection_ended(self, connection: Connection) -> None:
+        """Handle a lost session or a failed attempt to connect."""
+
+    def learn(self, connection: Connection, op: int, value: int, now: float) -> None:
+        """Handle a reply that may say which node is the leader."""
+
+    def close_silent(self, since: float, now: float) -> None:
+        """Close all connections that have received nothing since then."""
 
 
 class Connection:
-    """The connection to one address.
+    """The connection to one address: it dials, authenticates, and reconnects with back-off.
 
-    Each connection has an epoch. The backend passes it with every event, so that events of earlier
-    connections can be ignored.
+    Each attempt to connect has an epoch. The backend passes it with every event, so that events of
+    earlier sockets can be ignored.
     """
 
     __slots__ = (
         "_backoff",
-        "_engine",
         "_handshake_output",
-        "_identity",
+        "_jitter",
+        "_liveness",
         "_looks_up",
         "_opened_at",
+        "_outbox",
+        "_owner",
         "_paused_at",
         "_prober",
         "_queue",
         "_received_at",
-        "_silence",
+        "_settings",
+        "_timers",
         "address",
         "epoch",
         "failure",
@@ -93,10 +112,21 @@ class Connection:
     )
 
     def __init__(
-        self, engine: Engine, address: Address, slot: int | None, identity: wire.Identity
+        self,
+        owner: ConnectionOwner,
+        timers: Timers,
+        outbox: Outbox[Connection],
+        settings: Settings,
+        jitter: Callable[[], float],
+        address: Address,
+        slot: int | None,
     ) -> None:
-        """Create a connection of an engine. In single mode, slot is None."""
-        self._engine = engine
+        """Create a connection that is idle until connect(). In single mode, slot is None."""
+        self._owner = owner
+        self._timers = timers
+        self._outbox = outbox
+        self._settings = settings
+        self._jitter = jitter
         self.address = address
         #: The slot of the last hello, or at first the position. None if another connection has it.
         self.slot = slot
@@ -105,20 +135,19 @@ class Connection:
         self.found: list[tuple[Any, ...]] = []
         #: Whether a look-up is under way. It can outlast its attempt, and then serves the next.
         self._looks_up = False
-        #: Why the last connection or attempt has ended.
+        #: Why the last session or attempt has ended.
         self.failure = ""
-        #: Whether the last connection was closed as silent.
+        #: Whether the last session was closed as silent.
         self.went_silent = False
-        self._identity = identity
         self.epoch = 0
         self.phase = Phase.IDLE
-        self._backoff = engine.timing.backoff_min
+        self._backoff = timers.timing.backoff_min
         self._queue: deque[Request] = deque()
-        #: The session on the current connection.
+        #: The session on the current socket.
         self.session: Session[Request] | None = None
         self._handshake_output = b""
-        self._prober = Prober(engine, self)
-        self._silence = LivenessCheck(engine, self)
+        self._prober = Prober(timers, self)
+        self._liveness = LivenessCheck(timers, self)
         self._opened_at = 0.0
         self._received_at = 0.0
         self._paused_at = 0.0
@@ -143,8 +172,8 @@ class Connection:
         self.went_silent = False
         if not self._looks_up:
             self._looks_up = True
-            self._engine.actions.append((Action.LOOK_UP, self))
-        self._engine.timers.set(self, now + self._engine.timing.look_up)
+            self._outbox.add_action(Action.LOOK_UP, self)
+        self._timers.set(self, now + self._timers.timing.look_up)
 
     def looked_up(self, found: Found, now: float) -> None:
         """Handle the addresses of the host."""
@@ -156,19 +185,18 @@ class Connection:
             return
         self.phase = Phase.CONNECTING
         self.found = found[:ADDRESS_COUNT_MAX]
-        self._engine.actions.append((Action.CONNECT, self))
-        timing = self._engine.timing
+        self._outbox.add_action(Action.CONNECT, self)
+        timing = self._timers.timing
         last_start = now + timing.connect_stagger * len(self.found[1:])
-        self._engine.timers.set(self, last_start + timing.connect)
+        self._timers.set(self, last_start + timing.connect)
 
     def connected(self, epoch: int, now: float) -> None:
         """Handle a new TCP connection. TLS and the handshake follow."""
         if epoch != self.epoch or self.phase is not Phase.CONNECTING:
             return
         self.phase = Phase.HANDSHAKE
-        engine = self._engine
-        self.session = Session(self._identity, engine.settings.token)
-        engine.timers.set(self, now + engine.timing.handshake)
+        self.session = Session(self._identity(), self._settings.token)
+        self._timers.set(self, now + self._timers.timing.handshake)
 
     def received(self, epoch: int, data: bytes, now: float) -> None:
         """Handle bytes from the server."""
@@ -176,7 +204,7 @@ class Connection:
         if epoch != self.epoch or session is None:
             return
         self._received_at = now
-        self._silence.clear()
+        self._liveness.clear()
         if not session.accepted:
             if not self._handshake(session, data, now):
                 return
@@ -184,17 +212,17 @@ class Connection:
         try:
             for request, op, value, since in session.receive(data):
                 if op not in wire.PROOFS:
-                    self._learn(op, value, now)
+                    self._owner.learn(self, op, value, now)
                 if request is not None:
                     request.answered(session, op, value, since, now)
                 if self.session is not session:
                     return  # The reply has closed the broker.
-        except wire.LeadershipLostError as fault:
-            self._fail(str(fault), now)
-        except wire.ProtocolError as fault:
-            self._fail(f"the server broke the protocol: {fault}; {wire.VERSION_REMEDY}", now)
+        except wire.LeadershipLostError as error:
+            self._fail(str(error), now)
+        except wire.ProtocolError as error:
+            self._fail(f"the server broke the protocol: {error}; {wire.VERSION_REMEDY}", now)
         if self._queue:
-            self._engine.writable[self] = None  # There can be room for it now.
+            self._outbox.add_writable(self)  # There can be room for it now.
 
     def lost(self, epoch: int, reason: str, now: float) -> None:
         """Handle a failed or lost connection."""
@@ -203,7 +231,7 @@ class Connection:
 
     def expired(self, now: float) -> None:
         """Handle the end of the back-off, or a connection attempt that takes too long."""
-        timing = self._engine.timing
+        timing = self._timers.timing
         if self.phase is Phase.BACKOFF:
             self.connect(now)
         elif self.phase is Phase.LOOK_UP:
@@ -219,21 +247,21 @@ class Connection:
     def wake(self, now: float) -> None:
         """End a back-off pause early, because this node may be the leader now."""
         if self.phase is Phase.BACKOFF:
-            at = max(now, self._paused_at + self._engine.timing.backoff_hinted)
-            self._engine.timers.bring_forward(self, at)
+            at = max(now, self._paused_at + self._timers.timing.backoff_hinted)
+            self._timers.bring_forward(self, at)
 
     def submit(self, request: Request) -> None:
         """Queue a request."""
         request.connection = self
         self._queue.append(request)
-        self._engine.writable[self] = None
+        self._outbox.add_writable(self)
 
     def close_if_silent(self, since: float, now: float) -> None:
         """Suspect the connection if no bytes were received since then, or else close it."""
         if self.session is None or not self.is_silent(since):
             return
         if self.session.may_be_suspected:
-            self._silence.suspect(now)
+            self._liveness.suspect(now)
         else:
             self.close_as_silent(now)
 
@@ -242,11 +270,15 @@ class Connection:
         self.went_silent = True
         self._fail("the server stopped answering; check that it is running and reachable", now)
 
+    def close_others_as_silent(self, since: float, now: float) -> None:
+        """Close all connections that were silent as long, because they probably share the cause."""
+        self._owner.close_silent(since, now)
+
     def doubt(self, now: float) -> None:
         """Ask for a sign of life if requests are unanswered, because another node says it leads."""
         session = self.session
         if session is not None and session.outstanding and session.may_be_suspected:
-            self._silence.suspect(now)
+            self._liveness.suspect(now)
             self._prober.ask(now)
 
     def close(self, now: float) -> None:
@@ -254,9 +286,14 @@ class Connection:
         if self.phase not in (Phase.IDLE, Phase.BACKOFF):
             self._fail("the broker is closed; create a new one", now)
         self.phase = Phase.IDLE
-        self._engine.timers.cancel(self)
-        self._engine.timers.cancel(self._prober)
-        self._engine.timers.cancel(self._silence)
+        self._timers.cancel(self)
+        self._timers.cancel(self._prober)
+        self._timers.cancel(self._liveness)
+
+    def abort(self) -> None:
+        """Close the connection for good after an unexpected error, without telling its requests."""
+        self.phase, self.session = Phase.IDLE, None
+        self._outbox.add_action(Action.DISCONNECT, self)
 
     # Output.
 
@@ -269,11 +306,11 @@ class Connection:
             proof, self._handshake_output = self._handshake_output, b""
             return proof
         if session.outstanding >= OUTSTANDING_MAX:
-            self.close_if_silent(now - self._engine.timing.answer_grace, now)
+            self.close_if_silent(now - self._timers.timing.answer_grace, now)
             return b""
         if not self._queue:
             return b""
-        session.moment = (now, self._engine.clocks.wall() - now)
+        session.moment = (now, self._timers.clocks.wall() - now)
         queue = self._queue
         frames: list[bytes] = []
         size = 0
@@ -286,15 +323,21 @@ class Connection:
                 size += len(frame)
         if frames:
             self._prober.watch(now)
-            if not self._silence.watches and session.asked_at is not None:
-                self._silence.watch(session.asked_at)
+            if not self._liveness.watches and session.asked_at is not None:
+                self._liveness.watch(session.asked_at)
         return b"".join(frames)
 
     # Helpers.
 
+    def _identity(self) -> wire.Identity:
+        fingerprint = self._settings.domain.fingerprint
+        if fingerprint is None:
+            return wire.Identity.single()
+        return wire.Identity.member(fingerprint, self._settings.voters)
+
     def _awaits_plain_hello(self) -> bool:
         session = self.session
-        return session is not None and session.awaits_first_byte and not self._engine.settings.ssl
+        return session is not None and session.awaits_first_byte and not self._settings.ssl
 
     def _handshake(self, session: Session[Request], data: bytes, now: float) -> bool:
         """Continue the handshake. Returns whether it is done."""
@@ -303,54 +346,42 @@ class Connection:
             # After the hello, and again after the verdict: another connection can have been faster.
             if session.slot is not None:
                 self.had_hello = True
-                self._engine.router.claim(self, session.slot)
-        except (wire.ProtocolError, wire.TokenRefusedError) as fault:
-            if isinstance(fault, wire.TokenRefusedError):
-                self._engine.router.refused = True
-            self._fail(str(fault), now)
+                self._owner.claim(self, session.slot)
+        except (wire.ProtocolError, wire.TokenRefusedError) as error:
+            if isinstance(error, wire.TokenRefusedError):
+                self._owner.token_refused()
+            self._fail(str(error), now)
             return False
         if proof:
             self._handshake_output = proof
-            self._engine.writable[self] = None
+            self._outbox.add_writable(self)
         if not session.accepted:
             return False
         self.phase = Phase.USABLE
         self.failure = ""
         self._opened_at = now
-        self._engine.timers.cancel(self)
-        self._engine.connection_usable(self, now)
+        self._timers.cancel(self)
+        self._owner.connection_usable(self, now)
         return True
-
-    def _learn(self, op: int, value: int, now: float) -> None:
-        """Learn from a reply which node is the leader."""
-        router = self._engine.router
-        if op == wire.MOVED or is_not_serving(op, value):
-            router.pass_over(self)
-        if op in (wire.LEADER, wire.MOVED):
-            router.set_leader(value, now)
-        if op == wire.LEADER and value == self.slot:
-            for connection in self._engine.connections:
-                if connection is not self:
-                    connection.doubt(now)
 
     def _fail(self, reason: str, now: float) -> None:
         """Close the connection."""
-        self._engine.actions.append((Action.DISCONNECT, self))
+        self._outbox.add_action(Action.DISCONNECT, self)
         self._ended(reason, now)
 
     def _ended(self, reason: str, now: float) -> None:
-        engine, session = self._engine, self.session
-        if self.phase is Phase.USABLE and now - self._opened_at >= engine.timing.session_long:
-            self._backoff = engine.timing.backoff_min
+        session = self.session
+        if self.phase is Phase.USABLE and now - self._opened_at >= self._timers.timing.session_long:
+            self._backoff = self._timers.timing.backoff_min
         self.phase = Phase.BACKOFF
         self.session = None
         self._handshake_output = b""
         self.failure = reason
-        self._silence.clear()
+        self._liveness.clear()
         self._paused_at = now
-        engine.timers.set(self, now + self._backoff * engine.jitter())
-        self._backoff = min(self._backoff * 2, engine.timing.backoff_max)
-        engine.connection_ended(self)
+        self._timers.set(self, now + self._backoff * self._jitter())
+        self._backoff = min(self._backoff * 2, self._timers.timing.backoff_max)
+        self._owner.connection_ended(self)
         unsent, self._queue = self._queue, deque()
         for request in session.abandon() if session is not None else ():
             request.lost(session, now)

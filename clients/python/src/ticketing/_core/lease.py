@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import ClassVar, NamedTuple, TypeAlias
+from typing import ClassVar, TypeAlias
 
-from .. import _clocks
 from .._limits import SUSPENSION_SECONDS_MIN
-from .timers import TimerOwner
+from .timers import Clocks, TimerOwner
 
 #: A time on the monotonic clock, and how far the wall clock was ahead of it then.
 Moment: TypeAlias = tuple[float, float]
-
-
-class Clocks(NamedTuple):
-    """The monotonic clock can stand still while the machine is suspended, unlike the wall clock."""
-
-    monotonic: Callable[[], float] = _clocks.monotonic
-    wall: Callable[[], float] = _clocks.wall
 
 
 class Grant:

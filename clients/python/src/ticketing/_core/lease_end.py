@@ -5,62 +5,55 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from .lease import Grant
-
-if TYPE_CHECKING:
-    from .engine import Engine
+from .timers import Timers
 
 
 class LeaseEnd:
     """The functions to call at the end of a lease. It has a deadline while the lock is held."""
 
-    __slots__ = ("_callbacks", "_engine", "_grant", "_post", "_run")
+    __slots__ = ("_callbacks", "_grant", "_post", "_run", "_timers")
 
     def __init__(
         self,
-        engine: Engine,
+        timers: Timers,
         grant: Grant,
         run: Callable[[Callable[[], object]], None],
         post: Callable[[Callable[[], None]], None],
     ) -> None:
         """Create it with the function that runs the others, and the broker's _post."""
-        self._engine = engine
+        self._timers = timers
         self._grant = grant
         self._run = run
         self._post = post
         self._callbacks: list[Callable[[], object]] = []
         grant.watch(self)
 
-    def add(self, callback: Callable[[], object], now: float) -> None:
-        """Add a function."""
+    def add(self, callback: Callable[[], object]) -> None:
+        """Add a function. Then the engine has to watch the lease."""
         self._callbacks.append(callback)
-        if self._engine.closed:
-            self.outlive_engine()
-        else:
-            self._watch(now)
 
     def cancel(self) -> None:
         """Call no function, because the lock is being released."""
         self._callbacks = []
-        self._engine.timers.cancel(self)
+        self._timers.cancel(self)
 
-    def _watch(self, now: float) -> None:
+    def watch(self, now: float) -> None:
         """Look again soon, because a suspension of the machine can bring the end forward."""
-        soon = now + self._engine.timing.lease_watch
-        self._engine.timers.set(self, min(self._grant.valid_before(), soon))
+        soon = now + self._timers.timing.lease_watch
+        self._timers.set(self, min(self._grant.valid_before(), soon))
 
     def expired(self, now: float) -> None:
         """Call the functions if the lease has ended."""
         if now < self._grant.valid_before():
-            self._watch(now)
+            self.watch(now)
         else:
             self._tell()
 
     def outlive_engine(self) -> None:
         """Wait in a thread, because the work may go on after the broker has closed."""
-        self._engine.timers.cancel(self)
+        self._timers.cancel(self)
         try:
             threading.Thread(target=self._wait, name="ticketing-lease-end", daemon=True).start()
         except RuntimeError:  # Python ends, or the system has no more threads.
@@ -69,11 +62,11 @@ class LeaseEnd:
 
     def _wait(self) -> None:
         while self._callbacks:
-            left = self._grant.valid_before() - self._engine.clocks.monotonic()
+            left = self._grant.valid_before() - self._timers.clocks.monotonic()
             if left <= 0:
                 self._post(self._tell)
                 return
-            time.sleep(min(left, self._engine.timing.lease_watch))
+            time.sleep(min(left, self._timers.timing.lease_watch))
 
     def _tell(self) -> None:
         callbacks, self._callbacks = self._callbacks, []

@@ -1,12 +1,13 @@
-"""Finds connections that have gone silent, without I/O. BEHAVIOUR.md, "Connections"."""
+"""Finds connections that have gone silent, without I/O. BEHAVIOUR.md, "Silent connections"."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from .timers import Timers
+
 if TYPE_CHECKING:
     from .connection import Connection
-    from .engine import Engine
 
 
 class LivenessCheck:
@@ -15,10 +16,10 @@ class LivenessCheck:
     The second look counts from the suspicion: a client that was stopped has to read first.
     """
 
-    __slots__ = ("_connection", "_engine", "_suspects", "watches")
+    __slots__ = ("_connection", "_suspects", "_timers", "watches")
 
-    def __init__(self, engine: Engine, connection: Connection) -> None:
-        self._engine = engine
+    def __init__(self, timers: Timers, connection: Connection) -> None:
+        self._timers = timers
         self._connection = connection
         self._suspects = False
         #: Whether it has a deadline.
@@ -26,13 +27,13 @@ class LivenessCheck:
 
     def watch(self, asked_at: float) -> None:
         """Look at the connection when the answer to a release, withdrawal or probe is overdue."""
-        self._look_at(asked_at + self._engine.timing.silence)
+        self._look_at(asked_at + self._timers.timing.liveness_timeout)
 
     def suspect(self, now: float) -> None:
         """Close the connection soon, unless a byte comes."""
         if not self._suspects:
             self._suspects = True
-            self._look_at(now + self._engine.timing.suspicion)
+            self._look_at(now + self._timers.timing.liveness_grace)
 
     def clear(self) -> None:
         """End the suspicion, because a byte has come or the connection has ended."""
@@ -45,26 +46,16 @@ class LivenessCheck:
         if session is None or not session.may_be_suspected:
             return
         asked_at = session.asked_at
-        is_overdue = asked_at is not None and now >= asked_at + self._engine.timing.silence
+        is_overdue = asked_at is not None and now >= asked_at + self._timers.timing.liveness_timeout
         if self._suspects:
             self._connection.close_as_silent(now)
             if asked_at is not None and is_overdue:
-                self._close_others(asked_at, now)
+                self._connection.close_others_as_silent(asked_at, now)
         elif is_overdue:
             self.suspect(now)
         elif asked_at is not None:
             self.watch(asked_at)
 
-    def _close_others(self, since: float, now: float) -> None:
-        """Close all connections that were silent as long, because they probably share the cause."""
-        for connection in self._engine.connections:
-            if (
-                connection.session is not None
-                and connection.session.may_be_suspected
-                and connection.is_silent(since)
-            ):
-                connection.close_as_silent(now)
-
     def _look_at(self, at: float) -> None:
         self.watches = True
-        self._engine.timers.set(self, at)
+        self._timers.set(self, at)

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from .. import _wire as wire
 from .request import was_not_taken
+from .timers import Timers
 
 if TYPE_CHECKING:
     from .connection import Connection
-    from .engine import Engine
     from .lease import Moment
     from .request import Request
     from .session import Session
@@ -22,10 +22,10 @@ class Prober:
     connection is closed.
     """
 
-    __slots__ = ("_asked_at", "_engine", "_watched", "_watches", "connection", "session")
+    __slots__ = ("_asked_at", "_timers", "_watched", "_watches", "connection", "session")
 
-    def __init__(self, engine: Engine, connection: Connection) -> None:
-        self._engine = engine
+    def __init__(self, timers: Timers, connection: Connection) -> None:
+        self._timers = timers
         self._watched = connection
         #: Whether it has a deadline.
         self._watches = False
@@ -38,12 +38,12 @@ class Prober:
         """Look for waiting acquires from now on."""
         if not self._watches:
             self._watches = True
-            self._engine.timers.set(self, now + self._engine.timing.probe_pause)
+            self._timers.set(self, now + self._timers.timing.probe_pause)
 
     def expired(self, now: float) -> None:
         """Send a probe if it is needed, or look for an answer to the last one."""
         self._watches = False
-        pause = self._engine.timing.probe_pause
+        pause = self._timers.timing.probe_pause
         session = self._watched.session
         if session is None or not session.answers_probes:
             return
@@ -52,10 +52,10 @@ class Prober:
             return
         is_due = now >= since + pause
         self._watches = True
-        self._engine.timers.set(self, (now if is_due else since) + pause)
+        self._timers.set(self, (now if is_due else since) + pause)
         if is_due and self.connection is None:
             self._submit(now)
-        elif is_due and now >= self._asked_at + self._engine.timing.answer_grace:
+        elif is_due and now >= self._asked_at + self._timers.timing.answer_grace:
             self._watched.close_if_silent(self._asked_at, now)
 
     def ask(self, now: float) -> None:

@@ -2,60 +2,49 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from .._errors import CancelledError, ClosedError, TicketingError
+from .._errors import CancelledError, TicketingError
 from .request import Promise
-
-if TYPE_CHECKING:
-    from .engine import Engine
+from .router import Router
+from .timers import Timers
 
 
 class ReadyCall:
     """Waits until a connection is usable."""
 
-    __slots__ = ("_engine", "_timeout", "began_at", "promise")
+    __slots__ = ("_promise", "_router", "_timers", "began_at")
 
     def __init__(
-        self, engine: Engine, timeout: float, promise: Promise[bool | TicketingError]
+        self, router: Router, timers: Timers, promise: Promise[bool | TicketingError], now: float
     ) -> None:
-        self._engine = engine
-        self._timeout = timeout
-        self.began_at = 0.0
-        self.promise: Promise[bool | TicketingError] | None = promise
-
-    def begin(self, now: float) -> None:
-        """Start the call. It may end at once."""
+        self._router = router
+        self._timers = timers
+        self._promise: Promise[bool | TicketingError] | None = promise
         self.began_at = now
-        self._engine.timers.set(self, now + self._timeout)
+
+    def begin(self, deadline: float, now: float) -> None:
+        """Start the call. It may end at once."""
+        self._timers.set(self, deadline)
         self.dispatch(now)
 
     def dispatch(self, now: float) -> None:
         """End the call if a connection is usable."""
-        if self._engine.router.any_usable():
-            self._finish(True)
+        if self._router.any_usable():
+            self.end(True)
         else:
-            self._engine.waiting[self] = None
+            self._router.wait(self)
 
     def expired(self, now: float) -> None:
         """Handle the timeout."""
-        self._finish(self._engine.router.unreachable())
+        self.end(self._router.unreachable())
 
-    def cancel(self, now: float) -> None:
+    def cancel(self) -> None:
         """Cancel the call if it has not ended."""
-        if self.promise is not None:
-            self._finish(CancelledError())
-
-    def close(self, now: float) -> None:
-        """End the call because the broker closes."""
-        self._finish(ClosedError())
-
-    def _finish(self, outcome: bool | TicketingError) -> None:
-        self._engine.finish_ready(self)
-        self.end(outcome)
+        self.end(CancelledError())
 
     def end(self, outcome: bool | TicketingError) -> None:
         """Pass the outcome to the caller."""
-        promise, self.promise = self.promise, None
+        self._router.stop_waiting(self)
+        self._timers.cancel(self)
+        promise, self._promise = self._promise, None
         if promise is not None and not promise.done():
             promise.set_result(outcome)

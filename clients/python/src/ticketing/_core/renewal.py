@@ -1,80 +1,19 @@
-"""A lock whose lease is renewed, without I/O. BEHAVIOUR.md, "Long holds"."""
+"""A long hold, which renews its lease, without I/O. BEHAVIOUR.md, "Long holds"."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
 
 from .. import _wire as wire
-from .._errors import ReleaseUnconfirmedError, TicketingError
+from .._config.settings import Terms
 from .._limits import RENEWALS_PER_LEASE
 from .lease import Grant, Moment
-from .release import ReleaseCall
-from .request import Promise, Request, is_not_serving
-
-if TYPE_CHECKING:
-    from .._config.settings import Terms
-    from .engine import Engine
-    from .session import Session
-    from .timers import TimerOwner
-
-
-class Renewal(ReleaseCall):
-    """Asks the server to begin a lease again. It is sent like a release, and causes no event."""
-
-    __slots__ = ("_ended",)
-
-    def __init__(
-        self, engine: Engine, hold: Hold, ended: Callable[[bool | TicketingError, float], None]
-    ) -> None:
-        super().__init__(engine, (wire.RENEWAL_MARKER, hold.key), hold.token, 0.0)
-        self._ended: Callable[[bool | TicketingError, float], None] | None = ended
-
-    def stop(self) -> None:
-        """Send no more attempts, and ignore their answers."""
-        self.connection = self._waiters = self._ended = None
-        self._engine.waiting.pop(self, None)
-        self._engine.timers.cancel(self)
-
-    def _time_out(self, now: float) -> None:
-        self._finish(ReleaseUnconfirmedError(), now)
-
-    def _finish(self, outcome: bool | TicketingError, now: float) -> None:
-        ended = self._ended
-        self.stop()
-        if ended is not None:
-            ended(outcome, now)
-
-
-class LaterRenewal(Renewal):
-    """A renewal while the work goes on. No refusal ends it, because another node may accept it."""
-
-    __slots__ = ("_hold",)
-
-    def __init__(
-        self, engine: Engine, hold: Hold, ended: Callable[[bool | TicketingError, float], None]
-    ) -> None:
-        super().__init__(engine, hold, ended)
-        self._hold = hold
-
-    def dispatch(self, now: float) -> None:
-        """Queue the request, unless the hold has ended or stopped."""
-        if self._hold.is_stopped or self._hold.valid_before() <= now:
-            self._time_out(now)
-        else:
-            super().dispatch(now)
-
-    def answered(
-        self, session: Session[Request], op: int, value: int, since: Moment, now: float
-    ) -> None:
-        """Take every refusal for NotActive."""
-        if op == wire.REFUSED and not is_not_serving(op, value):
-            value = wire.NOT_ACTIVE
-            for connection in self._engine.connections:
-                if connection.session is session:
-                    self._engine.router.pass_over(connection)
-        super().answered(session, op, value, since, now)
+from .request import Promise
+from .retry import Answer, Ended, RetryLoop
+from .router import Router
+from .timers import TimerOwner, Timers
 
 
 class Hold(Grant):
@@ -84,31 +23,45 @@ class Hold(Grant):
         "_askers",
         "_began",
         "_ended_at",
-        "_engine",
+        "_is_stopped",
+        "_keys",
         "_lease",
         "_renewal",
+        "_router",
+        "_stopped",
         "_term",
         "_term_aside",
+        "_timers",
         "_watcher",
-        "is_stopped",
-        "key",
     )
 
-    def __init__(self, engine: Engine, key: bytes, token: int, terms: Terms, now: float) -> None:
+    def __init__(
+        self,
+        router: Router,
+        timers: Timers,
+        stopped: Callable[[Hold], None],
+        key: bytes,
+        token: int,
+        terms: Terms,
+        now: float,
+    ) -> None:
         """Create the hold of a grant that has just come. The key is its first."""
         #: The beginning of the last renewal.
-        self._began = (now, engine.clocks.wall() - now)
-        super().__init__(token, self._began, terms.hold_max, now, engine.clocks)
-        self._engine = engine
-        self.key = key
+        self._began = (now, timers.clocks.wall() - now)
+        super().__init__(token, self._began, terms.hold_max, now, timers.clocks)
+        self._router = router
+        self._timers = timers
+        #: Called when the renewals have ended.
+        self._stopped = stopped
+        self._keys = (wire.RENEWAL_KEY, key)
         self._lease = terms.lease
         #: The lease that the last confirmed renewal began. No caller sees it before the first.
         self._term = self._new_term(self._began)
-        #: The same for the renewals of a RenewalThread. Only its thread changes it.
+        #: The same for the renewals of the renewal thread. Only its thread changes it.
         self._term_aside = self._term
-        self.is_stopped = False
+        self._is_stopped = False
         self._ended_at: float | None = None
-        self._renewal: Renewal | None = None
+        self._renewal: RetryLoop | None = None
         self._watcher: TimerOwner | None = None
         #: They wait for the end of the renewal that is under way.
         self._askers: list[Promise[bool]] = []
@@ -130,25 +83,24 @@ class Hold(Grant):
         end = self._lease_end()
         return end - self._lease / 2 if end < super().valid_before() else inf
 
-    def begin(self, ended: Callable[[bool | TicketingError, float], None], now: float) -> None:
+    def begin(self, ended: Ended, now: float) -> None:
         """Send the first renewal, which shows whether the server allows long holds."""
-        self._engine.holds.add(self)
-        self._renewal = Renewal(self._engine, self, ended)
-        self._renewal.begin(now + self._engine.timing.release_window, now)
+        self._renewal = RetryLoop(self._router, self._timers, self._keys, self.token)
+        self._renewal.begin(ended, now + self._timers.timing.release_window, now)
 
-    def go_on(self) -> None:
+    def plan_renewal(self) -> None:
         """Plan the next renewal."""
         self._renewal = None
-        self._engine.timers.set(self, self._began[0] + self._lease / RENEWALS_PER_LEASE)
+        self._timers.set(self, self._began[0] + self._lease / RENEWALS_PER_LEASE)
         self._wake_askers()
 
     def ask(self, asker: Promise[bool], now: float) -> None:
         """Renew the lease at once, to learn whether the lock is still held."""
         self._askers.append(asker)
-        if self.is_stopped:
+        if self._is_stopped:
             self._wake_askers()
         elif self._renewal is None:
-            self._engine.timers.set(self, now)
+            self._timers.set(self, now)
 
     def _wake_askers(self) -> None:
         while self._askers:
@@ -161,26 +113,40 @@ class Hold(Grant):
             self.stop()
             return
         self._began = (now, self._clocks.wall() - now)
-        self._renewal = LaterRenewal(self._engine, self, self.renewed)
-        self._renewal.begin(self.valid_before(), now)
+        self._renewal = self._later_renewal(self._router, self._timers)
+        self._renewal.begin(self._renewed, self.valid_before(), now)
 
-    def renewed(self, outcome: bool | TicketingError, now: float) -> None:
+    def renew_aside(self, router: Router, timers: Timers, now: float) -> None:
+        """Renew the lease once in the renewal thread, with that thread's router and timers."""
+        ended = partial(self._renewed_aside, (now, self._clocks.wall() - now))
+        self._later_renewal(router, timers).begin(ended, self.valid_before(), now)
+
+    def _later_renewal(self, router: Router, timers: Timers) -> RetryLoop:
+        """No refusal ends a renewal while the work goes on, because another node may accept it."""
+        return RetryLoop(
+            router, timers, self._keys, self.token, retries_refusals=True, is_wanted=self._is_kept
+        )
+
+    def _is_kept(self, now: float) -> bool:
+        return not self._is_stopped and now < self.valid_before()
+
+    def _renewed(self, outcome: Answer, now: float) -> None:
         """Handle the end of a later renewal."""
-        # Without an answer, the hold has time left only if a RenewalThread has renewed it.
+        # Without an answer, the hold has time left only if the renewal thread has renewed it.
         if outcome is not False and now < self.valid_before():
             if outcome is True:
                 self._term = self._new_term(self._began)
-            self.go_on()
+            self.plan_renewal()
             return
         if outcome is False and self._ended_at is None:
             self._ended_at = now
         if self._watcher is not None:
-            self._engine.timers.set(self._watcher, now)
+            self._timers.set(self._watcher, now)
         self.stop()
 
-    def renewed_aside(self, began: Moment, outcome: bool | TicketingError, now: float) -> None:
-        """Handle the end of a RenewalThread's renewal, in its thread."""
-        if self.is_stopped or self.valid_before() <= now:
+    def _renewed_aside(self, began: Moment, outcome: Answer, now: float) -> None:
+        """Handle the end of a renewal of the renewal thread, in that thread."""
+        if not self._is_kept(now):
             return
         if outcome is True:
             self._term_aside = self._new_term(began)
@@ -193,12 +159,12 @@ class Hold(Grant):
 
     def stop(self) -> None:
         """Renew the lease no more."""
-        self.is_stopped = True
+        self._is_stopped = True
         if self._renewal is not None:
             self._renewal.stop()
         self._renewal = self._watcher = None
-        self._engine.timers.cancel(self)
-        self._engine.holds.discard(self)
+        self._timers.cancel(self)
+        self._stopped(self)
         self._wake_askers()
 
     def _lease_end(self) -> float:

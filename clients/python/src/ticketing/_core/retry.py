@@ -1,61 +1,217 @@
-"""Releases and withdrawals that go on after their time. BEHAVIOUR.md, "Release"."""
+"""The retry loop that releases, withdrawals and renewals share. BEHAVIOUR.md, "Release"."""
 
 from __future__ import annotations
 
 import math
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import Final, TypeAlias
 
-from .._errors import ReleaseUnconfirmedError, TicketingError
-from .release import ReleaseCall
-from .request import Request
+from .. import _wire as wire
+from .._errors import RejectedError, rejected
+from .._limits import BACKGROUND_RETRY_COUNT_MAX
+from .connection import Connection
+from .lease import Moment
+from .request import Pauses, Request, was_not_taken
+from .router import Router
+from .session import Session
+from .timers import Timers
 
-if TYPE_CHECKING:
-    from .engine import Engine
-    from .lease import Moment
-    from .session import Session
+#: True if the server carried the request out, False if its token holds no lock, an error if the
+#: server refused it, and None if no definite answer came in time.
+Answer: TypeAlias = bool | RejectedError | None
+#: Gets the answer and the time.
+Ended: TypeAlias = Callable[[Answer, float], None]
 
-#: Pauses end together this often, because each wake-up looks at all deadlines of the broker.
-_STEPS_PER_SECOND = 32
+#: Background pauses end together this often, because each wake-up looks at all deadlines.
+_STEPS_PER_SECOND: Final = 32
 
 
-class BackgroundRetry(ReleaseCall):
-    """Takes over an unconfirmed release or withdrawal, because a server can save its locks.
+class RetryLoop:
+    """Sends a release frame until it has a definite answer. A late answer to any attempt counts.
 
-    No caller waits for it, not even close(), and it causes no event.
+    Repeating it is safe, because its token can act on only one grant or acquire.
     """
 
-    __slots__ = ("_withdraws",)
+    __slots__ = (
+        "_deadline",
+        "_ended",
+        "_is_in_background",
+        "_is_wanted",
+        "_keys",
+        "_pauses",
+        "_retries_refusals",
+        "_router",
+        "_silent",
+        "_timers",
+        "_token",
+        "_withdraws",
+        "began_at",
+        "connection",
+        "session",
+    )
 
-    def __init__(self, engine: Engine, call: ReleaseCall, withdraws: bool) -> None:
-        super().__init__(engine, call.keys, call.token, 0.0)
+    _deadline: float
+    began_at: float
+
+    def __init__(
+        self,
+        router: Router,
+        timers: Timers,
+        keys: tuple[bytes, ...],
+        token: int,
+        *,
+        withdraws: bool = False,
+        retries_refusals: bool = False,
+        is_wanted: Callable[[float], bool] | None = None,
+    ) -> None:
+        """Create a loop that has not begun.
+
+        Args:
+            router: chooses the connection of each attempt.
+            timers: wake the loop after a pause or an unanswered attempt.
+            keys: those of the frame.
+            token: that of the frame.
+            withdraws: whether the answers show that a server knows withdrawals.
+            retries_refusals: whether to try another node after every refusal.
+            is_wanted: gets the time before each attempt, and may end the loop before its deadline.
+
+        """
+        self._router = router
+        self._timers = timers
+        self._keys = keys
+        self._token = token
         self._withdraws = withdraws
-        self._silent = call._silent
-        self._deadline = call.began_at + engine.timing.background_window
-        self.began_at = call.began_at
+        self._retries_refusals = retries_refusals
+        self._is_wanted = is_wanted
+        #: The connection and the session of the last attempt.
+        self.connection: Connection | None = None
+        self.session: Session[Request] | None = None
+        #: Sessions with an unanswered attempt, in the order of the attempts.
+        self._silent: tuple[Session[Request], ...] = ()
+        self._pauses: Pauses | None = None
+        self._is_in_background = False
+        #: None unless the loop runs.
+        self._ended: Ended | None = None
 
-    def resume(self, now: float) -> None:
-        """Go on after a pause, or as soon as there is a connection."""
-        if self._engine.router.any_usable():
+    def begin(self, ended: Ended, deadline: float, now: float) -> None:
+        """Make the first attempt. `ended` is called once, unless the loop is stopped before."""
+        self._ended = ended
+        self.began_at = now
+        self._deadline = deadline
+        self.dispatch(now)
+
+    def continue_in_background(self, ended: Ended, now: float) -> None:
+        """Run again after the deadline, with longer pauses."""
+        self._ended = ended
+        self._is_in_background = True
+        self._deadline = self.began_at + self._timers.timing.background_window
+        if self._router.any_usable():
             self._pause(now)
         else:
             self.dispatch(now)
 
+    def stop(self) -> None:
+        """Send no more attempts, and ignore their answers."""
+        self.connection = self._ended = self._is_wanted = None
+        self._router.stop_waiting(self)
+        self._timers.cancel(self)
+
+    def dispatch(self, now: float) -> None:
+        """Queue an attempt, preferably on a connection without an unanswered one."""
+        if self._is_wanted is not None and not self._is_wanted(now):
+            self._finish(None, now)
+            return
+        router, timers = self._router, self._timers
+        connection = router.choose_besides(self._silent) if self._silent else router.choose()
+        if connection is None:
+            router.wait(self)
+            timers.set(self, self._deadline)
+        else:
+            connection.submit(self)
+            until = now + timers.timing.release_attempt
+            timers.set(self, until if until < self._deadline else self._deadline)
+
+    def send(self, session: Session[Request], now: float) -> bytes:
+        """Encode the request."""
+        self.session = session
+        return session.release(self, self._token, self._keys)
+
     def answered(
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
-        """End after a definite answer. Otherwise try again."""
+        """End the loop after a definite answer. Otherwise retry."""
         if self._withdraws:
             session.withdrawal_answered(op)
-        super().answered(session, op, value, since, now)
+        if op in wire.RELEASES:
+            self._finish(True, now)
+        elif op == wire.NOT_HELD:
+            self._finish(False, now)
+        elif op != wire.REFUSED or was_not_taken(op, value):
+            self.lost(session, now)
+        elif self._retries_refusals:
+            self._router.pass_over_session(session)
+            self.lost(session, now)
+        elif self._ended is not None:
+            self._finish(rejected(value, self._keys), now)
+
+    def lost(self, session: Session[Request] | None, now: float) -> None:
+        """Retry after a pause, unless a later attempt is under way."""
+        if self._ended is not None and session is self.session:
+            self.connection = self.session = None
+            self._pause(now)
+
+    def expired(self, now: float) -> None:
+        """Act on the end of a pause, of an attempt, or of the loop's time."""
+        if self.connection is not None and (session := self.connection.session) is not None:
+            others = [other.session for other in self._router.connections]
+            others.remove(session)
+            self._silent = (*filter(others.__contains__, self._silent), session)
+        self.connection = self.session = None
+        if now >= self._deadline:
+            self._finish(None, now)
+        else:
+            self.dispatch(now)
 
     def _pause(self, now: float) -> None:
-        at = now + self._engine.timing.background_pause
-        at = math.ceil(at * _STEPS_PER_SECOND) / _STEPS_PER_SECOND
-        self._engine.timers.set(self, min(at, self._deadline))
+        timing = self._timers.timing
+        if self._is_in_background:
+            at = math.ceil((now + timing.background_pause) * _STEPS_PER_SECOND) / _STEPS_PER_SECOND
+        else:
+            self._pauses = self._pauses or Pauses(timing)
+            at = now + self._pauses.next()
+        self._timers.set(self, min(at, self._deadline))
 
-    def _time_out(self, now: float) -> None:
-        self._finish(ReleaseUnconfirmedError(), now)
+    def _finish(self, answer: Answer, now: float) -> None:
+        ended = self._ended
+        if ended is not None:
+            self.stop()
+            ended(answer, now)
 
-    def _finish(self, outcome: bool | TicketingError, now: float) -> None:
-        self.connection = self._waiters = None
-        self._engine.finish_leftover(self)
+
+class BackgroundRetries:
+    """Continues unconfirmed releases and withdrawals, because a server can save its locks.
+
+    No caller waits for them, not even close(), and they cause no event. BEHAVIOUR.md, "After an
+    outage".
+    """
+
+    __slots__ = ("_loops",)
+
+    def __init__(self) -> None:
+        self._loops: set[RetryLoop] = set()
+
+    def adopt(self, loop: RetryLoop, now: float) -> None:
+        """Continue a loop whose time is over, unless there are too many."""
+        if len(self._loops) < BACKGROUND_RETRY_COUNT_MAX:
+            self._loops.add(loop)
+            loop.continue_in_background(lambda *_: self._loops.discard(loop), now)
+
+    def drop(self, loop: RetryLoop) -> None:
+        """Stop a loop."""
+        self._loops.discard(loop)
+        loop.stop()
+
+    def close(self) -> None:
+        """Stop all loops."""
+        while self._loops:
+            self._loops.pop().stop()

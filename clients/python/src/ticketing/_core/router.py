@@ -2,36 +2,76 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import logging
+from collections.abc import Callable, Sequence
+from operator import attrgetter
+from typing import Final, Protocol
 
 from .. import _wire as wire
+from .._config.settings import Settings
 from .._errors import NoLeaderError, NotConnectedError, TicketingError, unauthorized
+from .._limits import CONNECTIONS_SINGLE
 from .connection import Connection, Phase
-from .request import Request
+from .events import Events
+from .outbox import Outbox
+from .request import Request, is_not_serving
 from .session import Session
+from .timers import Timers
 
+_LOGGER = logging.getLogger("ticketing")
 _NO_ANSWER = "no answer yet; check the address, and that both sides use TLS or neither"
 
 
+class WaitingCall(Protocol):
+    """A call that waits for a usable connection."""
+
+    began_at: float
+
+    def dispatch(self, now: float) -> None:
+        """Ask the router for a connection again."""
+
+
 class Router:
-    """Knows the leader, and which connection has which slot.
+    """Chooses a connection, tracks the leader, and queues calls while no connection is usable.
 
     Requests stay on one connection as long as it serves them, so that they keep their order.
     """
 
     __slots__ = (
-        "_connections",
         "_current",
+        "_events",
+        "_last_enqueue_time",
         "_last_failure",
         "_leader",
+        "_refused",
         "_token",
         "_turn",
-        "refused",
+        "_waiting",
+        "connections",
     )
 
-    def __init__(self, connections: Sequence[Connection], token: bytes) -> None:
-        self._token = token
-        self._connections = connections
+    def __init__(
+        self,
+        settings: Settings,
+        timers: Timers,
+        outbox: Outbox[Connection],
+        events: Events,
+        jitter: Callable[[], float],
+    ) -> None:
+        """Create the connections, which are idle until start()."""
+        is_cluster = settings.voters > 0
+        addresses = settings.addresses * (1 if is_cluster else CONNECTIONS_SINGLE)
+        self.connections: Final = tuple(
+            Connection(
+                self, timers, outbox, settings, jitter, address, slot if is_cluster else None
+            )
+            for slot, address in enumerate(addresses)
+        )
+        self._token = settings.token
+        self._events = events
+        self._waiting: dict[WaitingCall, None] = {}
+        #: The latest time at which an acquire was first sent, in µs.
+        self._last_enqueue_time = 0
         self._leader: int | None = None
         #: The position of the connection that took the last request, or of the next one in turn.
         self._turn = 0
@@ -39,7 +79,47 @@ class Router:
         self._current: Connection | None = None
         self._last_failure = ""
         #: Whether the last completed handshake was refused.
-        self.refused = False
+        self._refused = False
+
+    def start(self, now: float) -> None:
+        """Start to connect."""
+        for connection in self.connections:
+            connection.connect(now)
+
+    def close(self, now: float) -> None:
+        """Close all connections for good."""
+        for connection in self.connections:
+            connection.close(now)
+
+    def abort(self) -> None:
+        """Close all connections after an unexpected error, without telling their requests."""
+        for connection in self.connections:
+            connection.abort()
+
+    # The order of calls.
+
+    def wait(self, call: WaitingCall) -> None:
+        """Dispatch a call again as soon as a connection is usable."""
+        self._waiting[call] = None
+
+    def stop_waiting(self, call: WaitingCall) -> None:
+        """Remove a call, if it waits."""
+        if self._waiting:
+            self._waiting.pop(call, None)
+
+    def waiting_calls(self) -> list[WaitingCall]:
+        """Return the calls that wait, in the order in which they began."""
+        return sorted(self._waiting, key=attrgetter("began_at"))
+
+    def next_enqueue_time(self, now: float) -> int:
+        """Return the time in µs of an acquire that is first sent. No two are equal."""
+        time, last = int(now * 1e6), self._last_enqueue_time
+        self._last_enqueue_time = time = time if time > last else last + 1
+        return time
+
+    def hint_time(self, now: float) -> int:
+        """Return the present in µs for a queue position hint. No enqueue time is later."""
+        return max(int(now * 1e6), self._last_enqueue_time)
 
     # Choices.
 
@@ -55,7 +135,7 @@ class Router:
         Otherwise it prefers the connection whose attempt is the oldest. silent has the sessions in
         the order of the attempts.
         """
-        in_turn = (*self._connections[self._turn :], *self._connections[: self._turn])
+        in_turn = (*self.connections[self._turn :], *self.connections[: self._turn])
         chosen = min(
             (connection for connection in in_turn if connection.phase is Phase.USABLE),
             key=lambda connection: (
@@ -66,12 +146,12 @@ class Router:
         )
         self._current = None
         if chosen is not None:
-            self._turn = self._connections.index(chosen)
+            self._turn = self.connections.index(chosen)
         return chosen
 
     def any_usable(self) -> bool:
         """Whether a connection is usable."""
-        return any(connection.phase is Phase.USABLE for connection in self._connections)
+        return any(connection.phase is Phase.USABLE for connection in self.connections)
 
     # What the connections learn.
 
@@ -87,42 +167,76 @@ class Router:
             other.slot = None
         connection.slot = slot
 
-    def set_leader(self, slot: int, now: float) -> None:
+    def learn(self, connection: Connection, op: int, value: int, now: float) -> None:
+        """Learn from a reply which node is the leader."""
+        if op == wire.MOVED or is_not_serving(op, value):
+            self._pass_over(connection)
+        if op in (wire.LEADER, wire.MOVED):
+            self._set_leader(value, now)
+        if op == wire.LEADER and value == connection.slot:
+            for other in self.connections:
+                if other is not connection:
+                    other.doubt(now)
+
+    def _set_leader(self, slot: int, now: float) -> None:
         """Store the leader's slot from a reply, and hurry the connections that may lead to it."""
         self._leader = None if slot == wire.NO_SLOT else slot
         self._current = None
         if self._leader is not None and not self._reaches(slot):
-            for connection in self._connections:
+            for connection in self.connections:
                 if connection.slot == slot or not connection.had_hello:
                     connection.wake(now)
 
-    def pass_over(self, connection: Connection) -> None:
+    def pass_over_session(self, session: Session[Request]) -> None:
+        """Send the next request elsewhere, because the node of this session has refused one."""
+        for connection in self.connections:
+            if connection.session is session:
+                self._pass_over(connection)
+
+    def _pass_over(self, connection: Connection) -> None:
         """Send no more requests over a connection that does not serve them."""
         if connection.slot == self._leader:
             self._leader = None
-        if connection is self._connections[self._turn]:
-            self._turn = (self._turn + 1) % len(self._connections)
+        if connection is self.connections[self._turn]:
+            self._turn = (self._turn + 1) % len(self.connections)
         self._current = None
 
-    def connection_usable(self) -> None:
-        """Record a completed handshake."""
-        self.refused = False
+    def token_refused(self) -> None:
+        """Record a handshake that the server has refused."""
+        self._refused = True
+
+    def connection_usable(self, connection: Connection, now: float) -> None:
+        """Record a completed handshake, and continue the calls that wait for it."""
+        self._events.connected(connection.address)
+        self._refused = False
         self._current = None  # It can be the leader's.
+        for call in self.waiting_calls():
+            self.stop_waiting(call)
+            call.dispatch(now)
 
     def connection_ended(self, connection: Connection) -> None:
-        """Record a lost connection or a failed attempt to connect."""
+        """Record a lost session or a failed attempt to connect."""
+        self._events.disconnected(connection.address, connection.failure)
         self._last_failure = f"{connection.address}: {connection.failure}"
-        self.pass_over(connection)
+        _LOGGER.debug("connection ended: %s", self._last_failure)
+        self._pass_over(connection)
+
+    def close_silent(self, since: float, now: float) -> None:
+        """Close all connections that have received nothing since then."""
+        for connection in self.connections:
+            session = connection.session
+            if session is not None and session.may_be_suspected and connection.is_silent(since):
+                connection.close_as_silent(now)
 
     # Errors.
 
     def unreachable(self) -> TicketingError:
         """Return the error of a call that found no usable connection."""
-        if self.refused:
+        if self._refused:
             return unauthorized(self._token)
         delays = (
             f"{connection.address}: {connection.delay}"
-            for connection in self._connections
+            for connection in self.connections
             if connection.delay
         )
         reasons = dict.fromkeys(filter(None, (self._last_failure, *delays)))
@@ -133,7 +247,7 @@ class Router:
         if not self.any_usable():
             return self.unreachable()  # The last answer is out of date, and would hide the cause.
         missing = [
-            connection for connection in self._connections if connection.phase is not Phase.USABLE
+            connection for connection in self.connections if connection.phase is not Phase.USABLE
         ]
         if slot == wire.NO_SLOT or self._reaches(slot) or not missing:
             return NoLeaderError()
@@ -150,7 +264,7 @@ class Router:
 
     def _with_slot(self, slot: int) -> Connection | None:
         return next(
-            (connection for connection in self._connections if connection.slot == slot), None
+            (connection for connection in self.connections if connection.slot == slot), None
         )
 
     def _reaches(self, slot: int) -> bool:

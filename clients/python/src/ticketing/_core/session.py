@@ -40,7 +40,7 @@ class Session(Generic[T]):
         self._voters = identity.voters
         self._input = b""
         #: The opcode, the owner and the time of sending of each unanswered request, by its id.
-        #: A note has no owner.
+        #: A position hint has no owner, because its answer is ignored.
         self._outstanding: dict[int, tuple[int, T | None, Moment]] = {}
         #: The latest time of sending of an answered request. Not all answers count.
         self._proven: Moment = (0.0, 0.0)
@@ -117,11 +117,11 @@ class Session(Generic[T]):
             self.asked_at = self.moment[0]
         return frame
 
-    def note(self, first: int, now: int) -> bytes:
-        """Register a note about the next acquire and return its frame. Its answer is ignored."""
+    def position_hint(self, first: int, now: int) -> bytes:
+        """Register the next acquire's queue position hint, and return its frame."""
         self.last_id = request_id = self.last_id + 1
         self._outstanding[request_id] = (wire.RELEASE, None, self.moment)
-        return wire.note_frame(request_id, first, now)
+        return wire.position_hint_frame(request_id, first, now)
 
     def withdraw(self, owner: T, request_id: int) -> bytes:
         """Register the withdrawal of an acquire of this session and return its frame."""
@@ -162,7 +162,7 @@ class Session(Generic[T]):
                 wire.check_answer(op, value, kind)
             del self._outstanding[request_id]
             if owner is None:
-                continue  # The answer to a note can overtake a grant, so it proves nothing.
+                continue  # The answer to a hint can overtake a grant, so it proves nothing.
             if sent[0] > self._proven[0] and op in wire.PROOFS:
                 self._proven = sent
             yield owner, op, value, self._proven if self.keeps_order else sent

@@ -1,9 +1,20 @@
-"""The deadlines of an engine."""
+"""The time of an engine: its clocks, durations and deadlines."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from math import inf
-from typing import Protocol
+from typing import Final, NamedTuple, Protocol
+
+from .. import _clocks
+from .._limits import Timing
+
+
+class Clocks(NamedTuple):
+    """The monotonic clock can stand still while the machine is suspended, unlike the wall clock."""
+
+    monotonic: Callable[[], float] = _clocks.monotonic
+    wall: Callable[[], float] = _clocks.wall
 
 
 class TimerOwner(Protocol):
@@ -20,9 +31,11 @@ class Timers:
     the earliest may have passed.
     """
 
-    __slots__ = ("_deadlines", "earliest")
+    __slots__ = ("_deadlines", "clocks", "earliest", "timing")
 
-    def __init__(self) -> None:
+    def __init__(self, timing: Timing, clocks: Clocks) -> None:
+        self.timing: Final = timing
+        self.clocks: Final = clocks
         self._deadlines: dict[TimerOwner, float] = {}
         #: No deadline is earlier. It can belong to a cancelled one.
         self.earliest = inf
@@ -41,6 +54,11 @@ class Timers:
     def cancel(self, owner: TimerOwner) -> None:
         """Remove the owner's deadline, if it has one."""
         self._deadlines.pop(owner, None)
+
+    def clear(self) -> None:
+        """Remove all deadlines."""
+        self._deadlines.clear()
+        self.earliest = inf
 
     def owners(self) -> list[TimerOwner]:
         """Return all that have a deadline."""

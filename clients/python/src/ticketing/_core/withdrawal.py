@@ -2,29 +2,37 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import Protocol
 
-from .._errors import TicketingError
-from .acquire import AcquireCall
-from .release import ReleaseCall
+from .connection import Connection
+from .lease import Moment
 from .request import Request
-
-if TYPE_CHECKING:
-    from .._listener import Listener
-    from .connection import Connection
-    from .engine import Engine
-    from .lease import Moment
-    from .session import Session
+from .retry import Answer, BackgroundRetries, RetryLoop
+from .router import Router
+from .session import Session
+from .timers import Timers
 
 
-class Withdrawal:
+class SentAcquire(Protocol):
+    """An acquire that a server may have received."""
+
+    connection: Connection | None
+    session: Session[Request] | None
+    request_id: int
+
+    def withdrawn(self, confirmed: bool, now: float) -> None:
+        """Handle the end of the withdrawal after a lost connection."""
+
+
+class _Withdrawal:
     """Withdraws an acquire over its own connection. It is sent once."""
 
-    __slots__ = ("_engine", "_request_id", "connection", "session")
+    __slots__ = ("_ended", "_request_id", "connection", "session")
 
-    def __init__(self, engine: Engine, request_id: int) -> None:
-        self._engine = engine
+    def __init__(self, request_id: int, ended: Callable[[_Withdrawal, float], None]) -> None:
         self._request_id = request_id
+        self._ended = ended
         self.connection: Connection | None = None
         self.session: Session[Request] | None = None
 
@@ -38,40 +46,88 @@ class Withdrawal:
     ) -> None:
         """End the withdrawal after any answer."""
         session.withdrawal_answered(op)
-        self.close(now)
+        self._ended(self, now)
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """End the withdrawal. The acquire is lost too, and is withdrawn over other connections."""
-        self.close(now)
-
-    def close(self, now: float) -> None:
-        """End the withdrawal."""
-        self._engine.finish_withdrawal(self, now)
+        self._ended(self, now)
 
 
-class LostWithdrawal(ReleaseCall):
-    """Withdraws an acquire whose connection has ended. It is sent like a release."""
+class Withdrawals:
+    """The pending withdrawals of a broker."""
 
-    __slots__ = ("_acquire",)
+    __slots__ = ("_background", "_closed", "_ended", "_kept", "_pending", "_router", "_timers")
 
-    def __init__(self, engine: Engine, acquire: AcquireCall, lost: Session[Request]) -> None:
-        super().__init__(engine, (lost.withdrawal_key,), acquire.request_id, 0.0)
-        self._acquire = acquire
-
-    def answered(
-        self, session: Session[Request], op: int, value: int, since: Moment, now: float
+    def __init__(
+        self,
+        router: Router,
+        timers: Timers,
+        background: BackgroundRetries,
+        ended: Callable[[float], None],
     ) -> None:
-        """End the withdrawal after a definite answer. Otherwise retry it."""
-        session.withdrawal_answered(op)
-        super().answered(session, op, value, since, now)
+        """Create it with a function that gets the time whenever a withdrawal has ended."""
+        self._router = router
+        self._timers = timers
+        self._background = background
+        self._ended = ended
+        self._pending: set[_Withdrawal | RetryLoop] = set()
+        self._kept: set[SentAcquire] = set()
+        self._closed = False
 
-    def _leave_over(self, now: float) -> None:
-        self._leftover = self._engine.leave_over(self, now, withdraws=True)
+    @property
+    def are_pending(self) -> bool:
+        """Whether a closing broker has a withdrawal to wait for."""
+        return bool(self._pending)
 
-    def _finish(self, outcome: bool | TicketingError, now: float) -> None:
-        super()._finish(outcome, now)
-        self._acquire.withdrawn(outcome is True, now)
-        self._engine.finish_withdrawal(self, now)
+    @property
+    def kept_count(self) -> int:
+        """The ended acquires that an older server keeps in its queue. They count as pending."""
+        return len(self._kept)
 
-    def _tell(self, listener: Listener, outcome: bool | TicketingError, now: float) -> None:
-        """Tell nothing, because a withdrawal is not a release."""
+    def withdraw(self, acquire: SentAcquire) -> None:
+        """Withdraw an acquire over its own connection.
+
+        If its session has ended, the acquire is already being withdrawn over other connections.
+        """
+        connection, session = acquire.connection, acquire.session
+        if connection is None or session is None or connection.session is not session:
+            return
+        withdrawal = _Withdrawal(acquire.request_id, self._remove)
+        self._pending.add(withdrawal)
+        connection.submit(withdrawal)
+        if not session.confirms_withdrawals:
+            self._kept.add(acquire)
+
+    def withdraw_lost(
+        self, acquire: SentAcquire, lost: Session[Request], deadline: float, now: float
+    ) -> None:
+        """Withdraw an acquire over other connections, because its session has ended."""
+        self.forget(acquire)
+        if self._closed:
+            return
+        keys = (lost.withdrawal_key,)
+        loop = RetryLoop(self._router, self._timers, keys, acquire.request_id, withdraws=True)
+
+        def ended(answer: Answer, now: float) -> None:
+            if answer is None:
+                self._background.adopt(loop, now)
+            acquire.withdrawn(answer is True, now)
+            self._remove(loop, now)
+
+        self._pending.add(loop)
+        loop.begin(ended, deadline, now)
+
+    def forget(self, acquire: SentAcquire) -> None:
+        """Stop counting an acquire that has left the server's queue."""
+        self._kept.discard(acquire)
+
+    def close(self) -> None:
+        """End all withdrawals, and begin no more. No caller waits for their acquires."""
+        self._closed = True
+        while self._pending:
+            if isinstance(withdrawal := self._pending.pop(), RetryLoop):
+                withdrawal.stop()
+
+    def _remove(self, withdrawal: _Withdrawal | RetryLoop, now: float) -> None:
+        self._pending.discard(withdrawal)
+        self._ended(now)

@@ -1,0 +1,54 @@
+"""The events that wait for a broker's listener. BEHAVIOUR.md, "Events"."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+
+from .._config.keys import decoded
+from .._config.settings import Address
+from .._errors import TicketingError
+from .._listener import Listener, run
+
+
+class Events:
+    """Keeps events until the engine has done its work, so that the listener can use the broker."""
+
+    __slots__ = ("_listener", "_queue")
+
+    def __init__(self, listener: Listener | None) -> None:
+        self._listener = listener
+        self._queue: deque[Callable[[], None]] = deque()
+
+    def connected(self, address: Address) -> None:
+        """Record a connection that has become usable."""
+        if self._listener is not None:
+            self._queue.append(partial(self._listener.connected, str(address)))
+
+    def disconnected(self, address: Address, reason: str) -> None:
+        """Record a lost connection or a failed attempt to connect."""
+        if self._listener is not None:
+            self._queue.append(partial(self._listener.disconnected, str(address), reason))
+
+    def acquire_ended(self, keys: tuple[bytes, ...], outcome: object, seconds: float) -> None:
+        """Record the grant or the error of an acquire."""
+        listener = self._listener
+        if listener is None:
+            return
+        if isinstance(outcome, TicketingError):
+            self._queue.append(partial(listener.acquire_failed, decoded(keys), outcome, seconds))
+        else:
+            self._queue.append(partial(listener.acquired, decoded(keys), seconds))
+
+    def release_ended(
+        self, keys: tuple[bytes, ...], outcome: bool | TicketingError, seconds: float
+    ) -> None:
+        """Record the outcome of a release."""
+        if self._listener is not None:
+            self._queue.append(partial(self._listener.released, decoded(keys), outcome, seconds))
+
+    def report(self, caught: type[BaseException]) -> None:
+        """Call the listener. These of its exceptions are logged."""
+        while self._queue:
+            run(self._queue.popleft(), caught)
