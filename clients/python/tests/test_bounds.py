@@ -44,7 +44,7 @@ def test_calls_end_while_the_thread_is_stuck(locks: LockServer) -> None:
         ticket = broker.acquire("k", wait=5, lease=30)
         sent = pool.submit(broker.acquire, "k", wait=1, lease=30)
         locks.expect("k", 2)
-        broker._post(stick)
+        broker._backend.post(stick)
         with pytest.raises(ticketing.NotConnectedError, match="thread has not answered"):
             broker.acquire("never-sent", wait=1, lease=30)
         with pytest.raises(ticketing.IndeterminateError):
@@ -56,7 +56,7 @@ def test_calls_end_while_the_thread_is_stuck(locks: LockServer) -> None:
         may_go_on.set()
         locks.expect_free()
         may_go_on.clear()
-        broker._post(stick)
+        broker._backend.post(stick)
         broker.close()
         assert not broker._backend.ended
         may_go_on.set()

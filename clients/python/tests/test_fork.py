@@ -1,4 +1,4 @@
-"""Calls in a fork fail at once and do not affect the parent's connections."""
+"""A blocking broker works in a fork, and nothing in a fork affects the parent's locks."""
 
 from __future__ import annotations
 
@@ -12,23 +12,22 @@ import pytest
 
 from scripted import Authority, serve
 from support import PATIENCE, SOURCES
+from ticketing.testing import DevServer
+
+pytestmark = pytest.mark.skipif(not hasattr(os, "fork"), reason="this platform has no fork")
+
+FORKING = str(Path(__file__).parent / "frameworks/forking_program.py")
 
 BLOCKING = """
 import os, signal, sys
 import ticketing
 
 def child(broker, ticket):
-    for call in (
-        lambda: broker.acquire("k", wait=2, lease=1),
-        lambda: broker.acquire_set(["k"], wait=2, lease=1),
-        lambda: broker.ready(1),
-        ticket.release,
-        ticket.abandon,
-    ):
+    for call in (ticket.release, ticket.abandon, lambda: ticket.on_lease_end(print)):
         try:
             call()
         except ticketing.ClosedError as error:
-            assert "create a new one in the child" in str(error), error
+            assert "the ticket belongs to the parent process" in str(error), error
         else:
             sys.exit("no ClosedError")
     with broker, ticket:
@@ -86,9 +85,8 @@ loop.close()
 """
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="this platform has no fork")
 @pytest.mark.parametrize("script", [BLOCKING, ASYNCIO], ids=["blocking", "asyncio"])
-def test_a_fork(script: str) -> None:
+def test_a_fork_sends_nothing_about_the_locks_of_its_parent(script: str) -> None:
     # From Python 3.12, fork warns if there are threads.
     command = [sys.executable, "-W", "error", "-W", "ignore::DeprecationWarning"]
     with (
@@ -139,7 +137,6 @@ loop.run_until_complete(main())
 """
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="this platform has no fork")
 @pytest.mark.parametrize("client", ["blocking", "blocking-tls", "asyncio", "uvloop"])
 def test_the_connections_end_with_their_process_although_a_fork_lives_on(
     client: str, tmp_path: Path
@@ -161,3 +158,38 @@ def test_the_connections_end_with_their_process_although_a_fork_lives_on(
         process.stdin.flush()
         for peer in peers:
             peer.expect_closed()
+
+
+@pytest.mark.ticketing(tls=True)
+@pytest.mark.parametrize(
+    "case",
+    [
+        "child_and_grandchild_have_their_own_locks",
+        "closing_concerns_one_process",
+        "multiprocessing_pool",
+        "threads_are_inside_calls",
+        "first_calls_come_at_once",
+        "fork_waits_for_a_step_of_tls",
+        "thread_imports_nothing",
+        "daemon_reuses_descriptors",
+    ],
+)
+def test_a_program_that_forks(case: str, ticketing_server: DevServer) -> None:
+    run_program(FORKING, case)
+
+
+def test_a_greenlet_that_survives_the_fork_does_nothing_there(ticketing_server: DevServer) -> None:
+    run_program("-m", "gevent.monkey", FORKING, "greenlet_survives")
+
+
+def run_program(*arguments: str) -> None:
+    """Run Python, which must succeed without a word on standard error, as must its forks."""
+    done = subprocess.run(
+        [sys.executable, "-W", "ignore::DeprecationWarning", *arguments],
+        env={**os.environ, "PYTHONPATH": str(SOURCES)},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=4 * PATIENCE,
+    )
+    assert (done.stderr, done.stdout) == ("", "done\n")

@@ -7,27 +7,35 @@ import os
 import socket
 import subprocess
 import sys
+import time
 import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from celery_app import work
+from celery import Celery
+from celery_queue import QUEUE
 
 from lock_server import LockServer, serve_locks
 from scripted import QuickBroker
 from support import PATIENCE, SOURCES
+from ticketing import Broker, TimeoutError
 
 PROGRAMS = Path(__file__).parent / "frameworks"
 MODULE = (sys.executable, "-m")
+
+
+@pytest.fixture(autouse=True)
+def environment(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("XDG_RUNTIME_DIR", str(tmp_path))  # For gunicorn's control socket.
+    monkeypatch.setenv("PYTHONPATH", f"{PROGRAMS}{os.pathsep}{SOURCES}")
 
 
 @pytest.fixture
 def locks(monkeypatch: pytest.MonkeyPatch) -> Iterator[LockServer]:
     with serve_locks() as server:
         monkeypatch.setenv("LOCK_SERVER", server.address)
-        monkeypatch.setenv("PYTHONPATH", f"{PROGRAMS}{os.pathsep}{SOURCES}")
         yield server
 
 
@@ -72,31 +80,65 @@ def test_fastapi_on_uvloop(locks: LockServer) -> None:
             assert get_two(url, locks) == ['"uvloop"'] * 2
 
 
-def test_gunicorn_with_processes_forked_after_the_first_lock(locks: LockServer) -> None:
+def check_workers(url: str, broker: Broker) -> None:
+    """Check that two workers of wsgi_app in turn use its broker, and leave its lock alone."""
+    workers: set[str] = set()
+    end = time.monotonic() + PATIENCE
+    with ThreadPoolExecutor() as pool:
+        workers.update(pool.map(get, [url] * 3))
+    while len(workers) < 2:  # The first worker ends after a few requests.
+        assert time.monotonic() < end
+        workers.add(get(url))
+    assert all(worker.isdigit() for worker in workers)
+    with pytest.raises(TimeoutError):
+        broker.acquire("master", wait=0, lease=1)
+
+
+@pytest.mark.ticketing(tls=True)
+@pytest.mark.parametrize(
+    ("kind", "python"),
+    [
+        ("sync", MODULE),
+        ("gthread", MODULE),
+        ("gevent", MODULE),
+        ("gevent", (*MODULE, "gevent.monkey", "--module")),
+    ],
+    ids=["sync", "gthread", "gevent-patches-the-worker", "gevent-patches-the-master"],
+)
+def test_gunicorn_with_preload(
+    kind: str, python: tuple[str, ...], ticketing_broker: Broker
+) -> None:
     with listener() as (descriptor, url):
-        arguments = ["--preload", "--workers", "2", "--bind", f"fd://{descriptor}"]
-        with running(*MODULE, "gunicorn", "wsgi_app:app", *arguments, inherited=(descriptor,)):
-            assert len(set(get_two(url, locks))) == 2
+        arguments = ["--preload", "--worker-class", kind, "--bind", f"fd://{descriptor}"]
+        arguments += ["--max-requests", "5", "--threads", "3" if kind == "gthread" else "1"]
+        with running(*python, "gunicorn", "wsgi_app:app", *arguments, inherited=(descriptor,)):
+            check_workers(url, ticketing_broker)
 
 
-def test_uwsgi_which_forks_without_the_hooks_of_python(locks: LockServer) -> None:
+@pytest.mark.ticketing(tls=True)
+@pytest.mark.parametrize(
+    "options",
+    [("--module", "wsgi_app:app", "--py-call-uwsgi-fork-hooks"), ("--module", "uwsgi_app:app")],
+    ids=["with-fork-hooks", "without"],
+)
+def test_uwsgi(options: tuple[str, ...], ticketing_broker: Broker) -> None:
     with listener() as (descriptor, url):
         arguments = ["--master", "--processes", "2", "--enable-threads", "--die-on-term"]
-        arguments += ["--http-socket", f"fd://{descriptor}", "--module", "uwsgi_app:app"]
+        arguments += ["--http-socket", f"fd://{descriptor}", *options]
         with running("uwsgi", "--plugin", "python3", *arguments, inherited=(descriptor,)):
-            assert "create a new one in the child" in get(f"{url}/inherited")
-            assert len(set(get_two(url, locks))) == 2
+            check_workers(url, ticketing_broker)
 
 
-def test_celery_with_soft_time_limits(
+def test_celery_with_a_prefork_pool_and_soft_time_limits(
     locks: LockServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    client = Celery(**QUEUE)
     with running(*MODULE, "celery", "--app", "celery_app", "worker", "--concurrency", "1"):
         with QuickBroker(locks.address) as broker, broker.acquire("order", wait=5, lease=30):
-            assert work.delay("order").get(PATIENCE) == "too late"
+            assert client.send_task("celery_app.work", ["order"]).get(PATIENCE) == "too late"
             locks.expect("order", 1)
-            assert work.delay("another").get(PATIENCE) == "done"
+            assert client.send_task("celery_app.work", ["another"]).get(PATIENCE) == "done"
 
 
 def test_gevent(locks: LockServer) -> None:

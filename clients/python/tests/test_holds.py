@@ -131,7 +131,7 @@ def test_a_dropped_ticket_ends_its_hold() -> None:
         with pytest.warns(RuntimeWarning, match="without being released"):
             broker.acquire("k", wait=5, lease=30, hold_max=600)
         assert served.result(PATIENCE) == list("AGR")
-        assert not broker._engine.holds
+        assert not broker._backend.engine.holds
 
 
 def test_a_with_block_reports_a_lost_hold() -> None:

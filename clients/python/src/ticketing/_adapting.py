@@ -68,14 +68,14 @@ class Held(Generic[T]):
     def _ended(self) -> None:
         grant = self.ticket._grant
         if isinstance(grant, TimeLimit) and grant.ends_at <= monotonic():
-            self.ticket._broker._post(self._free)
+            self.ticket._backend.post(self._free)
         self.log_loss()
 
     def _free(self) -> None:
         """Unlike abandon(), this leaves a ticket that reports its end to all who ask later."""
         ticket, grant = self.ticket, self.ticket._grant
         grant.stop()
-        engine = ticket._broker._engine
+        engine = ticket._backend.engine
         engine.release(ticket._keys, grant.token, grant.received_at, monotonic())
 
 

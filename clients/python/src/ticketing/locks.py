@@ -169,9 +169,8 @@ class _BaseLock(Generic[B, T]):
         """Ask the server about a long hold, and return whether there is one to ask about."""
         ticket = self.ticket
         hold = None if ticket is None else _limit_of(ticket).hold
-        if hold is not None:
-            self._broker._owner.check()
-            self._broker._post(lambda: hold.ask(answered, monotonic()))
+        if ticket is not None and hold is not None:
+            ticket._post(lambda: hold.ask(answered, monotonic()))
         return hold is not None
 
     def _owned(self) -> bool:

@@ -1,30 +1,26 @@
-"""An application for servers that fork. The parent process uses a broker too."""
+"""An application for servers that load it once and then fork. The master holds a lock."""
 
 from __future__ import annotations
 
-import functools
+import contextlib
 import os
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ticketing import Broker
+from ticketing import Broker, ClosedError
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
 
-
-@functools.cache
-def broker() -> Broker:
-    """Return the broker of this process."""
-    return Broker(os.environ["LOCK_SERVER"])
-
-
-os.register_at_fork(after_in_child=broker.cache_clear)
-broker().acquire("start", wait=5, lease=30).release()
+broker = Broker.from_env()
+masters = broker.acquire("master", wait=20, lease=250)
 
 
 def app(_: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-    """Return the id of the process."""
-    with broker().acquire("order", wait=5, lease=30):
+    """Return the id of the process, unless it can release the master's lock."""
+    with broker.acquire("order", wait=20, lease=30):
         start_response("200 OK", [("Content-Type", "text/plain")])
+        with contextlib.suppress(ClosedError):
+            masters.release()
+            return [b"released"]
         return [str(os.getpid()).encode()]

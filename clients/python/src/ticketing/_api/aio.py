@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Callable, Coroutine, Generator, Iterable
 from types import TracebackType
 from typing import Any, TypeVar
@@ -32,7 +31,7 @@ class AsyncTicket(BaseTicket):
 
     __slots__ = ()
 
-    _broker: AsyncBroker
+    _backend: AsyncioBackend
 
     async def release(self) -> bool:
         """Release the lock and wait up to 5 s for a definite answer.
@@ -50,7 +49,7 @@ class AsyncTicket(BaseTicket):
             ClosedError: the broker is closed.
 
         """
-        backend = self._broker._backend
+        backend = self._backend
         backend.check_caller()
         future: asyncio.Future[bool | TicketingError] = backend.loop.create_future()
         self._begin_release(future, monotonic())
@@ -69,7 +68,7 @@ class AsyncTicket(BaseTicket):
         exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if not self._broker._owner.is_current():
+        if not self._backend.owner.is_current():
             return
         has_overrun = self._has_overrun()
         outcome: bool | TicketingError
@@ -133,13 +132,8 @@ class AsyncBroker(BaseBroker):
     """
 
     def _start(self) -> None:
-        self._backend = AsyncioBackend(self._settings, self._timing, self._owner)
-        self._engine = self._backend.engine
+        self._backend = AsyncioBackend(self._settings, self._timing)
         self._backend.start()
-
-    def _post(self, work: Callable[[], object]) -> None:
-        with contextlib.suppress(RuntimeError):  # The loop has closed.
-            self._backend.loop.call_soon_threadsafe(self._backend.run, work)
 
     def acquire(
         self,
@@ -210,7 +204,7 @@ class AsyncBroker(BaseBroker):
             grant = unwrap(await future)
             if isinstance(grant, Hold):
                 backend.keep(grant)
-            return AsyncTicket(checked, grant, self)
+            return AsyncTicket(checked, grant, self, backend)
         except asyncio.CancelledError:
             backend.run(lambda: call.discard(monotonic()))
             raise
@@ -240,9 +234,9 @@ class AsyncBroker(BaseBroker):
         backend: AsyncioBackend | None = getattr(
             self, "_backend", None
         )  # None after an invalid setting.
-        if backend is None or backend.engine.closing or not self._owner.is_current():
+        if backend is None or backend.engine.closing or not backend.owner.is_current():
             return
-        self._post(backend.begin_close)  # The garbage collector can run in any thread.
+        backend.post(backend.begin_close)  # The garbage collector can run in any thread.
         backend.dismiss_renewal_thread()  # The loop may have closed.
         self._warn_of_drop()
 
@@ -253,7 +247,7 @@ class AsyncBroker(BaseBroker):
         Pending acquires fail at once: with IndeterminateError if the request may have been sent,
         otherwise with ClosedError. It can be called more than once.
         """
-        if self._owner.is_current():
+        if self._backend.owner.is_current():
             self._backend.check_caller()
             await self._backend.close()
 

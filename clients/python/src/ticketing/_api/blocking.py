@@ -6,13 +6,14 @@ import threading
 from collections.abc import Callable, Iterable
 from types import TracebackType
 
+from .._backends.fork import Process, current_process
 from .._backends.thread import ThreadBackend
 from .._clocks import monotonic
 from .._config.keys import check_key, check_keys
 from .._config.settings import Settings, Terms, check_terms
 from .._config.target import Target
 from .._core.lease import Grant
-from .._errors import ReleaseUnconfirmedError, TicketingError, stalled, unwrap
+from .._errors import ClosedError, ReleaseUnconfirmedError, TicketingError, stalled, unwrap
 from .._listener import run_in_thread
 from .broker import BaseBroker
 from .cancellation import Cancellation
@@ -31,7 +32,7 @@ class Ticket(BaseTicket):
 
     __slots__ = ()
 
-    _broker: Broker
+    _backend: ThreadBackend
 
     def release(self) -> bool:
         """Release the lock and wait up to 5 s for a definite answer.
@@ -45,13 +46,14 @@ class Ticket(BaseTicket):
         Raises:
             ReleaseUnconfirmedError: no definite answer came within 5 s.
             RejectedError: the server rejected the request.
-            ClosedError: the broker is closed.
+            ClosedError: the broker is closed, or this process is a fork of the holder.
 
         """
         return unwrap(self._released())
 
     def _released(self) -> bool | TicketingError:
-        backend = self._broker._backend
+        self._check_process()
+        backend = self._backend
         backend.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
         backend.submit(lambda: self._begin_release(waiter, monotonic()))
@@ -71,7 +73,7 @@ class Ticket(BaseTicket):
         exc: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if self._broker._owner.is_current():
+        if self._backend.owner.is_current():
             has_overrun = self._has_overrun()
             self._end_block(exc, has_overrun, self._released())
 
@@ -87,19 +89,48 @@ class Broker(BaseBroker):
             with broker.acquire("order-1234", wait=5, lease=30) as ticket:
                 ...
 
-    In a fork of the process (os.fork, or multiprocessing with the start method "fork"), calls on
-    the broker and its tickets raise ClosedError. Create a new broker in the child.
+    In a fork of the process, the first call opens connections of the child's own. The parent's
+    tickets stay the parent's: in the child, their calls raise ClosedError.
     """
 
     def _start(self) -> None:
-        self._backend = ThreadBackend(self._settings, self._timing, self._owner)
-        self._engine = self._backend.engine
+        #: Those of ancestors are kept but never used, because dropping them would close descriptors
+        #: that may mean something else by now.
+        self._backends: dict[Process, ThreadBackend] = {}
+        self._is_closed = False
+        self._add_backend()
+
+    @property
+    def _backend(self) -> ThreadBackend:
+        """The backend of this process."""
+        return self._backends.get(current_process()) or self._add_backend()
+
+    def _add_backend(self) -> ThreadBackend:
+        """Start a backend for this process. If several threads do so at once, the first one counts.
+
+        It takes no lock, because a signal handler may interrupt it, and may use the broker.
+        """
+        if self._is_closed:
+            raise ClosedError
+        backends, new = self._backends, ThreadBackend(self._settings, self._timing)
+
+        def start() -> None:
+            if backends.setdefault(new.owner.process, new) is new:
+                new.engine.start(monotonic())
+            else:
+                new.stop()
+
+        new.submit(start)
+        backend = backends.setdefault(new.owner.process, new)
+        if self._is_closed:  # close() may have come too early to find it.
+            backend.stop()
+        return backend
 
     def _move_to(self, target: Target) -> None:
-        """Go on with other servers, unless it is closed. For tests: no call may be pending."""
-        if self._backend.stopping or not self._owner.is_current():
+        """Continue with other servers, unless it is closed. For tests: no call may be pending."""
+        if self._is_closed:
             return
-        self._backend.close()
+        self.close()
         self._settings = Settings.check(
             [str(address) for address in target.addresses],
             fingerprint=target.fingerprint,
@@ -110,9 +141,6 @@ class Broker(BaseBroker):
             listener=self._settings.listener,
         )
         self._start()
-
-    def _post(self, work: Callable[[], object]) -> None:
-        self._backend.post(work)
 
     def acquire(
         self,
@@ -169,7 +197,8 @@ class Broker(BaseBroker):
     def _acquire(
         self, keys: tuple[bytes, ...], terms: Terms, cancellation: Cancellation | None
     ) -> Ticket:
-        backend, engine = self._backend, self._engine
+        backend = self._backend
+        engine = backend.engine
         backend.check_caller()
         waiter: Waiter[Grant | TicketingError] = Waiter()
         call = engine.new_acquire(keys, terms, waiter, monotonic())
@@ -180,9 +209,9 @@ class Broker(BaseBroker):
         try:
             backend.submit(lambda: engine.acquire(call, monotonic()))
             if cancellation is None:
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self, backend)
             with cancellation._watch(lambda: backend.post(lambda: call.cancel(monotonic()))):
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self)
+                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self, backend)
         except BaseException:
             # After a signal or the time limit, the lock may be held without a ticket.
             backend.post(lambda: call.discard(monotonic()))
@@ -196,18 +225,17 @@ class Broker(BaseBroker):
             UnauthorizedError: the server refused the token.
 
         """
-        self._backend.check_caller()
-        engine = self._engine
+        backend = self._backend
+        backend.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
         limit = min(max(0, timeout) + self._timing.caller_margin, threading.TIMEOUT_MAX)
-        self._backend.post(lambda: engine.ready(timeout, waiter, monotonic()))
+        backend.post(lambda: backend.engine.ready(timeout, waiter, monotonic()))
         unwrap(waiter.wait(limit, stalled))
 
     def __del__(self) -> None:
-        backend: ThreadBackend | None = getattr(
-            self, "_backend", None
-        )  # None after an invalid setting.
-        if backend is not None and not backend.stopping and self._owner.is_current():
+        # The attribute is missing after an invalid setting.
+        backend = getattr(self, "_backends", {}).get(current_process())
+        if backend is not None and not backend.stopping:
             backend.stop()
             self._warn_of_drop()
 
@@ -216,9 +244,12 @@ class Broker(BaseBroker):
 
         It waits up to 5 s for that and for releases, also for those that begin in the meantime.
         Pending acquires fail at once: with IndeterminateError if the request may have been sent,
-        otherwise with ClosedError. It can be called more than once.
+        otherwise with ClosedError. It can be called more than once. In a fork, it closes only that
+        process's connections.
         """
-        self._backend.close()
+        self._is_closed = True
+        if (backend := self._backends.get(current_process())) is not None:
+            backend.close()
 
     def __enter__(self) -> Broker:
         return self

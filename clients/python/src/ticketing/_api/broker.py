@@ -5,16 +5,14 @@ from __future__ import annotations
 import os
 import ssl as _ssl
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import ClassVar, NoReturn, TypeVar
 
 from .. import _limits as limits
-from .._backends.fork import Owner
 from .._config.environment import read_environment
 from .._config.settings import Domain, Settings
 from .._config.target import Target
 from .._config.url import parse_url
-from .._core.engine import Engine
 from .._listener import Listener
 
 B = TypeVar("B", bound="BaseBroker")
@@ -24,7 +22,6 @@ class BaseBroker:
     """A client of one lock server or one cluster."""
 
     _timing: ClassVar[limits.Timing] = limits.Timing()
-    _engine: Engine
 
     def __init__(
         self,
@@ -75,7 +72,6 @@ class BaseBroker:
             pending_limit=pending_limit,
             listener=listener,
         )
-        self._owner = Owner()
         self._start()
 
     # Python shows this name in errors about the arguments.
@@ -150,11 +146,7 @@ class BaseBroker:
         )
 
     def _start(self) -> None:
-        """Create the engine and start to connect."""
-        raise NotImplementedError
-
-    def _post(self, work: Callable[[], object]) -> None:
-        """Run a function in the engine's thread. Can be called in any thread."""
+        """Create the backend and start to connect."""
         raise NotImplementedError
 
     def _warn_of_drop(self) -> None:

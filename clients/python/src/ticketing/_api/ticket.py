@@ -8,6 +8,7 @@ import warnings
 from collections.abc import Callable
 from typing import NoReturn
 
+from .._backends import Backend
 from .._clocks import faked_lead, monotonic
 from .._config.keys import decoded
 from .._config.settings import Domain
@@ -15,7 +16,7 @@ from .._core.lease import Grant
 from .._core.lease_end import LeaseEnd
 from .._core.release import ReleaseCall
 from .._core.request import Promise
-from .._errors import LeaseEndedError, TicketingError
+from .._errors import ClosedError, LeaseEndedError, TicketingError
 from .._listener import run
 from .broker import BaseBroker
 
@@ -25,14 +26,17 @@ LOGGER = logging.getLogger("ticketing")
 class BaseTicket:
     """A held lock."""
 
-    __slots__ = ("_broker", "_grant", "_keys", "_lease_end", "_release")
+    __slots__ = ("_backend", "_broker", "_grant", "_keys", "_lease_end", "_release")
 
-    _broker: BaseBroker
+    _backend: Backend
 
-    def __init__(self, keys: tuple[bytes, ...], grant: Grant, broker: BaseBroker) -> None:
+    def __init__(
+        self, keys: tuple[bytes, ...], grant: Grant, broker: BaseBroker, backend: Backend
+    ) -> None:
         self._keys = keys
         self._grant = grant
         self._broker = broker  # Keeps the broker open.
+        self._backend = backend  # In a fork, the broker has another.
         self._lease_end: LeaseEnd | None = None
         #: The last release. Only the engine's thread changes it. It must be set last: __del__ needs
         #: the others.
@@ -85,13 +89,11 @@ class BaseTicket:
         in a thread of its own, where sys.exit() does not end the program. It is called even if
         the broker has closed. Thread-safe.
         """
-        self._broker._owner.check()
-        self._broker._post(lambda: self._watch_lease(callback))
+        self._post(lambda: self._watch_lease(callback))
 
     def abandon(self) -> None:
         """Release the lock in the background, without waiting for the outcome. Thread-safe."""
-        self._broker._owner.check()
-        self._broker._post(lambda: self._begin_release(None, monotonic()))
+        self._post(lambda: self._begin_release(None, monotonic()))
 
     # In the engine's thread.
 
@@ -102,10 +104,10 @@ class BaseTicket:
 
     def _watch_lease(self, callback: Callable[[], object]) -> None:
         if self._release is None:
-            engine = self._broker._engine
+            engine = self._backend.engine
             if self._lease_end is None:
                 self._lease_end = LeaseEnd(
-                    engine.timers, self._grant, self._run, self._broker._post
+                    engine.timers, self._grant, self._run, self._backend.post
                 )
             self._lease_end.add(callback)
             engine.watch_lease(self._lease_end, monotonic())
@@ -116,7 +118,7 @@ class BaseTicket:
         if call is not None and not call.failed:
             call.join(promise)
             return
-        engine, grant = self._broker._engine, self._grant
+        engine, grant = self._backend.engine, self._grant
         grant.stop()
         if call is not None:
             call.supersede()
@@ -126,15 +128,28 @@ class BaseTicket:
 
     # In any thread.
 
+    def _check_process(self) -> None:
+        """Raise ClosedError in a fork."""
+        if not self._backend.owner.is_current():
+            raise ClosedError(
+                "the ticket belongs to the parent process of this fork, which alone renews and "
+                "releases its lock; acquire a lock in the child"
+            )
+
+    def _post(self, work: Callable[[], object]) -> None:
+        """Run a function in the engine's thread. Raises ClosedError in a fork."""
+        self._check_process()
+        self._backend.post(work)
+
     def __del__(self) -> None:
         try:
             if self._release is not None:
                 return
         except AttributeError:  # A signal handler has interrupted the constructor.
             return
-        engine, grant, lease_end = self._broker._engine, self._grant, self._lease_end
+        engine, grant, lease_end = self._backend.engine, self._grant, self._lease_end
         # The server ends a lease later than valid_before.
-        if engine.closed or not self._broker._owner.is_current():
+        if engine.closed or not self._backend.owner.is_current():
             return
         keys = self._keys
 
@@ -144,7 +159,7 @@ class BaseTicket:
                 lease_end.cancel()
             engine.release(keys, grant.token, grant.received_at, monotonic())
 
-        self._broker._post(release)
+        self._backend.post(release)
         if grant.needs_release:
             self._warn_of_drop()
 

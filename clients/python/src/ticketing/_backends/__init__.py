@@ -2,3 +2,21 @@
 
 A backend opens sockets, moves bytes and keeps time for an engine, which makes all decisions.
 """
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from .._core.engine import Engine
+from .fork import Owner
+
+
+class Backend(Protocol):
+    """What a ticket needs of the backend that acquired it."""
+
+    engine: Engine
+    owner: Owner
+
+    def post(self, work: Callable[[], object]) -> None:
+        """Run a function in the engine's thread. Can be called in any thread."""

@@ -12,10 +12,11 @@ from typing import Any, cast
 
 from .._clocks import faked_lead, monotonic
 from .._config.settings import Settings
-from .._core.connection import Connection, Found, Phase, connect_failure, loss
+from .._core.connection import Connection, Phase, connect_failure, loss
 from .._core.engine import Engine
 from .._core.outbox import Action
 from .._core.renewal import Hold
+from .._errors import ClosedError
 from .._limits import Timing
 from . import resolver
 from .connectors import LoopConnector
@@ -87,9 +88,9 @@ class _Transport(asyncio.BufferedProtocol):
 class AsyncioBackend:
     """Runs an engine in the current event loop."""
 
-    def __init__(self, settings: Settings, timing: Timing, owner: Owner) -> None:
+    def __init__(self, settings: Settings, timing: Timing) -> None:
         """Create a backend in the running loop. It connects after start()."""
-        self._owner = owner
+        self.owner = Owner()
         self.loop = asyncio.get_running_loop()
         self._thread = get_ident()
         self.engine = Engine(settings, timing)
@@ -118,13 +119,22 @@ class AsyncioBackend:
 
         A call in another loop could not get its outcome.
         """
-        self._owner.check()
+        if not self.owner.is_current():
+            raise ClosedError(
+                "an AsyncBroker and its tickets belong to the parent process of this fork; create "
+                "a new one in the child"
+            )
         # asyncio.get_running_loop() makes a system call.
         if get_ident() != self._thread or not self.loop.is_running():
             raise RuntimeError(
                 "the broker belongs to another event loop; create one in this loop, or use Broker, "
                 "which works in every thread"
             )
+
+    def post(self, work: Callable[[], object]) -> None:
+        """Run a function in the event loop. Can be called in any thread."""
+        with contextlib.suppress(RuntimeError):  # The loop has closed.
+            self.loop.call_soon_threadsafe(self.run, work)
 
     def run(self, work: Callable[[], object]) -> None:
         """Run a function that uses the engine."""
@@ -142,9 +152,7 @@ class AsyncioBackend:
     def keep(self, hold: Hold) -> None:
         """Have a hold renewed even while the loop runs long steps."""
         if self._renewal_thread is None and not self.engine.closing:
-            self._renewal_thread = RenewalThread.start(
-                self.engine, self._settings, self.loop, self._owner
-            )
+            self._renewal_thread = RenewalThread.start(self.engine, self._settings, self.loop)
         if self._renewal_thread is not None:
             self._renewal_thread.watch(hold)
 
@@ -272,14 +280,10 @@ class AsyncioBackend:
 
     def _look_up(self, connection: Connection) -> None:
         """Find the addresses of the host. At its end, the loop would wait for its own look-ups."""
-
-        def done(found: Found) -> None:
-            with contextlib.suppress(RuntimeError):  # The loop has closed.
-                self.loop.call_soon_threadsafe(
-                    self.run, lambda: connection.looked_up(found, monotonic())
-                )
-
-        resolver.look_up(connection.address, done)
+        resolver.look_up(
+            connection.address,
+            lambda found: self.post(lambda: connection.looked_up(found, monotonic())),
+        )
 
     def _dial(self, connection: Connection) -> None:
         epoch = connection.epoch

@@ -12,7 +12,6 @@ from math import inf
 from .._config.settings import Settings
 from .._core.engine import Engine
 from .._core.renewal import Hold
-from .fork import Owner
 from .thread import ThreadBackend
 
 _LOGGER = logging.getLogger("ticketing")
@@ -26,14 +25,12 @@ class RenewalThread:
     a hold once for each sign of life, so a loop that hangs still loses its locks.
     """
 
-    def __init__(
-        self, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop, owner: Owner
-    ) -> None:
+    def __init__(self, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop) -> None:
         """Start the thread for the holds of the loop's engine."""
         self._served = engine
         self._loop = loop
         settings = dataclasses.replace(settings, listener=None)
-        self.backend = ThreadBackend(settings, engine.timers.timing, owner, connects=False)
+        self.backend = ThreadBackend(settings, engine.timers.timing)
         self._has_connected = False
         self._look_at = inf
         #: Whether the loop has been asked for a sign of life, and has not given it yet.
@@ -43,11 +40,11 @@ class RenewalThread:
 
     @classmethod
     def start(
-        cls, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop, owner: Owner
+        cls, engine: Engine, settings: Settings, loop: asyncio.AbstractEventLoop
     ) -> RenewalThread | None:
         """Return None if the system lacks the means. The loop then renews its holds alone."""
         try:
-            return cls(engine, settings, loop, owner)
+            return cls(engine, settings, loop)
         except (OSError, RuntimeError) as error:
             _LOGGER.warning("no thread can renew long holds while the loop is busy: %s", error)
             return None

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+# getaddrinfo() would import this in the broker's thread. A fork at that moment would find the
+# import locked for ever.
+import encodings.idna  # noqa: F401
 import socket
 import threading
 from collections.abc import Callable

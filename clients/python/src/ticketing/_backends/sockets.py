@@ -22,7 +22,7 @@ _SOCKETS: WeakSet[socket.socket] = WeakSet()
 def open_socket(family: int, kind: int, protocol: int) -> socket.socket:
     """Open a TCP socket that does not block."""
     tcp = socket.socket(family, kind, protocol)
-    watch(tcp)
+    _SOCKETS.add(tcp)
     tcp.setblocking(False)
     tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in _KEEPALIVE.items():
@@ -30,11 +30,6 @@ def open_socket(family: int, kind: int, protocol: int) -> socket.socket:
             tcp.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
     tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return tcp
-
-
-def watch(stream: socket.socket) -> None:
-    """Close the copies of this socket in later forks."""
-    _SOCKETS.add(stream)
 
 
 def _close_copies() -> None:
@@ -48,6 +43,7 @@ def _close_copies() -> None:
         for copy in copies:
             os.dup2(null, copy, inheritable=False)
         os.close(null)
+    _SOCKETS.clear()  # A daemon closes all descriptors, and reuses their numbers before it forks.
 
 
 if hasattr(os, "register_at_fork"):

@@ -36,12 +36,10 @@ class ThreadBackend:
     loop cannot run.
     """
 
-    def __init__(
-        self, settings: Settings, timing: Timing, owner: Owner, *, connects: bool = True
-    ) -> None:
-        """Start the thread. Raises OSError without free file descriptors."""
+    def __init__(self, settings: Settings, timing: Timing) -> None:
+        """Start the thread with an idle engine. Raises OSError without free file descriptors."""
         self._settings = settings
-        self._owner = owner
+        self.owner = Owner()
         self.engine = Engine(settings, timing)
         self._transports: dict[Connection, Dialer | Transport] = {}
         self._inbox: deque[Callable[[], object]] = deque()
@@ -62,8 +60,6 @@ class ThreadBackend:
                 self._descriptors.callback(end.close)
                 end.setblocking(False)
             self._selector.register(self._bell, selectors.EVENT_READ, self._drain_bell)
-            if connects:
-                self.engine.start(monotonic())
             self._thread.start()
         except BaseException:
             # A signal handler can raise an exception when the thread runs already.
@@ -75,18 +71,17 @@ class ThreadBackend:
     # In any thread.
 
     def check_caller(self) -> None:
-        """Raise ClosedError in a fork, and RuntimeError in the thread, which would block."""
-        self._owner.check()
+        """Raise RuntimeError in the thread, which would wait for itself."""
         if threading.get_ident() == self._thread.ident and not self._ended:
             raise RuntimeError("a listener cannot wait for its broker; use another thread")
 
     def post(self, work: Callable[[], object]) -> None:
         """Run a function in the thread. Does nothing in a fork, which has no thread."""
-        if self._owner.is_current():
+        if self.owner.is_current():
             self.submit(work)
 
     def submit(self, work: Callable[[], object]) -> None:
-        """Post a function after check_caller(), without another system call."""
+        """Post a function in the owner's process, without another system call."""
         try:
             self._inbox.append(work)
             self._wake()
@@ -113,7 +108,7 @@ class ThreadBackend:
 
     def close(self) -> None:
         """Close the engine and wait for the thread."""
-        if self._owner.is_current():
+        if self.owner.is_current():
             self.stop()
             timing = self.engine.timers.timing
             self._thread.join(timing.close_drain + timing.caller_margin)
@@ -149,6 +144,10 @@ class ThreadBackend:
             # After this change, every post wakes the thread. So an earlier one is in the inbox.
             ready = self._selector.select(0 if self._inbox else self._patience())
             self._sleep = 0
+            if not self.owner.is_current():
+                # Under gevent this is a greenlet, which survives a fork. There it would take the
+                # parent's wake-ups. It cannot end either, because threading has forgotten it.
+                threading.Event().wait()
             for key, _ in ready:
                 key.data()
             self._run_inbox()

@@ -1,7 +1,8 @@
-"""A TCP or TLS transport of the blocking client, without blocking its thread."""
+"""A TCP or TLS socket of the blocking client, without blocking its thread."""
 
 from __future__ import annotations
 
+import contextlib
 import selectors
 import socket
 import ssl
@@ -9,13 +10,55 @@ import ssl
 from .._clocks import monotonic
 from .._config.settings import Settings
 from .._core.connection import Connection, connect_failure, loss
-from .sockets import watch
+from .fork import tls_lock
 
 #: Each recv() allocates this much. From 128 KiB, the C library maps and unmaps memory for it.
 _RECEIVE_SIZE_BYTES = 1 << 16
 
-#: The socket cannot continue now. A TLS socket may also have to read before it can write.
-_BLOCKED = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+
+class _Tls:
+    """The client's side of TLS, in memory.
+
+    wrap_socket() would fail if gevent has patched ssl since the context was made, as in a worker
+    of `gunicorn --preload`.
+    """
+
+    def __init__(self, context: ssl.SSLContext, server_name: str) -> None:
+        self._lock = tls_lock()
+        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        with self._lock:
+            self._tls = context.wrap_bio(
+                self._incoming, self._outgoing, server_hostname=server_name
+            )
+        self.is_established = False
+        #: Whether the server has said that it sends no more.
+        self.has_ended = False
+
+    @property
+    def has_output(self) -> bool:
+        """Whether TLS itself has something to send."""
+        return self._outgoing.pending > 0
+
+    def decrypt(self, received: bytes) -> bytes:
+        """Continue the handshake, or return the bytes of all complete records."""
+        self._incoming.write(received)
+        data = b""
+        with self._lock, contextlib.suppress(ssl.SSLWantReadError):
+            if not self.is_established:
+                self._tls.do_handshake()
+                self.is_established = True
+            while not self.has_ended:
+                record = self._tls.read(_RECEIVE_SIZE_BYTES)
+                self.has_ended = not record
+                data += record
+        return data
+
+    def encrypt(self, data: bytes) -> bytes:
+        """Return the bytes to send: those of TLS itself, then the data."""
+        if data:
+            with self._lock:
+                self._tls.write(data)
+        return self._outgoing.read()
 
 
 class Transport:
@@ -31,17 +74,17 @@ class Transport:
         selector: selectors.BaseSelector,
         tcp: socket.socket,
     ) -> None:
-        self.connection = connection
+        self._connection = connection
         self._epoch = connection.epoch
         self._settings = settings
         self._selector = selector
-        self._socket: socket.socket | None = None
+        self._socket: socket.socket | None = tcp
+        self._tls: _Tls | None = None
         #: What to do when the socket is ready.
         self._step = self._connected
-        #: Whether the connection can send and receive.
-        self._open = False
         self._unsent = b""
-        self._register(tcp, selectors.EVENT_WRITE)
+        self._events = selectors.EVENT_WRITE
+        selector.register(tcp, self._events, self.ready)
 
     def ready(self) -> None:
         """Continue, because the socket is ready."""
@@ -49,24 +92,25 @@ class Transport:
             return  # It has ended in the same round.
         try:
             self._step()
-        except _BLOCKED as blocked:
-            self._watch(bool(self._unsent) or isinstance(blocked, ssl.SSLWantWriteError))
+        except BlockingIOError:
+            pass
         except (OSError, ValueError) as error:  # ValueError: invalid host name for TLS.
-            self._end(loss(error) if self._open else connect_failure(error))
+            self._send_alert()
+            self._end(error)
 
     def write(self) -> None:
         """Write the connection's output while the socket accepts it."""
-        if self._socket is None or not self._open:
+        if self._socket is None:
             return
         try:
-            while data := self._unsent or self.connection.output(self._epoch, monotonic()):
+            while data := self._unsent or self._output():
                 self._unsent = data  # Sending can fail.
                 self._unsent = data[self._socket.send(data) :]
             self._watch(False)
-        except _BLOCKED:
+        except BlockingIOError:
             self._watch(True)
         except OSError as error:
-            self._end(loss(error))
+            self._end(error)
 
     def close(self) -> None:
         """Close the socket, if it is open."""
@@ -78,61 +122,36 @@ class Transport:
     # The steps.
 
     def _connected(self) -> None:
-        tcp = self._socket
-        assert tcp is not None
-        self.connection.connected(self._epoch, monotonic())
-        if self._settings.ssl is None:
-            self._begin_exchange()
-            self._watch(False)
-        else:
-            self._wrap(tcp, self._settings.ssl)
-            self._step = self._shake_hands
-            self._shake_hands()
-
-    def _wrap(self, tcp: socket.socket, context: ssl.SSLContext) -> None:
-        """Replace the TCP socket by a TLS socket with the same descriptor."""
-        self._selector.unregister(tcp)
-        self._socket = None
-        name = self._settings.server_name(self.connection.address)
-        try:
-            tls = context.wrap_socket(tcp, server_hostname=name, do_handshake_on_connect=False)
-        except BaseException:
-            tcp.close()
-            raise
-        watch(tls)
-        self._register(tls, selectors.EVENT_READ)
-
-    def _shake_hands(self) -> None:
-        assert isinstance(self._socket, ssl.SSLSocket)
-        self._socket.do_handshake()
-        self._begin_exchange()
-        self._exchange()
-
-    def _begin_exchange(self) -> None:
-        self._open = True
+        self._connection.connected(self._epoch, monotonic())
         self._step = self._exchange
+        if (context := self._settings.ssl) is not None:
+            self._tls = _Tls(context, self._settings.server_name(self._connection.address))
+            self._tls.decrypt(b"")
+        self.write()
 
     def _exchange(self) -> None:
-        """Pass received bytes to the connection, and continue a write that was blocked."""
-        stream = self._socket
-        assert stream is not None
+        """Continue a write that was blocked, and pass received bytes to the connection."""
         if self._unsent:
             self.write()
-        data = stream.recv(_RECEIVE_SIZE_BYTES)
-        # The selector does not see bytes that TLS has already decrypted.
-        while data and isinstance(stream, ssl.SSLSocket) and stream.pending():
-            data += stream.recv(_RECEIVE_SIZE_BYTES)
+        if self._socket is None:
+            return
+        data = self._socket.recv(_RECEIVE_SIZE_BYTES)
+        has_ended = not data
+        if (tls := self._tls) is not None:
+            data = tls.decrypt(data)
+            has_ended |= tls.has_ended
+            if tls.has_output:
+                self.write()
         if data:
-            self.connection.received(self._epoch, data, monotonic())
-        else:
-            self._end(loss(None))
+            self._connection.received(self._epoch, data, monotonic())
+        if has_ended:
+            self._end(None)
 
     # Helpers.
 
-    def _register(self, stream: socket.socket, events: int) -> None:
-        self._selector.register(stream, events, self.ready)
-        self._socket = stream
-        self._events = events
+    def _output(self) -> bytes:
+        data = self._connection.output(self._epoch, monotonic())
+        return data if self._tls is None else self._tls.encrypt(data)
 
     def _watch(self, for_writing: bool) -> None:
         """Wait until the socket can be read, or written too."""
@@ -141,6 +160,17 @@ class Transport:
             self._selector.modify(self._socket, events, self.ready)
             self._events = events
 
-    def _end(self, reason: str) -> None:
+    def _send_alert(self) -> None:
+        """Tell the server why TLS has failed, so that it can log the cause."""
+        if self._socket is not None and self._tls is not None and not self._unsent:
+            with contextlib.suppress(OSError):
+                self._socket.send(self._tls.encrypt(b""))
+
+    def _end(self, error: Exception | None) -> None:
+        """End the connection. There is no error if the server closed it."""
+        if self._settings.ssl is None or (self._tls is not None and self._tls.is_established):
+            reason = loss(error)
+        else:
+            reason = connect_failure(error or EOFError("the server ended the handshake of TLS"))
         self.close()
-        self.connection.lost(self._epoch, reason, monotonic())
+        self._connection.lost(self._epoch, reason, monotonic())
