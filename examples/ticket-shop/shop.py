@@ -79,13 +79,10 @@ def buy(seat, buyer):
     except ticketing.LeaseEndedError:
         # The database has checked the token, so a sale that was written counts. Asking again tells.
         return 503, {"error": "This took too long. We ask again …"}
-    except (
-        ticketing.BusyError,
-        ticketing.ClientCapacityError,
-        ticketing.NoLeaderError,
-        ticketing.NotConnectedError,
-        OSError,  # Bank or database did not answer. The worker settles an open payment.
-    ):
+    except (ticketing.TicketingError, OSError) as error:
+        # After an OSError, bank or database did not answer. The worker settles an open payment.
+        if isinstance(error, ticketing.TicketingError) and not error.retryable:
+            raise
         return 503, {"error": "We cannot sell at the moment. We ask again …"}
 
 

@@ -14,7 +14,7 @@ import pytest
 
 import ticketing
 from scripted import QuickAsyncBroker, QuickBroker, serve
-from support import World
+from support import VECTORS, World
 from ticketing import RejectedError, RejectionCode, TicketingError
 
 
@@ -29,6 +29,13 @@ def test_errors_can_be_pickled(error: TicketingError) -> None:
     assert type(copy) is type(error)
     assert str(copy) == str(error)
     assert getattr(copy, "code", None) == getattr(error, "code", None)
+
+
+def test_every_error_says_whether_it_is_retryable() -> None:
+    cases = json.loads((VECTORS / "inputs/errors.json").read_text())
+    expected = {f"{case['error']}Error": case["retryable"] for case in cases}
+    said = {type(error).__name__: error.retryable for error in every_error()}
+    assert said == {**expected, "TicketingError": False}
 
 
 def test_errors_and_domains_that_an_earlier_release_pickled_still_load() -> None:

@@ -6,6 +6,7 @@
 
 AsyncBroker is the same for asyncio. Times are in seconds. Every error is a TicketingError, and its
 class says whether the lock is held. After IndeterminateError, do not enter the critical section.
+An error's attribute retryable says whether another attempt is safe and may succeed.
 """
 
 from ._api.aio import AsyncBroker, AsyncTicket

@@ -12,6 +12,9 @@ T = TypeVar("T")
 class TicketingError(Exception):
     """Base class of all errors of this package."""
 
+    #: Whether the work has not begun, and another acquire is safe and may succeed.
+    retryable: ClassVar[bool] = False
+
     _message: ClassVar[str] = ""
 
     def __init__(self, message: object = None, *details: object) -> None:
@@ -25,6 +28,7 @@ class InvalidInputError(TicketingError, ValueError):
 class ClientCapacityError(TicketingError):
     """Too many acquires are pending on this broker. Nothing was sent."""
 
+    retryable = True
     _message = "too many calls are pending on this broker; wait for some to end or raise its limit"
 
 
@@ -49,17 +53,21 @@ class TimeoutError(TicketingError, builtins.TimeoutError):
     It is not held, and this request can never be granted.
     """
 
+    retryable = True
     _message = "the lock was not granted within the wait; wait longer or try again"
 
 
 class BusyError(TicketingError):
     """The server is at capacity: too many keys, waiters or requests. The lock is not held."""
 
+    retryable = True
     _message = "the server is at capacity; try again later or raise its limits"
 
 
 class NotConnectedError(TicketingError, ConnectionError):
     """No server could be reached when the wait ended. The lock is not held."""
+
+    retryable = True
 
 
 class UnauthorizedError(TicketingError):
@@ -80,6 +88,7 @@ class NoLeaderError(TicketingError):
     The cluster had no leader, or after a crash the service waited for old leases to end.
     """
 
+    retryable = True
     _message = (
         "no server grants locks now: after a crash the service waits for old leases to end, a "
         "cluster needs a majority of its nodes; wait longer or try again"
@@ -110,6 +119,7 @@ class InsufficientLeaseError(TicketingError):
     It is released in the background.
     """
 
+    retryable = True
     _message = (
         "the lock was granted with too little lease left and is being released; ask for a "
         "longer lease"
@@ -131,6 +141,7 @@ class IndeterminateError(TicketingError):
     Do not enter the critical section.
     """
 
+    retryable = True
     _message = (
         "the acquire got no definite answer; do not enter the critical section: the lock may be "
         "held until its lease ends"
