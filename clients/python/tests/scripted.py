@@ -38,7 +38,7 @@ class Peer:
         self._input = b""
 
     def next(self) -> Request:
-        """Read one request. A note before it is answered as by a server."""
+        """Read one request. A position hint before it is answered as by a server."""
         request = self._read()
         if not request.is_hint:
             return request

@@ -10,10 +10,10 @@ from ticketing import Listener
 from ticketing._limits import BACKGROUND_RETRY_COUNT_MAX
 
 
-def times(note: Request) -> tuple[int, int]:
-    """Return first and now of a note."""
-    assert len(note.keys[0]) == 9
-    return note.token, int.from_bytes(note.keys[0][1:], "big")
+def times(hint: Request) -> tuple[int, int]:
+    """Return first and now of a hint."""
+    assert len(hint.keys[0]) == 9
+    return hint.token, int.from_bytes(hint.keys[0][1:], "big")
 
 
 def test_calls_stay_on_one_connection_until_it_does_not_serve() -> None:
@@ -42,7 +42,7 @@ def test_calls_that_wait_for_a_connection_go_in_the_order_in_which_they_began() 
     assert [request.keys for _, request in world.sent()] == [(b"first",), (b"second",)]
 
 
-def test_a_request_that_is_sent_again_has_a_note_with_its_place() -> None:
+def test_a_request_that_is_sent_again_has_a_hint_with_its_place() -> None:
     world = World.cluster()
     for key in "abc":
         world.acquire(key)
@@ -52,15 +52,15 @@ def test_a_request_that_is_sent_again_has_a_note_with_its_place() -> None:
         world.reply(connection, "M", request.request_id, 2)
     world.pass_time(0.25)
     again = world.sent()
-    assert [(connection, note.request_id + 1) for connection, note in world.hints] == [
+    assert [(connection, hint.request_id + 1) for connection, hint in world.hints] == [
         (connection, request.request_id) for connection, request in again
     ]
-    assert [times(note) for _, note in world.hints] == [
+    assert [times(hint) for _, hint in world.hints] == [
         (1_000_000_000 + tie, 1_000_250_000) for tie in range(3)
     ]
 
 
-def test_a_place_is_never_later_than_its_note() -> None:
+def test_a_place_is_never_later_than_its_hint() -> None:
     world = World().up()
     for key in "ab":
         world.acquire(key)
@@ -69,10 +69,10 @@ def test_a_place_is_never_later_than_its_note() -> None:
     for over, withdrawal in world.sent():
         world.reply(over, "R", withdrawal.request_id)
     world.sent()
-    assert [now - first for first, now in (times(note) for _, note in world.hints)] == [1, 0]
+    assert [now - first for first, now in (times(hint) for _, hint in world.hints)] == [1, 0]
 
 
-def test_wait_0_has_no_note() -> None:
+def test_wait_0_has_no_hint() -> None:
     world = World().up()
     world.acquire("k", wait=0)
     connection, request = world.one()
@@ -83,7 +83,7 @@ def test_wait_0_has_no_note() -> None:
 
 
 @pytest.mark.parametrize(("op", "value"), [("E", 1), ("R", 0), ("N", 0), ("M", 2), ("I", 0)])
-def test_the_answer_to_a_note_is_ignored(op: str, value: int) -> None:
+def test_the_answer_to_a_hint_is_ignored(op: str, value: int) -> None:
     world = World.cluster()
     connection = world.connections[0]
     world.reply(connection, "L", 0, 0)
@@ -92,7 +92,7 @@ def test_the_answer_to_a_note_is_ignored(op: str, value: int) -> None:
     world.pass_time(1)
     world.sent()
     world.reply(connection, "R", world.probes[0][2].request_id)
-    world.acquire("noted")
+    world.acquire("hinted")
     world.reply(connection, "M", world.one()[1].request_id, 0)
     world.pass_time(0.5)
     world.one()

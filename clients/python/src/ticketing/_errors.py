@@ -151,7 +151,7 @@ class IndeterminateError(TicketingError):
 class ReleaseUnconfirmedError(TicketingError):
     """A release got no definite answer within 5 s. The lock ends with its lease at the latest.
 
-    The broker goes on releasing it in the background.
+    The broker retries it in the background.
     """
 
     _message = "no answer to the release within 5 s; the lock ends with its lease at the latest"

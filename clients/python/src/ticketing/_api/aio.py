@@ -40,7 +40,7 @@ class AsyncTicket(BaseTicket):
         the result of the first. After an error, it tries again. If the calling task is cancelled,
         the release continues in the background.
 
-        If the release is not confirmed, the broker goes on with it in the background. The lock ends
+        If the release is not confirmed, the broker retries it in the background. The lock ends
         with its lease at the latest.
 
         Raises:

@@ -40,7 +40,7 @@ class Ticket(BaseTicket):
         Returns True if the lock was released, False if it was no longer held. A second call returns
         the result of the first. After an error, it tries again.
 
-        If the release is not confirmed, the broker goes on with it in the background. The lock ends
+        If the release is not confirmed, the broker retries it in the background. The lock ends
         with its lease at the latest.
 
         Raises:

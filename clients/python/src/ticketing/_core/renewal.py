@@ -57,7 +57,7 @@ class Hold(Grant):
         self._lease = terms.lease
         #: The lease that the last confirmed renewal began. No caller sees it before the first.
         self._term = self._new_term(self._began)
-        #: The same for the renewals of the renewal thread. Only its thread changes it.
+        #: The same for the renewal thread, which alone changes it.
         self._term_aside = self._term
         self._is_stopped = False
         self._ended_at: float | None = None
