@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import re
 import select
 import subprocess
 import sys
@@ -112,13 +111,18 @@ def run_tests(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pyt
     return pytester.runpytest_subprocess("-p", "ticketing.pytest_plugin", "-W", "error")
 
 
-def test_the_cached_broker_of_the_readme_follows_the_fixture(
+def test_a_cached_broker_follows_the_fixture(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    readme = (Path(__file__).parents[1] / "README.md").read_text()
-    advice = textwrap.dedent(re.findall(r"^ +@functools[^`]*", readme, re.M)[0])
     pytester.makepyfile(
-        shop=f"import functools, os\nfrom ticketing import Broker\n{advice}",
+        shop="""
+        import functools
+        from ticketing import Broker
+
+        @functools.cache
+        def broker():
+            return Broker.from_env()
+        """,
         test_shop="""
         import pytest
         from shop import broker
