@@ -53,6 +53,8 @@ class Ticket(BaseTicket):
 
     def _released(self) -> bool | TicketingError:
         self._check_process()
+        if self._backend.stopping:  # The pytest fixture may have moved the broker to a new server.
+            self._backend = self._broker._backend
         backend = self._backend
         backend.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
