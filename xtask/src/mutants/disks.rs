@@ -156,8 +156,8 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     Mutant {
         name: "log-file-shorter-than-it-was",
         package: ENGINE,
-        file: "cluster/disk/open.rs",
-        right: "space.is_cut(&mut store.files)?",
+        file: "cluster/disk/recovery.rs",
+        right: "space.is_cut(files)?",
         wrong: "false",
     },
     Mutant {
@@ -249,7 +249,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "uncommitted-entries-dropped",
         package: ENGINE,
         file: "cluster/disk/recovery.rs",
-        right: "log: «replay.finish()»",
+        right: "(«replay.finish()», base",
         wrong: "{ let mut log = replay.finish(); \
                 log.entries.retain(|it| it.index <= log.applied); log }",
     },

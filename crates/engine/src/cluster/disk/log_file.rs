@@ -174,6 +174,9 @@ impl Writer {
             self.buffer = Vec::new();
         }
         written.and_then(|()| files.sync(file))?;
+        if base.is_some() {
+            self.space.note_first(files, self.sequence)?;
+        }
         self.filled[place.side as usize] = filled;
         self.place = Place { offset: end, ..place };
         self.sequence = self.sequence.saturating_add(1);

@@ -1,4 +1,4 @@
-//! The sizes of the two log files, which change in step with the marker.
+//! What the marker says about the two log files: their sizes, and which one is in use.
 
 use super::files::{FileId, Files, Side};
 use super::marker::Marker;
@@ -67,6 +67,16 @@ impl LogSpace {
     fn note(&mut self, files: &mut impl Files, side: Side, size_bytes: u64) -> io::Result<()> {
         let mut marker = self.marker;
         marker.log_sizes[side as usize] = size_bytes;
+        self.change(files, marker)
+    }
+
+    /// Notes the number of the first record of the file in use. That record has to be durable, or
+    /// a power cut would look like damage.
+    pub(super) fn note_first(&mut self, files: &mut impl Files, sequence: u64) -> io::Result<()> {
+        self.change(files, Marker { first_sequence: sequence, ..self.marker })
+    }
+
+    fn change(&mut self, files: &mut impl Files, marker: Marker) -> io::Result<()> {
         if self.is_marked {
             marker.write(files)?;
         }

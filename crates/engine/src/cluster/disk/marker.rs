@@ -26,6 +26,9 @@ pub(crate) struct Marker {
     /// By side, for a member: no log file is shorter. A file grows before this does, and is cut
     /// after it. Release 8ddc834 leaves zeros here at its start, before it cuts any file.
     pub(super) log_sizes: [u64; 2],
+    /// For a member: a log file has begun with the record of this number, so a start must not
+    /// resume from an earlier one. Release 0.1.1 and those before it leave 0 here.
+    pub(super) first_sequence: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,11 +84,13 @@ struct Fields {
     first_log_size_bytes: u64,
     #[prost(uint64, tag = "11")]
     second_log_size_bytes: u64,
+    #[prost(uint64, tag = "12")]
+    first_sequence: u64,
 }
 
 impl Marker {
     pub(super) const fn new(slot: u8, token_floor: u64, standing: Standing) -> Self {
-        Self { slot, token_floor, standing, log_sizes: [0; 2] }
+        Self { slot, token_floor, standing, log_sizes: [0; 2], first_sequence: 0 }
     }
 
     /// Writes the marker durably. From then on a life file is void, so it is removed.
@@ -116,6 +121,7 @@ impl Marker {
                 log_id: log_id.into(),
                 first_log_size_bytes: self.log_sizes[0],
                 second_log_size_bytes: self.log_sizes[1],
+                first_sequence: self.first_sequence,
                 ..of_round(kind::MEMBER, group, beginning)
             },
             Standing::Permit { until_milliseconds } => Fields {
@@ -158,7 +164,8 @@ impl Marker {
             _ => return None,
         };
         let log_sizes = [fields.first_log_size_bytes, fields.second_log_size_bytes];
-        Some(Self { slot: fields.slot.try_into().ok()?, token_floor, standing, log_sizes })
+        let (slot, first_sequence) = (fields.slot.try_into().ok()?, fields.first_sequence);
+        Some(Self { slot, token_floor, standing, log_sizes, first_sequence })
     }
 }
 

@@ -6,7 +6,7 @@ use super::log_file::Writer;
 use super::log_space::LogSpace;
 use super::marker::{self, LogId, Marker, Member, Standing, checked_size};
 use super::record::Record;
-use super::recovery::{CUT, Failure, INCONSISTENT, OpenError, Recovered, Recovery};
+use super::recovery::{Failure, INCONSISTENT, OpenError, Recovered, Recovery};
 use super::released::{self, Stopped, life_floor};
 use super::store::{Sizes, Store};
 use crate::cluster::log::replica::Replica;
@@ -226,13 +226,10 @@ fn resume(
 ) -> Result<Restart, Failure> {
     let OpenSettings { slot, version, sizes, memory_left, .. } = *settings;
     let space = LogSpace::new(marker);
-    if space.is_cut(&mut store.files)? {
-        return Err(CUT);
-    }
     let mut replica = Replica::new(settings.hash_seed, settings.table);
     let recovery = Recovery { replica: &mut replica, version, memory_left };
-    let Recovered { log, record, last, snapshot_size_bytes } =
-        recovery.run(&mut store.files, member.node, id)?;
+    let Recovered { log, record, last, first_sequence, snapshot_size_bytes } =
+        recovery.run(&mut store.files, member.node, (id, &space))?;
     if !log.membership.contains(member.node) {
         return Err(Failure::Removed);
     }
@@ -240,7 +237,8 @@ fn resume(
     replica.table_mut().change_clock(record.time, now);
     replica.set_time(now);
 
-    let writer = Writer::resume(&mut store.files, (id, space), &last)?;
+    let mut writer = Writer::resume(&mut store.files, (id, space), &last)?;
+    writer.space.note_first(&mut store.files, first_sequence)?;
     store.write_marker(writer.space.marker(), Some(writer))?;
     store.set_snapshot_size(snapshot_size_bytes);
     let restart_count = record.restart_count.saturating_add(1);

@@ -2,6 +2,7 @@
 
 use super::files::{FileId, Files, Side, read_part};
 use super::log_file::{Found, Place, Reader};
+use super::log_space::LogSpace;
 use super::marker::LogId;
 use super::record::{Base, Record};
 use crate::cluster::log::replica::Replica;
@@ -53,7 +54,7 @@ impl From<io::Error> for Failure {
     }
 }
 
-pub(super) const CUT: Failure = Failure::Damage("a log file is missing or too short");
+const CUT: Failure = Failure::Damage("a log file is missing or too short");
 pub(super) const INCONSISTENT: Failure =
     Failure::Damage("the records of its log do not fit together");
 
@@ -63,6 +64,8 @@ pub(super) struct Recovered {
     /// The last record, without its entries.
     pub(super) record: Record,
     pub(super) last: Found,
+    /// The number of the first record in its file.
+    pub(super) first_sequence: u64,
     pub(super) snapshot_size_bytes: u64,
 }
 
@@ -81,13 +84,19 @@ impl Recovery<'_> {
         mut self,
         files: &mut impl Files,
         node: NodeId,
-        id: LogId,
+        (id, space): (LogId, &LogSpace),
     ) -> Result<Recovered, Failure> {
+        if space.is_cut(files)? {
+            return Err(CUT);
+        }
         let reader = Reader::new(files, id)?;
         let [first, second] = Side::BOTH.map(|side| reader.read(files, Place { side, offset: 0 }));
         let newer = [first?, second?].into_iter().flatten().max_by_key(|found| found.sequence);
         let mut last = newer.ok_or(Failure::Damage("its log has no first record"))?;
-        let side = last.place.side;
+        let (side, first_sequence) = (last.place.side, last.sequence);
+        if first_sequence < space.marker().first_sequence {
+            return Err(Failure::Damage("its newer log file has lost its first record"));
+        }
         let (mut record, base) = self.decode(&last)?;
         let base = base.ok_or(INCONSISTENT)?;
         if reader.shortest_size_bytes() < base.log_size_bytes {
@@ -106,7 +115,8 @@ impl Recovery<'_> {
         if reader.newest_from(files, last.sequence.saturating_add(1))?.is_some() {
             return Err(Failure::Damage("a record in the middle of its log is damaged"));
         }
-        Ok(Recovered { log: replay.finish(), record, last, snapshot_size_bytes: base.size_bytes })
+        let (log, snapshot_size_bytes) = (replay.finish(), base.size_bytes);
+        Ok(Recovered { log, record, last, first_sequence, snapshot_size_bytes })
     }
 
     fn decode(&self, found: &Found) -> Result<(Record, Option<Base>), Failure> {

@@ -157,6 +157,54 @@ fn a_power_cut_while_a_log_file_grows_or_shrinks_leaves_none_shorter_than_the_ma
     }
 }
 
+/// The jobs that go on in the second log file after the sample.
+fn second_file() -> Vec<Job> {
+    sample().into_iter().take(3).collect()
+}
+
+fn with_zeros(files: &SimulatedFiles, file: FileId) -> SimulatedFiles {
+    let mut copy = files.directory().clone();
+    copy.set(file, copy.content(file).map(|content| vec![0; content.len()]));
+    SimulatedFiles::new(copy)
+}
+
+#[test]
+fn zeros_in_place_of_the_log_file_in_use_are_damage() {
+    let (mut files, _) = written(&[sample(), second_file()].concat());
+    let (whole, in_use) = (Finding::Resumed { grant_count: 1 }, FileId::Log(Side::Second));
+    assert_eq!(finding(&with_zeros(&files, LOG)), whole, "the other file is not needed");
+    assert!(matches!(finding(&with_zeros(&files, in_use)), Finding::Damaged(_)));
+
+    // Earlier releases do not name the first record. A start adds it.
+    let marker = files.directory().marker().expect("whole");
+    Marker { first_sequence: 0, ..marker }.write(&mut files).expect("the disk works");
+    assert_eq!(finding(&files), whole);
+    assert!(matches!(finding(&with_zeros(&files, in_use)), Finding::Damaged(_)));
+}
+
+#[test]
+fn neither_a_power_cut_nor_an_error_while_the_other_log_file_begins_is_damage() {
+    let jobs = second_file();
+    for (fuse, seed) in (0..).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
+        let ((files, mut store), mut random) = (written(&sample()), Random::new(seed));
+        files.faults().fuse = Some(fuse);
+        let done_count = jobs.iter().take_while(|job| store.run(job).is_ok()).count();
+        files.faults().fuse = None;
+        let cut = SimulatedFiles::new(files.directory().clone());
+        cut.cut_power(|| random.below(3) < seed);
+        assert!(matches!(finding(&cut), Finding::Resumed { .. }), "after {fuse} changes");
+
+        for job in &jobs[done_count..] {
+            store.run(job).expect("the disk works");
+        }
+        files.cut_power(|| false);
+        assert_eq!(finding(&files), Finding::Resumed { grant_count: 1 }, "after {fuse} changes");
+        if done_count == jobs.len() {
+            return;
+        }
+    }
+}
+
 #[test]
 fn a_log_file_without_a_snapshot_stops_at_twice_its_space() {
     let (files, mut store) = written(&sample());
