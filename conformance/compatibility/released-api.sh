@@ -9,12 +9,10 @@ if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$')
   exit 1
 fi
 status=0
-for released in $listings; do
-  # 8ddc834 had that folder at the top level.
-  listing=${released/#compatibility/conformance/compatibility}
+for listing in $listings; do
   # A closed set cannot become wider.
   listed=$(sed '/: exactly {/!s/^widened: //' "$listing" | sort --unique)
-  gone=$(git show "$release:$released" | sort --unique | comm -23 - <(printf '%s\n' "$listed"))
+  gone=$(git show "$release:$listing" | sort --unique | comm -23 - <(printf '%s\n' "$listed"))
   if [ -n "$gone" ]; then
     printf '%s\n' "error: $listing lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
     status=1

@@ -11,7 +11,14 @@ pub(super) const FIRST: &str = "37c7201";
 pub(super) const SECOND: &str = "672a9c0";
 /// Its nodes know version 5 and long holds, and write every change to their state directories.
 pub(super) const THIRD: &str = "8ddc834";
-pub(super) const COMMITS: [&str; 3] = [FIRST, SECOND, THIRD];
+/// Version 0.1.1. Its single server can be durable too.
+pub(super) const FOURTH: &str = "c947ddb";
+pub(super) const COMMITS: [&str; 4] = [FIRST, SECOND, THIRD, FOURTH];
+
+/// Whether a release has the cluster protocol and the log files of this version.
+pub(super) fn has_durable_log(commit: &str) -> bool {
+    ![FIRST, SECOND].contains(&commit)
+}
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";

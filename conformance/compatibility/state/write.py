@@ -47,6 +47,7 @@ class Case(NamedTuple):
     restarts: tuple[signal.Signals, ...] = ()
     # Those processes lose their directories. So the next ones get the locks as a snapshot.
     is_replaced: bool = False
+    is_durable: bool = False
 
 
 CASES = {
@@ -54,6 +55,11 @@ CASES = {
     "single-killed": Case(1, signal.SIGKILL, 250),
     "single-stopped-ahead": Case(1, signal.SIGTERM, 2, FUTURE),
     "single-killed-ahead": Case(1, signal.SIGKILL, 2, FUTURE),
+    "single-durable-stopped": Case(1, signal.SIGTERM, 250, is_durable=True),
+    "single-durable-killed": Case(1, signal.SIGKILL, 250, is_durable=True),
+    "single-durable-killed-after-restarts": Case(
+        1, signal.SIGKILL, 250, restarts=(signal.SIGTERM,), is_durable=True
+    ),
     "cluster-stopped": Case(3, signal.SIGTERM, 250),
     "cluster-killed": Case(3, signal.SIGKILL, 250),
     "cluster-stopped-after-restarts": Case(
@@ -133,6 +139,7 @@ def run(server: str, case: Case, home: Path) -> dict[str, Any]:
         for slot, address in enumerate(clients):
             variables = shared | (fake_clock(case.clock) if case.clock else {})
             variables |= {"TICKETING_SLOT": str(slot)} if identity else {}
+            variables |= {"TICKETING_DURABLE": "true"} if case.is_durable else {}
             variables |= {
                 "TICKETING_LISTEN": address,
                 "TICKETING_LONG_HOLDS": "true",

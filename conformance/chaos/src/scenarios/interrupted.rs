@@ -3,7 +3,7 @@
 //! handbook says in "An interrupted upgrade".
 
 use crate::mixed::{Held, Mixed, SLOTS};
-use crate::released::{self, FIRST, SECOND, THIRD};
+use crate::released::{self, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
 use crate::{Plan, programs};
 use Fault::{Away, Crashed, Lost, Runs, Stopped};
 use std::collections::BTreeMap;
@@ -78,10 +78,18 @@ pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
     run_all(&after_each_step(SECOND), server, plan)
 }
 
-/// Both versions read the logs of the other, also after a crash.
 pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
-    let crashed = |upgraded| Case::new(THIRD, upgraded, [Crashed; 3]);
-    let mut cases = after_each_step(THIRD);
+    from_durable(THIRD, server, plan)
+}
+
+pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
+    from_durable(FOURTH, server, plan)
+}
+
+/// Both versions read the logs of the other, also after a crash.
+fn from_durable(release: &'static str, server: &Path, plan: Plan) -> Result<String, String> {
+    let crashed = |upgraded| Case::new(release, upgraded, [Crashed; 3]);
+    let mut cases = after_each_step(release);
     cases.push(Case { return_upgraded: true, ..crashed(&[]) });
     cases.push(Case { is_undone: true, ..crashed(&LEADER_FIRST) });
     run_all(&cases, server, plan)
@@ -214,7 +222,7 @@ impl Case {
         let has_log = |slot: &usize| match self.faults[*slot] {
             Runs => true,
             Away | Stopped => self.is_new(*slot) || self.release != FIRST,
-            Crashed => self.is_new(*slot) || self.release == THIRD,
+            Crashed => self.is_new(*slot) || has_durable_log(self.release),
             Lost => false,
         };
         let crashed_old = self.slots_with(&[Crashed]).into_iter().filter(|it| !self.is_new(*it));

@@ -61,17 +61,22 @@ pub(super) fn to_this(server: &Path, plan: Plan) -> Result<String, String> {
 }
 
 pub(super) fn to_second(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::SECOND, plan)
+    to_release(server, released::SECOND, &[OFF], plan)
 }
 
 pub(super) fn to_third(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::THIRD, plan)
+    to_release(server, released::THIRD, &[OFF], plan)
 }
 
-fn to_release(server: &Path, commit: &str, plan: Plan) -> Result<String, String> {
+pub(super) fn to_fourth(server: &Path, plan: Plan) -> Result<String, String> {
+    to_release(server, released::FOURTH, &[ON, OFF], plan)
+}
+
+fn to_release(server: &Path, commit: &str, modes: &[bool], plan: Plan) -> Result<String, String> {
     let program = &*released::server(commit, plan.is_release)?;
-    let successor = Server { program, is_durable: false };
-    try_all(&programs::with_glibc(server, plan.is_release)?, &[successor], plan)
+    let successors: Vec<_> =
+        modes.iter().map(|&is_durable| Server { program, is_durable }).collect();
+    try_all(&programs::with_glibc(server, plan.is_release)?, &successors, plan)
 }
 
 fn try_all(program: &Path, successors: &[Server<'_>], plan: Plan) -> Result<String, String> {

@@ -7,7 +7,7 @@ use crate::client::{Answer, Connection, Request};
 use crate::clock::now;
 use crate::cluster::{Cluster, until_served};
 use crate::kept::{self, Kept, LEASE_SECONDS};
-use crate::released::{self, FIRST, SECOND, THIRD};
+use crate::released::{self, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
 use crate::workload::Workload;
 use crate::{Plan, stall};
 use std::collections::BTreeMap;
@@ -38,6 +38,10 @@ pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
     from(THIRD, server, plan)
 }
 
+pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
+    from(FOURTH, server, plan)
+}
+
 fn from(release: &'static str, current: &Path, plan: Plan) -> Result<String, String> {
     let previous = &released::server(release, plan.is_release)?;
     Upgrade { release, previous, current, plan }.run()
@@ -51,9 +55,9 @@ impl Upgrade<'_> {
         let mut outcomes = String::new();
         for round in 0..self.plan.long_rounds.max(2) {
             let (is_leader_first, has_state) = (round % 2 == 0, matches!(round % 4, 0 | 3));
-            let outcome = match self.release {
-                THIRD => self.there_and_back(is_leader_first, &mut gaps),
-                _ => self.upgrade_all(is_leader_first, has_state, &mut gaps),
+            let outcome = match has_durable_log(self.release) {
+                true => self.there_and_back(is_leader_first, &mut gaps),
+                false => self.upgrade_all(is_leader_first, has_state, &mut gaps),
             };
             outcomes = in_round(round, outcome)?;
         }
@@ -149,7 +153,7 @@ impl Upgrade<'_> {
             cluster.terminate(slot)?;
             rejoin(cluster, slot)?;
             sleep(LOAD_TIME);
-            let says_healthy = program == self.current || self.release == THIRD;
+            let says_healthy = program == self.current || has_durable_log(self.release);
             if says_healthy { wait_healthy(cluster, slot) } else { Ok(()) }
         });
         replaced?;

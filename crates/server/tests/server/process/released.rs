@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use ticketing_lock_core::lease_time;
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
-pub(super) const COMMITS: [&str; 3] = ["37c7201", "672a9c0", "8ddc834"];
+pub(super) const COMMITS: [&str; 4] = ["37c7201", "672a9c0", "8ddc834", "c947ddb"];
 
 /// The directories of one server or cluster, and what was granted before it ended.
 #[derive(Deserialize)]
@@ -141,8 +141,10 @@ impl Directory {
 
 #[test]
 fn the_locks_of_a_stopped_server_go_on_and_survive_the_next_stop() {
-    for (commit, stop_count) in [("672a9c0", 0), ("672a9c0", 1), ("8ddc834", 0), ("8ddc834", 1)] {
-        let fixture = Fixture::read(commit, "single-stopped");
+    let cases = COMMITS[1..].iter().map(|commit| (*commit, "single-stopped"));
+    let cases = cases.chain([("c947ddb", "single-durable-stopped")]);
+    for ((commit, name), stop_count) in cases.flat_map(|case| [(case, 0), (case, 1)]) {
+        let fixture = Fixture::read(commit, name);
         let directory = Directory::new(&fixture);
         (0..stop_count).for_each(|_| directory.start().stop());
         let server = directory.start();
