@@ -15,6 +15,7 @@ use crate::os::signals::{self, Signals};
 use crate::os::start_delay::report_delay;
 use crate::os::system::save_memory;
 use crate::raise_file_limit;
+use crate::storage::directory::StateError;
 use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
@@ -125,7 +126,9 @@ fn run(
     let code = start(settings, servers).unwrap_or_else(|error| {
         log.append(&message_line(&error));
         match error.downcast_ref() {
-            Some(StartError::Config(_)) => ExitCode::from(EXIT_SETTINGS),
+            Some(StartError::Config(_) | StartError::State(StateError::SlotCount { .. })) => {
+                ExitCode::from(EXIT_SETTINGS)
+            }
             _ => ExitCode::FAILURE,
         }
     });

@@ -151,7 +151,7 @@ pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
 
 fn status_to_wire(status: PeerStatus) -> wire::Status {
     match status {
-        PeerStatus::Fresh(FreshStatus { may_bootstrap, may_begin_again, record }) => {
+        PeerStatus::Fresh(fresh @ FreshStatus { may_bootstrap, may_begin_again, record, .. }) => {
             let LifeRecord { token_floor, leases } = record.unwrap_or_default();
             wire::Status {
                 may_bootstrap,
@@ -159,6 +159,7 @@ fn status_to_wire(status: PeerStatus) -> wire::Status {
                 token_floor,
                 joined: leases.joined,
                 lease_seconds_max: leases.seconds_max.into(),
+                foreign_lease_seconds: fresh.foreign_lease_seconds.map(u32::from),
                 ..wire::Status::default()
             }
         }
@@ -203,6 +204,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
             may_bootstrap: status.may_bootstrap,
             may_begin_again: status.may_begin_again,
             record: Some(record).filter(|record| record.token_floor > 0),
+            foreign_lease_seconds: status.foreign_lease_seconds.map(lease_seconds).transpose()?,
         };
         return Ok(PeerMessage::Status(PeerStatus::Fresh(fresh)));
     }
@@ -262,13 +264,14 @@ fn orphan_from_wire(orphan: &wire::Orphan) -> Result<Orphan, PeerFault> {
     Ok(Orphan { owner, token })
 }
 
-fn round_to_wire(
-    round: u64,
-    incarnations: Vec<u64>,
-    Beginning { token_floor, old_lease_seconds }: Beginning,
-) -> wire::BootstrapRound {
-    let old_lease_seconds = old_lease_seconds.into();
-    wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds }
+fn round_to_wire(round: u64, incarnations: Vec<u64>, beginning: Beginning) -> wire::BootstrapRound {
+    wire::BootstrapRound {
+        round,
+        incarnations,
+        token_floor: beginning.token_floor,
+        old_lease_seconds: beginning.old_lease_seconds.into(),
+        foreign_lease_seconds: beginning.foreign_lease_seconds.into(),
+    }
 }
 
 fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
@@ -277,13 +280,16 @@ fn lease_seconds(number: u32) -> Result<u8, PeerFault> {
 }
 
 fn bootstrap_round(payload: Bytes) -> Result<(u64, Vec<u64>, Beginning), PeerFault> {
-    let wire::BootstrapRound { round, incarnations, token_floor, old_lease_seconds } =
-        read(payload)?;
-    let old_lease_seconds = lease_seconds(old_lease_seconds)?;
-    if incarnations.len() > SLOT_COUNT_MAX {
+    let round: wire::BootstrapRound = read(payload)?;
+    let beginning = Beginning {
+        token_floor: round.token_floor,
+        old_lease_seconds: lease_seconds(round.old_lease_seconds)?,
+        foreign_lease_seconds: lease_seconds(round.foreign_lease_seconds)?,
+    };
+    if round.incarnations.len() > SLOT_COUNT_MAX {
         return Err(PeerFault::Payload);
     }
-    Ok((round, incarnations, Beginning { token_floor, old_lease_seconds }))
+    Ok((round.round, round.incarnations, beginning))
 }
 
 fn raft_to_wire(group: u64, message: Message) -> Option<wire::Raft> {

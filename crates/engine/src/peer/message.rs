@@ -135,6 +135,9 @@ pub struct Beginning {
     pub token_floor: u64,
     /// The longest lease that the last life of the identity may have granted. 0 in the first one.
     pub(crate) old_lease_seconds: u8,
+    /// In the first life: a lease of this length outlasts those that another server or cluster has
+    /// left in the state directories.
+    pub(crate) foreign_lease_seconds: u8,
 }
 
 impl Beginning {
@@ -153,6 +156,9 @@ pub struct FreshStatus {
     pub(crate) may_begin_again: bool,
     /// What its state directory remembers of the cluster, if it does.
     pub record: Option<LifeRecord>,
+    /// What it needs as [`Beginning::foreign_lease_seconds`]. `None` from a process of release
+    /// 0.1.1 or earlier, which would not wait if it led first.
+    pub(crate) foreign_lease_seconds: Option<u8>,
 }
 
 /// What a state directory remembers of the last life in which its slot had a member.

@@ -103,7 +103,7 @@ fn messages() -> Vec<(&'static str, PeerMessage)> {
     let (unknown, known) = (LeaseRecord::default(), LeaseRecord { joined: 8, seconds_max: 30 });
     let admitted = |token_floor| PeerMessage::Admitted { group: 5, node: node(2, 0), token_floor };
     let first = Beginning::default();
-    let again = Beginning { token_floor: 7, old_lease_seconds: 250 };
+    let again = Beginning { token_floor: 7, old_lease_seconds: 250, ..first };
     let pre_vote =
         Body::Vote { kind: VoteKind::Pre, last_index: 8, last_term: 7, commit: 6, commit_term: 5 };
     let vote = Body::VoteReply { kind: VoteKind::Real, granted: true, commit: 0, commit_term: 0 };

@@ -37,6 +37,8 @@ pub(crate) struct BootstrapRound {
     pub(crate) token_floor: u64,
     #[prost(uint32, tag = "4")]
     pub(crate) old_lease_seconds: u32,
+    #[prost(uint32, tag = "5")]
+    pub(crate) foreign_lease_seconds: u32,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -80,6 +82,8 @@ pub struct Status {
     /// How many processes came before those in `earlier`.
     #[prost(uint64, tag = "11")]
     pub(crate) omitted_count: u64,
+    #[prost(uint32, optional, tag = "12")]
+    pub(crate) foreign_lease_seconds: Option<u32>,
 }
 
 /// What a member adds to its status for the other members.

@@ -6,6 +6,7 @@ use crate::commands::output::{print, print_warnings};
 use crate::config::{ClusterConfig, Settings};
 use crate::limits::PERMIT_TIME;
 use crate::os::calendar::date_and_time;
+use crate::storage::foreign::ForeignLocks;
 use crate::storage::node_files::{Names, NodeFiles};
 use base16ct::lower::encode_string as hex;
 use clap::Subcommand;
@@ -68,7 +69,10 @@ fn begin_again(settings: &Settings) -> Result<String, Box<dyn std::error::Error>
          a new identity with `ticketing-server cluster new`",
     )?;
     let (names, now) = (Names::new(path, &config.fingerprint()), unix_milliseconds());
-    let permitted = permit(&mut NodeFiles::open(names.clone())?, config.slot, now);
+    let mut files = NodeFiles::open(names.clone())?;
+    // It refuses another number of slots. The new epoch outwaits all foreign leases anyway.
+    ForeignLocks::of_node(path, &config)?;
+    let permitted = permit(&mut files, config.slot, now);
     permitted.map_err(|error| names.explain(error))?;
     Ok(format!(
         "Slot {} has given up its locks in {}, and may begin again until {}.\n\

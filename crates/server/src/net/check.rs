@@ -17,6 +17,8 @@ use crate::raise_file_limit;
 use crate::storage::directory::StateError;
 use crate::storage::directory::check_state_dir;
 use crate::storage::durable::check_log_version;
+use crate::storage::foreign::ForeignLocks;
+use crate::storage::lock::is_in_use;
 use crate::storage::node_files::Names;
 use crate::storage::single::{StateDir, check_versions};
 use crate::storage::start::Start;
@@ -50,7 +52,7 @@ pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findi
     findings.check_credentials(settings);
     let state_dir = settings.state_dir.as_deref().filter(|_| STATE_DIRECTORY_REFUSAL.is_none());
     let is_usable = state_dir.is_some_and(|path| findings.check(check_state_dir(path)).is_some());
-    let is_state_used = is_usable && state_dir.is_some_and(StateDir::is_in_use);
+    let is_state_used = is_usable && state_dir.is_some_and(is_in_use);
     let is_running = findings.check_addresses(settings, is_state_used);
     if let Some(path) = state_dir.filter(|_| is_state_used && !is_running) {
         findings.faults.push(StateError::InUse(path.to_owned()).to_string());
@@ -64,10 +66,11 @@ pub(crate) fn check(settings: &Settings, config_faults: &[ConfigError]) -> Findi
         } else if StateDir::is_in_log(path) {
             findings.faults.push(StateError::InLog(path.to_owned()).to_string());
         }
-    }
-    let new_dir = state_dir.filter(|path| is_usable && StateDir::is_new(path));
-    if let Some(path) = new_dir.filter(|_| settings.cluster_id.is_none()) {
-        findings.notes.push(StateDir::describe_new(path));
+        if let Some((foreign, _)) = ForeignLocks::of_single(path) {
+            findings.warnings.push(foreign.to_string());
+        } else if StateDir::is_new(path) {
+            findings.notes.push(StateDir::describe_new(path));
+        }
     }
     let has_state = state_dir.is_some_and(StateDir::has_state);
     if settings.cluster_id.is_none() && !has_state {
@@ -91,6 +94,11 @@ impl Findings {
             self.warnings.extend(settings.slot_warnings());
             if let Some(path) = settings.state_dir.as_deref().filter(|path| path.is_dir()) {
                 self.check(Names::new(path, &config.fingerprint()).check_version());
+                // Opening a pipe would wait for another process.
+                if check_state_dir(path).is_ok() {
+                    let foreign = self.check(ForeignLocks::of_node(path, &config)).flatten();
+                    self.warnings.extend(foreign.map(|foreign| foreign.to_string()));
+                }
             }
         }
         for name in missing {

@@ -20,7 +20,6 @@ use crate::config::{ClusterConfig, Settings};
 use crate::limits::{
     HAND_OVER_PAUSE, HAND_OVER_TIME_MAX, REDIRECT_TIME, SHUTDOWN_TIME_MAX, STOP_PATIENCE,
 };
-use crate::storage::node_files::Names;
 use base16ct::lower::encode_string as hex;
 use std::fmt;
 use std::sync::Arc;
@@ -58,7 +57,7 @@ pub(super) struct ClusterNode {
 pub enum End {
     /// A majority of the nodes agreed on another state than this node's.
     Diverged,
-    /// Another process took over the node's slot.
+    /// Another process took over the node's slot, or a single server's state directory.
     Removed,
     /// The server was stopped.
     Stopped,
@@ -123,21 +122,22 @@ impl Role {
         stop: impl Future<Output = ()>,
     ) -> (End, Stopping) {
         let (end, begun, patience, disk) = match self {
-            Self::Single(disk) => {
-                if let Some(disk) = &disk {
-                    workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
-                    workers.spawn(disk.clone().persist_wanted(Arc::clone(shared)));
-                }
+            Self::Single(None) => {
                 stop.await;
-                (End::Stopped, time::Instant::now(), STOP_PATIENCE, disk.map(AnyDisk::Single))
+                (End::Stopped, time::Instant::now(), STOP_PATIENCE, None)
+            }
+            Self::Single(Some(disk)) => {
+                workers.spawn(disk.clone().keep_space(Arc::clone(shared)));
+                let end = serve_alone(stop, disk.persist_wanted(shared)).await;
+                let disk = (end == End::Stopped).then_some(AnyDisk::Single(disk));
+                (end, time::Instant::now(), STOP_PATIENCE, disk)
             }
             Self::Durable(disk) => {
                 workers.spawn(propose(Arc::clone(shared)));
-                workers.spawn(durable::report_disk(Arc::clone(shared)));
-                stop.await;
+                let end = serve_alone(stop, disk.watch(shared)).await;
                 let begun = time::Instant::now();
                 durable::answer_requests(shared).await;
-                (End::Stopped, begun, STOP_PATIENCE, Some(AnyDisk::Durable(disk)))
+                (end, begun, STOP_PATIENCE, (end == End::Stopped).then_some(AnyDisk::Durable(disk)))
             }
             Self::Node(node) => {
                 let ClusterNode { listener, peers, disk, .. } = *node;
@@ -186,6 +186,21 @@ impl fmt::Display for ClusterNode {
             if self.disk.is_some() { "on" } else { "off" },
             hex(&self.config.fingerprint())
         )
+    }
+}
+
+/// Serves as a single server until `stop` completes, or until `displaced` tells that another server
+/// has the state directory.
+async fn serve_alone(stop: impl Future<Output = ()>, displaced: impl Future<Output = ()>) -> End {
+    tokio::select! {
+        () = stop => End::Stopped,
+        () = displaced => {
+            error!(
+                "TICKETING_STATE_DIR was replaced, and another server runs in the new one without \
+                 knowing this server's locks; stopping"
+            );
+            End::Removed
+        }
     }
 }
 
@@ -275,8 +290,7 @@ fn cluster_node(
     let (locks, store) = match &settings.state_dir {
         None => (Node::new(node_settings, now), None),
         Some(path) => {
-            let names = Names::new(path, &config.fingerprint());
-            let restarted = node::restart(&names, node_settings, random()?, now);
+            let restarted = node::restart(path, &config, node_settings, random()?, now);
             restarted.map(|(locks, store)| (locks, Some(store))).map_err(StartError::State)?
         }
     };

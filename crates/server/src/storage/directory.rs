@@ -1,15 +1,15 @@
-//! The state directory as a whole: its lock, its errors, and whether a server can use it.
+//! The state directory as a whole: its errors, and whether a server can use it.
 
-use super::checked_file::create_directory;
 use crate::os::system::check_writable;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 pub(super) const FILE_NAME_LOCK: &str = "lock";
 pub(super) const FILE_NAME_LOCKS: &str = "locks";
+pub(super) const PREFIX_OF_MARKERS: &str = "member-";
 /// How the names of a cluster node's files begin.
-pub(super) const PREFIXES_OF_NODES: [&str; 4] = ["life-", "log-", "member-", "snapshot-"];
+pub(super) const PREFIXES_OF_NODES: [&str; 4] = ["life-", "log-", PREFIX_OF_MARKERS, "snapshot-"];
 
 /// The state directory cannot be used.
 #[derive(Debug)]
@@ -33,6 +33,15 @@ pub enum StateError {
     OtherSlot(PathBuf, u8),
     /// The locks are in the log of a durable server, and this one is not durable.
     InLog(PathBuf),
+    /// The directory belongs to the same cluster id with another number of slots.
+    SlotCount {
+        /// The state directory.
+        directory: PathBuf,
+        /// The number of slots with which it was written.
+        found: u8,
+        /// The number of slots in the settings.
+        configured: u8,
+    },
 }
 
 impl StateError {
@@ -94,6 +103,15 @@ impl fmt::Display for StateError {
                 "{} is the directory of slot {slot}; correct TICKETING_SLOT or the directory",
                 path.display()
             ),
+            Self::SlotCount { directory, found, configured } => write!(
+                f,
+                "{} belongs to this TICKETING_CLUSTER_ID with {found} slots, but \
+                 TICKETING_CLUSTER_SLOTS lists {configured}. A cluster cannot change its number \
+                 of slots; restore the list of {found}, and this node comes back with all its \
+                 locks. To have {configured} nodes, create a new identity with \
+                 `ticketing-server cluster new`",
+                directory.display()
+            ),
             Self::Thread(error) => {
                 write!(f, "cannot start a thread: {error}; raise the limit of processes")
             }
@@ -102,26 +120,6 @@ impl fmt::Display for StateError {
 }
 
 impl std::error::Error for StateError {}
-
-/// Creates the directory if there is none, and locks it until the file is dropped.
-///
-/// # Errors
-/// If the directory cannot be used, or another server uses it.
-pub(crate) fn lock(path: &Path) -> Result<File, StateError> {
-    let in_path = |error| StateError::Io(path.to_owned(), error);
-    create_directory(path).map_err(in_path)?;
-    let lock = File::options()
-        .create(true)
-        .truncate(false)
-        .write(true)
-        .open(path.join(FILE_NAME_LOCK))
-        .map_err(in_path)?;
-    lock.try_lock().map_err(|error| match error {
-        TryLockError::WouldBlock => StateError::InUse(path.to_owned()),
-        TryLockError::Error(error) => in_path(error),
-    })?;
-    Ok(lock)
-}
 
 /// Checks that the server can use the directory and its own files there, or create it.
 pub(crate) fn check_state_dir(path: &Path) -> Result<(), StateError> {

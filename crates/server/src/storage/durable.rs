@@ -9,7 +9,6 @@ use super::single::{Predecessor, StateDir};
 use crate::limits::TOKEN_LIMIT;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
 use ticketing_engine::cluster::disk::{FileId, Files, OpenError, newest_token};
 use ticketing_engine::limits::LOST_LOG_TOKEN_COUNT;
 
@@ -38,8 +37,8 @@ impl DurableFiles {
 }
 
 fn log_files(state: &StateDir) -> Result<NodeFiles, StateError> {
-    let files = |lock| NodeFiles::with_lock(Names::single(state.path()), Arc::new(lock));
-    state.share_lock().and_then(files).map_err(|error| StateError::Io(state.path().into(), error))
+    let files = NodeFiles::with_lock(Names::single(state.path()), state.share_lock());
+    files.map_err(|error| StateError::Io(state.path().into(), error))
 }
 
 /// The run that has left a log which cannot be used. `token_floor` is that of `state`, or 0.
@@ -115,7 +114,7 @@ impl Files for DurableFiles {
     /// `state` comes first. Without a log beside it, it makes the next server wait.
     fn open_again(&mut self) -> io::Result<Self> {
         self.state.write_in_log(self.token_floor).map_err(io::Error::other)?;
-        let files = Self::new(self.state.try_clone()?).map_err(io::Error::other)?;
+        let files = Self::new(self.state.clone()).map_err(io::Error::other)?;
         Ok(Self { token_floor: self.token_floor, ..files })
     }
 }

@@ -3,6 +3,8 @@
 pub(crate) mod checked_file;
 pub(crate) mod directory;
 pub(crate) mod durable;
+pub(crate) mod foreign;
+pub(crate) mod lock;
 pub(crate) mod node_files;
 pub(crate) mod single;
 pub(crate) mod start;

@@ -3,8 +3,9 @@
 //! Their names end with the fingerprint of the cluster, so a directory can be used for a new
 //! identity as it is.
 
-use super::directory::{FILE_NAME_LOCK, PREFIXES_OF_NODES, StateError, check_state_dir, lock};
-use crate::os::files::{FileExt, is_same, private_options};
+use super::directory::{PREFIXES_OF_NODES, StateError, check_state_dir};
+use super::lock::{DirectoryLock, leads_to};
+use crate::os::files::{FileExt, private_options};
 use crate::os::system::allocate;
 use base16ct::lower::encode_string as hex;
 use std::collections::BTreeMap;
@@ -14,11 +15,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use ticketing_engine::cluster::disk::{FileId, Files, OpenError, Side, is_newer_marker};
 
-/// The files of one cluster, in a directory that is locked against other servers.
+/// The files of one cluster, in a directory that is locked against other servers if they are
+/// written.
 #[derive(Debug)]
 pub(crate) struct NodeFiles {
     names: Names,
-    lock: Arc<File>,
+    lock: Option<Arc<DirectoryLock>>,
     directory: File,
     open: BTreeMap<FileId, File>,
     /// Whether the directory was opened again, and all files but the marker were closed.
@@ -44,7 +46,11 @@ impl Names {
 
     /// Whether the slot has taken part in the cluster, or has a permit for it.
     pub(crate) fn has_marker(&self) -> bool {
-        self.path(FileId::Marker).exists()
+        self.marker().exists()
+    }
+
+    pub(super) fn marker(&self) -> PathBuf {
+        self.path(FileId::Marker)
     }
 
     /// Checks that the marker has no newer format. Changes nothing.
@@ -93,15 +99,20 @@ impl NodeFiles {
     /// # Errors
     /// If the directory cannot be used. The message says what to do.
     pub(crate) fn open(names: Names) -> Result<Self, StateError> {
-        let lock = Arc::new(lock(&names.directory)?);
+        let lock = Arc::new(DirectoryLock::take(&names.directory)?);
         check_state_dir(&names.directory)?;
         let path = names.directory.clone();
         Self::with_lock(names, lock).map_err(|error| StateError::Io(path, error))
     }
 
-    pub(super) fn with_lock(names: Names, lock: Arc<File>) -> io::Result<Self> {
+    pub(super) fn with_lock(names: Names, lock: Arc<DirectoryLock>) -> io::Result<Self> {
+        Ok(Self { lock: Some(lock), ..Self::unlocked(names)? })
+    }
+
+    /// Only for reading.
+    pub(super) fn unlocked(names: Names) -> io::Result<Self> {
         let directory = File::open(&names.directory)?;
-        Ok(Self { names, lock, directory, open: BTreeMap::new(), is_left: false })
+        Ok(Self { names, lock: None, directory, open: BTreeMap::new(), is_left: false })
     }
 
     /// Uses a file, which stays open. An error names it.
@@ -120,8 +131,8 @@ impl NodeFiles {
         done.map_err(|error| self.names.name_in(file, &error))
     }
 
-    fn has_lock(&self) -> io::Result<bool> {
-        leads_to(&self.names.directory.join(FILE_NAME_LOCK), &self.lock)
+    fn lock(&self) -> io::Result<&Arc<DirectoryLock>> {
+        self.lock.as_ref().ok_or_else(|| ErrorKind::ReadOnlyFilesystem.into())
     }
 }
 
@@ -130,12 +141,6 @@ fn options() -> fs::OpenOptions {
     let mut options = private_options();
     options.read(true).write(true).truncate(false);
     options
-}
-
-fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
-    let own = open.metadata()?;
-    let found = unless_missing(fs::metadata(path))?;
-    Ok(found.is_some_and(|found| is_same(&found, &own)))
 }
 
 fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
@@ -205,13 +210,14 @@ impl Files for NodeFiles {
                 return Ok(false);
             }
         }
-        Ok(!self.is_left && self.has_lock()?)
+        Ok(!self.is_left && self.lock()?.is_in_place(&self.names.directory)?)
     }
 
     fn open_again(&mut self) -> io::Result<Self> {
-        let lock = match self.has_lock()? {
-            true => Arc::clone(&self.lock),
-            false => Arc::new(lock(&self.names.directory).map_err(io::Error::other)?),
+        let (lock, path) = (self.lock()?, &self.names.directory);
+        let lock = match lock.is_in_place(path)? {
+            true => Arc::clone(lock),
+            false => Arc::new(lock.take_again(path).map_err(io::Error::other)?),
         };
         // Removed files have their space until they are closed, and the new ones may need it.
         self.open.retain(|file, _| *file == FileId::Marker);

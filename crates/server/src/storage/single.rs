@@ -9,17 +9,21 @@
 
 mod versions;
 
-use super::directory::{FILE_NAME_LOCK, FILE_NAME_LOCKS, StateError, lock};
+use super::directory::{FILE_NAME_LOCK, FILE_NAME_LOCKS, StateError};
+use super::lock::DirectoryLock;
 use super::node_files::Names;
 use super::state_file::{Head, RunState, in_log, read_in_log};
-use crate::os::files::is_same;
+use crate::limits::TOKEN_LIMIT;
 use crate::os::memory;
 use crate::storage::checked_file::{self, ReadError, Sector};
 use std::cell::RefCell;
-use std::fs::{self, File, TryLockError};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use ticketing_engine::cluster::log::old_leases::lease_seconds_for;
 use ticketing_engine::requests::{Clients, FinalState, Persisted};
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, Loader, LockTable, SnapshotFault, lease_time};
@@ -27,7 +31,7 @@ use tracing::warn;
 
 pub(crate) use versions::check_versions;
 
-const FILE_NAME: &str = "state";
+pub(super) const FILE_NAME: &str = "state";
 const FILE_NAME_CLIENTS: &str = "clients";
 /// Size of the pieces in which the locks are read.
 const PIECE_SIZE_BYTES: usize = 64 * 1024;
@@ -36,11 +40,23 @@ const LOCK_NOTE: &str =
     "A Ticketing server uses this directory. Do not remove or copy its files.\n";
 
 /// An open state directory, locked against other servers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct StateDir {
     path: PathBuf,
     /// Replaced if the directory was.
-    lock: RefCell<File>,
+    lock: RefCell<Arc<DirectoryLock>>,
+    displacement: Displacement,
+}
+
+/// Whether the directory was replaced, and a write has found another server in the new one. That
+/// server grants without knowing our locks, so this one has to end, and never write there again.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Displacement(Arc<AtomicBool>);
+
+impl Displacement {
+    pub(crate) fn has_happened(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 /// What the directory says about the previous run.
@@ -81,6 +97,17 @@ impl Predecessor {
         Self { persisted, ..Self::UNKNOWN }
     }
 
+    /// The same after a cluster has used the directory, and has left leases that run for this time.
+    pub(crate) fn after_cluster(own: Option<Self>, time_left: Duration, token_last: u64) -> Self {
+        let persisted = Persisted { lease_seconds_max: 0, token_ceiling: 0 };
+        let own = own.unwrap_or(Self::new(Head { persisted, run_state: RunState::Running }, None));
+        let persisted = Persisted {
+            lease_seconds_max: own.persisted.lease_seconds_max.max(lease_seconds_for(time_left)),
+            token_ceiling: own.persisted.token_ceiling.max(token_last.min(TOKEN_LIMIT - 1)),
+        };
+        Self { persisted, lease_time_left: own.lease_time_left.max(time_left), ..own }
+    }
+
     fn new(head: Head, table: Option<LockTable>) -> Self {
         let Head { persisted, run_state } = head;
         let (end, lease_time_left) = match run_state {
@@ -103,7 +130,8 @@ impl StateDir {
         now: Instant,
     ) -> Result<(Self, Option<Predecessor>), StateError> {
         let in_path = |error| StateError::Io(path.to_owned(), error);
-        let state = Self { path: path.to_owned(), lock: RefCell::new(lock(path)?) };
+        let lock = RefCell::new(Arc::new(DirectoryLock::take(path)?));
+        let state = Self { path: path.to_owned(), lock, displacement: Displacement::default() };
         check_versions(path)?;
         let predecessor = match read(path, Loader::new(hash_seed, now))? {
             Some(predecessor) => Some(predecessor),
@@ -112,12 +140,6 @@ impl StateDir {
             None => None,
         };
         Ok((state, predecessor))
-    }
-
-    /// Whether a server uses the directory now.
-    pub(crate) fn is_in_use(path: &Path) -> bool {
-        let lock = File::open(path.join(FILE_NAME_LOCK));
-        lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))
     }
 
     /// Whether an earlier run has left its state there.
@@ -144,12 +166,12 @@ impl StateDir {
     }
 
     /// The lock stays until the result is dropped too.
-    pub(super) fn share_lock(&self) -> io::Result<File> {
-        self.lock.borrow().try_clone()
+    pub(super) fn share_lock(&self) -> Arc<DirectoryLock> {
+        Arc::clone(&self.lock.borrow())
     }
 
-    pub(super) fn try_clone(&self) -> io::Result<Self> {
-        Ok(Self { path: self.path.clone(), lock: RefCell::new(self.share_lock()?) })
+    pub(crate) fn displacement(&self) -> Displacement {
+        self.displacement.clone()
     }
 
     /// What an operator has to know about a new directory.
@@ -279,15 +301,20 @@ impl StateDir {
     }
 
     fn has_lock(&self) -> io::Result<bool> {
-        let own = self.lock.borrow().metadata()?;
-        let is_own = |file: fs::Metadata| is_same(&file, &own);
-        Ok(fs::metadata(self.path.join(FILE_NAME_LOCK)).is_ok_and(is_own))
+        self.lock.borrow().is_in_place(&self.path)
     }
 
     /// Locks the directory again if it was emptied or replaced while the server ran.
     fn keep_lock(&self) -> Result<(), StateError> {
+        if self.displacement.has_happened() {
+            return Err(StateError::InUse(self.path.clone()));
+        }
         if !self.has_lock().map_err(|error| self.fault(error))? {
-            self.lock.replace(lock(&self.path)?);
+            let taken = self.lock.borrow().take_again(&self.path);
+            if let Err(StateError::InUse(_)) = taken {
+                self.displacement.0.store(true, Ordering::Relaxed);
+            }
+            self.lock.replace(Arc::new(taken?));
             warn!("TICKETING_STATE_DIR was emptied or replaced; its files are written again");
         }
         Ok(())
@@ -302,7 +329,7 @@ impl StateDir {
         if self.is_marked()? {
             Ok(())
         } else {
-            self.lock.borrow_mut().write_all(LOCK_NOTE.as_bytes())
+            self.lock.borrow().file().write_all(LOCK_NOTE.as_bytes())
         }
     }
 
@@ -315,12 +342,24 @@ impl StateDir {
     }
 
     fn is_marked(&self) -> io::Result<bool> {
-        Ok(self.lock.borrow().metadata()?.len() > 0)
+        Ok(self.lock.borrow().file().metadata()?.len() > 0)
     }
 }
 
+/// A token that the last single server in the directory has reached. `None` if no file says so.
+pub(super) fn recorded_token(path: &Path) -> Option<u64> {
+    // Opening a pipe would wait for another process.
+    let file = Some(path.join(FILE_NAME)).filter(|file| file.is_file())?;
+    let head = match checked_file::read_sector(&file) {
+        Ok(Some(sector)) if read_in_log(&sector).is_some() => return read_in_log(&sector),
+        Ok(sector) => Head::read(&sector?),
+        Err(_) => read_without_checksum(&file).ok()?,
+    };
+    Some(head?.persisted.token_ceiling)
+}
+
 /// Reads what the previous run left. `None` if there is no state file.
-fn read(path: &Path, mut loader: Loader) -> Result<Option<Predecessor>, StateError> {
+pub(super) fn read(path: &Path, mut loader: Loader) -> Result<Option<Predecessor>, StateError> {
     let file = path.join(FILE_NAME);
     let head = match checked_file::read_sector(&file) {
         Ok(None) => return Ok(None),

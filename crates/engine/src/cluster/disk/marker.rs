@@ -86,6 +86,8 @@ struct Fields {
     second_log_size_bytes: u64,
     #[prost(uint64, tag = "12")]
     first_sequence: u64,
+    #[prost(uint32, tag = "13")]
+    foreign_lease_seconds: u32,
 }
 
 impl Marker {
@@ -113,6 +115,7 @@ impl Marker {
             group,
             beginning_token_floor: beginning.token_floor,
             old_lease_seconds: beginning.old_lease_seconds.into(),
+            foreign_lease_seconds: beginning.foreign_lease_seconds.into(),
             ..Fields::default()
         };
         let fields = match self.standing {
@@ -150,6 +153,7 @@ impl Marker {
         let beginning = Beginning {
             token_floor: fields.beginning_token_floor,
             old_lease_seconds: fields.old_lease_seconds.try_into().ok()?,
+            foreign_lease_seconds: fields.foreign_lease_seconds.try_into().ok()?,
         };
         let standing = match fields.kind {
             kind::MEMBER => {

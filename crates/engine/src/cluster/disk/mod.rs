@@ -17,6 +17,7 @@
 //! So the older file never passes for the whole log.
 
 mod files;
+pub mod foreign;
 mod found;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;

@@ -41,6 +41,13 @@ pub struct Restart {
     pub(crate) resumed: Option<Box<Resumed>>,
 }
 
+impl Restart {
+    /// Lets the first start of the cluster wait for leases of another identity that end then.
+    pub const fn wait_for_foreign_leases(&mut self, until: Instant) {
+        self.past.foreign_leases_until = until;
+    }
+}
+
 /// A member that goes on in this process.
 pub(crate) struct Resumed {
     pub(crate) member: Member,

@@ -99,7 +99,8 @@ impl Stopped {
             version: head.version_known.try_into().ok()?,
         };
         let old_lease_seconds = head.old_lease_seconds.try_into().ok()?;
-        let beginning = Beginning { token_floor: head.token_floor, old_lease_seconds };
+        let beginning =
+            Beginning { token_floor: head.token_floor, old_lease_seconds, ..Beginning::default() };
         let member = Member { group: head.group, node: NodeId::from_u64(head.node)?, beginning };
         let snapshot = Snapshot { meta, form: Stored::Timed, time };
         Some(Self { member, record, snapshot, data: file })

@@ -7,6 +7,7 @@ use super::marker::Marker;
 use super::record::{BLOCK_SIZE_BYTES, HEAD_SIZE_BYTES, Record};
 use super::simulated::{Directory, SimulatedFiles};
 use super::*;
+use std::time::Duration;
 use ticketing_lock_core::lease_time;
 use ticketing_test_models::network::Random;
 
@@ -48,7 +49,7 @@ fn leases_go_on_from_the_time_of_their_records() {
         let resumed = restart.resumed.expect("a member");
         assert_eq!((restart.finding, resumed.restart_count), (WHOLE, restart_count));
         // The first one began two seconds before the last record.
-        let left = lease_time(8) - std::time::Duration::from_secs(RECORD_COUNT - 1);
+        let left = lease_time(8) - Duration::from_secs(RECORD_COUNT - 1);
         assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
     }
 }
@@ -61,7 +62,7 @@ fn the_time_of_a_record_without_entries_counts_against_the_leases() {
     idle.write.commit -= 1;
     append(&mut store, idle).expect("the disk works");
     let resumed = open(files, &SETTINGS, NOW).expect("it starts").1.resumed.expect("a member");
-    let left = lease_time(8) - std::time::Duration::from_secs(RECORD_COUNT);
+    let left = lease_time(8) - Duration::from_secs(RECORD_COUNT);
     assert_eq!(resumed.replica.table().next_deadline(), Some(NOW.after(left)));
 }
 
@@ -396,6 +397,36 @@ fn a_power_cut_at_any_write_of_an_import_loses_nothing() {
         files.cut_power(|| random.below(3) < seed);
         assert_eq!(finding(&files), whole, "after {fuse} changes, seed {seed}");
         assert!(files.has_member() && files.directory().content(FileId::Life).is_none());
+    }
+}
+
+#[test]
+fn another_identity_learns_how_long_the_leases_may_run_and_changes_nothing() {
+    let left = |mut files: SimulatedFiles| {
+        let before = contents(&files);
+        let left = foreign::logged_lease_time_left(&mut files, [1; 16], SETTINGS.memory_left);
+        assert_eq!(contents(&files), before);
+        left
+    };
+    assert_eq!(left(written(&[]).0), Duration::ZERO);
+    assert_eq!(left(written(&sample()[..2]).0), Duration::ZERO);
+    let mut idle = record(RECORD_COUNT + 2);
+    (idle.write.entries, idle.write.commit) = (Vec::new(), RECORD_COUNT + 1);
+    let (files, mut store) = written(&sample());
+    append(&mut store, idle).expect("the disk works");
+    assert_eq!(left(files), lease_time(8) - Duration::from_secs(2));
+
+    let mut uncommitted = record(1);
+    uncommitted.write.commit -= 1;
+    let (files, mut store) = written(&sample()[..2]);
+    append(&mut store, uncommitted).expect("the disk works");
+    assert_eq!(left(files), lease_time(8));
+
+    assert!((Duration::from_secs(1)..lease_time(250)).contains(&left(released("stopped"))));
+    let mut permitted = written(&sample()[..2]).0;
+    permit(&mut permitted, SETTINGS.slot, 1).expect("its own");
+    for unknown in [released("crashed"), changed(LOG, Vec::clear), permitted] {
+        assert_eq!(left(unknown), lease_time(250));
     }
 }
 

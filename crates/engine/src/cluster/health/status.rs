@@ -30,6 +30,8 @@ pub struct NodeStatus {
     pub old_leases: Option<OldLeases>,
     /// Why the state directory cannot be written, if it cannot.
     pub disk_fault: Option<String>,
+    /// Whether it leads, and serves nobody until its first entry is committed.
+    pub is_first_entry_pending: bool,
     /// How long the records of its log took. `None` without a state directory.
     pub syncs: Option<Histogram>,
     /// Whether the disk lacks the last change of the members.

@@ -1,4 +1,5 @@
-//! The wait for the leases of an identity's last epoch, or of a single server's last run.
+//! The wait for the leases of an identity's last epoch, of a single server's last run, or of
+//! another server or cluster that has used a state directory.
 //!
 //! That time is itself a lock in the replicated table, on a key that no client can name. So it ends
 //! like every lease, and every node knows of it, whichever leads and whenever it has joined.
@@ -26,14 +27,19 @@ pub(crate) const fn wait_command(lease_seconds: u8) -> Command<'static> {
     Command::Acquire { owner, wait_seconds: 0, lease_seconds, keys, since: 0 }
 }
 
+/// The shortest lease that takes at least this time.
+pub fn lease_seconds_for(time: Duration) -> u8 {
+    time.as_nanos().div_ceil(lease_time(1).as_nanos()).try_into().unwrap_or(u8::MAX)
+}
+
 /// Adds a wait of at least this time to a table that no log has yet, and lifts its limits.
 pub(crate) fn begin_wait(table: &mut LockTable, time: Duration, now: Instant) {
-    let seconds = time.as_nanos().div_ceil(lease_time(1).as_nanos());
+    let seconds = lease_seconds_for(time);
     if seconds > 0 {
         let limits = TableLimits { key_count_max: u32::MAX, ..table.limits() };
         table.set_memory_left(usize::MAX);
         table.apply(Command::Configure { limits }, now, &mut |_| {});
-        table.apply(wait_command(seconds.try_into().unwrap_or(u8::MAX)), now, &mut |_| {});
+        table.apply(wait_command(seconds), now, &mut |_| {});
         assert!(OldLeases::of(table, now).is_some(), "no wait is longer than the longest lease");
     }
 }
@@ -48,22 +54,39 @@ pub(crate) fn end_wait(table: &mut LockTable, now: Instant) -> Duration {
 }
 
 /// How long the wait still takes.
-#[derive(Clone, Copy, Debug)]
-pub struct OldLeases(Duration);
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OldLeases {
+    time_left: Duration,
+    is_foreign: bool,
+}
 
 impl OldLeases {
     /// `None` if the table has no such lock.
     pub(crate) fn of(table: &LockTable, now: Instant) -> Option<Self> {
-        Some(Self(table.key_state(OLD_LEASES_KEY, now)?.holder?.lease_left))
+        let time_left = table.key_state(OLD_LEASES_KEY, now)?.holder?.lease_left;
+        Some(Self { time_left, is_foreign: false })
+    }
+
+    /// The wait for the leases of another server or cluster.
+    pub(crate) const fn foreign(time_left: Duration) -> Self {
+        Self { time_left, is_foreign: true }
+    }
+
+    pub const fn is_foreign(self) -> bool {
+        self.is_foreign
     }
 
     pub(crate) const fn time_left(self) -> Duration {
-        self.0
+        self.time_left
     }
 }
 
 impl fmt::Display for OldLeases {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the leases from before a crash, {:.0} s", self.0.as_secs_f64())
+        let origin = match self.is_foreign {
+            true => "that another server or cluster has left in a node's TICKETING_STATE_DIR",
+            false => "from before a crash",
+        };
+        write!(f, "the leases {origin}, {:.0} s", self.time_left.as_secs_f64())
     }
 }

@@ -16,11 +16,13 @@
 //!
 //! The same rounds bootstrap a further epoch of the identity, if a majority of the directories has
 //! a permit. The permits show which tokens may have been granted, and the new epoch grants nothing
-//! until every lease of the last one is over.
+//! until every lease of the last one is over. The first epoch waits in the same way for the leases
+//! that another server or cluster has left in a directory.
 
 mod reasons;
 
 use super::past::{BootstrapSettings, Past, Permit, Promise};
+use crate::cluster::log::old_leases::lease_seconds_for;
 use crate::limits::{
     BOOTSTRAP_ROUND_TIME_MAX, JOIN_REQUEST_PAUSE, LIFE_TOKEN_COUNT_MAX, PEER_STATUS_TIME_MAX,
     STATUS_PAUSE,
@@ -348,6 +350,8 @@ impl Bootstrap {
             && self.is_linked(slot)
             && matches!(self.phase, Phase::Fresh)
             && self.names_this_process(incarnations)
+            // A coordinator of release 0.1.1 or earlier does not know of foreign leases.
+            && (!is_first || beginning.foreign_lease_seconds >= self.foreign_lease_seconds(now))
             && if is_first { self.may_bootstrap(now) } else { now >= self.past.again_from };
         // The next life waits for all that may have happened in the meantime.
         if !may || is_first && self.may_have_missed(round, incarnations) {
@@ -490,7 +494,12 @@ impl Bootstrap {
             may_bootstrap: self.may_bootstrap(now),
             may_begin_again: now >= self.past.again_from,
             record: self.record(now),
+            foreign_lease_seconds: Some(self.foreign_lease_seconds(now)),
         }
+    }
+
+    fn foreign_lease_seconds(&self, now: Instant) -> u8 {
+        lease_seconds_for(now.until(self.past.foreign_leases_until))
     }
 
     /// The status of another slot, if its process is linked and not a member.
@@ -508,14 +517,23 @@ impl Bootstrap {
         let all: Vec<_> = all.into_iter().collect::<Option<_>>()?;
         let clock_floor = self.settings.clock_floor(now);
         if all.iter().all(|status| status.may_bootstrap) {
-            return Some(Beginning { token_floor: clock_floor, old_lease_seconds: 0 });
+            let mut needs = all.iter().map(|status| status.foreign_lease_seconds);
+            let foreign_lease_seconds = needs.clone().flatten().max().unwrap_or(0);
+            // If a process would not wait as the leader, the bootstrap itself has to.
+            let may_begin = foreign_lease_seconds == 0 || needs.all(|need| need.is_some());
+            let first = Beginning { token_floor: clock_floor, ..Beginning::default() };
+            return may_begin.then_some(Beginning { foreign_lease_seconds, ..first });
         }
         let records: Vec<_> = all.iter().filter_map(|status| status.record).collect();
         let is_ready = all.iter().all(|status| status.may_begin_again);
         let floor = records.iter().map(|record| record.token_floor).max();
         let floor = floor.filter(|_| is_ready && records.len() > all.len() / 2)?;
         let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
-        Some(Beginning { token_floor, old_lease_seconds: LEASE_SECONDS_MAX })
+        Some(Beginning {
+            token_floor,
+            old_lease_seconds: LEASE_SECONDS_MAX,
+            ..Beginning::default()
+        })
     }
 
     /// Whether a process that is not a member may begin again, as far as it has said.

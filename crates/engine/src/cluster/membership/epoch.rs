@@ -1,10 +1,10 @@
 //! The epochs of an identity. Each one begins with a bootstrap and without locks. Clients may still
 //! rely on locks of the last one, so it grants nothing until the longest possible lease is over.
 
-use crate::cluster::log::old_leases::wait_command;
+use crate::cluster::log::old_leases::{OldLeases, wait_command};
 use crate::limits::{LIFE_OVER_TIME_MIN, LIFE_TOKEN_COUNT_MAX};
 use crate::peer::message::{Beginning, MemberReport};
-use ticketing_lock_core::{Command, Instant};
+use ticketing_lock_core::{Command, Instant, LockTable, lease_time};
 use ticketing_wire_codec::limits::TOKEN_MIN;
 
 /// The epoch of a member.
@@ -36,10 +36,22 @@ impl Epoch {
 
     /// What the first entry has to contain.
     pub(crate) fn first_commands(&self) -> impl Iterator<Item = Command<'static>> + use<> {
-        let Beginning { token_floor, old_lease_seconds: lease_seconds } = self.beginning;
+        let Beginning { token_floor, old_lease_seconds, foreign_lease_seconds } = self.beginning;
+        let lease_seconds = old_lease_seconds.max(foreign_lease_seconds);
         let wait = wait_command(lease_seconds);
         let floor = Command::RaiseTokenFloor { floor: token_floor.max(TOKEN_MIN) };
         [floor].into_iter().chain((lease_seconds > 0).then_some(wait))
+    }
+
+    /// The wait with which the epoch begins, unless it is over.
+    pub(crate) fn old_leases(&self, table: &LockTable, now: Instant) -> Option<OldLeases> {
+        let (seconds, leases) = (self.beginning.foreign_lease_seconds, OldLeases::of(table, now));
+        if seconds == 0 {
+            return leases;
+        }
+        // Until the first entry is applied, all of it is ahead.
+        let ahead = (table.token_last() == 0).then(|| lease_time(seconds));
+        leases.map(OldLeases::time_left).or(ahead).map(OldLeases::foreign)
     }
 
     /// Returns whether this member has been outnumbered for long enough to give up.

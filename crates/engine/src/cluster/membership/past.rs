@@ -51,6 +51,8 @@ pub(crate) struct Past {
     pub(crate) again_from: Instant,
     /// The round that the slot has promised last.
     pub(crate) promise: Option<Promise>,
+    /// When the leases end that another server or cluster has left in the directory.
+    pub(crate) foreign_leases_until: Instant,
 }
 
 /// The permission to count towards the majority that bootstraps a further epoch.

@@ -2,6 +2,7 @@
 
 use super::outlook::{IDENTITY_OVER, Outlook};
 use super::slots::Slots;
+use crate::cluster::log::old_leases::OldLeases;
 use std::fmt;
 
 /// Why a process is not a member yet.
@@ -17,6 +18,8 @@ pub enum WaitReason {
     Bootstrapping,
     /// No reachable process has cluster state, and some process must not bootstrap.
     CannotBootstrap,
+    /// The bootstrap waits for these leases, because a node of an earlier release would not.
+    ForeignLeases(OldLeases),
     /// No reachable process has cluster state, and the processes that this one promised to
     /// bootstrap with are gone. They may have bootstrapped without it.
     MaybeBootstrapped,
@@ -73,6 +76,7 @@ impl fmt::Display for WaitReason {
                  when), its slot was a member before, or it may have missed the bootstrap; \
                  {IDENTITY_OVER}"
             ),
+            Self::ForeignLeases(leases) => leases.fmt(f),
             Self::MaybeBootstrapped => write!(
                 f,
                 "no node has cluster state, and the processes that this one was about to \

@@ -21,7 +21,6 @@ use crate::cluster::health::round_trips::RoundTrips;
 use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::cluster::leader::leadership::Leadership;
-use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
@@ -329,8 +328,9 @@ impl Node {
             no_leader: leaderless.and_then(|log| self.liveness.no_leader(log, outlook, now)),
             missing: log.and_then(|log| self.liveness.missing(log, &silent, now)),
             silent,
-            old_leases: OldLeases::of(table, now),
+            old_leases: self.epoch.old_leases(table, now),
             disk_fault: self.disk_fault(now).map(str::to_owned),
+            is_first_entry_pending: !self.is_up_to_date(),
             syncs: self.journal.as_ref().map(Journal::syncs),
             is_change_unwritten: log.is_some_and(RaftLog::is_change_unwritten),
             failing_disks: self.liveness.failing_disks().collect(),

@@ -53,6 +53,18 @@ fn run(seed: u64) {
 }
 
 #[test]
+fn it_says_that_it_does_not_serve_until_its_first_entry_is_synced() {
+    let is_pending = |simulation: &Simulation| {
+        let process = simulation.slots[0].as_ref().expect("it runs");
+        process.engine.status(process.local(simulation.world.now)).is_first_entry_pending
+    };
+    let mut simulation = Simulation::single(1);
+    simulation.start(0);
+    assert!(is_pending(&simulation));
+    assert!(!is_pending(&Simulation::idle_single(1)));
+}
+
+#[test]
 fn seeds_keep_every_invariant() {
     seeds::run(10, run);
 }

@@ -37,6 +37,8 @@ pub(crate) struct Status {
     lease_limit: Option<u8>,
     /// Why a durable single server cannot write its log, if it cannot.
     disk_fault: Option<String>,
+    /// Whether a durable single server has not synced its log since its start.
+    is_unsynced: bool,
     /// Lines about links to other nodes and about disk space.
     fault_lines: String,
     credentials: CredentialFacts,
@@ -53,9 +55,9 @@ impl Status {
                 (table.key_count(), table.grant_count(), table.waiter_count())
             }),
         };
-        let (node, disk_fault) = match log {
-            Some((single, true)) => (None, single.disk_fault),
-            other => (other.map(|(node, _)| node), None),
+        let (node, disk_fault, is_unsynced) = match log {
+            Some((single, true)) => (None, single.disk_fault, single.is_first_entry_pending),
+            other => (other.map(|(node, _)| node), None, false),
         };
         let mut fault_lines = shared.link_faults.text();
         if let Some(reason) = &disk_fault {
@@ -85,6 +87,7 @@ impl Status {
             time_to_active: shared.time_to_active(),
             lease_limit: shared.lease_limit(),
             disk_fault,
+            is_unsynced,
             fault_lines,
             credentials: credentials.facts(),
         }
@@ -106,7 +109,9 @@ impl Status {
                 Some(DISK_FAULT.to_owned())
             }
             Some(node) => node.waiting_for(),
-            None if self.time_to_active.is_zero() => None,
+            None if self.time_to_active.is_zero() => {
+                self.is_unsynced.then(|| "the first sync of TICKETING_STATE_DIR".to_owned())
+            }
             None => {
                 let seconds = self.time_to_active.as_secs_f64();
                 Some(format!("the predecessor's leases, {seconds:.1} s"))

@@ -125,10 +125,11 @@ async fn report(peers: Arc<Peers>) {
                 last = now;
             }
             match (status.old_leases, was_waiting) {
+                (Some(leases), false) if leases.is_foreign() => warn!("waiting for {leases}"),
                 (Some(leases), false) => {
                     warn!("beginning again; waiting for {leases}")
                 }
-                (None, true) => info!("the leases from before the crash are over"),
+                (None, true) => info!("the old leases are over"),
                 _ => {}
             }
             was_waiting = status.old_leases.is_some();

@@ -40,16 +40,19 @@ impl Disk {
     }
 
     /// Records the first limits, then new ones whenever the engine needs them. Records them again
-    /// if the files were removed.
-    pub(crate) async fn persist_wanted(self, shared: Arc<Shared>) {
+    /// if the files were removed. Returns if another server has the directory.
+    pub(crate) async fn persist_wanted(&self, shared: &Shared) {
         let mut is_failing = false;
         let (mut first, mut recorded) = (Some(self.first), self.first);
         loop {
             while let Some(wanted) = first.or_else(|| shared.wanted()) {
                 let written = pin!(self.run(move |state| state.write_running(wanted)));
-                let result = in_time(written, || fail(&shared, &mut is_failing, NO_ANSWER)).await;
+                let result = in_time(written, || fail(shared, &mut is_failing, NO_ANSWER)).await;
                 if let Err(error) = result {
-                    fail(&shared, &mut is_failing, &error.to_string());
+                    if let StateError::InUse(_) = error {
+                        return;
+                    }
+                    fail(shared, &mut is_failing, &error.to_string());
                     time::sleep(DISK_RETRY_PAUSE).await;
                     continue;
                 }
@@ -62,7 +65,7 @@ impl Disk {
             let notified = time::timeout(crate::limits::DISK_LOOK_PAUSE, shared.disk.notified());
             if notified.await.is_err() {
                 let is_lost = pin!(self.run(StateDir::is_lost));
-                let is_lost = in_time(is_lost, || fail(&shared, &mut is_failing, NO_ANSWER)).await;
+                let is_lost = in_time(is_lost, || fail(shared, &mut is_failing, NO_ANSWER)).await;
                 first = (is_lost || is_failing).then_some(recorded);
             }
         }

@@ -13,7 +13,7 @@ use crate::net::shared::engines::Engines;
 use crate::net::start_error::StartError;
 use crate::storage::directory::StateError;
 use crate::storage::durable::{DurableFiles, explain, without_log};
-use crate::storage::single::{Predecessor, RunEnd};
+use crate::storage::single::{Displacement, Predecessor, RunEnd};
 use crate::storage::start::Start;
 use std::path::Path;
 use std::sync::Arc;
@@ -28,7 +28,10 @@ use tracing::{error, info, warn};
 
 /// The thread that writes the log.
 #[derive(Debug)]
-pub(crate) struct DurableDisk(NodeDisk<DurableFiles>);
+pub(crate) struct DurableDisk {
+    thread: NodeDisk<DurableFiles>,
+    displacement: Displacement,
+}
 
 /// Creates the engine, with the log of a predecessor that has crashed, or else with a new one.
 pub(crate) fn durable_server(
@@ -55,8 +58,9 @@ pub(crate) fn durable_server(
     engine.allow_long_holds(settings.long_holds);
     store.files_mut().use_log(engine.table().token_last()).map_err(StartError::State)?;
     let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
-    let disk = NodeDisk::start(store, &shared).map_err(StartError::State)?;
-    Ok((shared, DurableDisk(disk)))
+    let displacement = store.files_mut().state().displacement();
+    let thread = NodeDisk::start(store, &shared).map_err(StartError::State)?;
+    Ok((shared, DurableDisk { thread, displacement }))
 }
 
 /// What the state directory is opened with.
@@ -69,7 +73,7 @@ struct Opening<'a> {
 
 impl Opening<'_> {
     fn resume_or_found(&self) -> Result<(Store<DurableFiles>, Restart), StartError> {
-        let (state, mut predecessor) = open_state(self.path, self.node.hash_seed, self.now)?;
+        let (state, mut predecessor) = open_state(self.path, true, self.node.hash_seed, self.now)?;
         let mut files = DurableFiles::new(state).map_err(StartError::State)?;
         if let Some(in_log) = predecessor.as_mut().filter(|known| known.end == RunEnd::InLog) {
             let (store, restart) = self.open(files).map_err(|error| self.fault(error))?;
@@ -139,10 +143,10 @@ impl Opening<'_> {
     }
 }
 
-/// Logs when the disk fails, and when it works again.
-pub(crate) async fn report_disk(shared: Arc<Shared>) {
+/// Logs when the disk fails, and when it works again. Returns if another server has the directory.
+async fn watch_disk(shared: &Shared, displacement: Displacement) {
     let mut was_failing = false;
-    loop {
+    while !displacement.has_happened() {
         time::sleep(DISK_REPORT_PAUSE).await;
         let fault = shared.cluster(|engine, now| engine.status(now).disk_fault).flatten();
         match (&fault, was_failing) {
@@ -169,11 +173,16 @@ pub(crate) async fn answer_requests(shared: &Shared) {
 }
 
 impl DurableDisk {
+    /// Runs as long as the server has its directory.
+    pub(crate) fn watch<'a>(&self, shared: &'a Shared) -> impl Future<Output = ()> + use<'a> {
+        watch_disk(shared, self.displacement.clone())
+    }
+
     /// Ends the log after the last session, and records the locks as every single server does.
     pub(crate) async fn close(self, shared: Arc<Shared>) {
         let until = time::Instant::now() + SAVE_TIME_MAX;
-        self.0.close(&shared).await;
-        let written = self.0.end_with(move |files| {
+        self.thread.close(&shared).await;
+        let written = self.thread.end_with(move |files| {
             let stopped = shared.take_final_state().ok_or("the log is not complete")?;
             files.state().write_out_of_log(&stopped).map_err(|error| error.to_string())?;
             Ok(stopped.table.grant_count())

@@ -1,11 +1,14 @@
 //! The state directory of a cluster node: read at the start, and then written by a thread of its
 //! own. The thread holds the engine's lock only between two jobs.
 
+use crate::config::ClusterConfig;
 use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
 use crate::net::shared::Shared;
 use crate::os::memory;
 use crate::storage::directory::StateError;
+use crate::storage::foreign::ForeignLocks;
 use crate::storage::node_files::{Names, NodeFiles};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Thread};
@@ -22,14 +25,21 @@ use tracing::{error, info, warn};
 /// # Errors
 /// If the directory cannot be used. The message says what to do.
 pub(crate) fn restart(
-    names: &Names,
+    path: &Path,
+    config: &ClusterConfig,
     settings: NodeSettings,
     log_id: [u8; 32],
     now: Instant,
 ) -> Result<(Node, Store<NodeFiles>), StateError> {
-    let opened =
-        disk::open(NodeFiles::open(names.clone())?, &open_settings(&settings, log_id), now);
-    let (store, restart) = opened.map_err(|error| names.explain(error))?;
+    let names = Names::new(path, &config.fingerprint());
+    let files = NodeFiles::open(names.clone())?;
+    let foreign = ForeignLocks::of_node(path, config)?;
+    let opened = disk::open(files, &open_settings(&settings, log_id), now);
+    let (store, mut restart) = opened.map_err(|error| names.explain(error))?;
+    if let Some(foreign) = foreign {
+        warn!("{foreign}");
+        restart.wait_for_foreign_leases(now.after(foreign.time_left));
+    }
     match restart.finding {
         Finding::Damaged(_) | Finding::OtherSlot(_) => warn!("{}", restart.finding),
         Finding::NoLog | Finding::Resumed { .. } => info!("{}", restart.finding),

@@ -9,6 +9,7 @@ use crate::net::shared::engines::Engines;
 use crate::net::start_error::StartError;
 use crate::storage::directory::StateError;
 use crate::storage::durable::without_log;
+use crate::storage::foreign::ForeignLocks;
 use crate::storage::node_files::Names;
 use crate::storage::single::{Predecessor, RunEnd, StateDir};
 use crate::storage::start::Start;
@@ -29,10 +30,8 @@ pub(crate) fn single_server(
     let (state, mut predecessor) = match &settings.state_dir {
         None => (None, None),
         Some(path) => {
-            let (state, predecessor) = open_state(path, engine_settings.hash_seed, clock.now())?;
-            if predecessor.as_ref().is_some_and(|known| known.end == RunEnd::InLog) {
-                return Err(StartError::State(StateError::InLog(path.clone())));
-            }
+            let (state, predecessor) =
+                open_state(path, false, engine_settings.hash_seed, clock.now())?;
             (Some(state), predecessor)
         }
     };
@@ -64,6 +63,7 @@ pub(crate) fn single_server(
 /// Opens the state directory, and reads what the previous run has left. Changes nothing.
 pub(super) fn open_state(
     path: &Path,
+    is_durable: bool,
     hash_seed: [u8; 16],
     now: Instant,
 ) -> Result<(StateDir, Option<Predecessor>), StartError> {
@@ -73,6 +73,18 @@ pub(super) fn open_state(
     if !knows_tokens && Names::single(path).has_marker() {
         // Without `state`, nothing says that this log is the newest record.
         predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
+    }
+    let is_in_log = predecessor.as_ref().is_some_and(|known| known.end == RunEnd::InLog);
+    if is_in_log && !is_durable {
+        return Err(StartError::State(StateError::InLog(path.to_owned())));
+    }
+    if let Some((foreign, token_last)) = ForeignLocks::of_single(path) {
+        if is_in_log {
+            // A log that is resumed cannot begin with a wait, and this one is outdated anyway.
+            predecessor = Some(without_log(&state, 0).map_err(StartError::State)?);
+        }
+        warn!("{foreign}");
+        predecessor = Some(Predecessor::after_cluster(predecessor, foreign.time_left, token_last));
     } else if predecessor.is_none() {
         warn!("{}", StateDir::describe_new(path));
     }

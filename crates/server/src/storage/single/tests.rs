@@ -110,7 +110,7 @@ fn a_server_whose_directory_was_taken_over_does_not_write_to_it() {
     let root = tempfile::tempdir().expect("a directory");
     let (first, _) = reopen(root.path());
     first.begin(PROMISE).expect("written");
-    LOSSES[1](root.path());
+    fs::remove_dir_all(root.path()).expect("ours");
     let (second, _) = reopen(root.path());
     let persisted = Persisted { lease_seconds_max: 250, ..PROMISE };
     second.begin(persisted).expect("written");
@@ -119,6 +119,8 @@ fn a_server_whose_directory_was_taken_over_does_not_write_to_it() {
         assert!(matches!(error, StateError::InUse(_)), "{error}");
     }
     drop(second);
+    let error = first.write_running(PROMISE).expect_err("the other one has left locks");
+    assert!(matches!(error, StateError::InUse(_)) && first.displacement().has_happened());
     assert_eq!(reopen(root.path()).1.expect("a run").persisted, persisted);
 }
 

@@ -251,6 +251,75 @@ fn damage_counts_as_a_crash_of_a_plain_server_and_tokens_go_on() {
 }
 
 #[test]
+fn zeros_in_place_of_the_log_file_in_use_count_as_damage() {
+    let home = Home::new();
+    let server = home.start(DURABLE);
+    let (mut client, second) = (Client::open(server.address()), home.state().join("log-single.1"));
+    let has_begun = || {
+        let mut first = [0];
+        File::open(&second).and_then(|file| file.read_at(&mut first, 0)).expect("a log file");
+        first != [0]
+    };
+    let (unheld, key) = (Token::new(1 << 50).expect("not 0"), "x".repeat(128));
+    // Releases fill the log, and leave the table empty.
+    let filling: Vec<_> = (1..=5_000).flat_map(|it| release(it, unheld, &key)).collect();
+    for _ in (0..100).take_while(|_| !has_begun()) {
+        client.send(&filling);
+        (0..5_000).for_each(|_| assert!(matches!(client.receive(), Reply::NotHeld { .. })));
+    }
+    eventually("the second log file begins", has_begun);
+    take(&server, "k", 250);
+    server.kill();
+    let size = second.metadata().expect("there").len();
+    File::create(&second).and_then(|file| file.set_len(size)).expect("ours");
+
+    let server = home.start(DURABLE);
+    assert_eq!(ask(&server, &acquire(1, 0, 1, "k")), not_active(1));
+    home.wait_for_log("the locks of the last run are lost");
+}
+
+#[test]
+fn removing_the_file_lock_lets_no_second_server_in() {
+    for setting in [PLAIN, DURABLE] {
+        let home = Home::new();
+        let server = home.start(setting);
+        let token = take(&server, "k", 250);
+        // The server would make the file again.
+        server.while_stopped(|| {
+            fs::remove_file(home.state().join("lock")).expect("ours");
+            let state = home.state().display().to_string();
+            // A server that is not refused would run for ever.
+            for command in [&["check"], PLAIN] {
+                let own = ["--listen", "127.0.0.1:0", "--state-dir", &state];
+                let refused = run(&[&own, setting, command].concat(), &[]);
+                assert_eq!(refused.status.code(), Some(1), "{}", refused.errors);
+                assert!(refused.errors.contains("in use by another server"), "{}", refused.errors);
+            }
+        });
+        pass_on(&server, "k", token);
+    }
+}
+
+#[test]
+fn a_server_ends_if_another_has_begun_in_the_place_of_its_directory() {
+    for setting in [PLAIN, DURABLE] {
+        let home = Home::new();
+        let first = home.start(setting);
+        take(&first, "old", 250);
+        let state = home.state().display().to_string();
+        let second = first.while_stopped(|| {
+            fs::remove_dir_all(home.state()).expect("ours");
+            Server::start(&[&["--state-dir", &state], setting].concat())
+        });
+        let token = take(&second, "k", 250);
+        assert_eq!(first.wait().code(), Some(3));
+        home.wait_for_log("another server runs in the new one");
+        second.stop();
+        pass_on(&home.start(setting), "k", token);
+    }
+}
+
+#[test]
 fn files_that_are_removed_are_written_again_each_time() {
     let home = Home::new();
     let mut server = home.start(DURABLE);
@@ -357,6 +426,20 @@ fn the_directories_of_all_releases_open_whole() {
         } else if name == "single-killed" || commit == "37c7201" {
             assert!(home.wait_left() > Some(200.0), "{commit} {name}");
         } else {
+            fixture.expect_locks(&mut Client::open(server.address()));
+        }
+    }
+}
+
+#[test]
+fn the_locks_of_a_released_durable_server_go_on_after_its_crash_or_stop() {
+    for end in ["killed", "killed-after-restarts", "stopped"] {
+        let fixture = Fixture::read("c947ddb", &format!("single-durable-{end}"));
+        for crash_count in 0..2 {
+            let home = Home::new();
+            fixture.copy(0, &home.state());
+            (0..crash_count).for_each(|_| home.start(DURABLE).kill());
+            let server = home.start(DURABLE);
             fixture.expect_locks(&mut Client::open(server.address()));
         }
     }

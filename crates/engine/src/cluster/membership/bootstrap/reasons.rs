@@ -1,10 +1,11 @@
 //! Finds out what keeps a process from becoming a member.
 
 use super::Bootstrap;
+use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::past::NEVER;
 use crate::cluster::membership::waiting::WaitReason;
-use ticketing_lock_core::Instant;
+use ticketing_lock_core::{Instant, lease_time};
 
 impl Bootstrap {
     /// Why this process is not a member yet.
@@ -24,6 +25,8 @@ impl Bootstrap {
             WaitReason::NoStatus { slots: absent, was_member: self.past.was_member }
         } else if !unlinked.is_empty() {
             WaitReason::NoLink(unlinked)
+        } else if let Some(seconds) = self.foreign_wait_before_bootstrap(now) {
+            WaitReason::ForeignLeases(OldLeases::foreign(lease_time(seconds)))
         } else if let Some(beginning) = self.beginning(now) {
             if beginning.is_first() {
                 WaitReason::Bootstrapping
@@ -41,6 +44,17 @@ impl Bootstrap {
         } else {
             WaitReason::CannotBootstrap
         }
+    }
+
+    /// The foreign leases for which the bootstrap itself waits, because a process does not know of
+    /// such leases.
+    fn foreign_wait_before_bootstrap(&self, now: Instant) -> Option<u8> {
+        let others = self.others().filter_map(|slot| self.fresh_status(slot, now));
+        let all = others.chain([self.own_status(now)]);
+        let needs = all.clone().map(|status| status.foreign_lease_seconds);
+        let is_held_up = all.clone().all(|status| status.may_bootstrap)
+            && needs.clone().any(|need| need.is_none());
+        needs.flatten().max().filter(|seconds| is_held_up && *seconds > 0)
     }
 
     /// Whether the state directory has locks that this process cannot use.

@@ -94,8 +94,11 @@ fn no_round_is_promised_after_a_majority_of_the_first_round_was_replaced() {
         assert_eq!(bootstrap.waiting(NOW), WaitReason::MaybeBootstrapped);
         let mut actions = Vec::new();
         bootstrap.tick(NOW, &mut actions);
-        let status =
-            PeerStatus::Fresh(FreshStatus { may_begin_again: true, ..FreshStatus::default() });
+        let status = PeerStatus::Fresh(FreshStatus {
+            may_begin_again: true,
+            foreign_lease_seconds: Some(0),
+            ..FreshStatus::default()
+        });
         assert!(actions.contains(&Action::Send(0, PeerMessage::Status(status))));
     }
 }
@@ -133,12 +136,57 @@ fn no_further_life_begins_before_every_process_is_ready_for_it() {
     let mut bootstrap = bootstrap(&round);
     let ready = NOW.after(Duration::from_secs(30));
     bootstrap.past.again_from = ready;
-    let beginning = Beginning { token_floor: 1, old_lease_seconds: 1 };
+    let beginning = Beginning { token_floor: 1, old_lease_seconds: 1, ..Beginning::default() };
     let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
     for (now, is_promised) in [(NOW, false), (ready, true)] {
         let (mut actions, own) = (Vec::new(), MemberState::default());
         bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
         assert_eq!(!actions.is_empty(), is_promised);
         assert_eq!(bootstrap.own_status(now).may_begin_again, is_promised);
+    }
+}
+
+#[test]
+fn a_round_that_would_not_outlast_the_foreign_leases_is_not_promised() {
+    let round = [10, 11, OWN];
+    let mut bootstrap = bootstrap(&round);
+    let end = NOW.after(ticketing_lock_core::lease_time(30));
+    bootstrap.past.foreign_leases_until = end;
+    for (now, seconds, is_promised) in
+        [(NOW, 0, false), (NOW, 29, false), (NOW, 30, true), (end, 0, true)]
+    {
+        let beginning = Beginning { foreign_lease_seconds: seconds, ..Beginning::default() };
+        let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
+        let (mut actions, own) = (Vec::new(), MemberState::default());
+        bootstrap.receive(COORDINATOR_SLOT, round[0], &prepare, own, now, &mut actions);
+        assert_eq!(!actions.is_empty(), is_promised, "{seconds} s");
+    }
+}
+
+/// `None` is what a process of release 0.1.1 says.
+#[test]
+fn the_first_epoch_waits_for_the_longest_foreign_lease_or_does_not_begin() {
+    let round = [10, 11, OWN];
+    for (needs, wait) in [
+        ([Some(0), Some(0)], Some(0)),
+        ([Some(30), Some(7)], Some(30)),
+        ([None, Some(0)], Some(0)),
+        ([None, Some(7)], None),
+    ] {
+        let mut bootstrap = bootstrap(&round);
+        for ((slot, incarnation), foreign_lease_seconds) in (0..).zip(round).zip(needs) {
+            let fresh = FreshStatus {
+                may_bootstrap: true,
+                foreign_lease_seconds,
+                ..FreshStatus::default()
+            };
+            let (status, own) =
+                (PeerMessage::Status(PeerStatus::Fresh(fresh)), MemberState::default());
+            bootstrap.receive(slot, incarnation, &status, own, NOW, &mut Vec::new());
+        }
+        let beginning = bootstrap.beginning(NOW);
+        assert_eq!(beginning.map(|first| first.foreign_lease_seconds), wait, "{needs:?}");
+        let is_held_up = matches!(bootstrap.waiting(NOW), WaitReason::ForeignLeases(_));
+        assert_eq!(is_held_up, wait.is_none(), "{needs:?}");
     }
 }

@@ -3,6 +3,7 @@
 mod commands;
 mod disk;
 mod endings;
+mod foreign;
 mod holds;
 mod http;
 mod locks;

@@ -15,7 +15,12 @@ pub(super) struct Cluster(ticketing_test_servers::Cluster);
 impl Cluster {
     /// Creates an identity with free ports. No node is started.
     pub(super) fn new() -> Self {
-        let slots = free_slots(NODE_COUNT).expect("free ports");
+        Self::with_slots(NODE_COUNT)
+    }
+
+    /// The same with any number of nodes. One is a single server.
+    pub(super) fn with_slots(count: usize) -> Self {
+        let slots = free_slots(count).expect("free ports");
         let cluster = ticketing_test_servers::Cluster::new(Path::new(PROGRAM), slots, &[]);
         Self(cluster.expect("an identity"))
     }
@@ -34,7 +39,7 @@ impl Cluster {
     }
 
     pub(super) fn stop_all(&mut self) {
-        for slot in 0..NODE_COUNT {
+        for slot in 0..self.slot_count() {
             let end = self.take(slot).and_then(|process| process.stop(PATIENCE));
             assert_eq!(end.expect("it exits").code(), Some(0));
         }

@@ -1,0 +1,93 @@
+//! What the files of another identity say about its locks. Its clients may still hold them when a
+//! new server or cluster begins in the same directory. Nothing here changes a file.
+
+use super::files::Files;
+use super::log_space::LogSpace;
+use super::marker::{Marker, Standing};
+use super::open::Content;
+use super::recovery::{Recovered, Recovery};
+use super::released::Stopped;
+use crate::cluster::log::replica::Replica;
+use crate::peer::hello::PEER_VERSION;
+use std::time::Duration;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Instant, LockTable, TableLimits, lease_time};
+use ticketing_raft_log::{Applied, Entry, Payload};
+
+/// A snapshot brings its own limits.
+const NO_LOCKS: TableLimits = TableLimits { key_count_max: 1, waiters_per_key_max: 1 };
+
+/// Whether the slot may have been a member of the identity that these files belong to. It has not,
+/// if it has only promised to take part in the first start.
+pub fn may_have_been_member(files: &mut impl Files, memory_left: usize) -> bool {
+    !Content::read(files, memory_left).is_ok_and(|content| is_unused(&content))
+}
+
+const fn is_unused(content: &Content) -> bool {
+    match content {
+        Content::Marker(Marker { standing: Standing::Promised { beginning, .. }, .. }) => {
+            beginning.is_first()
+        }
+        other => matches!(other, Content::Missing),
+    }
+}
+
+/// How long the leases in these files may still run. If the files do not have the locks, or cannot
+/// be read, that is the longest possible lease.
+pub fn logged_lease_time_left(
+    files: &mut impl Files,
+    hash_seed: [u8; 16],
+    memory_left: &dyn Fn() -> usize,
+) -> Duration {
+    let mut replica = Replica::new(hash_seed, NO_LOCKS);
+    let end = match Content::read(files, memory_left()) {
+        Ok(content) if is_unused(&content) => return Duration::ZERO,
+        Ok(content) => restore(content, files, &mut replica, memory_left),
+        Err(_) => None,
+    };
+    end.map_or(lease_time(LEASE_SECONDS_MAX), |end| lease_time_left(replica.table(), end))
+}
+
+/// Applies all entries, also those beyond the commit index: the leader may have answered them.
+/// Returns the time of the last record.
+fn restore(
+    content: Content,
+    files: &mut impl Files,
+    replica: &mut Replica,
+    memory_left: &dyn Fn() -> usize,
+) -> Option<Instant> {
+    let (entries, applied, end) = match content {
+        Content::Marker(marker @ Marker { standing: Standing::Member(member, id), .. }) => {
+            let recovery = Recovery { replica, version: PEER_VERSION, memory_left };
+            let Recovered { log, record, .. } =
+                recovery.run(files, member.node, (id, &LogSpace::new(marker))).ok()?;
+            (log.entries, log.applied, record.time)
+        }
+        Content::Stopped(stopped) => {
+            let Stopped { record, snapshot, data, .. } = *stopped;
+            replica.load(&data, snapshot.form, memory_left).ok()?;
+            (record.write.entries, snapshot.meta.index, record.time)
+        }
+        _ => return None,
+    };
+    replica.set_time(end);
+    let mut later = entries.iter().filter(|entry| entry.index > applied);
+    let fits = later.all(|&Entry { index, term, ref payload }| match payload {
+        Payload::Data(data) => {
+            replica.replay(Applied { index, term, proposal: None, data }, memory_left())
+        }
+        Payload::Membership(_) => true,
+    });
+    fits.then_some(end)
+}
+
+/// The time until the last lease of a table ends.
+pub fn lease_time_left(table: &LockTable, now: Instant) -> Duration {
+    let (mut left, mut next) = (Duration::ZERO, Some(0));
+    while let Some(place) = next {
+        next = table.visit_keys(&[], place, u32::MAX, now, |key| {
+            left = key.holder.map_or(left, |holder| left.max(holder.lease_left));
+        });
+    }
+    left
+}

@@ -1,0 +1,128 @@
+//! The locks that another server or cluster has left in a state directory.
+//!
+//! When an operator changes the number of nodes, the new identity begins without the locks of the
+//! old one, although their holders may still be at work. So it grants nothing until those leases
+//! must be over. Saved leases do not age while no server runs.
+
+use super::directory::{PREFIX_OF_MARKERS, StateError};
+use super::node_files::{Names, NodeFiles};
+use super::single::{self, RunEnd};
+use crate::config::ClusterConfig;
+use crate::os::memory;
+use std::fmt;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use ticketing_engine::cluster::disk::foreign::{
+    lease_time_left, logged_lease_time_left, may_have_been_member,
+};
+use ticketing_engine::cluster::disk::newest_token;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Instant, Loader, lease_time};
+
+/// The numbers of slots that a cluster can have.
+const SLOT_COUNTS: [u8; 2] = [3, 5];
+/// For a table that is read only once, and gets no further keys.
+const HASH_SEED: [u8; 16] = [0; 16];
+const LONGEST_LEASE: Duration = lease_time(LEASE_SECONDS_MAX);
+
+/// Of all foreign locks in a directory, those that last longest.
+#[derive(Debug)]
+pub(crate) struct ForeignLocks {
+    /// The file that begins their record.
+    file: PathBuf,
+    pub(crate) time_left: Duration,
+}
+
+impl ForeignLocks {
+    /// What a node has to wait for. That is nothing once it has been a member: its cluster has
+    /// waited at its first start.
+    ///
+    /// # Errors
+    /// If the directory belongs to the same id with another number of slots.
+    pub(crate) fn of_node(path: &Path, config: &ClusterConfig) -> Result<Option<Self>, StateError> {
+        let has_member = |slot_count| {
+            let files = NodeFiles::unlocked(Names::new(path, &config.id.fingerprint(slot_count)));
+            files.is_ok_and(|mut files| {
+                may_have_been_member(&mut files, memory::left_for_saved_locks_bytes())
+            })
+        };
+        let configured = config.slot_count();
+        if has_member(configured) {
+            return Ok(None);
+        }
+        if let Some(found) = SLOT_COUNTS.into_iter().find(|count| has_member(*count)) {
+            return Err(StateError::SlotCount { directory: path.to_owned(), found, configured });
+        }
+        let clusters = clusters(path).into_iter().map(|names| Self::in_log(&names));
+        Ok(Self::longest(clusters.chain(Self::in_single_files(path))))
+    }
+
+    /// What a single server has to wait for, and the newest token of those clusters.
+    ///
+    /// It has no identity, so files of its own may be older than the clusters'. Tokens tell, because
+    /// every run begins above the clock. The server's tokens have to go on above the returned one,
+    /// so that it waits only once.
+    pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
+        let own = single::recorded_token(path);
+        let token_of = |names: &Names| {
+            let files = NodeFiles::unlocked(names.clone()).ok();
+            files.and_then(|mut files| newest_token(&mut files).ok()).unwrap_or(0)
+        };
+        let all = clusters(path).into_iter().map(|names| (token_of(&names), names));
+        let later: Vec<_> = all.filter(|(token, _)| Some(*token) > own).collect();
+        let longest = Self::longest(later.iter().map(|(_, names)| Self::in_log(names)));
+        longest.zip(later.iter().map(|(token, _)| *token).max())
+    }
+
+    fn longest(all: impl Iterator<Item = Self>) -> Option<Self> {
+        all.max_by_key(|locks| locks.time_left).filter(|locks| !locks.time_left.is_zero())
+    }
+
+    fn in_log(names: &Names) -> Self {
+        let time_left = NodeFiles::unlocked(names.clone()).map_or(LONGEST_LEASE, |mut files| {
+            logged_lease_time_left(&mut files, HASH_SEED, &memory::left_for_saved_locks_bytes)
+        });
+        Self { file: names.marker(), time_left }
+    }
+
+    fn in_single_files(path: &Path) -> Option<Self> {
+        let (log, now) = (Names::single(path), Instant::from_nanos(0));
+        let time_left = match single::read(path, Loader::new(HASH_SEED, now)) {
+            Ok(None) if !log.has_marker() => return None,
+            Ok(Some(run)) if run.end == RunEnd::InLog && log.has_marker() => {
+                return Some(Self::in_log(&log));
+            }
+            Ok(Some(run)) => {
+                let saved = run.table.map(|table| lease_time_left(&table, now));
+                saved.unwrap_or_default().max(run.lease_time_left)
+            }
+            Ok(None) | Err(_) => LONGEST_LEASE,
+        };
+        Some(Self { file: path.join(single::FILE_NAME), time_left })
+    }
+}
+
+/// The clusters that have a marker in the directory.
+fn clusters(path: &Path) -> Vec<Names> {
+    let names = fs::read_dir(path).into_iter().flatten().flatten().filter_map(|file| {
+        let name = file.file_name();
+        let digits = name.to_str()?.strip_prefix(PREFIX_OF_MARKERS)?;
+        let fingerprint = base16ct::lower::decode_vec(digits).ok()?.try_into().ok()?;
+        Some(Names::new(path, &fingerprint))
+    });
+    names.collect()
+}
+
+impl fmt::Display for ForeignLocks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "TICKETING_STATE_DIR: {} was left by another server or cluster, whose clients may \
+             still hold locks, so nothing is granted for {:.0} s after the start. If it stopped \
+             at least that long ago, you can empty the directory before the start instead",
+            self.file.display(),
+            self.time_left.as_secs_f64().ceil()
+        )
+    }
+}

@@ -1,0 +1,81 @@
+//! The lock that keeps a second server out of a state directory.
+//!
+//! The directory itself is locked, because scripts remove files that look like stale locks. The
+//! file `lock` is locked too: releases up to 0.1.1 know only that, and NFS cannot lock directories.
+
+use super::checked_file::create_directory;
+use super::directory::{FILE_NAME_LOCK, StateError};
+use crate::os::files::is_same;
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::Path;
+
+/// A directory is locked until this is dropped.
+#[derive(Debug)]
+pub(super) struct DirectoryLock {
+    directory: File,
+    file: File,
+}
+
+impl DirectoryLock {
+    /// Creates the directory if there is none, and locks it.
+    ///
+    /// # Errors
+    /// If the directory cannot be used, or another server uses it.
+    pub(super) fn take(path: &Path) -> Result<Self, StateError> {
+        let opened = create_directory(path).and_then(|()| File::open(path));
+        Self::of(opened.map_err(|error| StateError::Io(path.to_owned(), error))?, path)
+    }
+
+    /// Locks what the path leads to now, after this lock has lost its place there.
+    ///
+    /// # Errors
+    /// As for [`Self::take`].
+    pub(super) fn take_again(&self, path: &Path) -> Result<Self, StateError> {
+        let in_path = |error| StateError::Io(path.to_owned(), error);
+        if leads_to(path, &self.directory).map_err(in_path)? {
+            Self::of(self.directory.try_clone().map_err(in_path)?, path)
+        } else {
+            Self::take(path)
+        }
+    }
+
+    fn of(directory: File, path: &Path) -> Result<Self, StateError> {
+        let in_path = |error| StateError::Io(path.to_owned(), error);
+        if let Err(TryLockError::WouldBlock) = directory.try_lock() {
+            return Err(StateError::InUse(path.to_owned()));
+        }
+        let mut options = File::options();
+        let opened = options.create(true).truncate(false).write(true);
+        let file = opened.open(path.join(FILE_NAME_LOCK)).map_err(in_path)?;
+        file.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => StateError::InUse(path.to_owned()),
+            TryLockError::Error(error) => in_path(error),
+        })?;
+        Ok(Self { directory, file })
+    }
+
+    /// The file `lock`, in which a single server leaves a note.
+    pub(super) const fn file(&self) -> &File {
+        &self.file
+    }
+
+    /// Whether the directory's path still leads to the locked file.
+    pub(super) fn is_in_place(&self, path: &Path) -> io::Result<bool> {
+        leads_to(&path.join(FILE_NAME_LOCK), &self.file)
+    }
+}
+
+/// Whether a server uses the directory now.
+pub(crate) fn is_in_use(path: &Path) -> bool {
+    let is_locked = |file: File| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
+    [path, &path.join(FILE_NAME_LOCK)].iter().any(|path| File::open(path).is_ok_and(is_locked))
+}
+
+/// Whether a path leads to a file that is open.
+pub(super) fn leads_to(path: &Path, open: &File) -> io::Result<bool> {
+    match fs::metadata(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        found => Ok(is_same(&found?, &open.metadata()?)),
+    }
+}
