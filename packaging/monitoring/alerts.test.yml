@@ -199,6 +199,24 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 8m, exp_samples: [] }
 
+  - name: one node keeps an old rights file, and another cluster rotates its token
+    interval: 1m
+    input_series:
+      - series: ticketing_differing_nodes{job="ticketing-a", instance="a0", setting="rights"}
+        values: 0 1x31 0
+      - series: ticketing_differing_nodes{job="ticketing-a", instance="a1", setting="rights"}
+        values: 0 2x31 0
+      - series: ticketing_differing_nodes{job="ticketing-b", instance="b0", setting="client_tokens"}
+        values: 0 1x10 0x22
+    promql_expr_test:
+      - { expr: *firing, eval_time: 30m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 31m
+        exp_samples:
+          - labels: '{alertname="TicketingNodesDiffer", severity="warning", job="ticketing-a", setting="rights"}'
+            value: 1
+      - { expr: *firing, eval_time: 33m, exp_samples: [] }
+
   - name: leaders change and servers restart more often than in an upgrade
     interval: 1m
     input_series:

@@ -106,6 +106,16 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }} reports a fault."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingfault
 
+      # Nodes differ during every rotation, so only a difference that lasts counts.
+      - alert: TicketingNodesDiffer
+        expr: max by (cluster, namespace, job, setting) (ticketing_differing_nodes) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The nodes of {{ $labels.job }} differ in {{ $labels.setting }}."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnodesdiffer
+
       # The bounds of the buckets double, so the percentile is only roughly known.
       - alert: TicketingSlowDisk
         expr: histogram_quantile(0.99, rate(ticketing_disk_sync_seconds_bucket[5m])) > 0.1

@@ -1,7 +1,9 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
 use crate::commands::output::{message_line, print_in_background, report};
-use crate::commands::{certificates, check, cluster, dev, locks, release, status};
+use crate::commands::{
+    certificates, check, cluster, dev, drain, locks, release, status, step_down,
+};
 use crate::config::{self, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
@@ -63,12 +65,19 @@ enum Command {
     /// after `--`, it prints nothing and serves for as long as that runs. It ignores all
     /// TICKETING_* variables. Of a server's flags it takes --log and those of the limits.
     Dev(dev::Arguments),
+    /// Let a running server or cluster grant nothing new, and wait until no lock is held.
+    ///
+    /// Releases and renewals go on, and waiters are told to ask again. In a cluster, run it on any
+    /// one node. The drain lasts until it is cancelled, or until the server or most nodes restart.
+    Drain(drain::Arguments),
     /// Show who holds which keys of a running server, and who waits.
     Locks(locks::Arguments),
     /// Free a key of a running server whose holder does not release it. The holder is not told.
     Release(release::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
     Status(status::Arguments),
+    /// Let another node lead the cluster, if this running node leads. It goes on as a follower.
+    StepDown,
 }
 
 /// All commands and flags.
@@ -92,6 +101,8 @@ pub fn main() -> ExitCode {
             Some(Command::Dev(command)) => {
                 run(&settings, dev::serve(&command, &settings, parent, inherited))
             }
+            Some(Command::Drain(command)) => drain::run(&command, &settings),
+            Some(Command::StepDown) => step_down::run(&settings),
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),

@@ -6,8 +6,8 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord, Lineage, MemberReport,
-    Orphan, PeerMessage, PeerStatus,
+    Beginning, Checksum, DrainOrder, DrainReport, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord,
+    Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
 };
 use super::scan;
 use super::split_append::SplitAppend;
@@ -188,6 +188,10 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_to_wire),
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
+        drain: report.drain.map(|DrainReport { order: DrainOrder { number, is_on }, was_idle }| {
+            wire::Drain { number, is_on, was_idle }
+        }),
+        settings: report.settings.clone(),
     };
     let report = Some(report);
     let member = status_to_wire(PeerStatus::Member { group, node, leader_slot });
@@ -238,6 +242,11 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
+        drain: report.drain.map(|wire::Drain { number, is_on, was_idle }| DrainReport {
+            order: DrainOrder { number, is_on },
+            was_idle,
+        }),
+        settings: report.settings,
     }))
 }
 

@@ -97,6 +97,26 @@ pub struct MemberReport {
     pub(crate) lease_demand: Option<LeaseLimit>,
     /// Member to leader: how much of that demand is recorded.
     pub(crate) lease_confirmation: Option<LeaseLimit>,
+    /// Every report with a question has it, except those of release 0.1.1 and earlier ones.
+    pub(crate) drain: Option<DrainReport>,
+    /// The numbers by which nodes compare their settings. Only in a report with a question.
+    pub(crate) settings: Vec<u32>,
+}
+
+/// What an operator has asked for. The larger of two orders counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct DrainOrder {
+    pub(crate) number: u64,
+    /// `false` before the first order, and for a drain that was cancelled.
+    pub(crate) is_on: bool,
+}
+
+/// The last order that a node knows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DrainReport {
+    pub(crate) order: DrainOrder,
+    /// Whether the node has had no lock and no entry under way at some time since it drains.
+    pub(crate) was_idle: bool,
 }
 
 /// The longest lease, as a leader demands it of the state directories or a member confirms it.

@@ -66,6 +66,8 @@ fn empty_report() -> MemberReport {
         is_disk_failing: false,
         lease_demand: None,
         lease_confirmation: None,
+        drain: None,
+        settings: Vec::new(),
     }
 }
 

@@ -111,6 +111,20 @@ pub(crate) struct Report {
     pub(crate) is_disk_failing: bool,
     #[prost(uint64, optional, tag = "11")]
     pub(crate) load: Option<u64>,
+    #[prost(message, optional, tag = "12")]
+    pub(crate) drain: Option<Drain>,
+    #[prost(fixed32, repeated, tag = "13")]
+    pub(crate) settings: Vec<u32>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct Drain {
+    #[prost(uint64, tag = "1")]
+    pub(crate) number: u64,
+    #[prost(bool, tag = "2")]
+    pub(crate) is_on: bool,
+    #[prost(bool, tag = "3")]
+    pub(crate) was_idle: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

@@ -1,5 +1,5 @@
 //! Decodes a connection's input and executes the requests. The checks follow the order in the
-//! protocol: values, rights, role, capacity.
+//! protocol: values, role, rights, capacity. So only the leader's rights decide.
 
 use super::busy::BusyLimit;
 use super::command::withdrawn_by;
@@ -184,6 +184,11 @@ impl<L: Locks> Engine<L> {
             true => self.sessions.get(current.session).notes.take(request_id),
             false => None,
         };
+        if let Some(reply) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.note(&operation);
+            current.reply(reply);
+            return true;
+        }
         let (Operation::Acquire { keys, .. } | Operation::Release { keys, .. }) = operation;
         if let Some(rights) = rights
             && let Some(key) = rights.foreign(keys)
@@ -191,11 +196,6 @@ impl<L: Locks> Engine<L> {
         {
             self.sessions.logins.foreign_keys.note(current.session, rights, key);
             current.reply(Reply::Refused { request_id, code: ErrorCode::BadKey });
-            return true;
-        }
-        if let Some(reply) = self.locks.refusal(request_id, now) {
-            self.sessions.unavailable.note(&operation);
-            current.reply(reply);
             return true;
         }
         if is_acquire && !self.sessions.may_wait(current.session, self.in_flight_count_max) {

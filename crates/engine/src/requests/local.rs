@@ -38,6 +38,7 @@ pub struct Local {
     active_from: Instant,
     promise: Promise,
     is_stopped: bool,
+    is_draining: bool,
     has_renewed: bool,
 }
 
@@ -60,6 +61,7 @@ impl Local {
             active_from: settings.active_from,
             promise: Promise::new(settings.persisted, settings.active_from),
             is_stopped: false,
+            is_draining: false,
             has_renewed: false,
         }
     }
@@ -72,6 +74,11 @@ impl Local {
     #[doc(hidden)]
     pub fn set_durability(&mut self, durability: Durability) {
         self.promise.set_durability(durability);
+    }
+
+    /// Whether a state directory tells a successor how long leases may run.
+    pub(crate) fn records_leases(&self) -> bool {
+        self.promise.is_limited()
     }
 
     #[doc(hidden)]
@@ -144,6 +151,9 @@ impl Locks for Local {
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn admit(&mut self, operation: &Operation<'_>) -> Admission {
         let Operation::Acquire { lease_seconds, .. } = *operation else { return Admission::Now };
+        if self.is_draining {
+            return Admission::Never(ErrorCode::NotActive);
+        }
         // Only a grant needs the disk.
         if self.promise.covers(lease_seconds, self.token_last) || self.refuses(operation) {
             Admission::Now
@@ -244,6 +254,17 @@ impl Locks for Local {
 
     fn next_deadline(&self) -> Option<Instant> {
         self.table.next_deadline()
+    }
+
+    fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant) {
+        self.is_draining = is_on;
+        if is_on {
+            self.apply(sessions, None, Command::ClearWaiters, now);
+        }
+    }
+
+    fn is_draining(&self) -> bool {
+        self.is_draining
     }
 
     fn stop(&mut self, sessions: &mut Sessions, now: Instant) {

@@ -100,6 +100,11 @@ pub(crate) trait Locks: Inspect {
 
     fn next_deadline(&self) -> Option<Instant>;
 
+    /// Begins or cancels a drain, in which waiters and acquires are answered `NotActive`.
+    fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant);
+
+    fn is_draining(&self) -> bool;
+
     /// Answers all waiters and grants nothing more.
     fn stop(&mut self, _sessions: &mut Sessions, _now: Instant) {}
 

@@ -204,6 +204,12 @@ impl Engine {
         self.locks.lease_limit()
     }
 
+    /// Whether a state directory says how long the leases of earlier processes may run.
+    #[doc(hidden)]
+    pub fn records_leases(&self) -> bool {
+        self.locks.records_leases()
+    }
+
     /// Takes the grants out for a successor.
     ///
     /// # Panics

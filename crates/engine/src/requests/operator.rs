@@ -32,6 +32,17 @@ impl<L: Locks> Engine<L> {
         self.sessions.clients.add(Client::new(session, address), self.locks.table());
     }
 
+    /// Begins or cancels a drain: nothing new is granted, while releases and renewals go on.
+    #[doc(hidden)]
+    pub fn set_draining(&mut self, is_on: bool, now: Instant) {
+        self.locks.set_draining(&mut self.sessions, is_on, now);
+    }
+
+    #[doc(hidden)]
+    pub fn is_draining(&self) -> bool {
+        self.locks.is_draining()
+    }
+
     /// Ends the grant that holds this key with this token, as if its reply had not reached the
     /// client. In a cluster it ends once a majority has recorded that. Returns the client's
     /// session, or `None` if there is no such grant.

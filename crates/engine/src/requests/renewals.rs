@@ -1,5 +1,5 @@
-//! Executes the renewals of long holds. The checks follow the order in the protocol: setting,
-//! rights, role, and whether the renewal can be recorded.
+//! Executes the renewals of long holds. The checks follow the order in the protocol: role,
+//! setting, rights, and whether the renewal can be recorded.
 
 use super::Engine;
 use super::locks::{Admission, Locks};
@@ -27,6 +27,11 @@ impl<L: Locks> Engine<L> {
     ) -> bool {
         let Restart { request_id, token, key } = renewal;
         let refused = |code| Reply::Refused { request_id, code };
+        if let Some(refusal) = self.locks.refusal(request_id, now) {
+            self.sessions.unavailable.renewals += 1;
+            current.reply(refusal);
+            return true;
+        }
         let lease = self.locks.table().lease(token.get(), key);
         if !self.allows_long_holds && !lease.is_some_and(|lease| lease.is_long_hold) {
             self.refused_renewal_count += 1;
@@ -42,20 +47,17 @@ impl<L: Locks> Engine<L> {
             current.reply(refused(ErrorCode::BadKey));
             return true;
         }
-        let refusal = match self.locks.refusal(request_id, now) {
-            Some(reply) => reply,
-            None => match self.locks.admit_renewal(lease) {
-                // A renewal has no `B`.
-                Admission::Busy => refused(ErrorCode::NotActive),
-                Admission::Later => return false,
-                Admission::Never(code) => refused(code),
-                Admission::Now => {
-                    let owner = Owner { session: current.session, request_id: request_id.get() };
-                    let command = Command::Renew { owner, token: token.get(), key };
-                    self.locks.renew(&mut self.sessions, current, owner, command, now);
-                    return true;
-                }
-            },
+        let refusal = match self.locks.admit_renewal(lease) {
+            // A renewal has no `B`.
+            Admission::Busy => refused(ErrorCode::NotActive),
+            Admission::Later => return false,
+            Admission::Never(code) => refused(code),
+            Admission::Now => {
+                let owner = Owner { session: current.session, request_id: request_id.get() };
+                let command = Command::Renew { owner, token: token.get(), key };
+                self.locks.renew(&mut self.sessions, current, owner, command, now);
+                return true;
+            }
         };
         if refusal == refused(ErrorCode::BadKey) {
             self.refused_renewal_count += 1;

@@ -88,7 +88,7 @@ impl EventSink for Replies<'_, '_> {
             Event::TimedOut { owner, .. } => self.leave_queue(owner.session),
             Event::WaiterDropped { owner } => {
                 self.leave_queue(owner.session);
-                // The server stops. The client asks the next one.
+                // The server stops or drains. The client asks again.
                 if self.cause == Cause::ClearWaiters {
                     self.reply(owner.session, refused(owner, ErrorCode::NotActive));
                 }

@@ -4,6 +4,7 @@ use crate::admin::place::{self, SERVICE_SOCKET};
 use crate::commands::output::print_warnings;
 use crate::config::Settings;
 use crate::os::admin_socket::{self, BlockingStream};
+use serde::de::DeserializeOwned;
 use std::env;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
@@ -106,6 +107,16 @@ impl AdminSocket {
             }
         }
         Err("the server has ended before its answer was complete; try again".into())
+    }
+
+    /// Sends a request whose answer is one line.
+    ///
+    /// # Errors
+    /// As for [`Self::ask_for_lines`].
+    pub(crate) fn ask_for<T: DeserializeOwned>(&self, request: &str) -> Result<T, String> {
+        let mut answer = None;
+        self.ask_for_lines(request, |line| serde_json::from_str(line).map(|it| answer = Some(it)))?;
+        answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
     }
 
     /// Adds what to do about an error of [`Self::status`].

@@ -91,6 +91,17 @@ pub(crate) fn run(
     }
 }
 
+/// A table of the keys that have been held longest. It fits on a screen.
+pub(crate) fn oldest_holders(socket: &AdminSocket) -> Result<String, String> {
+    let limit = Some(WATCH_LIMIT);
+    let list =
+        Arguments { key: None, prefix: false, sort: Order::Age, limit, watch: false, json: false };
+    Ok(match list.read(socket)? {
+        Locks::Keys(keys) if keys.is_empty() => String::new(),
+        locks => locks.table(),
+    })
+}
+
 /// After a crash, clients may hold keys that the server does not know. A node without a leader does
 /// not learn of changes.
 fn warn_unless_ready(socket: &AdminSocket) {

@@ -5,6 +5,7 @@ use crate::commands::certificates::{
     self, AUTHORITY_FILE, CERTIFICATE_FILE, KEY_FILE, hosts_of_server, slot_directory,
 };
 use crate::commands::new_directory::NewDirectory;
+use crate::commands::output::print_warnings;
 use crate::commands::random::{random, token};
 use crate::commands::url::Url;
 use crate::config::{Host, SlotAddress, listen_address, parse_slots, seconds};
@@ -86,10 +87,18 @@ struct NewCluster {
 
 impl NewCluster {
     fn new(arguments: &Arguments) -> Result<Self, Box<dyn Error>> {
+        let mut hosts = Vec::new();
         for slot in &arguments.slots {
-            Host::all_of(slot).map_err(|reason| format!("--slots: {reason}"))?;
+            hosts.extend(Host::all_of(slot).map_err(|reason| format!("--slots: {reason}"))?);
         }
         let slots = parse_slots(&arguments.slots)?;
+        if let Some(address) = hosts.iter().find(|host| host.is_fixed_to_machine()) {
+            print_warnings(&[format!(
+                "--slots: {} is an IP address, so every client needs a new URL if that node moves \
+                 to another machine; prefer host names",
+                address.as_str()
+            )]);
+        }
         // Without spaces and with all ports, so that a shell and nodes of any version read it.
         let clean = |(slot, typed): (&SlotAddress, &String)| match typed.contains('/') {
             true => format!("{}/{}", slot.client, slot.peer),

@@ -10,9 +10,11 @@ pub(crate) fn status_json(text: &str) -> Value {
     let (mut fields, mut files) = (Map::new(), Map::new());
     let (mut faults, mut members) = (Vec::new(), Vec::new());
     let (mut applications, mut tokens, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
+    let mut differences = Vec::new();
     for (name, rest) in text.lines().filter_map(|line| line.split_once(' ')) {
         match name {
             "fault" => faults.push(rest),
+            "differs" => differences.push(pairs(rest)),
             "member" => members.push(pairs(rest)),
             "application" => applications.push(pairs(rest)),
             "token" => tokens.push(pairs(rest)),
@@ -23,6 +25,7 @@ pub(crate) fn status_json(text: &str) -> Value {
             _ => drop(fields.insert(name.into(), typed(rest))),
         }
     }
+    fields.insert("differences".into(), differences.into());
     fields.insert("faults".into(), faults.into());
     fields.insert("files".into(), files.into());
     fields.insert("members".into(), members.into());
@@ -36,7 +39,7 @@ pub(crate) fn status_json(text: &str) -> Value {
 fn pairs(text: &str) -> Value {
     let pairs = text.split(' ').filter_map(|word| word.split_once('='));
     let field = |(name, value): (&str, &str)| match name {
-        "names" => (name.to_owned(), value.split_terminator(',').collect()),
+        "names" | "settings" => (name.to_owned(), value.split_terminator(',').collect()),
         "application" | "name" => (name.to_owned(), value.into()),
         _ => (name.to_owned(), typed(value)),
     };
@@ -62,12 +65,14 @@ mod tests {
             memory_left_for_locks_megabytes 18446744073709551615\nversion 1.0\n\
             fault one \"thing\"\nfault 2\nTICKETING_TOKEN_FILE tokens=2\n\
             TICKETING_TLS_CERT ended=2020-01-01 days_left=-3 names=a.example,::1\n\
+            differs slot=2 settings=tls,rights\n\
             warning odd\napplication name=7 connections=2\ntoken application=7 connections=2\n";
         let expected = json!({
             "mode": "cluster", "ready": false, "term": 7, "leader_slot": null,
             "checksum": "1234567890123e45", "waiting_for": "the election of a leader",
             "members": [{"slot": 0, "voter": true}, {"slot": 1, "voter": false, "lag": 3}],
             "memory_left_for_locks_megabytes": u64::MAX, "version": "1.0",
+            "differences": [{"slot": 2, "settings": ["tls", "rights"]}],
             "faults": ["one \"thing\"", "2"],
             "warnings": ["odd"], "applications": [{"name": "7", "connections": 2}],
             "tokens": [{"application": "7", "connections": 2}],
@@ -79,7 +84,7 @@ mod tests {
         });
         assert_eq!(status_json(text), expected);
         let bare = json!({
-            "mode": "single", "faults": [], "files": {}, "members": [],
+            "mode": "single", "differences": [], "faults": [], "files": {}, "members": [],
             "applications": [], "tokens": [], "warnings": [],
         });
         assert_eq!(status_json("mode single\n"), bare);

@@ -2,7 +2,7 @@
 
 use super::values::list_item;
 use rustls::pki_types::ServerName;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use ticketing_auth::excerpt;
 
 /// A name or an IP address, in the form in which a certificate has it.
@@ -61,6 +61,11 @@ impl Host {
                 self.0
             )
         })
+    }
+
+    /// Whether it is an IP address other than loopback, which would change with the machine.
+    pub(crate) fn is_fixed_to_machine(&self) -> bool {
+        self.0.parse::<IpAddr>().is_ok_and(|address| !address.is_loopback())
     }
 
     pub(crate) fn as_str(&self) -> &str {

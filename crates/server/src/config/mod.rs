@@ -184,8 +184,8 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub durable: bool,
 
-    /// Unix socket for the commands `status`, `locks` and `release`. Without this setting, it is in
-    /// a directory that only the server's user can open, and the commands find it by the address.
+    /// Unix socket for commands such as `status`, `locks` and `drain`. Without this setting, it is
+    /// in a directory that only the server's user can open, and commands find it by the address.
     #[arg(long, env = "TICKETING_ADMIN_SOCKET", value_name = "PATH", global = true)]
     #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,

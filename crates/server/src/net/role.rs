@@ -11,6 +11,7 @@ use super::shared::Shared;
 use super::shared::engines::Engines;
 use super::start_error::StartError;
 use super::stop::{StopLimits, end_sessions};
+use super::transport::credentials::comparison::OwnSettings;
 use super::transport::credentials::{Files, PeerCredentials};
 use super::transport::linger::Lingering;
 use super::transport::reserved::ReservedPorts;
@@ -49,6 +50,7 @@ pub(super) struct ClusterNode {
     config: ClusterConfig,
     listener: TcpListener,
     peers: Arc<Peers>,
+    compared: OwnSettings,
     disk: Option<NodeDisk>,
 }
 
@@ -140,8 +142,8 @@ impl Role {
                 (end, begun, STOP_PATIENCE, (end == End::Stopped).then_some(AnyDisk::Durable(disk)))
             }
             Self::Node(node) => {
-                let ClusterNode { listener, peers, disk, .. } = *node;
-                peers.start(listener, workers);
+                let ClusterNode { listener, peers, compared, disk, .. } = *node;
+                peers.start(listener, compared, workers);
                 let (end, begun) = serve_in_cluster(shared, &peers, stop).await;
                 (end, begun, SHUTDOWN_TIME_MAX, disk.map(AnyDisk::Node))
             }
@@ -301,7 +303,9 @@ fn cluster_node(
     let disk = disk.transpose().map_err(StartError::State)?;
     let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
         .map_err(StartError::Thread)?;
-    Ok((shared, ClusterNode { config, listener, peers, disk }))
+    let tokens = files.client_tokens().expect("those of clients are read first");
+    let compared = OwnSettings::new(settings, tokens);
+    Ok((shared, ClusterNode { config, listener, peers, compared, disk }))
 }
 
 /// The end of the bootstrap window on this process's clock.

@@ -60,9 +60,9 @@ impl ForeignLocks {
 
     /// What a single server has to wait for, and the newest token of those clusters.
     ///
-    /// It has no identity, so files of its own may be older than the clusters'. Tokens tell, because
-    /// every run begins above the clock. The server's tokens have to go on above the returned one,
-    /// so that it waits only once.
+    /// It has no identity, so files of its own may be older than the clusters'. The tokens tell,
+    /// because every run begins above the clock. The server's tokens have to go on above the
+    /// returned one, so that it waits only once.
     pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
         let own = single::recorded_token(path);
         let token_of = |names: &Names| {

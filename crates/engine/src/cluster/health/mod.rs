@@ -2,6 +2,8 @@
 
 pub(crate) mod capacity;
 pub(crate) mod divergence;
+pub mod drain;
 pub(crate) mod liveness;
 pub(crate) mod round_trips;
+pub mod settings;
 pub mod status;

@@ -1,6 +1,7 @@
 //! What a node tells its operator: whether it is ready, and how it sees the others.
 
 use super::liveness::{Missing, NoLeader};
+use super::settings::ComparedSettings;
 use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::limits::READY_LAG_ENTRIES_MAX;
@@ -40,6 +41,7 @@ pub struct NodeStatus {
     pub failing_disks: Vec<u8>,
     /// The slots whose process is not admitted, because the cluster uses a newer protocol version.
     pub outdated: Vec<u8>,
+    pub settings: ComparedSettings,
     /// Whether the cluster has agreed on the newest protocol version that this node knows.
     pub is_version_agreed: bool,
     /// Keys held or waited for.

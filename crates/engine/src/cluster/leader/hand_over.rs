@@ -1,4 +1,4 @@
-//! A planned stop: the leader hands its leadership over before it ends.
+//! The leader hands its leadership over: before a planned stop, or to go on as a follower.
 
 use crate::limits::HAND_OVER_TIME_MAX;
 use crate::requests::sessions::Sessions;
@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_wire_codec::{Reply, RequestId, Slot};
 
-/// The progress of a planned stop.
+/// The progress of a hand-over.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// No stop was requested.
+    /// None was requested, or the node has stepped down.
     #[default]
     Inactive,
     /// The node stops but does not lead. If it becomes leader after all, it hands leadership on,
@@ -29,6 +29,8 @@ pub(crate) enum Stage {
 pub(crate) struct HandOver {
     stage: Stage,
     until: Instant,
+    /// Whether the node goes on afterwards.
+    is_stepping_down: bool,
     /// Waiters that the stop has removed. They are redirected once the next leader is known.
     waiters: BTreeMap<SessionId, Vec<RequestId>>,
 }
@@ -38,8 +40,32 @@ impl HandOver {
         self.stage
     }
 
-    pub(crate) fn begin(&mut self, is_leader: bool, now: Instant) {
+    pub(crate) const fn is_stepping_down(&self) -> bool {
+        self.is_stepping_down
+    }
+
+    /// Begins a hand-over after which the node goes on, unless one is under way.
+    pub(crate) fn step_down(&mut self, now: Instant) {
         if self.stage == Stage::Inactive {
+            self.begin(true, now);
+            self.is_stepping_down = true;
+        }
+    }
+
+    /// Returns whether a step-down ends now, with or without a successor. Waiters may be left.
+    pub(crate) fn end_step_down(&mut self, now: Instant) -> bool {
+        let ends = self.is_stepping_down && self.is_finished(now);
+        if ends {
+            (self.stage, self.is_stepping_down) = (Stage::Inactive, false);
+        }
+        ends
+    }
+
+    /// Begins a planned stop. It takes over a step-down that is under way.
+    pub(crate) fn begin(&mut self, is_leader: bool, now: Instant) {
+        let has_stepped_down =
+            std::mem::take(&mut self.is_stepping_down) && self.stage == Stage::Done;
+        if self.stage == Stage::Inactive || has_stepped_down {
             self.stage = if is_leader { Stage::Draining } else { Stage::Following };
             self.until = now.after(HAND_OVER_TIME_MAX);
         }

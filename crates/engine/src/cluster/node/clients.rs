@@ -73,6 +73,9 @@ impl Locks for Node {
         if self.stalls() {
             return Admission::Later;
         }
+        if self.drain.is_on() && matches!(operation, Operation::Acquire { .. }) {
+            return Admission::Never(ErrorCode::NotActive);
+        }
         let fits = self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica);
         if fits { Admission::Now } else { Admission::Busy }
     }
@@ -181,6 +184,15 @@ impl Locks for Node {
         due.into_iter().chain([self.next_tick]).min()
     }
 
+    fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant) {
+        self.order_drain(is_on, now);
+        self.drive(sessions, now);
+    }
+
+    fn is_draining(&self) -> bool {
+        self.drain.is_on()
+    }
+
     fn stop(&mut self, sessions: &mut Sessions, _: Instant) {
         self.stop_alone(sessions);
     }
@@ -283,6 +295,10 @@ impl Node {
                 break;
             }
         }
+        if self.hand_over.end_step_down(now) {
+            self.hand_over.redirect_all(sessions, self.other_leader());
+            self.has_stalled = true;
+        }
         self.has_work = false;
         self.report_checksums(now);
         let may_go_on = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
@@ -345,18 +361,15 @@ impl Node {
                 }
             }
             // The first entry of a term removes waiters too, but those were answered in their own.
-            (Event::WaiterDropped { owner }, Some(unanswered))
-                if cause == Cause::ClearWaiters
-                    && (self.hand_over.stage() == Stage::Clearing || self.single.is_some()) =>
-            {
+            (Event::WaiterDropped { owner }, Some(unanswered)) if cause == Cause::ClearWaiters => {
                 let is_open = unanswered.take_queued(owner);
                 if is_open {
                     sessions.end_waiting(owner.session);
-                    match self.single {
-                        Some(_) => {
-                            sessions.post(owner.session, refused(owner, ErrorCode::NotActive))
+                    match self.hand_over.stage() {
+                        Stage::Clearing => {
+                            self.hand_over.add_waiter(owner.session, request_id(owner))
                         }
-                        None => self.hand_over.add_waiter(owner.session, request_id(owner)),
+                        _ => sessions.post(owner.session, refused(owner, ErrorCode::NotActive)),
                     }
                 }
             }
@@ -488,7 +501,7 @@ impl Node {
         self.hand_over.is_finished(now)
     }
 
-    /// Takes the next step of a planned stop, if it is due. Returns whether it did.
+    /// Takes the next step of a hand-over, if it is due. Returns whether it did.
     fn continue_hand_over(&mut self, now: Instant) -> bool {
         let Some(log) = &mut self.log else { return false };
         let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
@@ -509,7 +522,7 @@ impl Node {
         }
     }
 
-    /// The leader to which requests are sent on. A leader redirects only when it stops.
+    /// The leader to which requests are sent on. A leader redirects only after a hand-over.
     fn other_leader(&self) -> Option<Slot> {
         self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
     }

@@ -2,6 +2,7 @@
 
 use super::{Exit, Node, PeerViolation};
 use crate::cluster::disk::{Job, Outcome};
+use crate::cluster::health::drain::DrainWait;
 use crate::cluster::health::status::NodeStatus;
 use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
@@ -126,6 +127,36 @@ impl Engine<Node> {
     /// Whether a planned stop can proceed.
     pub fn is_handed_over(&self, now: Instant) -> bool {
         if self.is_single() { self.locks.is_settled() } else { self.locks.is_handed_over(now) }
+    }
+
+    /// Starts to hand leadership over, and goes on as a follower. Returns whether this node led.
+    pub fn step_down(&mut self, now: Instant) -> bool {
+        let is_leader = self.locks.is_leader();
+        if is_leader {
+            self.locks.hand_over.step_down(now);
+            self.propose(now);
+        }
+        is_leader
+    }
+
+    /// Whether the hand-over of [`Self::step_down`] still lasts.
+    pub const fn is_stepping_down(&self) -> bool {
+        self.locks.hand_over.is_stepping_down()
+    }
+
+    /// The slots whose nodes cannot drain.
+    pub fn slots_without_drain(&self) -> Vec<u8> {
+        self.locks.slots_without_drain()
+    }
+
+    /// What a drain still waits for. `None` if no lock is held, and none can be granted.
+    pub fn drain_wait(&self, now: Instant) -> Option<DrainWait> {
+        self.locks.drain_wait(now)
+    }
+
+    /// Sets the numbers by which the others compare their settings with this node's.
+    pub fn set_compared_settings(&mut self, numbers: Vec<u32>) {
+        self.locks.compared.own = numbers;
     }
 
     /// Whether this is a durable single server.

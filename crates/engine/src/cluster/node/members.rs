@@ -42,10 +42,16 @@ impl Node {
     pub(super) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
         self.outbox.set_link(slot, process.is_some());
         self.capacity.forget(slot);
+        self.drain.forget(slot);
+        self.compared.note(slot, &[]);
         self.bootstrap.set_link(slot, process.map(|process| process.incarnation));
         self.versions.set_link(slot, process);
         if let Some((earlier, (group, node))) = self.lineages.own().zip(self.bootstrap.member()) {
             self.send(slot, PeerMessage::GoesOn { group, node, earlier });
+        }
+        if let Some(empty) = self.empty_report().filter(|_| self.drain.is_on()) {
+            let drain = Some(self.drain.report());
+            self.send(slot, PeerMessage::Report(MemberReport { drain, ..empty }));
         }
         if process.is_some() {
             // The peer may be of another epoch, or complete a majority.
@@ -303,6 +309,8 @@ impl Node {
             is_disk_failing: false,
             lease_demand: None,
             lease_confirmation: None,
+            drain: None,
+            settings: Vec::new(),
         })
     }
 
@@ -347,7 +355,9 @@ impl Node {
         // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
         let load = log.membership().is_voter(log.id()).then(|| self.replica.load_count() as u64);
         let is_disk_failing = self.disk_fault(now).is_some();
+        let (drain, settings) = (self.drain.report(), self.compared.own.clone());
         self.report(|report| {
+            (report.drain, report.settings) = (Some(drain), settings);
             report.is_disk_failing = is_disk_failing;
             report.checksum = checksum;
             report.question = now.as_nanos();
@@ -373,6 +383,10 @@ impl Node {
 
     fn receive_report(&mut self, slot: u8, incarnation: u64, report: &MemberReport, now: Instant) {
         let is_linked = self.is_linked(slot, incarnation);
+        let is_own_group = self.member().is_some_and(|(group, _)| group == report.group);
+        if let Some(drain) = report.drain.filter(|_| is_own_group) {
+            self.follow_drain_order(drain.order, now);
+        }
         let Some(log) = self.log.as_mut().filter(|_| report.node.slot() == slot) else { return };
         if report.group != self.epoch.group() {
             let yields = self.epoch.yields_to(report, self.leader_slot.is_some());
@@ -393,6 +407,10 @@ impl Node {
             return;
         }
         log.heard(report.node);
+        if is_linked && report.question > 0 {
+            self.drain.note(slot, report.drain, now);
+            self.compared.note(slot, &report.settings);
+        }
         if report.answer > 0 {
             self.round_trips.add(slot, Instant::from_nanos(report.answer).until(now));
         }

@@ -2,11 +2,13 @@
 //!
 //! The state is in parts, which know nothing of the node. It passes events from one part to the
 //! next: here those of time and of the disk, in `clients.rs` requests and the output of the log,
-//! and in `members.rs` the messages of peers. `single.rs` has what differs without peers.
+//! and in `members.rs` the messages of peers. `operator.rs` has drains, and `single.rs` what
+//! differs without peers.
 
 mod clients;
 mod engine;
 mod members;
+mod operator;
 mod outbox;
 mod single;
 #[cfg(test)]
@@ -16,8 +18,10 @@ use crate::cluster::disk::journal::Journal;
 use crate::cluster::disk::{Job, Member, Outcome, Restart, Standing};
 use crate::cluster::health::capacity::Capacity;
 use crate::cluster::health::divergence::Checksums;
+use crate::cluster::health::drain::Drain;
 use crate::cluster::health::liveness::Liveness;
 use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::health::settings::ComparedSettings;
 use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::cluster::leader::leadership::Leadership;
@@ -101,6 +105,8 @@ pub struct Node {
     checksums: Checksums,
     round_trips: RoundTrips,
     capacity: Capacity,
+    drain: Drain,
+    compared: ComparedSettings,
     next_report: Instant,
     /// How long this node's entries took until a majority had them.
     commits: Histogram,
@@ -157,6 +163,8 @@ impl Node {
             checksums: Checksums::default(),
             round_trips: RoundTrips::new(slot_count),
             capacity: Capacity::new(slot_count),
+            drain: Drain::new(settings.bootstrap.slot, slot_count),
+            compared: ComparedSettings::new(slot_count),
             next_report: now,
             commits: Histogram::default(),
             leader_change_count: 0,
@@ -190,6 +198,7 @@ impl Node {
         let is_complete = self.absent_voters().next().is_none();
         // A node that cannot speak yet learns nothing from the lack of a leader.
         self.liveness.update(self.leader_slot.is_some() || self.is_silent(), is_complete, now);
+        self.note_if_idle();
         self.report_regularly(now);
         self.give_up_if_outnumbered(now);
         let mut actions = Vec::new();
@@ -340,6 +349,7 @@ impl Node {
             waiter_count: table.waiter_count(),
             checksum: table.history(),
             differing: log.iter().flat_map(|log| self.checksums.differing(log.id())).collect(),
+            settings: self.compared.clone(),
             is_version_agreed: self.replica.version() >= self.versions.own(),
             followed: self.replica.followed(),
             commits: self.commits,

@@ -42,11 +42,11 @@ fn durable_hold() -> (Rig, SessionId, Token) {
 }
 
 #[test]
-fn by_default_a_renewal_is_an_invalid_key_whatever_the_state_and_the_lease_runs_on() {
+fn by_default_a_renewal_is_an_invalid_key_once_the_server_serves_and_the_lease_runs_on() {
     let mut rig =
         Rig::with(&EngineSettings { active_from: Instant::from_nanos(6 * SECOND), ..settings() });
     let one = rig.open();
-    assert_eq!(rig.send(one, &renew(1, token(1), "k")), [refused(1, ErrorCode::BadKey)]);
+    assert_eq!(rig.send(one, &renew(1, token(1), "k")), [refused(1, ErrorCode::NotActive)]);
     rig.pass(SECOND);
     let held = granted(&rig.send(one, &acquire(2, 0, 8, "k")), 2);
     let size_bytes = rig.engine.table().size_bytes();
@@ -56,7 +56,7 @@ fn by_default_a_renewal_is_an_invalid_key_whatever_the_state_and_the_lease_runs_
     assert_eq!(rig.engine.table().grant_count(), 1);
     rig.pass(1);
     let counters = rig.engine.counters();
-    assert_eq!((counters.expired, counters.renewals_refused, counters.renewed), (1, 2, 0));
+    assert_eq!((counters.expired, counters.renewals_refused, counters.renewed), (1, 1, 0));
 }
 
 #[test]

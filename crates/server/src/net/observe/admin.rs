@@ -1,5 +1,6 @@
 //! The admin socket.
 
+mod changes;
 mod requests;
 
 use super::status::Status;

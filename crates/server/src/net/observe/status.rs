@@ -4,6 +4,7 @@
 use crate::clock::unix_milliseconds;
 use crate::net::shared::outcomes::Outcome;
 use crate::net::shared::{NO_SPACE, Shared};
+use crate::net::transport::credentials::comparison::Differences;
 use crate::net::transport::credentials::{CredentialFacts, CredentialStatus, Usage};
 use crate::os::{log, memory};
 use std::fmt;
@@ -20,6 +21,9 @@ pub(crate) struct Status {
     pub(crate) uptime: Duration,
     /// `None` on a single server.
     pub(crate) node: Option<NodeStatus>,
+    /// Nodes differ during every rotation, so that is no fault.
+    pub(crate) differences: Differences,
+    pub(crate) is_draining: bool,
     /// How long the records of the log took. `None` without one on a disk.
     pub(crate) syncs: Option<Histogram>,
     /// Keys that are held or waited for.
@@ -74,6 +78,8 @@ impl Status {
             unix_milliseconds: unix_milliseconds(),
             start_unix_milliseconds: shared.start_unix_milliseconds,
             uptime: Duration::from_nanos(shared.now().as_nanos()),
+            differences: node.as_ref().map(|it| Differences::of(&it.settings)).unwrap_or_default(),
+            is_draining: shared.is_draining(),
             node,
             syncs,
             key_count,
@@ -171,7 +177,8 @@ impl fmt::Display for Status {
         writeln!(f, "memory_left_for_locks_megabytes {}", left_for_locks_bytes / 1_000_000)?;
         writeln!(f, "durable {}", self.is_durable())?;
         writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
-        f.write_str(&self.fault_lines)?;
+        writeln!(f, "draining {}", self.is_draining)?;
+        write!(f, "{}{}", self.differences, self.fault_lines)?;
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
             writeln!(f, "{} {count}", outcome.name())?;
         }

@@ -16,6 +16,7 @@ mod snapshot;
 use super::shared::Shared;
 use super::transport::background::Background;
 use super::transport::credentials::PeerCredentials;
+use super::transport::credentials::comparison::OwnSettings;
 use super::transport::warning_limit::WarningLimit;
 use crate::config::ClusterConfig;
 use links::Links;
@@ -79,7 +80,13 @@ impl Peers {
     }
 
     /// Starts all tasks.
-    pub(crate) fn start(self: &Arc<Self>, listener: TcpListener, tasks: &mut JoinSet<()>) {
+    pub(crate) fn start(
+        self: &Arc<Self>,
+        listener: TcpListener,
+        own: OwnSettings,
+        tasks: &mut JoinSet<()>,
+    ) {
+        tasks.spawn(publish_settings(Arc::clone(self), own));
         tasks.spawn(accept::accept(Arc::clone(self), listener));
         for slot in (0..self.config.slot_count()).filter(|slot| *slot != self.config.slot) {
             tasks.spawn(dial::maintain_link(Arc::clone(self), slot));
@@ -106,6 +113,15 @@ impl Peers {
         message: PeerMessage,
     ) -> Option<Result<(), PeerViolation>> {
         self.shared.cluster(|engine, now| engine.peer_message(slot, incarnation, message, now))
+    }
+}
+
+/// Keeps the numbers up to date by which the other nodes compare their settings.
+async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
+    loop {
+        let numbers = own.numbers(&peers.credentials.tokens());
+        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers));
+        tokio::time::sleep(REPORT_PAUSE).await;
     }
 }
 

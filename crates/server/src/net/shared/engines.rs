@@ -153,6 +153,22 @@ impl Engines {
         either!(self, engine => engine.free(key, token, now))
     }
 
+    pub(crate) fn set_draining(&mut self, is_on: bool, now: Instant) {
+        either!(self, engine => engine.set_draining(is_on, now));
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        either!(self, engine => engine.is_draining())
+    }
+
+    /// Whether the server knows how long the leases of earlier processes may run.
+    pub(crate) fn records_leases(&self) -> bool {
+        match self {
+            Self::Cluster(_) => true,
+            Self::Single(engine) => engine.records_leases(),
+        }
+    }
+
     pub(crate) fn counters(&self) -> Counters {
         either!(self, engine => engine.counters())
     }

@@ -228,6 +228,20 @@ impl Shared {
         self.change(|state, now| state.engine.free(key, token, now))
     }
 
+    /// Begins or cancels a drain.
+    pub(crate) fn set_draining(&self, is_on: bool) {
+        self.change(|state, now| state.engine.set_draining(is_on, now));
+    }
+
+    pub(crate) fn is_draining(&self) -> bool {
+        self.lock().engine.is_draining()
+    }
+
+    /// Whether the server knows how long the leases of earlier processes may run.
+    pub(crate) fn records_leases(&self) -> bool {
+        self.lock().engine.records_leases()
+    }
+
     /// Sets the waker of the session's connection task.
     pub(crate) fn set_waker(&self, session: SessionId, task: &Waker) {
         self.lock().session_wakers[session.index() as usize] = Some(task.clone());

@@ -8,6 +8,7 @@ mod crash;
 mod dev;
 mod dev_command;
 mod disk;
+mod drain;
 mod durable;
 mod env_file;
 mod help;

@@ -1,11 +1,17 @@
-//! Leaders that give their leadership away before a planned stop.
+//! Leaders that give their leadership away before a planned stop, or that step down.
 
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::simulation::faults::STOP_POLL_MICROSECONDS;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
+use crate::limits::HAND_OVER_TIME_MAX;
+use ticketing_lock_core::Instant;
 
 impl Simulation {
+    fn indeterminate_count(&self) -> u64 {
+        self.clients.iter().map(|client| client.indeterminate_count).sum()
+    }
+
     /// Stops the leader and this many other nodes at the same time. No request becomes
     /// indeterminate, and the remaining nodes serve at once.
     fn stop_leader_and(&mut self, other_count: u8) {
@@ -15,10 +21,7 @@ impl Simulation {
         // The leader stops last, so it does not know that the others are stopping.
         let stopping: Vec<_> =
             (0..=other_count).rev().map(|distance| (leader + distance) % count).collect();
-        let indeterminate = |simulation: &Self| -> u64 {
-            simulation.clients.iter().map(|client| client.indeterminate_count).sum()
-        };
-        let before = indeterminate(self);
+        let before = self.indeterminate_count();
         let (began, term_before) = (self.world.now, self.term());
         for slot in stopping.iter().copied() {
             self.begin_hand_over(slot);
@@ -47,7 +50,7 @@ impl Simulation {
             self.crash(slot);
         }
         self.run(8_000_000);
-        assert_eq!(indeterminate(self), before, "a request became indeterminate");
+        assert_eq!(self.indeterminate_count(), before, "a request became indeterminate");
         assert!(self.granted_count() > granted, "no grants after the stop");
         self.check_records();
     }
@@ -125,4 +128,47 @@ fn leadership_moves_to_another_node_when_the_target_crashes_or_pauses() {
             assert!(paused < 900_000, "seed {seed}, {distance} further: {paused} µs");
         }
     }
+}
+
+#[test]
+fn a_leader_that_steps_down_fails_no_request_and_serves_when_it_leads_again() {
+    for seed in 0..6 {
+        let mut simulation = Simulation::new(seed, 3);
+        simulation.run(4_000_000);
+        let (first, before) =
+            (simulation.leader().expect("a leader"), simulation.indeterminate_count());
+        let has_returned = (0..10).any(|_| {
+            let leader = simulation.leader().expect("a leader");
+            let incarnation = simulation.running(leader).expect("lives").incarnation;
+            simulation.with(leader, incarnation, |process, now| _ = process.engine.step_down(now));
+            simulation.run(250_000);
+            assert!(simulation.leader().is_some_and(|next| next != leader), "seed {seed}");
+            simulation.leader() == Some(first)
+        });
+        assert!(has_returned, "seed {seed}");
+        simulation.run(3_000_000);
+        assert_eq!(simulation.indeterminate_count(), before, "seed {seed}");
+        simulation.heal_and_check();
+        assert_eq!(simulation.leader(), Some(first));
+    }
+}
+
+#[test]
+fn a_leader_whose_step_down_runs_out_of_time_at_any_stage_goes_on() {
+    let mut kept_count = 0;
+    for (seed, microseconds_left) in (0..).zip([0, 200, 500, 1_000, 2_000, 4_000]) {
+        let mut simulation = Simulation::new(seed, 3);
+        simulation.run(4_000_000);
+        let leader = simulation.leader().expect("a leader");
+        let incarnation = simulation.running(leader).expect("lives").incarnation;
+        simulation.with(leader, incarnation, |process, now| {
+            let end = now.as_nanos() + microseconds_left * 1_000;
+            let begun = Instant::from_nanos(end - HAND_OVER_TIME_MAX.as_nanos() as u64);
+            process.view_mut().hand_over.step_down(begun);
+            process.engine.propose(now);
+        });
+        simulation.heal_and_check();
+        kept_count += u32::from(simulation.leader() == Some(leader));
+    }
+    assert!(kept_count > 0, "every transfer has succeeded");
 }

@@ -4,6 +4,7 @@ mod admission;
 mod capacity;
 mod dead_machines;
 mod divergence;
+mod drains;
 mod epochs;
 mod exports;
 mod far;

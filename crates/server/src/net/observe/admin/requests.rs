@@ -3,6 +3,7 @@
 //! why nothing was done, which never begins with a key. An empty line says that the server is still
 //! looking. Without a request, the answer is the status.
 
+use super::changes;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::limits::{
     ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX,
@@ -23,6 +24,9 @@ use tracing::info;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Request<'a> {
+    /// Begins a drain, or cancels it.
+    Drain(bool),
+    DrainProgress,
     /// All keys that begin with this text.
     Keys(&'a str),
     /// One key, and then its waiters in order.
@@ -30,6 +34,7 @@ enum Request<'a> {
     /// Ends a grant.
     Release(&'a str, Token),
     Status,
+    StepDown,
 }
 
 impl<'a> Request<'a> {
@@ -40,6 +45,10 @@ impl<'a> Request<'a> {
         }
         let words: Vec<_> = line.strip_suffix('\n')?.split(' ').collect();
         match words[..] {
+            ["drain", "begin"] => Some(Self::Drain(true)),
+            ["drain", "cancel"] => Some(Self::Drain(false)),
+            ["drain", "progress"] => Some(Self::DrainProgress),
+            ["step-down"] => Some(Self::StepDown),
             ["keys", prefix] => Some(Self::Keys(prefix)),
             ["queue", key] => Some(Self::Queue(key)),
             ["release", key, token] => {
@@ -67,6 +76,14 @@ pub(super) async fn answer(
         Some(Request::Keys(prefix)) => send_keys(&mut stream, shared, prefix).await.map(Ok)?,
         Some(Request::Queue(key)) => send_queue(&mut stream, shared, key).await.map(Ok)?,
         Some(Request::Release(key, token)) => release(&stream, shared, key, token).await,
+        Some(Request::Drain(is_on)) => changes::set_draining(shared, is_on),
+        Some(Request::DrainProgress) => {
+            send(&mut stream, &[changes::drain_progress(shared)]).await.map(Ok)?
+        }
+        Some(Request::StepDown) => match changes::step_down(shared).await {
+            Ok(leader) => send(&mut stream, &[leader]).await.map(Ok)?,
+            Err(reason) => Err(reason),
+        },
         None => Err("the server does not know this request; use a program of its version".into()),
     };
     write(&mut stream, format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await

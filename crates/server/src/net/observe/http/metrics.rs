@@ -3,6 +3,7 @@
 
 use crate::net::observe::status::Status;
 use crate::net::shared::outcomes::Outcome;
+use crate::net::transport::credentials::comparison::COMPARED;
 use prometheus::TextEncoder;
 use prometheus::proto::{
     self, Bucket, Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType,
@@ -23,6 +24,9 @@ pub(super) fn text(status: &Status) -> String {
     if let Some(node) = &status.node {
         metrics.leadership(node);
         metrics.members(node);
+        metrics
+            .gauge("differing_nodes", "Other nodes that differ from this one in a setting.")
+            .by("setting", COMPARED.map(|setting| (setting, status.differences.count(setting))));
     }
     metrics.0.retain(|family| !family.get_metric().is_empty());
     TextEncoder.encode_to_string(&metrics.0).expect("every family has a name and a series")
@@ -44,6 +48,7 @@ impl Metrics {
             .set(status.waiting_for().is_none());
         self.gauge("durable", "1 if the locks survive a crash of this process.")
             .set(status.is_durable());
+        self.gauge("draining", "1 if an operator has stopped new grants.").set(status.is_draining);
         self.gauge("faults", "Faults that `ticketing-server status` shows.")
             .set(status.faults().count() as u64);
         self.counter("log_lines_dropped_total", "Log lines that could not be written.")

@@ -84,7 +84,7 @@ impl Files {
         self.overlap = Some(Overlap::new(tokens));
     }
 
-    pub(super) fn client_tokens(&self) -> Option<ClientTokens> {
+    pub(crate) fn client_tokens(&self) -> Option<ClientTokens> {
         self.overlap.as_ref().map(|overlap| overlap.tokens().clone())
     }
 

@@ -4,6 +4,7 @@
 mod applications;
 mod certificate;
 mod client_tokens;
+pub(crate) mod comparison;
 mod error;
 mod files;
 mod made;

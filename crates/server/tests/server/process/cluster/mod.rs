@@ -1,5 +1,6 @@
 //! Tests with clusters of real processes.
 
+mod changes;
 mod commands;
 mod disk;
 mod endings;

@@ -1,0 +1,123 @@
+//! A drain: the cluster grants nothing new, so that it can be stopped without a lock being held.
+//!
+//! The log has no entry for it, or nodes could not go back to an earlier release. Each node keeps
+//! the operator's last order in memory, repeats it in its reports, and takes over a later one. A
+//! draining node names the order first on every new link, so a restarted node drains before it gets
+//! that node's vote.
+//!
+//! Every acquire is admitted by some node that does not drain yet. So no lock is held once each
+//! node has been *idle* since it began to drain, with all its entries applied and an empty table.
+
+use crate::cluster::log::old_leases::OldLeases;
+use crate::cluster::membership::slots::Slots;
+use crate::limits::DRAIN_REPORT_TIME_MAX;
+use crate::peer::message::{DrainOrder, DrainReport};
+use std::fmt;
+use ticketing_lock_core::Instant;
+
+/// What a node knows about the drain of its cluster.
+#[derive(Debug)]
+pub(crate) struct Drain {
+    own: DrainReport,
+    /// The last regular report of each slot, and its time.
+    others: Vec<Option<(Option<DrainReport>, Instant)>>,
+    slot: u8,
+}
+
+/// What a drain still waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DrainWait {
+    /// These nodes do not answer, do not drain yet, or have requests under way.
+    Confirmation(Vec<u8>),
+    /// So many locks are held.
+    Locks(usize),
+    OldLeases(OldLeases),
+    /// These nodes would go on granting if they led.
+    OldRelease(Vec<u8>),
+    /// Requests that were admitted before the drain.
+    Requests,
+}
+
+impl Drain {
+    pub(crate) fn new(slot: u8, slot_count: u8) -> Self {
+        Self { own: DrainReport::default(), others: vec![None; usize::from(slot_count)], slot }
+    }
+
+    #[inline]
+    pub(crate) const fn is_on(&self) -> bool {
+        self.own.order.is_on
+    }
+
+    pub(crate) const fn report(&self) -> DrainReport {
+        self.own
+    }
+
+    /// The next order of an operator. The clock puts it after those that this node has missed.
+    pub(crate) fn order(&self, is_on: bool, unix_milliseconds: u64) -> DrainOrder {
+        DrainOrder { number: unix_milliseconds.max(self.own.order.number.saturating_add(1)), is_on }
+    }
+
+    /// Takes over an order, unless it knows that one or a later one. Returns whether it did.
+    pub(crate) fn follow(&mut self, order: DrainOrder) -> bool {
+        let is_later = order > self.own.order;
+        if is_later {
+            self.own = DrainReport { order, was_idle: false };
+        }
+        is_later
+    }
+
+    /// Notes that all entries of this node are applied, and that its table is empty.
+    pub(crate) const fn note_idle(&mut self) {
+        self.own.was_idle = self.is_on();
+    }
+
+    /// Notes a regular report. That of release 0.1.1 or an earlier one says nothing about drains.
+    pub(crate) fn note(&mut self, slot: u8, report: Option<DrainReport>, now: Instant) {
+        self.others[usize::from(slot)] = Some((report, now));
+    }
+
+    /// Forgets what a slot has said, because it may have another process now.
+    pub(crate) fn forget(&mut self, slot: u8) {
+        self.others[usize::from(slot)] = None;
+    }
+
+    /// Whether the slot has a node that knows no drains.
+    pub(crate) fn is_old(&self, slot: u8) -> bool {
+        matches!(self.others[usize::from(slot)], Some((None, _)))
+    }
+
+    /// What is left once this node's table is empty.
+    pub(crate) fn wait(&self, now: Instant) -> Option<DrainWait> {
+        let has_confirmed = |heard: &Option<(Option<DrainReport>, Instant)>| {
+            heard.is_some_and(|(report, at)| {
+                report == Some(self.own) && at.until(now) < DRAIN_REPORT_TIME_MAX
+            })
+        };
+        let others = (0..).zip(&self.others).filter(|(slot, _)| *slot != self.slot);
+        let open: Vec<u8> = others.filter(|(_, it)| !has_confirmed(it)).map(|it| it.0).collect();
+        match self.own.was_idle {
+            true => (!open.is_empty()).then_some(DrainWait::Confirmation(open)),
+            false => Some(DrainWait::Requests),
+        }
+    }
+}
+
+impl fmt::Display for DrainWait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Confirmation(slots) => {
+                write!(f, "the confirmation of {}; every node has to run", Slots(slots))
+            }
+            Self::Locks(1) => f.write_str("1 lock"),
+            Self::Locks(count) => write!(f, "{count} locks"),
+            Self::OldLeases(leases) => leases.fmt(f),
+            Self::OldRelease(slots) => write!(
+                f,
+                "an upgrade of {}: releases up to 0.1.1 cannot drain, and grant locks whenever \
+                 they lead",
+                Slots(slots)
+            ),
+            Self::Requests => f.write_str("the last requests to be recorded"),
+        }
+    }
+}

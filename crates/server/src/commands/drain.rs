@@ -1,0 +1,61 @@
+//! `ticketing-server drain`: stops new grants, and waits until no lock is held.
+
+use crate::admin::change_lines::DrainLine;
+use crate::clock::Clock;
+use crate::commands::admin_client::AdminSocket;
+use crate::commands::locks::oldest_holders;
+use crate::commands::output::print;
+use crate::config::Settings;
+use std::process::ExitCode;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// Interval between two requests for the progress.
+const POLL: Duration = Duration::from_millis(50);
+/// Shortest time between two reports of what is left.
+const REPORT_PAUSE: Duration = Duration::from_secs(2);
+
+const BEGUN: &str = "draining: nothing new is granted. The drain goes on if you interrupt this \
+                     command; `ticketing-server drain --cancel` ends it\n";
+const DONE: &str = "drained: no lock is held. This lasts until the server, or most nodes of its \
+                    cluster, restart; so disable their services when you stop them\n";
+const ENDED: &str = "the drain was cancelled, or the server has restarted, so locks are granted \
+                     again; run this command again to drain";
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// End the drain, so that locks are granted again.
+    #[arg(long)]
+    cancel: bool,
+}
+
+pub(crate) fn run(
+    arguments: &Arguments,
+    settings: &Settings,
+) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    let socket = AdminSocket::of(settings)?;
+    if arguments.cancel {
+        socket.ask_for_lines("drain cancel\n", |_| Ok(()))?;
+        print("cancelled: locks are granted again\n")?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    socket.ask_for_lines("drain begin\n", |_| Ok(()))?;
+    print(BEGUN)?;
+    let clock = Clock::start();
+    let (mut reported, mut next_report) = (String::new(), clock.now());
+    loop {
+        sleep(POLL);
+        let DrainLine { is_draining, waiting_for, locks } = socket.ask_for("drain progress\n")?;
+        if !is_draining {
+            return Err(ENDED.into());
+        }
+        let Some(reason) = waiting_for else { break };
+        if reason != reported && clock.now() >= next_report {
+            let holders = if locks > 0 { oldest_holders(&socket)? } else { String::new() };
+            print(&format!("waiting for {reason}\n{holders}"))?;
+            (reported, next_report) = (reason, clock.now().after(REPORT_PAUSE));
+        }
+    }
+    print(DONE)?;
+    Ok(ExitCode::SUCCESS)
+}

@@ -1,0 +1,94 @@
+//! The requests with which an operator prepares a change: a drain, and another leader.
+
+use crate::admin::change_lines::{DrainLine, LeaderLine};
+use crate::limits::{ADMIN_POLL_PAUSE, HAND_OVER_TIME_MAX, STEP_DOWN_TIME_MAX};
+use crate::net::shared::Shared;
+use ticketing_engine::cluster::health::drain::DrainWait;
+use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
+use ticketing_lock_core::{Instant, lease_time};
+use tokio::time::{sleep, timeout};
+use tracing::info;
+
+/// Begins or cancels a drain.
+pub(super) fn set_draining(shared: &Shared, is_on: bool) -> Result<(), String> {
+    let refusal = shared.cluster(|engine, _| {
+        let old = engine.slots_without_drain();
+        if engine.member().is_none() {
+            Some(
+                "this node has not joined the cluster yet, so nothing has changed; ask another"
+                    .into(),
+            )
+        } else if is_on && !old.is_empty() {
+            Some(format!(
+                "the drain has not begun, because it needs {}",
+                DrainWait::OldRelease(old)
+            ))
+        } else {
+            None
+        }
+    });
+    refusal.flatten().map_or(Ok(()), Err)?;
+    shared.set_draining(is_on);
+    match is_on {
+        true => info!("an operator has begun a drain: nothing new is granted"),
+        false => info!("an operator has cancelled the drain"),
+    }
+    Ok(())
+}
+
+pub(super) fn drain_progress(shared: &Shared) -> DrainLine {
+    let logged = shared.cluster(|engine, now| (engine.is_draining(), engine.drain_wait(now)));
+    if let Some((is_draining, wait)) = logged {
+        let locks = if let Some(DrainWait::Locks(count)) = wait { count } else { 0 };
+        return DrainLine { is_draining, waiting_for: wait.map(|wait| wait.to_string()), locks };
+    }
+    // In this order, nothing can be granted between the readings.
+    let (is_draining, known) = (shared.is_draining(), shared.time_to_active());
+    let locks = shared.read_locks(|table, _, _| table.grant_count());
+    let unknown = shared.now().until(Instant::from_nanos(0).after(lease_time(LEASE_SECONDS_MAX)));
+    let waiting_for = if locks > 0 {
+        Some(DrainWait::Locks(locks).to_string())
+    } else if !known.is_zero() {
+        Some(format!("the predecessor's leases, {:.0} s", known.as_secs_f64().ceil()))
+    } else if !unknown.is_zero() && !shared.records_leases() {
+        Some(format!(
+            "the leases that an earlier process may have granted, {:.0} s; without \
+             TICKETING_STATE_DIR, this server knows nothing about them",
+            unknown.as_secs_f64().ceil()
+        ))
+    } else {
+        None
+    };
+    DrainLine { is_draining, waiting_for, locks }
+}
+
+/// Hands the leadership over if this node has it, and waits until another node leads.
+pub(super) async fn step_down(shared: &Shared) -> Result<LeaderLine, String> {
+    let begun = shared.cluster(|engine, now| (!engine.is_single()).then(|| engine.step_down(now)));
+    let has_led = begun.flatten().ok_or("this is a single server, so no other one can lead")?;
+    if has_led {
+        info!("an operator has asked this node to step down");
+    }
+    let leader = async {
+        loop {
+            let settled = shared.cluster(|engine, now| {
+                let status = engine.status(now);
+                let leader = status.leader_slot().filter(|_| !engine.is_stepping_down());
+                leader.map(|leader| (leader, status.slot))
+            });
+            match settled.flatten() {
+                Some(slots) => return slots,
+                None => sleep(ADMIN_POLL_PAUSE).await,
+            }
+        }
+    };
+    match timeout(STEP_DOWN_TIME_MAX, leader).await {
+        Ok((leader_slot, own)) if leader_slot != own => Ok(LeaderLine { leader_slot, has_led }),
+        Ok(_) => Err(format!(
+            "no other node has taken over within {} s, so this one still leads and serves; check \
+             that `status` is healthy, and try again",
+            HAND_OVER_TIME_MAX.as_secs()
+        )),
+        Err(_) => Err("this node knows no leader; `ticketing-server status` says why".into()),
+    }
+}
