@@ -2,7 +2,7 @@
 
 require "scripted"
 
-# Interrupts calls at every line of the library in turn, and makes calls in a signal handler.
+# Interrupts calls at every line of the library in turn, holds them up, and makes calls in a signal handler.
 class InterruptTest < Minitest::Test
   LIBRARY = File.expand_path("../lib/ticketing/", __dir__)
 
@@ -43,7 +43,42 @@ class InterruptTest < Minitest::Test
     Signal.trap(:USR1, previous)
   end
 
+  def test_a_signal_handler_uses_the_broker_at_any_step_of_a_call
+    results = []
+    previous = Signal.trap(:USR1) { results << acquire.release }
+    at_every_step { Process.kill(:USR1, Process.pid) }
+    assert_equal [true], results.uniq
+  ensure
+    Signal.trap(:USR1, previous)
+  end
+
+  def test_a_caller_that_is_held_up_at_any_step_disturbs_no_call
+    at_every_step { assert_equal true, Thread.new { acquire.release }.value }
+  end
+
   private
+
+  # Takes and releases a lock once for each step of doing so, and runs the block at that step. Every release
+  # must succeed, and no connection may be closed.
+  def at_every_step(&delay)
+    count = (0..).find do |step|
+      3.times { acquire.release } # As a busy program does.
+      was_reached = at_step(step, delay) { assert_equal true, acquire.release }
+      assert_equal 2, @server.open_count
+      !was_reached
+    end
+    assert_operator count, :>, 20
+  end
+
+  # Ruby runs signal handlers and changes threads when a method or block returns.
+  def at_step(step, delay, &work)
+    caller = Thread.current
+    trace = TracePoint.new(:c_return, :return, :b_return) do |point|
+      delay.call if Thread.current.equal?(caller) && point.path.start_with?(LIBRARY) && (step -= 1) == -1
+    end
+    trace.enable(&work)
+    step.negative?
+  end
 
   def acquire(&work)
     @broker.acquire("k", wait: 5, lease: 30, &work)

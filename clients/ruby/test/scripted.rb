@@ -126,6 +126,11 @@ class Granter
     @script.address
   end
 
+  # How many connections the clients have not closed.
+  def open_count
+    @connections.count(&:alive?)
+  end
+
   # Waits until the clients have closed all connections.
   def close
     @connections.each(&:join)
@@ -139,8 +144,8 @@ class Granter
       request = peer.next
       token = (request.request_id * @connections.size) + index
       grant(token) if request.op == "A"
-      @held.delete(request.token) if request.op == "R" && !request.keys[0].start_with?("\0")
-      peer.reply(request.op, request.request_id, token)
+      is_release = request.op == "R" && !request.keys[0].start_with?("\0")
+      peer.reply(is_release && !@held.delete(request.token) ? "N" : request.op, request.request_id, token)
     end
   rescue EOFError, SystemCallError
     nil # The client has closed the connection.

@@ -11,7 +11,7 @@ module Ticketing
       super()
       @keys = keys
       @terms = terms
-      @timer = @engine = @request = @pause = @errand = nil
+      @timer = @engine = @request = @pause = nil
       @withdrawing = false # A request was lost after it was sent.
       @hold = nil # A long hold whose first restart has no answer yet.
       @was_usable = false
@@ -31,17 +31,6 @@ module Ticketing
     def limit(timing)
       granting = (@terms.wait.zero? ? timing.immediate_find : @terms.wait) + timing.answer_grace
       @terms.hold_max ? granting + timing.release_window : granting
-    end
-
-    # Returns the Errand with which its own thread can carry it out, or nil.
-    def errand(engine)
-      @errand = AcquireErrand.new(engine, self, @keys, @terms) unless @terms.hold_max
-    end
-
-    # Takes the grant of its errand.
-    def record(engine, grant)
-      @engine = engine
-      @outcome = grant
     end
 
     # Ends the call before it sends anything.
@@ -163,7 +152,7 @@ module Ticketing
     private
 
     def overdue
-      @first || @errand&.frame ? IndeterminateError.new : super
+      @first ? IndeterminateError.new : super
     end
 
     def refusal(reply)
@@ -222,7 +211,8 @@ module Ticketing
     end
 
     def granted(grant, now)
-      return finish(grant, now) if grant.leaves?(@terms.budget, now)
+      left = grant.valid_before - now
+      return finish(grant, now) if left.positive? && left >= @terms.budget
 
       grant.release(@engine, now)
       finish(InsufficientLeaseError.new, now)

@@ -158,10 +158,11 @@ module Ticketing
     # An interrupt can come at any time, even during the release. So the call stays unsettled until the
     # ticket is returned or released.
     def obtain(keys, terms, &work)
+      @worker.check_process
       call = AcquireCall.new(keys, terms)
       settled = false
       begin
-        @worker.perform(call) or @worker.check_process
+        @worker.post(call)
         ticket = Ticket.new(@worker, domain, result_of(call))
         result = work ? hold(ticket, &work) : ticket
         settled = true

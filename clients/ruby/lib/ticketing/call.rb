@@ -5,7 +5,7 @@ module Ticketing
   # @api private
   class Call
     # nil until the call has ended.
-    attr_accessor :outcome
+    attr_reader :outcome
     # For the Watchdog.
     attr_accessor :seconds_left
 

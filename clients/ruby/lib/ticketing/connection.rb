@@ -4,7 +4,7 @@ require "socket"
 
 module Ticketing
   # A TCP connection of a link, with or without TLS. It does not block. Only the worker's thread
-  # uses it, unless it is lent.
+  # uses it.
   # @api private
   class Connection
     FAILURES = [SystemCallError, IOError, SocketError, OpenSSL::SSL::SSLError].freeze
@@ -17,8 +17,6 @@ module Ticketing
         nil # The connection has ended already.
       end
     end
-
-    attr_reader :link
 
     def initialize(worker, link, settings, socket)
       @worker = worker
@@ -96,19 +94,6 @@ module Ticketing
       Connection.finish(@socket, :shutdown, :close)
     end
 
-    # Goes on after a caller has written the start of a request, and has read these bytes.
-    def resume(unwritten, received, now)
-      @pending = unwritten
-      @link.received(@epoch, received, now) unless received.empty?
-    end
-
-    def lost(reason, now)
-      close
-      @worker.forget(@link, self)
-      # Under TLS, the number of bytes that the socket has accepted is unknown.
-      @link.lost(@epoch, reason, now, @io.equal?(@socket) ? @pending.bytesize : 0)
-    end
-
     private
 
     # The name that the server's certificate must contain.
@@ -147,6 +132,13 @@ module Ticketing
       return lost("TLS: #{reason}", now) if @state == :securing
 
       lost("connection lost: #{reason}; check that the server is running and reachable", now)
+    end
+
+    def lost(reason, now)
+      close
+      @worker.forget(@link, self)
+      # Under TLS, the number of bytes that the socket has accepted is unknown.
+      @link.lost(@epoch, reason, now, @io.equal?(@socket) ? @pending.bytesize : 0)
     end
   end
 end

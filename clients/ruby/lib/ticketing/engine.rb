@@ -67,11 +67,6 @@ module Ticketing
       @closed
     end
 
-    # Returns the link for the next request, if that would be the only one under way.
-    def idle_link
-      @router.current if !@closing && @pending_count.zero? && settled? && @links.all?(&:idle?)
-    end
-
     def start(now)
       @links.each { |link| link.connect(now) }
     end

@@ -24,12 +24,6 @@ module Ticketing
       @valid_before
     end
 
-    # Whether it leaves time for work of that many seconds.
-    def leaves?(budget, now)
-      left = valid_before - now
-      left.positive? && left >= budget
-    end
-
     # Releases the lock of a ticket that was garbage-collected, and warns if the program may still rely on it.
     def collected(engine, now)
       is_forgotten = @began_at.nil? && !engine.closed? && valid_before > now
@@ -49,17 +43,6 @@ module Ticketing
 
       @calls << call if call
       engine.release(self, now) unless @deadline
-    end
-
-    # Whether the engine has neither a release nor a deadline of it.
-    def untouched?
-      instance_of?(Grant) && @began_at.nil? && @at_end.nil?
-    end
-
-    # Keeps the outcome of a release that its caller has carried out.
-    def record(outcome, began_at)
-      @began_at = began_at
-      @outcome = outcome
     end
 
     # Calls the block when the lease ends, unless the lock is released before.

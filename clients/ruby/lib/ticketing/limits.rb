@@ -85,9 +85,6 @@ module Ticketing
     :suspicion, # How long a suspected connection has to receive a byte.
     :caller_margin, # How long after the limit of its call a caller waits for the worker.
     :lease_watch, # Time between two looks for a suspension while the program waits for the end of a lease.
-    :errand, # How long a caller waits for its reply itself. Then the worker takes over.
-    :loan, # Time between two looks whether a lent connection is still used.
-    :recall, # How long a caller has to end its step on a lent connection. Then that is closed.
     keyword_init: true
   )
 
@@ -97,7 +94,6 @@ module Ticketing
     immediate_find: 5.0, answer_grace: 5.0, release_window: 5.0, release_attempt: 2.0,
     probe: 1.0, retry_min: 0.01, retry_max: 0.1, close_drain: 5.0,
     look_up: 30.0, connect_stagger: 0.25, leftover_window: 600.0, leftover_pause: 1.0,
-    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0, errand: 0.02, loan: 0.01,
-    recall: 0.25
+    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0
   ).freeze
 end

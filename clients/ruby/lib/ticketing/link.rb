@@ -47,11 +47,6 @@ module Ticketing
       @phase == :usable
     end
 
-    # Whether no request is queued or unanswered.
-    def idle?
-      @outbox.empty? && (@session.nil? || @session.idle?)
-    end
-
     def had_hello?
       @had_hello
     end
@@ -176,17 +171,13 @@ module Ticketing
 
     # Returns the next bytes to write. The requests in them count as sent.
     def output(epoch, now)
-      return "" if epoch != @epoch || @session.nil?
+      session = @session
+      return "" if epoch != @epoch || session.nil?
       return take_handshake_output unless @handshake_output.empty?
       return "" if @outbox.empty?
 
-      take_output(now, @engine.clocks.wall - now)
-    end
-
-    # Encodes queued requests. They count as sent at that time, when the wall clock had that lead.
-    def take_output(now, lead)
-      @session.lead = lead
-      batch = @outbox.take(@session, now)
+      session.lead = @engine.clocks.wall - now
+      batch = @outbox.take(session, now)
       unless batch.empty?
         @probe.watch(now)
         @silence.watch

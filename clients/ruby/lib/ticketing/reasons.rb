@@ -13,6 +13,5 @@ module Ticketing
     NO_HELLO = "no handshake within 10 s; #{SERVER_SPEAKS_FIRST}".freeze
     NO_HANDSHAKE = "no handshake within 10 s; check that both sides use TLS or neither"
     SILENT = "the server stopped answering; check that it is running and reachable"
-    BLOCKED_CALLER = "a caller was blocked while it used the connection; let signal handlers return soon"
   end
 end

@@ -20,11 +20,6 @@ module Ticketing
       timing.release_window
     end
 
-    # Returns the Errand with which its own thread can carry it out.
-    def errand(engine)
-      ReleaseErrand.new(engine, self, @grant)
-    end
-
     private
 
     def overdue

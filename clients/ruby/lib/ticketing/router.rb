@@ -11,9 +11,6 @@ module Ticketing
     # Whether the token was refused in the last handshake that got a verdict.
     attr_writer :refused
 
-    # The link that took the last request, if it will also take the next one.
-    attr_reader :current
-
     def initialize(links, token)
       @token_has_colon = token.include?(":")
       @links = links

@@ -8,10 +8,8 @@ module Ticketing
     NOTE = Request.new(nil, nil).tap { |note| note.op = Wire::RELEASE }.tap(&:discard).freeze
     private_constant :NOTE
 
-    # The server's nonce for this connection.
-    attr_reader :nonce
-    # The latest request id.
-    attr_accessor :last_id
+    # The server's nonce for this connection, and the latest request id.
+    attr_reader :nonce, :last_id
     # Whether the server confirmed the last withdrawal. true until it has answered one.
     attr_reader :confirms_withdrawals
     # The slot in the hello of a cluster's node, or nil.
@@ -59,11 +57,6 @@ module Ticketing
 
     def outstanding
       @outstanding.size
-    end
-
-    # Whether all requests are answered, and no reply is incomplete.
-    def idle?
-      @outstanding.empty? && @input.empty?
     end
 
     # Whether so many requests are unanswered that the next one must wait.

@@ -92,7 +92,7 @@ module Ticketing
     # Releases the lock in the background.
     # @return [void]
     def abandon
-      start { @worker.post(ReleaseCall.new(@grant)) } or @worker.check_process
+      start(ReleaseCall.new(@grant)) or @worker.check_process
       nil
     end
 
@@ -101,7 +101,7 @@ module Ticketing
     # @api private
     def settle
       call = ReleaseCall.new(@grant)
-      @worker.await(call) if start { @worker.perform(call) }
+      @worker.await(call) if start(call)
     end
 
     # Whether the lease had ended when the program first asked for the release.
@@ -119,9 +119,9 @@ module Ticketing
 
     # Returns false in a forked child. The finalizer goes last: if the thread is interrupted before, the
     # lock is still released.
-    def start
+    def start(release)
       @is_late = !remaining.positive? if @is_late.nil?
-      started = yield
+      started = @worker.post(release)
       ObjectSpace.undefine_finalizer(self)
       started
     end

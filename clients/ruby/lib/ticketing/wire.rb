@@ -147,15 +147,6 @@ module Ticketing
       decode_body(op, data.byteslice(offset + HEAD_SIZE_BYTES, size), voters)
     end
 
-    # Recognises bytes that are exactly the valid reply that confirms a request.
-    # @return [Integer, nil] the token of a grant, 0 for a release, nil for all other bytes
-    def confirmation(data, request_op, request_id)
-      op, size, id, token = data.unpack("CnQ>Q>")
-      return unless op == request_op && id == request_id && token != 0
-
-      token || 0 if size == REPLY_BODY_SIZES[op] && data.bytesize == HEAD_SIZE_BYTES + size
-    end
-
     def decode_body(op, body, voters)
       return Reply.new(op, 0, checked_slot(body.getbyte(0), voters)) if op == LEADER
 

@@ -10,6 +10,7 @@ module Ticketing
 
     # For code that an interrupt of the calling thread must not divide.
     UNINTERRUPTED = { Object => :never }.freeze
+    private_constant :UNINTERRUPTED
 
     def initialize(settings, timing)
       @settings = settings
@@ -19,7 +20,6 @@ module Ticketing
       @connections = {}.compare_by_identity
       @dialers = {}.compare_by_identity
       @inbox = Thread::Queue.new
-      @lender = Lender.new(@engine, @connections, @inbox)
       @ended = false
       @nap_count = @woken = 0
       @nap = nil # The number of the current wait for I/O.
@@ -53,25 +53,8 @@ module Ticketing
       end
     end
 
-    # Like #post for an acquire or a release, but a caller that is alone may carry it out itself. That would
-    # block the other fibers of a scheduler.
-    def perform(call)
-      loan = @lender.loan
-      errand = call.errand(@engine) if loan && !Fiber.scheduler && own_process?
-      return post(call) unless errand
-
-      begin
-        has_ended = loan.run(errand)
-      ensure
-        post(errand) unless has_ended
-      end
-      true
-    end
-
     # Blocks until a posted call has ended or passed its limit, and returns its outcome.
     def await(call)
-      return call.outcome unless call.outcome.nil?
-
       timing = @engine.timing
       @watchdog.wait(call, call.limit(timing) + timing.caller_margin)
     end
@@ -151,7 +134,6 @@ module Ticketing
       @ended = true
       run_posted
       @watchdog.stop
-      @lender.close
       @wake_reader.close
       @wake_writer.close
     end
@@ -165,10 +147,7 @@ module Ticketing
 
     def run_posted
       now = Clocks.monotonic
-      until @inbox.empty?
-        @lender.count_job
-        @inbox.pop(true).call(@engine, now)
-      end
+      @inbox.pop(true).call(@engine, now) until @inbox.empty?
     rescue ThreadError
       nil # Another thread has taken the last block.
     end
@@ -229,8 +208,7 @@ module Ticketing
       connections = @connections.values
       writers = connections.select(&:wants_write?)
       writers.concat(@dialers.values.flat_map(&:attempts)) unless @dialers.empty?
-      readers = connections.select(&:wants_read?) << @wake_reader
-      ready = @lender.wait(readers, writers) { time_to_sleep }
+      ready = IO.select([@wake_reader, *connections.select(&:wants_read?)], writers, nil, time_to_sleep)
       @nap = nil
       handle(*ready) if ready
     end
