@@ -29,7 +29,7 @@ class BoundsTest < Minitest::Test
     sent = outcome { broker.acquire("sent", wait: 1, lease: 30) }
     peer, request = script.next
     gate = Thread::Queue.new
-    held.value.worker.post(->(*) { gate.pop })
+    held.value.backend.post(->(*) { gate.pop })
     calls = [sent, outcome { broker.acquire("unsent", wait: 1, lease: 30) }, outcome { held.value.release },
              outcome { broker.ready(0) }]
     assert_equal([IndeterminateError, NotConnectedError, ReleaseUnconfirmedError, NotConnectedError],
@@ -37,7 +37,7 @@ class BoundsTest < Minitest::Test
     peer.reply("A", request.request_id, 42)
     gate << true
     assert_equal ["sent"], Enumerator.produce { peer.next }.find { |release| release.token == 42 }.keys
-    held.value.worker.post(->(*) { gate.pop })
+    held.value.backend.post(->(*) { gate.pop })
     assert outcome { broker.close }.join(Server::TIMEOUT)
     gate.close
     broker.close
@@ -56,9 +56,9 @@ class BoundsTest < Minitest::Test
 
   def granted(world, suspension: 0, budget: 0)
     call = world.acquire("k", lease: 30, budget: budget)
-    link, request = world.one
+    connection, request = world.one
     world.lead += suspension
-    world.reply(link, "A", request.request_id, 7)
+    world.reply(connection, "A", request.request_id, 7)
     call.outcome
   end
 

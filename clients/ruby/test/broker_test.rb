@@ -192,10 +192,10 @@ class BrokerTest < Minitest::Test
   end
 
   def test_keepalive
-    connections = @broker.instance_variable_get(:@worker).instance_variable_get(:@connections).values
-    assert_equal 2, connections.size
-    connections.product(Dialer::KEEPALIVE.to_a) do |connection, (option, value)|
-      assert_equal value, connection.to_io.getsockopt(:TCP, option).int
+    transports = @broker.instance_variable_get(:@backend).instance_variable_get(:@transports).values
+    assert_equal 2, transports.size
+    transports.product(Dialer::KEEPALIVE.to_a) do |transport, (option, value)|
+      assert_equal value, transport.to_io.getsockopt(:TCP, option).int
     end
   end
 
@@ -275,9 +275,9 @@ class BrokerTest < Minitest::Test
   def test_calls_end_when_the_thread_fails
     pending = acquire
     @script.next
-    worker = @broker.instance_variable_get(:@worker)
-    worker.instance_variable_get(:@thread).report_on_exception = false
-    worker.post(->(*) { raise "a fault in the library" })
+    backend = @broker.instance_variable_get(:@backend)
+    backend.instance_variable_get(:@thread).report_on_exception = false
+    backend.post(->(*) { raise "a fault in the library" })
     assert_raises(IndeterminateError) { value(pending) }
     assert_raises(ClosedError) { @broker.acquire("k", wait: 5, lease: 30) }
     assert_raises(RuntimeError) { @broker.close }
@@ -304,7 +304,7 @@ class BrokerTest < Minitest::Test
     broker = Broker.new(@script.address, token: "0123456789abcdef", timing: Script::QUICK)
     refute_match(/0123456789abcdef/, broker.inspect)
     refute_match(/0123456789abcdef/,
-                 broker.instance_variable_get(:@worker).instance_variable_get(:@engine).inspect)
+                 broker.instance_variable_get(:@backend).instance_variable_get(:@engine).inspect)
   ensure
     broker.close
   end

@@ -10,16 +10,16 @@ class EngineTest < Minitest::Test
     world = World.single
     call = world.acquire("k")
     world.now += 0.25 # The request stays in the queue this long.
-    link, request = world.one
+    connection, request = world.one
     assert_equal ["A", 1, ["k"], 10, 30, 0], request.to_a
     sent_at = world.now
     world.now += 2
-    world.reply(link, "A", 1, (2**64) - 1)
+    world.reply(connection, "A", 1, (2**64) - 1)
     assert_equal [(2**64) - 1, sent_at + 30], [call.outcome.token, call.outcome.valid_before]
     release = world.release(call.outcome)
-    link, request = world.one
+    connection, request = world.one
     assert_equal ["R", ["k"], (2**64) - 1], [request.op, request.keys, request.token]
-    world.reply(link, "R", request.request_id)
+    world.reply(connection, "R", request.request_id)
     assert_equal true, release.outcome
     assert_equal 0, world.engine.pending_count
   end
@@ -27,9 +27,9 @@ class EngineTest < Minitest::Test
   def test_a_set_is_one_request
     world = World.single
     call = world.acquire("b", "a", "b")
-    link, request = world.one
+    connection, request = world.one
     assert_equal ["S", %w[a b]], [request.op, request.keys]
-    world.reply(link, "S", 1, 3)
+    world.reply(connection, "S", 1, 3)
     assert_instance_of Grant, call.outcome
   end
 
@@ -38,8 +38,8 @@ class EngineTest < Minitest::Test
       ["E", 2] => RejectedError }.each do |(op, value), error|
       world = World.single
       call = world.acquire("k")
-      link, request = world.one
-      world.reply(link, op, request.request_id, value)
+      connection, request = world.one
+      world.reply(connection, op, request.request_id, value)
       assert_instance_of error, call.outcome
       assert_equal value, call.outcome.code if error == RejectedError
     end
@@ -52,10 +52,10 @@ class EngineTest < Minitest::Test
       began = world.now
       times = []
       until call.outcome
-        world.sent.each do |link, request|
+        world.sent.each do |connection, request|
           times << (world.now - began).round(3)
           assert_equal 1, request.wait
-          world.reply(link, op, request.request_id, value)
+          world.reply(connection, op, request.request_id, value)
         end
         world.pass_to_next
       end
@@ -70,9 +70,9 @@ class EngineTest < Minitest::Test
     call = world.acquire("k", wait: 2.5) # Rounded up to 3.
     world.pass(1.5)
     world.up
-    link, request = world.one
+    connection, request = world.one
     assert_equal 2, request.wait
-    world.reply(link, "T", request.request_id)
+    world.reply(connection, "T", request.request_id)
     assert_instance_of TimeoutError, call.outcome
   end
 
@@ -108,9 +108,9 @@ class EngineTest < Minitest::Test
     queued = world.engine.writable.keys.first
     world.cut(queued)
     assert_nil call.outcome
-    link, request = world.one # The retry comes without a pause.
-    refute_same queued, link
-    world.reply(link, "A", request.request_id, 5)
+    connection, request = world.one # The retry comes without a pause.
+    refute_same queued, connection
+    world.reply(connection, "A", request.request_id, 5)
     assert_instance_of Grant, call.outcome
   end
 
@@ -118,29 +118,29 @@ class EngineTest < Minitest::Test
     world = World.single
     world.pass(1)
     call = world.acquire("k", wait: 2)
-    link, = world.one
+    connection, = world.one
     world.pass(6.9)
     assert_nil call.outcome
     world.pass(0.1)
     assert_instance_of IndeterminateError, call.outcome
-    assert_equal [link], world.disconnects
+    assert_equal [connection], world.disconnects
     assert_equal 0, world.engine.pending_count
   end
 
   def test_a_grant_after_the_grace_is_released
     world = World.single
     call = world.acquire("k", wait: 2)
-    link, request = world.one
+    connection, request = world.one
     # The connection is not silent, because another request is answered on it.
     world.acquire("elsewhere")
     world.acquire("other")
-    _, other = world.sent.find { |at, _| at.equal?(link) }
+    _, other = world.sent.find { |at, _| at.equal?(connection) }
     world.pass(2)
-    world.reply(link, "T", other.request_id)
+    world.reply(connection, "T", other.request_id)
     world.pass(5)
     assert_instance_of IndeterminateError, call.outcome
-    refute_includes world.disconnects, link
-    world.reply(link, "A", request.request_id, 8)
+    refute_includes world.disconnects, connection
+    world.reply(connection, "A", request.request_id, 8)
     assert_includes world.sent.map { |_, sent| [sent.op, sent.token] }, ["R", 8]
   end
 
@@ -163,8 +163,8 @@ class EngineTest < Minitest::Test
   def test_the_grant_of_an_interrupted_call_is_released
     world = World.single
     call = world.acquire("k")
-    link, request = world.one
-    world.reply(link, "A", request.request_id, 6)
+    connection, request = world.one
+    world.reply(connection, "A", request.request_id, 6)
     call.abandon(world.now)
     assert_equal 6, world.one[1].token
   end
@@ -173,9 +173,9 @@ class EngineTest < Minitest::Test
     { 2 => Grant, 2.1 => InsufficientLeaseError }.each do |late, outcome|
       world = World.single
       call = world.acquire("k", lease: 10, budget: 8)
-      link, request = world.one
+      connection, request = world.one
       world.pass(late)
-      world.reply(link, "A", request.request_id, 6)
+      world.reply(connection, "A", request.request_id, 6)
       assert_instance_of outcome, call.outcome
       tokens = world.sent.map { |_, sent| sent.token }
       assert_equal outcome == InsufficientLeaseError, tokens.include?(6)
@@ -186,7 +186,7 @@ class EngineTest < Minitest::Test
     world = World.new
     call = world.acquire("k", wait: 3)
     ready = world.ready(2)
-    world.links.each { |link| link.lost(link.epoch, "refused", world.now) }
+    world.connections.each { |connection| connection.lost(connection.epoch, "refused", world.now) }
     world.pass(3)
     assert_instance_of NotConnectedError, call.outcome
     assert_instance_of NotConnectedError, ready.outcome
@@ -196,15 +196,15 @@ class EngineTest < Minitest::Test
   def test_a_refused_token_is_remembered_until_one_is_accepted
     world = World.new
     call = world.acquire("k", wait: 3)
-    world.links.each do |link|
-      link.connected(link.epoch, world.now)
-      world.feed(link, Server.hello)
-      link.output(link.epoch, world.now)
-      world.feed(link, "\0")
+    world.connections.each do |connection|
+      connection.connected(connection.epoch, world.now)
+      world.feed(connection, Server.hello)
+      connection.output(connection.epoch, world.now)
+      world.feed(connection, "\0")
     end
     world.pass(3)
     assert_instance_of UnauthorizedError, call.outcome
-    world.up(world.links[0])
+    world.up(world.connections[0])
     assert_equal true, world.ready(0).outcome
   end
 
@@ -212,7 +212,7 @@ class EngineTest < Minitest::Test
     world = World.single(pending_limit: 2)
     calls = [world.acquire("a"), world.acquire("b")]
     assert_instance_of ClientCapacityError, world.acquire("c").outcome
-    world.sent.each { |link, request| world.reply(link, "T", request.request_id) }
+    world.sent.each { |connection, request| world.reply(connection, "T", request.request_id) }
     calls.each { |call| assert_instance_of TimeoutError, call.outcome }
     assert_nil world.acquire("c").outcome
   end
@@ -223,8 +223,8 @@ class EngineTest < Minitest::Test
     { "R" => true, "N" => false }.each do |op, outcome|
       world = World.single
       call = world.release
-      link, request = world.one
-      world.reply(link, op, request.request_id)
+      connection, request = world.one
+      world.reply(connection, op, request.request_id)
       assert_equal outcome, call.outcome
     end
   end
@@ -232,8 +232,8 @@ class EngineTest < Minitest::Test
   def test_release_refused
     world = World.single
     call = world.release
-    link, request = world.one
-    world.reply(link, "E", request.request_id, 6)
+    connection, request = world.one
+    world.reply(connection, "E", request.request_id, 6)
     assert_equal :group_mismatch, RejectedError::CODES.fetch(call.outcome.code)
   end
 
@@ -241,16 +241,16 @@ class EngineTest < Minitest::Test
     world = World.single
     call = world.release
     [["M", 255], ["I", 0], ["E", 3], ["E", 4]].each do |op, value|
-      link, request = world.one
-      world.reply(link, op, request.request_id, value)
+      connection, request = world.one
+      world.reply(connection, op, request.request_id, value)
       world.pass(0.009)
       assert_empty world.sent
       world.pass(0.1)
     end
     world.cut(world.one[0])
     world.pass(0.1)
-    link, request = world.one
-    world.reply(link, "R", request.request_id)
+    connection, request = world.one
+    world.reply(connection, "R", request.request_id)
     assert_equal true, call.outcome
   end
 
@@ -263,7 +263,7 @@ class EngineTest < Minitest::Test
     world.pass(0.1)
     second, = world.one
     refute_same first, second
-    [first, second].each { |link| world.keep_alive(link) }
+    [first, second].each { |connection| world.keep_alive(connection) }
     world.pass(2)
     assert_same first, world.one[0] # Its attempt is the oldest.
     world.reply(first, "R", request.request_id) # A late answer is valid.
@@ -286,20 +286,20 @@ class EngineTest < Minitest::Test
     world = World.new
     call = world.release
     world.pass(1)
-    world.up(world.links[0])
-    link, request = world.one
-    world.reply(link, "R", request.request_id)
+    world.up(world.connections[0])
+    connection, request = world.one
+    world.reply(connection, "R", request.request_id)
     assert_equal true, call.outcome
   end
 
   def test_every_lock_can_be_released_at_once
     world = World.single
-    world.cut(world.links[1])
+    world.cut(world.connections[1])
     releases = Array.new(Limits::OUTSTANDING_MAX + 1) { world.release }
     # The server reads them before it answers.
     sizes = Array.new(2) do
       requests = world.sent.map { |_, request| request }
-      world.feed(world.links[0], requests.map { |request| Server.reply("R", request.request_id) }.join)
+      world.feed(world.connections[0], requests.map { |request| Server.reply("R", request.request_id) }.join)
       requests.size
     end
     assert_equal [Limits::OUTSTANDING_MAX, 1], sizes
@@ -311,8 +311,8 @@ class EngineTest < Minitest::Test
     grant = world.grant
     first = world.release(grant)
     second = world.release(grant)
-    link, request = world.one
-    world.reply(link, "R", request.request_id)
+    connection, request = world.one
+    world.reply(connection, "R", request.request_id)
     third = world.release(grant)
     assert_equal([true] * 3, [first, second, third].map(&:outcome))
     assert_empty world.sent
@@ -322,8 +322,8 @@ class EngineTest < Minitest::Test
     world = World.single
     grant = world.grant
     first = world.release(grant)
-    link, request = world.one
-    world.reply(link, "E", request.request_id, 6)
+    connection, request = world.one
+    world.reply(connection, "E", request.request_id, 6)
     assert_instance_of RejectedError, first.outcome
     second = world.release(grant)
     world.sent
@@ -332,8 +332,8 @@ class EngineTest < Minitest::Test
     third = world.release(grant)
     world.up.pass(4.9)
     assert_nil third.outcome
-    link, request = world.sent.last
-    world.reply(link, "R", request.request_id)
+    connection, request = world.sent.last
+    world.reply(connection, "R", request.request_id)
     assert_equal true, third.outcome
   end
 
@@ -342,7 +342,7 @@ class EngineTest < Minitest::Test
   def test_close
     world = World.single
     sent = world.acquire("sent")
-    link, request = world.one
+    connection, request = world.one
     queued = world.acquire("queued")
     release = world.release(world.grant(2))
     world.engine.close(world.now)
@@ -350,7 +350,7 @@ class EngineTest < Minitest::Test
     assert_instance_of ClosedError, queued.outcome
     assert_instance_of ClosedError, world.acquire("k").outcome
     late = world.release(world.grant(4))
-    world.reply(link, "A", request.request_id, 3) # The late grant is released while the broker closes.
+    world.reply(connection, "A", request.request_id, 3) # The late grant is released while the broker closes.
     answers = world.sent
     # The withdrawal has the acquire's request id.
     assert_equal([1, 2, 3, 4], answers.map { |_, answer| answer.token }.sort)
@@ -361,7 +361,7 @@ class EngineTest < Minitest::Test
     assert_predicate world.engine, :closed?
     assert_equal [true, true], [release.outcome, late.outcome]
     assert_instance_of ClosedError, world.release(world.grant(5)).outcome
-    assert_equal world.links.to_set, world.disconnects.to_set
+    assert_equal world.connections.to_set, world.disconnects.to_set
     world.engine.close(world.now)
   end
 

@@ -31,10 +31,10 @@ class EventsTest < Minitest::Test
     world = World.single(listener: Listener.new)
     address = "127.0.0.1:5225"
     assert_equal [[:connected, address]] * 2, take(world)
-    world.cut(world.links[0])
+    world.cut(world.connections[0])
     assert_equal [[:disconnected, address, "cut"]], take(world)
     world.pass(0.1) # An attempt to connect.
-    world.cut(world.links[0])
+    world.cut(world.connections[0])
     assert_equal [[:disconnected, address, "cut"]], take(world)
   end
 
@@ -42,17 +42,17 @@ class EventsTest < Minitest::Test
     world = World.single(listener: Listener.new, pending_limit: 1)
     take(world)
     call = world.acquire("é")
-    link, request = world.one
+    connection, request = world.one
     refused = world.acquire("k")
     assert_equal [[:acquire_failed, ["k"], refused.outcome, 0.0]], take(world)
     world.pass(0.5)
-    world.reply(link, "A", request.request_id, 1)
+    world.reply(connection, "A", request.request_id, 1)
     assert_equal [[:acquired, ["é"], 0.5]], take(world)
     world.pass(0.25)
     { ["E", 6] => RejectedError, ["R", 0] => :released }.each do |(op, value), outcome|
       world.release(call.outcome)
-      link, request = world.one
-      world.reply(link, op, request.request_id, value)
+      connection, request = world.one
+      world.reply(connection, op, request.request_id, value)
       (event, keys, seen, seconds), = take(world)
       assert_equal [:released, ["é"], 0.25], [event, keys, seconds]
       assert_operator outcome, :===, seen
@@ -65,8 +65,8 @@ class EventsTest < Minitest::Test
     ended = 0
     2.times { grant.on_lease_end(world.engine, -> { ended += 1 }, world.now) }
     world.release(grant)
-    link, request = world.one
-    world.reply(link, "E", request.request_id, 6)
+    connection, request = world.one
+    world.reply(connection, "E", request.request_id, 6)
     world.pass(29.9)
     assert_equal 0, ended
     world.pass(0.1)
@@ -78,8 +78,8 @@ class EventsTest < Minitest::Test
     grant = world.grant
     grant.on_lease_end(world.engine, -> { flunk }, world.now)
     world.release(grant)
-    link, request = world.one
-    world.reply(link, "R", request.request_id)
+    connection, request = world.one
+    world.reply(connection, "R", request.request_id)
     grant.on_lease_end(world.engine, -> { flunk }, world.now)
     world.pass(31)
     assert_nil world.engine.timers.next

@@ -2,7 +2,7 @@
 
 require "world"
 
-# Long holds: the lease is restarted until the bound, and a lost hold never comes back.
+# Long holds: the lease is renewed until the bound, and a lost hold never comes back.
 class HoldTest < Minitest::Test
   include Ticketing
 
@@ -10,18 +10,18 @@ class HoldTest < Minitest::Test
     @world = World.cluster
   end
 
-  # Answers the only request, which must be a restart. Returns its link.
+  # Answers the only request, which must be a renewal. Returns its connection.
   def answer(op, value = 0)
-    link, request = @world.one
+    connection, request = @world.one
     assert_equal ["G", 41, [" ", "k"]], [request.op, request.token, request.keys]
-    @world.reply(link, op, request.request_id, value)
-    link
+    @world.reply(connection, op, request.request_id, value)
+    connection
   end
 
   def granted(hold_max = 100)
     call = @world.acquire("k", hold_max: hold_max)
-    link, request = @world.one
-    @world.reply(link, "A", request.request_id, 41)
+    connection, request = @world.one
+    @world.reply(connection, "A", request.request_id, 41)
     assert_nil call.outcome
     call
   end
@@ -37,9 +37,9 @@ class HoldTest < Minitest::Test
   end
 
   def assert_released
-    link, release = @world.one
+    connection, release = @world.one
     assert_equal ["R", 41], [release.op, release.token]
-    @world.reply(link, "R", release.request_id)
+    @world.reply(connection, "R", release.request_id)
     assert_stopped
   end
 
@@ -50,7 +50,7 @@ class HoldTest < Minitest::Test
     end
   end
 
-  def test_the_lease_is_restarted_until_the_bound
+  def test_the_lease_is_renewed_until_the_bound
     hold = held(55)
     [1040, 1050, 1055].each do |ends_at|
       @world.pass(10)
@@ -60,7 +60,7 @@ class HoldTest < Minitest::Test
     assert_stopped
   end
 
-  def test_a_failed_first_restart_releases_the_lock
+  def test_a_failed_first_renewal_releases_the_lock
     { "E" => HoldRefusedError, "N" => InsufficientLeaseError }.each do |op, error|
       call = granted
       answer(op, 1)
@@ -91,9 +91,9 @@ class HoldTest < Minitest::Test
   def test_a_confirmation_after_a_pause_revives_nothing
     hold = held
     @world.pass(10)
-    link, request = @world.one
+    connection, request = @world.one
     @world.now += 21
-    @world.reply(link, "G", request.request_id)
+    @world.reply(connection, "G", request.request_id)
     assert_equal 1030, hold.valid_before
     assert_stopped
   end
@@ -108,7 +108,7 @@ class HoldTest < Minitest::Test
     assert_stopped
   end
 
-  def test_a_hold_that_a_suspension_has_ended_is_not_restarted
+  def test_a_hold_that_a_suspension_has_ended_is_not_renewed
     held
     @world.lead += 25
     assert_stopped

@@ -8,15 +8,15 @@ class LeaseTest < Minitest::Test
 
   def setup
     @world = World.single
-    @world.cut(@world.links[1])
-    @link = @world.links[0]
+    @world.cut(@world.connections[1])
+    @connection = @world.connections[0]
   end
 
   # Takes the next request, which must be a probe, and answers it.
   def answer_probe(op)
     _, request = @world.one
     assert_equal ["R", World::WITHDRAWAL_KEYS, request.request_id], [request.op, request.keys, request.token]
-    @world.reply(@link, op, request.request_id)
+    @world.reply(@connection, op, request.request_id)
   end
 
   # Sends an acquire, and a release half a second later, whose answer comes first. Returns how much later than
@@ -29,8 +29,8 @@ class LeaseTest < Minitest::Test
     @world.release
     _, release = @world.one
     @world.pass(0.25)
-    @world.reply(@link, op, release.request_id, value)
-    @world.reply(@link, "A", acquire.request_id, 1)
+    @world.reply(@connection, op, release.request_id, value)
+    @world.reply(@connection, "A", acquire.request_id, 1)
     (call.outcome.valid_before - 30 - acquired_at).round(3)
   end
 
@@ -39,8 +39,8 @@ class LeaseTest < Minitest::Test
     _, acquire = @world.one
     call.abandon(@world.now)
     _, withdrawal = @world.one
-    @world.reply(@link, "T", acquire.request_id)
-    @world.reply(@link, "R", withdrawal.request_id)
+    @world.reply(@connection, "T", acquire.request_id)
+    @world.reply(@connection, "R", withdrawal.request_id)
   end
 
   def test_a_later_answer_proves_that_the_lock_was_not_granted
@@ -66,7 +66,7 @@ class LeaseTest < Minitest::Test
       assert_empty @world.sent
       @world.pass(0.01)
     end
-    @world.reply(@link, "A", acquire.request_id, 1)
+    @world.reply(@connection, "A", acquire.request_id, 1)
     assert_in_delta @world.now - 1 + 30, call.outcome.valid_before
   end
 
@@ -77,7 +77,7 @@ class LeaseTest < Minitest::Test
     probe = @world.one[1].request_id
     @world.pass(2.4)
     assert_empty @world.sent
-    @world.reply(@link, "N", probe)
+    @world.reply(@connection, "N", probe)
     @world.pass(3)
     assert_empty @world.sent
   end
@@ -88,9 +88,9 @@ class LeaseTest < Minitest::Test
     world.sent
     [["M", 1], ["I", 0], ["E", 3], ["E", 4], ["R", 0]].each do |op, value|
       world.pass(1)
-      link, probe = world.one
+      connection, probe = world.one
       assert_equal probe.request_id, probe.token
-      world.reply(link, op, probe.request_id, value)
+      world.reply(connection, op, probe.request_id, value)
     end
   end
 
@@ -99,11 +99,11 @@ class LeaseTest < Minitest::Test
     @world.pass(1)
     @world.one # The probe.
     @world.pass(0.25)
-    @world.up(@world.links[1])
+    @world.up(@world.connections[1])
     @world.pass(asked_after + 1.24)
     assert_empty @world.disconnects
     @world.pass(0.02)
-    assert_equal [@link], @world.disconnects
+    assert_equal [@connection], @world.disconnects
   end
 
   def test_an_acquire_on_a_silent_connection_continues_over_another_one
@@ -134,9 +134,9 @@ class LeaseTest < Minitest::Test
     @world.release
     _, release = @world.one
     @world.pass(1)
-    @world.reply(@link, "R", release.request_id)
+    @world.reply(@connection, "R", release.request_id)
     @world.pass(10)
-    refute_includes @world.disconnects, @link
+    refute_includes @world.disconnects, @connection
   end
 
   def test_no_probe_while_other_answers_prove_the_same
@@ -147,15 +147,15 @@ class LeaseTest < Minitest::Test
       @world.pass(0.5)
       @world.release
       _, release = @world.one
-      @world.reply(@link, "R", release.request_id)
+      @world.reply(@connection, "R", release.request_id)
     end
   end
 
   def test_no_timer_remains_when_all_acquires_are_answered
     world = World.single
     world.acquire("k")
-    link, acquire = world.one
-    world.reply(link, "T", acquire.request_id)
+    connection, acquire = world.one
+    world.reply(connection, "T", acquire.request_id)
     world.pass(1)
     assert_nil world.engine.timers.next
   end

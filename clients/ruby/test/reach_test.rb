@@ -14,7 +14,7 @@ class ReachTest < Minitest::Test
   def moved_until_the_end(world, slot)
     call = world.acquire("k", wait: 1)
     until call.outcome
-      world.sent.each { |link, request| world.reply(link, "M", request.request_id, slot) }
+      world.sent.each { |connection, request| world.reply(connection, "M", request.request_id, slot) }
       world.pass(0.125)
     end
     assert_instance_of NotConnectedError, call.outcome
@@ -23,15 +23,15 @@ class ReachTest < Minitest::Test
 
   def test_addresses_in_any_order
     world = cluster
-    world.links.zip([0, 2, 1]) { |link, slot| world.up(link, slot: slot) }
-    world.reply(world.links[0], "L", 0, 2)
+    world.connections.zip([0, 2, 1]) { |connection, slot| world.up(connection, slot: slot) }
+    world.reply(world.connections[0], "L", 0, 2)
     world.acquire("k")
-    assert_same world.links[1], world.one[0]
+    assert_same world.connections[1], world.one[0]
   end
 
   def test_two_addresses_of_one_slot
     world = cluster
-    first, second, = world.links
+    first, second, = world.connections
     second.connected(second.epoch, world.now)
     world.feed(second, Server.hello(1, 0))
     world.up(first)
@@ -42,20 +42,20 @@ class ReachTest < Minitest::Test
 
   def test_a_leader_that_cannot_be_reached_is_named
     world = World.cluster
-    world.cut(world.links[2])
+    world.cut(world.connections[2])
     assert_equal "the leader (slot 2) at 127.0.0.1:3 cannot be reached: cut", moved_until_the_end(world, 2)
   end
 
   def test_a_leader_without_a_known_address
     world = cluster
-    world.up(world.links[0], slot: 2)
+    world.up(world.connections[0], slot: 2)
     assert_includes moved_until_the_end(world, 0), "(slot 0) at 127.0.0.1:2 or 127.0.0.1:3 cannot"
   end
 
   def test_a_server_that_does_not_speak_first
     [1, 10.01].each do |seconds|
       world = World.new
-      world.links.each { |link| link.connected(link.epoch, world.now) }
+      world.connections.each { |connection| connection.connected(connection.epoch, world.now) }
       call = world.ready(seconds)
       world.pass(seconds)
       assert_includes call.outcome.message, "a proxy may wait for the client's first byte"
@@ -64,7 +64,7 @@ class ReachTest < Minitest::Test
 
   def test_a_slow_look_up_has_its_own_time_and_is_not_repeated
     world = World.new(resolves: false)
-    first, second = world.links
+    first, second = world.connections
     call = world.ready(29)
     world.pass(29)
     assert_includes call.outcome.message, "is still being looked up"
@@ -86,13 +86,13 @@ class ReachTest < Minitest::Test
   def test_sixteen_addresses_are_tried_and_each_has_five_seconds
     dropping do |silent|
       world = World.new(resolves: false)
-      link = world.links[0]
-      link.looked_up([silent] * 20, world.now)
-      dialer = Dialer.new(world.engine, link) { flunk }
+      connection = world.connections[0]
+      connection.looked_up([silent] * 20, world.now)
+      dialer = Dialer.new(world.engine, connection) { flunk }
       dialer.advance(world.now)
       counts = Array.new(36) { dialer.attempts.size.tap { world.pass(0.25) } }
       assert_equal [*1..16, 16, 16, 16, 16, *15.downto(0)], counts
-      assert_includes link.failure, "no connection within 5 s"
+      assert_includes connection.failure, "no connection within 5 s"
     end
   end
 
@@ -102,8 +102,8 @@ class ReachTest < Minitest::Test
       Addrinfo.stub(:getaddrinfo, [silent, Addrinfo.tcp(*server.address.split(":"))]) do
         Ticketing.open("localhost:1") do |broker|
           assert(broker.acquire("k", wait: 4, lease: 30) { true })
-          sleep(0.01) until broker.instance_variable_get(:@worker).instance_variable_get(:@engine)
-                                  .links.all?(&:usable?)
+          sleep(0.01) until broker.instance_variable_get(:@backend).instance_variable_get(:@engine)
+                                  .connections.all?(&:usable?)
         end
       end
     end

@@ -21,10 +21,10 @@ class Script
       @input = "".b
     end
 
-    # Reads one request. A note before it is answered as by a server.
+    # Reads one request. A hint before it is answered as by a server.
     def next
       request = read
-      return request unless request.note?
+      return request unless request.hint?
 
       reply("E", request.request_id, 1)
       read

@@ -14,7 +14,7 @@ module Server
 
   Request = Struct.new(:op, :request_id, :keys, :wait, :lease, :token) do
     # Whether it says when the next acquire was first sent.
-    def note?
+    def hint?
       op == "R" && keys[0].start_with?(" ")
     end
   end

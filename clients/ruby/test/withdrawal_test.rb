@@ -9,32 +9,32 @@ class WithdrawalTest < Minitest::Test
   # Loses an acquire with its connection. Returns the call.
   def lose(world, **terms)
     call = world.acquire("k", **terms)
-    link, request = world.one
+    connection, request = world.one
     @id = request.request_id
-    world.cut(link)
+    world.cut(connection)
     call
   end
 
-  # Cancels a sent acquire. Returns its link and its request.
+  # Cancels a sent acquire. Returns its connection and its request.
   def cancel(world)
     call = world.acquire("k")
-    link, request = world.one
+    connection, request = world.one
     @id = request.request_id
     call.abandon(world.now)
     assert_instance_of CancelledError, call.outcome
-    [link, request]
+    [connection, request]
   end
 
-  # Returns the only request that was sent, which must withdraw the acquire, with its link.
+  # Returns the only request that was sent, which must withdraw the acquire, with its connection.
   def withdrawal(world)
-    link, request = world.one
+    connection, request = world.one
     assert_equal ["R", World::WITHDRAWAL_KEYS, @id], [request.op, request.keys, request.token]
-    [link, request]
+    [connection, request]
   end
 
   def answer_withdrawal(world, op, value = 0)
-    link, request = withdrawal(world)
-    world.reply(link, op, request.request_id, value)
+    connection, request = withdrawal(world)
+    world.reply(connection, op, request.request_id, value)
   end
 
   def test_a_lost_acquire_is_sent_again_once_its_withdrawal_is_confirmed
@@ -47,9 +47,9 @@ class WithdrawalTest < Minitest::Test
     end
     world.pass(1)
     answer_withdrawal(world, "R")
-    link, request = world.one
+    connection, request = world.one
     assert_equal ["A", ["k"], 4], [request.op, request.keys, request.wait]
-    world.reply(link, "A", request.request_id, 8)
+    world.reply(connection, "A", request.request_id, 8)
     assert_equal 8, call.outcome.token
   end
 
@@ -58,7 +58,7 @@ class WithdrawalTest < Minitest::Test
     lose(world, wait: 20)
     first, = withdrawal(world)
     world.pass(0.1)
-    world.up(world.links.find { |link| !link.usable? })
+    world.up(world.connections.find { |connection| !connection.usable? })
     world.pass(1.9)
     second, = withdrawal(world)
     refute_same first, second
@@ -93,14 +93,14 @@ class WithdrawalTest < Minitest::Test
 
   def test_leadership_lost_ends_the_connection
     world = World.cluster
-    world.reply(world.links[0], "L", 0, 0)
+    world.reply(world.connections[0], "L", 0, 0)
     2.times { world.acquire("k") }
     world.sent
-    world.reply(world.links[0], "L", 0, 1)
-    world.reply(world.links[0], "I", 1)
-    assert_equal [world.links[0]], world.disconnects
+    world.reply(world.connections[0], "L", 0, 1)
+    world.reply(world.connections[0], "I", 1)
+    assert_equal [world.connections[0]], world.disconnects
     withdrawals = world.sent
-    assert_equal([[1, 1], [1, 2]], withdrawals.map { |link, request| [link.slot, request.token] })
+    assert_equal([[1, 1], [1, 2]], withdrawals.map { |connection, request| [connection.slot, request.token] })
   end
 
   def test_an_acquire_that_is_cancelled_during_its_withdrawal_is_not_sent_again
@@ -115,9 +115,9 @@ class WithdrawalTest < Minitest::Test
 
   def test_a_cancelled_acquire_that_is_lost_is_withdrawn_until_that_is_confirmed
     world = World.single
-    link, = cancel(world)
-    assert_same link, withdrawal(world)[0]
-    world.cut(link)
+    connection, = cancel(world)
+    assert_same connection, withdrawal(world)[0]
+    world.cut(connection)
     10.times do
       world.keep_alive(withdrawal(world)[0])
       world.pass(2)
@@ -138,15 +138,16 @@ class WithdrawalTest < Minitest::Test
 
   def test_cancelled_acquires_count_until_an_older_server_answers_them
     world = World.single(pending_limit: 1)
-    world.cut(world.links[1])
+    world.cut(world.connections[1])
     cancel(world)
     answer_withdrawal(world, "N")
-    ends = [->(link, id) { world.reply(link, "T", id) }, ->(link, _) { world.cut(link) }]
+    ends = [->(connection, id) { world.reply(connection, "T", id) },
+            ->(connection, _) { world.cut(connection) }]
     ends.each do |finish|
-      link, request = cancel(world)
+      connection, request = cancel(world)
       withdrawal(world)
       assert_instance_of ClientCapacityError, world.acquire("k").outcome
-      finish.call(link, request.request_id)
+      finish.call(connection, request.request_id)
       assert_equal 0, world.engine.pending_count
     end
   end

@@ -11,9 +11,9 @@ class World
   Moment = Struct.new(:sent_at, :lead)
 
   attr_reader :engine, :connects, :disconnects
-  # The notes that #sent has taken, with their links.
-  attr_reader :notes
-  # The links whose names were looked up. That ends at once, unless `resolves` is false.
+  # The hints that #sent has taken, with their connections.
+  attr_reader :hints
+  # The connections whose names were looked up. That ends at once, unless `resolves` is false.
   attr_reader :look_ups
   attr_accessor :now
   # How far the wall clock is ahead of the monotonic one.
@@ -31,12 +31,12 @@ class World
     Ticketing::Settings.new(addresses, **defaults, **changes)
   end
 
-  # Returns a single server's world with both links usable.
+  # Returns a single server's world with both connections usable.
   def self.single(**changes)
     new(settings(**changes)).up
   end
 
-  # Returns a cluster's world with all links usable.
+  # Returns a cluster's world with all connections usable.
   def self.cluster(voters = 3)
     addresses = (1..voters).map { |port| "127.0.0.1:#{port}" }
     new(settings(addresses, fingerprint: FINGERPRINT)).up
@@ -64,7 +64,7 @@ class World
     @engine = Ticketing::Engine.new(settings, timing, Callbacks.new, self)
     @lead = 1e9
     @resolves = resolves
-    @notes = []
+    @hints = []
     @look_ups = []
     @connects = []
     @disconnects = []
@@ -72,51 +72,52 @@ class World
     pump
   end
 
-  def links
-    @engine.links
+  def connections
+    @engine.connections
   end
 
-  # Performs the handshake on these links, by default on all.
+  # Performs the handshake on these connections, by default on all.
   def up(*chosen, slot: nil)
-    (chosen.empty? ? links : chosen).each do |link|
-      link.connected(link.epoch, @now)
-      feed(link, @engine.settings.voters.zero? ? Server.hello : Server.hello(1, slot || links.index(link)))
-      raise "no proof" unless link.output(link.epoch, @now).bytesize == 32
+    (chosen.empty? ? connections : chosen).each do |connection|
+      connection.connected(connection.epoch, @now)
+      is_single = @engine.settings.voters.zero?
+      feed(connection, is_single ? Server.hello : Server.hello(1, slot || connections.index(connection)))
+      raise "no proof" unless connection.output(connection.epoch, @now).bytesize == 32
 
-      feed(link, "\1")
+      feed(connection, "\1")
     end
     self
   end
 
-  def feed(link, data)
-    link.received(link.epoch, data.b, @now)
+  def feed(connection, data)
+    connection.received(connection.epoch, data.b, @now)
     pump
   end
 
-  def reply(link, op, request_id = 0, value = 0)
-    feed(link, Server.reply(op, request_id, value))
+  def reply(connection, op, request_id = 0, value = 0)
+    feed(connection, Server.reply(op, request_id, value))
   end
 
-  def cut(link)
-    link.lost(link.epoch, "cut", @now)
+  def cut(connection)
+    connection.lost(connection.epoch, "cut", @now)
     pump
   end
 
-  # Lets a link receive bytes that answer no call.
-  def keep_alive(link)
-    link.session.note(1, 1)
-    reply(link, "E", link.session.last_id, 1)
+  # Lets a connection receive bytes that answer no call.
+  def keep_alive(connection)
+    connection.session.hint(1, 1)
+    reply(connection, "E", connection.session.last_id, 1)
   end
 
-  # Lets the link whose turn it is refuse a withdrawal like an older server, and returns it.
+  # Lets the connection whose turn it is refuse a withdrawal like an older server, and returns it.
   def make_old
     call = acquire("cancelled")
-    link, request = one
+    connection, request = one
     call.abandon(@now)
     _, withdrawal = one
-    reply(link, "T", request.request_id)
-    reply(link, "N", withdrawal.request_id)
-    link
+    reply(connection, "T", request.request_id)
+    reply(connection, "N", withdrawal.request_id)
+    connection
   end
 
   # Advances the time and handles each deadline.
@@ -135,22 +136,22 @@ class World
     pass(@engine.timers.next - @now)
   end
 
-  # Takes all output and returns the requests in it with their links, without notes.
+  # Takes all output and returns the requests in it with their connections, without hints.
   def sent
-    requests = links.flat_map do |link|
+    requests = connections.flat_map do |connection|
       data = "".b
-      until (part = link.output(link.epoch, @now)).empty?
+      until (part = connection.output(connection.epoch, @now)).empty?
         data << part
       end
-      decode(data).map { |request| [link, request] }
+      decode(data).map { |request| [connection, request] }
     end
     pump
-    notes, others = requests.partition { |_, request| request.note? }
-    @notes.concat(notes)
+    hints, others = requests.partition { |_, request| request.hint? }
+    @hints.concat(hints)
     others
   end
 
-  # Returns the only request that was sent, with its link.
+  # Returns the only request that was sent, with its connection.
   def one
     all = sent
     raise "#{all.size} requests were sent" unless all.size == 1
@@ -183,11 +184,11 @@ class World
     call
   end
 
-  # Records the engine's actions. Output stays in the links until it is read.
+  # Records the engine's actions. Output stays in the connections until it is read.
   def pump
-    @engine.actions.each do |action, link|
-      { look_up: @look_ups, connect: @connects, disconnect: @disconnects }.fetch(action) << link
-      link.looked_up([nil], @now) if action == :look_up && @resolves
+    @engine.actions.each do |action, connection|
+      { look_up: @look_ups, connect: @connects, disconnect: @disconnects }.fetch(action) << connection
+      connection.looked_up([nil], @now) if action == :look_up && @resolves
     end
     @engine.actions.clear
   end

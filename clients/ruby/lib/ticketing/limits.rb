@@ -30,8 +30,8 @@ module Ticketing
 
     # Longest hold: 30 days.
     HOLD_SECONDS_MAX = 30 * 86_400
-    # Restarts of a long hold in the time of one lease.
-    RESTARTS_PER_LEASE = 3
+    # Renewals of a long hold in the time of one lease.
+    RENEWALS_PER_LEASE = 3
 
     # The port of an address that has none.
     PORT_DEFAULT = 5225
@@ -45,7 +45,7 @@ module Ticketing
     OUTSTANDING_MAX = 32_768
 
     # Releases and withdrawals that go on after their time. Further ones end with their leases.
-    LEFTOVER_COUNT_MAX = 16_384
+    BACKGROUND_RETRY_COUNT_MAX = 16_384
 
     # Addresses of one host that are tried.
     ADDRESS_COUNT_MAX = 16
@@ -79,11 +79,11 @@ module Ticketing
     :retry_min, # First pause between attempts of one call. It doubles.
     :retry_max,
     :close_drain, # How long closing waits for releases and withdrawals.
-    :leftover_window, # How long after its start a release or withdrawal goes on in the background.
-    :leftover_pause, # Pause between attempts after the release window.
+    :background_window, # How long after its start a release or withdrawal goes on in the background.
+    :background_pause, # Pause between attempts after the release window.
     :silence, # How long no byte may follow a release, withdrawal or probe until the connection is suspected.
     :suspicion, # How long a suspected connection has to receive a byte.
-    :caller_margin, # How long after the limit of its call a caller waits for the worker.
+    :caller_margin, # How long after the limit of its call a caller waits for the backend.
     :lease_watch, # Time between two looks for a suspension while the program waits for the end of a lease.
     keyword_init: true
   )
@@ -93,7 +93,7 @@ module Ticketing
     connect: 5.0, handshake: 10.0, backoff_min: 0.1, backoff_max: 3.2, session_long: 1.0,
     immediate_find: 5.0, answer_grace: 5.0, release_window: 5.0, release_attempt: 2.0,
     probe: 1.0, retry_min: 0.01, retry_max: 0.1, close_drain: 5.0,
-    look_up: 30.0, connect_stagger: 0.25, leftover_window: 600.0, leftover_pause: 1.0,
+    look_up: 30.0, connect_stagger: 0.25, background_window: 600.0, background_pause: 1.0,
     silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0
   ).freeze
 end

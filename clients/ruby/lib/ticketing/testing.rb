@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
 require_relative "../ticketing"
-require_relative "dev_process"
-require_relative "dev_server"
+require_relative "testing/dev_process"
+require_relative "testing/dev_server"
 
 module Ticketing
   # Gives each test of Minitest or RSpec a real server of its own. The server starts when the test first

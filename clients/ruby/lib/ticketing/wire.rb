@@ -28,8 +28,8 @@ module Ticketing
     NOT_ACTIVE = 3
     NO_LEADER = 4
 
-    # The first of two keys in a RELEASE_SET that restarts a lease.
-    RESTART_MARKER = " "
+    # The first of two keys in a RELEASE_SET that renews a lease.
+    RENEWAL_MARKER = " "
 
     HELLO_SIZE_BYTES = 28
     SLOT_OFFSET = 11
@@ -114,8 +114,8 @@ module Ticketing
       [RELEASE_SET, 16 + records.bytesize, request_id, token].pack("CnQ>Q>") << records
     end
 
-    # @return [String] the note that says when the next acquire was first sent. The times are in microseconds
-    def note_frame(request_id, first, now)
+    # @return [String] the hint that says when the next acquire was first sent. The times are in microseconds
+    def hint_frame(request_id, first, now)
       release_frame(request_id, first, [[" ", now].pack("aQ>")])
     end
 

@@ -1,0 +1,194 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # A client of one server or cluster. Its background thread keeps connections open and reconnects
+  # until the broker is closed. It is safe for concurrent use: share one in the whole process. After
+  # a fork, it belongs to the parent process. In the child, every call raises ClosedError, and
+  # #close has no effect.
+  #
+  # @example
+  #   Ticketing.from_env do |broker|
+  #     broker.acquire("order-1234", wait: 5, lease: 30) do |ticket|
+  #       save(order, fence: ticket.token)
+  #     end
+  #   end
+  class Broker
+    # With a block, yields the broker, closes it after the block, and returns the block's value.
+    # Without a block, returns the broker. Takes the arguments of {#initialize}.
+    def self.open(addresses, **settings)
+      broker = new(addresses, **settings)
+      return broker unless block_given?
+
+      begin
+        yield broker
+      ensure
+        broker.close
+      end
+    end
+
+    # Like {.open}, with the settings of a URL.
+    #
+    # @param url [String] `ticketing://[TOKEN@]HOST[:PORT][,...][?fingerprint=HEX&token_file=PATH]`. With
+    #   `ticketings://` it uses TLS, and can also have `ca=PATH` and `server_name=NAME`
+    # @param token [String, nil] the client token, for a URL that has none
+    # @param tls [OpenSSL::SSL::SSLContext, nil] replaces the system's authorities, for a URL with TLS and
+    #   without `ca`
+    # @raise [InvalidInputError] the URL or a file is invalid, or an argument contradicts the URL
+    def self.from_url(url, token: nil, tls: nil, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil,
+                      &block)
+      target = Url.parse(url).beside(token, tls)
+      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
+    end
+
+    # Like {.open}, with the settings of TICKETING_URL or the other variables of the command line. Without
+    # any of them, the address is 127.0.0.1:5225.
+    #
+    # @param environment [ENV, Hash{String => String}]
+    # @raise [InvalidInputError] a variable or a file is invalid, or variables contradict each other
+    def self.from_env(environment = ENV, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, &block)
+      target = Environment.read(environment)
+      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
+    end
+
+    # Checks the settings and starts to connect in the background.
+    #
+    # @param addresses [String, Array<String>] "host:port" or "[ipv6]:port"; the port is 5225 if it is
+    #   left out. For a cluster, 3 or 5 addresses in any order
+    # @param fingerprint [String, nil] the cluster's fingerprint, 64 hexadecimal digits or 32 bytes.
+    #   It selects cluster mode
+    # @param token [String, nil] the client token, 16-4096 bytes after a final line end is removed. It is
+    #   required unless all addresses are loopback addresses
+    # @param tls [Boolean, String, Pathname, OpenSSL::SSL::SSLContext] true trusts the system's
+    #   certificate authorities, a path those in that PEM file. Certificates and host names are
+    #   verified unless the context's verify_mode is VERIFY_NONE
+    # @param server_name [String, nil] the name that the certificate must contain, if it is not the
+    #   host of the address. Requires tls
+    # @param pending_limit [Integer] how many acquires may be pending, 1-16,384. Interrupted ones do
+    #   not count, unless the server is too old to withdraw them
+    # @param listener [Listener, nil] gets the events of connections, calls and releases
+    # @param release_queue_limit [Integer, nil] deprecated, and without effect: releases have no limit
+    # @raise [InvalidInputError] a setting is invalid
+    def initialize(addresses, fingerprint: nil, token: nil, tls: false, server_name: nil,
+                   pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, release_queue_limit: nil,
+                   timing: TIMING)
+      if release_queue_limit
+        warn "ticketing: release_queue_limit: is deprecated, because releases have no limit; remove it",
+             category: :deprecated
+      end
+      @settings = Settings.new(
+        addresses, fingerprint: fingerprint, token: token, tls: tls, server_name: server_name,
+                   pending_limit: pending_limit, listener: listener
+      )
+      @backend = ThreadBackend.new(@settings, timing)
+    end
+
+    # @return [Domain] the fencing domain of this broker's tokens
+    def domain
+      @settings.domain
+    end
+
+    # Waits in the key's queue until the lock is granted. With a block, yields the ticket, releases
+    # the lock after the block, and returns the block's value. The result of the release is then not
+    # reported, but a block that returns after the end of the lease causes LeaseEndedError, unless it has
+    # released the lock in time. Without a block, returns the ticket.
+    #
+    # The lock is not reentrant: a second acquire of its holder waits in the queue too. If the
+    # calling thread is interrupted (Timeout.timeout, Thread#raise), the request is withdrawn in the
+    # background.
+    #
+    # @param key [String] 1-128 bytes of UTF-8 without space, LF and CR
+    # @param wait [Numeric] longest time in the queue, 0-255 s, rounded up to whole seconds. 0 is
+    #   one immediate try
+    # @param lease [Numeric] seconds after which the lock ends unless it was released, 1-250, whole
+    #   seconds. It must cover the work, not the wait
+    # @param budget [Numeric] least seconds that the work needs, less than the lease. A grant with
+    #   less time left is released and reported as InsufficientLeaseError
+    # @param hold_max [Numeric, nil] keeps the lock for up to this time by renewing its lease: whole
+    #   seconds, from the lease to 30 days. The server must allow long holds
+    # @yieldparam ticket [Ticket]
+    # @return [Ticket, Object]
+    # @raise [Error] the subclass says what is known about the lock
+    def acquire(key, wait:, lease:, budget: 0, hold_max: nil, &work)
+      obtain([Settings.check_key(key)], Settings.check_terms(wait, lease, budget, hold_max), &work)
+    end
+
+    # Acquires 1-16 keys under one token: all of them or none. Order and duplicates do not matter.
+    # Concurrent sets cannot deadlock. Otherwise it works like {#acquire}.
+    #
+    # @param keys [Enumerable<String>]
+    # @return [Ticket, Object]
+    def acquire_set(keys, wait:, lease:, budget: 0, hold_max: nil, &work)
+      obtain(Settings.check_keys(keys), Settings.check_terms(wait, lease, budget, hold_max), &work)
+    end
+
+    # Waits until a connection is usable, for at most that many seconds.
+    #
+    # @return [void]
+    # @raise [NotConnectedError] no server could be reached
+    # @raise [UnauthorizedError] the server refused the token
+    def ready(timeout)
+      @backend.check_process
+      call = ReadyCall.new(timeout)
+      begin
+        @backend.post(call)
+        result_of(call)
+        nil
+      ensure
+        @backend.abandon(call) unless call.outcome
+      end
+    end
+
+    # Refuses new acquires, and waits up to 5 s until all locks are released whose release was asked for
+    # before or in the meantime. Then it closes every connection. Pending acquires end with ClosedError, or
+    # with IndeterminateError if they may have reached the server. Those are withdrawn within the same 5 s.
+    # Idempotent. It may be called in a signal handler.
+    # @return [void]
+    def close
+      @backend.close
+      nil
+    end
+
+    # @api private
+    def inspect
+      "#<#{self.class} #{@settings.inspect}>"
+    end
+
+    private
+
+    # An interrupt can come at any time, even during the release. So the call stays unsettled until the
+    # ticket is returned or released.
+    def obtain(keys, terms, &work)
+      @backend.check_process
+      call = AcquireCall.new(keys, terms)
+      settled = false
+      begin
+        @backend.post(call)
+        ticket = Ticket.new(@backend, domain, result_of(call))
+        result = work ? hold(ticket, &work) : ticket
+        settled = true
+        result
+      ensure
+        @backend.abandon(call) unless settled
+      end
+    end
+
+    def result_of(call)
+      outcome = @backend.await(call)
+      raise outcome if outcome.is_a?(Error)
+
+      outcome
+    end
+
+    # The work is done when the block ends, so a failed release is not an error of the block.
+    def hold(ticket)
+      result = begin
+        yield ticket
+      ensure
+        ticket.settle
+      end
+      raise LeaseEndedError if ticket.late?
+
+      result
+    end
+  end
+end

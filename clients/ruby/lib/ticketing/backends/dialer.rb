@@ -1,0 +1,109 @@
+# frozen_string_literal: true
+
+require "socket"
+
+module Ticketing
+  # Tries the addresses of a connection in their order, until one connects. A slow one does not hold up the
+  # next. It does not block. Only the backend's thread uses it.
+  # @api private
+  class Dialer
+    # Seconds until an idle connection is checked, seconds between checks, and how many may fail.
+    KEEPALIVE = { TCP_KEEPIDLE: 20, TCP_KEEPINTVL: 5, TCP_KEEPCNT: 3 }
+                .select { |option, _| Socket.const_defined?(option) }.freeze
+
+    # A socket that connects until a deadline. IO.select reports it.
+    class Attempt
+      attr_reader :to_io, :deadline
+
+      def initialize(dialer, socket, deadline)
+        @dialer = dialer
+        @to_io = socket
+        @deadline = deadline
+      end
+
+      def ready(now)
+        @dialer.settle(self, now)
+      end
+    end
+
+    attr_reader :attempts
+    attr_accessor :timer
+
+    # The block gets the first socket that connects, and the time. Otherwise the connection gets the
+    # last failure.
+    def initialize(engine, connection, &connected)
+      @engine = engine
+      @connection = connection
+      @epoch = connection.epoch
+      @connected = connected
+      @untried = connection.found.dup
+      @attempts = []
+      @timer = @next_at = nil
+      @failure = "the host has no address"
+    end
+
+    # Starts to connect to the next address.
+    def advance(now)
+      nil until @untried.empty? || start(@untried.shift, now)
+      @next_at = @untried.empty? ? Float::INFINITY : now + @engine.timing.connect_stagger
+      wait(now)
+    end
+
+    # Handles a socket that has connected or failed. Another one may have won in the same round.
+    def settle(attempt, now)
+      socket = @attempts.delete(attempt)&.to_io or return
+      code = socket.getsockopt(:SOCKET, :ERROR).int
+      if code.zero?
+        close
+        @connected.call(socket, now)
+      else
+        failed(socket, SystemCallError.new(nil, code))
+        advance(now)
+      end
+    end
+
+    # Ends the attempts whose time is over, and starts the next one if it is due.
+    def expired(now)
+      while @attempts.any? && @attempts.first.deadline <= now
+        Transport.finish(@attempts.shift.to_io, :close)
+        @failure = Reasons::NO_CONNECTION
+      end
+      now >= @next_at || @attempts.empty? ? advance(now) : wait(now)
+    end
+
+    # Ends all attempts.
+    def close
+      @engine.timers.cancel(self)
+      Transport.finish(@attempts.shift.to_io, :close) until @attempts.empty?
+    end
+
+    private
+
+    # Returns whether the socket is connecting.
+    def start(address, now)
+      socket = Socket.new(address.afamily, :STREAM)
+      Fork::SOCKETS[socket] = true
+      socket.setsockopt(:SOCKET, :KEEPALIVE, true)
+      KEEPALIVE.each { |option, value| socket.setsockopt(:TCP, option, value) }
+      socket.setsockopt(:TCP, :NODELAY, true)
+      socket.connect_nonblock(address, exception: false)
+      @attempts << Attempt.new(self, socket, now + @engine.timing.connect)
+      true
+    rescue *Transport::FAILURES => e
+      failed(socket, e)
+      false
+    end
+
+    def failed(socket, error)
+      Transport.finish(socket, :close) if socket
+      @failure = "#{error.message}; check the address, and that the server is running"
+    end
+
+    def wait(now)
+      return @engine.timers.set(self, [@next_at, @attempts.first.deadline].min) if @attempts.any?
+
+      close
+      @connection.lost(@epoch, @failure, now)
+    end
+  end
+end

@@ -1,0 +1,241 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # The thread of an engine. It does the I/O and reads the clock. All decisions are made by the
+  # engine.
+  # @api private
+  class ThreadBackend
+    # The threads of backends and of their look-ups, to tell them from those of the program.
+    class Loop < Thread; end
+
+    # For code that an interrupt of the calling thread must not divide.
+    UNINTERRUPTED = { Object => :never }.freeze
+    private_constant :UNINTERRUPTED
+
+    def initialize(settings, timing)
+      @settings = settings
+      @process = Process.pid
+      @callbacks = Callbacks.new(settings.listener)
+      @engine = Engine.new(settings, timing, @callbacks)
+      @transports = {}.compare_by_identity
+      @dialers = {}.compare_by_identity
+      @inbox = Thread::Queue.new
+      @ended = false
+      @nap_count = @woken = 0
+      @nap = nil # The number of the current wait for I/O.
+      @wake_reader, @wake_writer = IO.pipe
+      @watchdog = Watchdog.new
+      # The thread inherits the caller's mask, which could prevent the program from ending. With this one,
+      # the end of the program does not divide the engine's work.
+      @thread = Loop.new { Thread.handle_interrupt(Object => :on_blocking) { run } }
+      @thread.name = "ticketing"
+    end
+
+    # Raises ClosedError in a forked child. The thread exists only in the parent, so calls would
+    # never end.
+    def check_process
+      return if own_process?
+
+      raise ClosedError,
+            "the broker belongs to the parent process of this fork; create a new one in the child"
+    end
+
+    # Gives work to the thread, which calls it with the engine and the current time, in order. Returns false
+    # in a forked child, where it does nothing. Signal handlers and finalizers post too, even in the middle of
+    # another post, so there is no lock.
+    def post(work)
+      Thread.handle_interrupt(UNINTERRUPTED) do
+        next false unless own_process?
+
+        @inbox << work
+        @ended ? run_posted : wake # After its end, the engine refuses all calls.
+        true
+      end
+    end
+
+    # Blocks until a posted call has ended or passed its limit, and returns its outcome.
+    def await(call)
+      timing = @engine.timing
+      @watchdog.wait(call, call.limit(timing) + timing.caller_margin)
+    end
+
+    # Ends a call because its thread was interrupted, or has stopped waiting.
+    def abandon(call)
+      post(->(_engine, now) { call.abandon(now) })
+    end
+
+    # Closes the engine and waits until its thread and that of the callbacks have ended. In a forked child it
+    # does nothing.
+    def close
+      return unless own_process?
+
+      post(->(engine, now) { engine.close(now) })
+      limit = @engine.timing.close_drain + @engine.timing.caller_margin
+      deadline = Clocks.monotonic + limit
+      return unless @thread.join(limit)
+
+      @callbacks.close(deadline - Clocks.monotonic)
+      @watchdog.join(deadline - Clocks.monotonic)
+    end
+
+    # Removes a transport that has ended. Called in the backend's thread.
+    def forget(connection, transport)
+      @transports.delete(connection) if @transports[connection].equal?(transport)
+    end
+
+    private
+
+    # After a fork by C code, Ruby still takes the thread for alive.
+    def own_process?
+      Process.pid == @process
+    end
+
+    # Wakes the thread if it waits for I/O, usually once: other threads can get here at the same time.
+    def wake
+      nap = @nap
+      return if nap.nil? || nap == @woken
+
+      @wake_writer.write_nonblock(".", exception: false)
+      @woken = nap
+    rescue IOError
+      nil # The thread has ended, and has run the work before.
+    end
+
+    def run
+      @engine.start(Clocks.monotonic)
+      serve
+    ensure
+      begin
+        outlive_program unless @engine.closed? || Thread.main.alive?
+      ensure
+        end_engine
+      end
+    end
+
+    def serve
+      until @engine.closed?
+        step
+        wait_for_io
+      end
+    end
+
+    # The program ends without closing the broker. Ruby waits for this thread.
+    def outlive_program
+      post(ReleaseAtExit.new(self))
+      serve
+    end
+
+    # Ends all calls. Otherwise their callers would wait forever.
+    def end_engine
+      now = Clocks.monotonic
+      @engine.close(now)
+      @engine.terminate(now) unless @engine.closed?
+      [*@transports.values, *@dialers.values].each(&:close)
+      @ended = true
+      run_posted
+      @watchdog.stop
+      @wake_reader.close
+      @wake_writer.close
+    end
+
+    def step
+      run_posted
+      now = Clocks.monotonic
+      @engine.timers.expire(now)
+      pump(now)
+    end
+
+    def run_posted
+      now = Clocks.monotonic
+      @inbox.pop(true).call(@engine, now) until @inbox.empty?
+    rescue ThreadError
+      nil # Another thread has taken the last block.
+    end
+
+    # Carries out the engine's actions and writes its output.
+    def pump(now)
+      act(now)
+      until @engine.writable.empty?
+        connection, = @engine.writable.shift
+        @transports[connection]&.write(now)
+        act(now)
+      end
+    end
+
+    # Carries out the engine's actions. A transport must be closed before another one is written,
+    # which may carry withdrawals of its acquires.
+    def act(now)
+      until @engine.actions.empty?
+        action, connection = @engine.actions.shift
+        case action
+        when :look_up then look_up(connection, now)
+        when :connect then dial(connection, now)
+        else [@transports.delete(connection), @dialers.delete(connection)].compact.each(&:close)
+        end
+      end
+    end
+
+    # The look-up of a name blocks, so it has a thread of its own.
+    def look_up(connection, now)
+      is_numeric = @settings.numeric?(connection.address.host)
+      return connection.looked_up(addresses_of(connection), now) if is_numeric
+
+      Loop.new do
+        found = addresses_of(connection)
+        post(->(_engine, later) { connection.looked_up(found, later) })
+      end
+    rescue ThreadError => e # The program ends, so no thread can start.
+      connection.looked_up(e, now)
+    end
+
+    def addresses_of(connection)
+      Addrinfo.getaddrinfo(*connection.address.to_a, nil, :STREAM)
+    rescue SocketError, SystemCallError, ArgumentError => e
+      e
+    end
+
+    def dial(connection, now)
+      return unless connection.phase == :connecting
+
+      @dialers[connection] = Dialer.new(@engine, connection) do |socket, later|
+        @dialers.delete(connection)
+        (@transports[connection] = Transport.new(self, connection, @settings, socket)).start(later)
+      end
+      @dialers[connection].advance(now)
+    end
+
+    def wait_for_io
+      @nap = @nap_count += 1
+      transports = @transports.values
+      writers = transports.select(&:wants_write?)
+      writers.concat(@dialers.values.flat_map(&:attempts)) unless @dialers.empty?
+      ready = IO.select([@wake_reader, *transports.select(&:wants_read?)], writers, nil, time_to_sleep)
+      @nap = nil
+      handle(*ready) if ready
+    end
+
+    def handle(readable, writable, _failed)
+      drain_wake if readable.delete(@wake_reader)
+      run_posted # Before the answers: a call that was interrupted must not take a grant that comes later.
+      now = Clocks.monotonic
+      act(now)
+      (readable | writable).each do |transport|
+        transport.ready(now)
+        act(now)
+      end
+    end
+
+    # Returns seconds until the next deadline, nil if there is none, 0 if there is work to do. Call it after
+    # @nap is set, so that no work is missed.
+    def time_to_sleep
+      return 0 if !@inbox.empty? || @engine.closed?
+
+      at = @engine.timers.next
+      at && [at - Clocks.monotonic, 0].max
+    end
+
+    def drain_wake
+      @wake_reader.read_nonblock(1024, exception: false)
+    end
+  end
+end

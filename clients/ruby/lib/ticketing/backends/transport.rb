@@ -1,0 +1,143 @@
+# frozen_string_literal: true
+
+require "socket"
+
+module Ticketing
+  # The socket of a Connection, with or without TLS. It does not block. Only the backend's thread uses it.
+  # @api private
+  class Transport
+    FAILURES = [SystemCallError, IOError, SocketError, OpenSSL::SSL::SSLError].freeze
+
+    # Takes these steps to end a socket, even if it has failed.
+    def self.finish(socket, *steps)
+      steps.each do |step|
+        socket.public_send(step)
+      rescue *FAILURES
+        nil # The connection has ended already.
+      end
+    end
+
+    def initialize(backend, connection, settings, socket)
+      @backend = backend
+      @connection = connection
+      @epoch = connection.epoch
+      @settings = settings
+      @socket = socket
+      @state = :securing # :open, :closed
+      @wants = :wait_readable # In the state :securing.
+      @io = nil # The socket, or TLS on it.
+      @pending = ""
+    end
+
+    # For IO.select.
+    def to_io
+      @socket
+    end
+
+    def wants_read?
+      @state == :open || (@state == :securing && @wants == :wait_readable)
+    end
+
+    def wants_write?
+      case @state
+      when :securing then @wants == :wait_writable
+      when :open then !@pending.empty?
+      else false
+      end
+    end
+
+    # Starts TLS, or waits for the hello.
+    def start(now)
+      @connection.connected(@epoch, now)
+      return opened(@socket) unless @settings.tls
+
+      @io = OpenSSL::SSL::SSLSocket.new(@socket, @settings.tls)
+      # RFC 6066 does not allow addresses in the name indication.
+      @io.hostname = name unless @settings.numeric?(name)
+      secure(now)
+    rescue *FAILURES => e
+      failed(e.message, now)
+    end
+
+    # Continues when the socket is readable or writable.
+    def ready(now)
+      case @state
+      when :securing then secure(now)
+      when :open
+        read(now)
+        write(now)
+      end
+    rescue *FAILURES => e
+      failed(e.message, now)
+    end
+
+    # Writes the connection's output until the socket is full.
+    def write(now)
+      while @state == :open
+        @pending = @connection.output(@epoch, now) if @pending.empty?
+        break if @pending.empty?
+
+        written = @io.write_nonblock(@pending, exception: false)
+        break unless written.is_a?(Integer)
+
+        @pending = @pending.byteslice(written, @pending.bytesize - written)
+      end
+    rescue *FAILURES => e
+      failed(e.message, now)
+    end
+
+    def close
+      @state = :closed
+      # A forked child may hold a copy of the socket. Without the shutdown, the server would not see
+      # the end.
+      Transport.finish(@socket, :shutdown, :close)
+    end
+
+    private
+
+    # The name that the server's certificate must contain.
+    def name
+      (@settings.server_name || @connection.address.host).downcase.delete_suffix(".")
+    end
+
+    def secure(now)
+      result = @io.connect_nonblock(exception: false)
+      return @wants = result if result.is_a?(Symbol)
+
+      # OpenSSL verifies the chain. The name is verified here, because the context may not do it.
+      @io.post_connection_check(name) unless @settings.tls.verify_mode == OpenSSL::SSL::VERIFY_NONE
+      opened(@io)
+      read(now)
+    end
+
+    def opened(io)
+      @io = io
+      @state = :open
+    end
+
+    def read(now)
+      while @state == :open
+        data = @io.read_nonblock(Limits::READ_SIZE_BYTES, exception: false)
+        return lost("the server closed the connection; check that it is running", now) if data.nil?
+        return if data.is_a?(Symbol)
+
+        @connection.received(@epoch, data, now)
+        # A short read from a plain socket means that it is empty. TLS may have more.
+        return if @io.equal?(@socket) && data.bytesize < Limits::READ_SIZE_BYTES
+      end
+    end
+
+    def failed(reason, now)
+      return lost("TLS: #{reason}", now) if @state == :securing
+
+      lost("connection lost: #{reason}; check that the server is running and reachable", now)
+    end
+
+    def lost(reason, now)
+      close
+      @backend.forget(@connection, self)
+      # Under TLS, the number of bytes that the socket has accepted is unknown.
+      @connection.lost(@epoch, reason, now, @io.equal?(@socket) ? @pending.bytesize : 0)
+    end
+  end
+end

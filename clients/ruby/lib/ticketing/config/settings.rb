@@ -1,0 +1,294 @@
+# frozen_string_literal: true
+
+require "ipaddr"
+require "openssl"
+
+module Ticketing
+  # The fencing domain of a token. Never compare tokens of two domains.
+  class Domain
+    # @return [String, nil] the cluster's 32-byte fingerprint, nil for a single server
+    attr_reader :fingerprint
+
+    # @param fingerprint [String, nil]
+    def initialize(fingerprint = nil)
+      @fingerprint = fingerprint&.dup&.freeze
+      freeze
+    end
+
+    # Whether tokens of both domains may be compared.
+    def ==(other)
+      other.is_a?(Domain) && other.fingerprint == fingerprint
+    end
+    alias eql? ==
+
+    def hash
+      fingerprint.hash
+    end
+
+    # @return [String] "single", or the fingerprint in hexadecimal digits
+    def to_s
+      fingerprint ? fingerprint.unpack1("H*") : "single"
+    end
+  end
+
+  # The address of a server.
+  # @api private
+  Address = Struct.new(:host, :port) do
+    def to_s
+      host.include?(":") ? "[#{host}]:#{port}" : "#{host}:#{port}"
+    end
+
+    # @return [IPAddr, nil] nil if the host is a name
+    def ip
+      IPAddr.new(host)
+    rescue IPAddr::Error
+      nil
+    end
+
+    def loopback?
+      host == "localhost" || ip&.loopback? || false
+    end
+  end
+
+  # The times of an acquire: wait and lease in whole seconds, budget in seconds.
+  # @api private
+  Terms = Struct.new(:wait, :lease, :budget, :hold_max)
+
+  # Valid settings of a broker, and checks for the arguments of calls.
+  # @api private
+  class Settings
+    # Control characters and bidi controls that String#inspect can leave as they are.
+    HIDDEN = /[\u007f-\u009f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/
+    private_constant :HIDDEN
+
+    attr_reader :addresses, :domain, :token, :tls, :server_name, :pending_limit, :listener
+
+    def initialize(addresses, fingerprint:, token:, tls:, server_name:, pending_limit:, listener:)
+      @token = Settings.check_token(token)
+      refuse_urls(Array(addresses))
+      @addresses = Array(addresses).map { |text| address(text) }
+      check_count(fingerprint)
+      @domain = Domain.new(fingerprint && check_fingerprint(fingerprint))
+      @tls = tls_context(tls)
+      @server_name = check_server_name(server_name)
+      @pending_limit = check_pending_limit(pending_limit)
+      @listener = listener
+      freeze
+    end
+
+    # The number of slots, 0 in single mode.
+    def voters
+      domain.fingerprint ? addresses.size : 0
+    end
+
+    # Whether the host is an IP address.
+    def numeric?(host)
+      !Address.new(host).ip.nil?
+    end
+
+    # The default output would contain the token.
+    def inspect
+      "#<#{self.class} #{addresses.map(&:to_a)} domain=#{domain}>"
+    end
+
+    class << self
+      # @return [Terms] with the wait rounded up
+      def check_terms(wait, lease, budget, hold_max = nil)
+        unless real?(wait) && real?(lease) && real?(budget)
+          raise InvalidInputError, "wait, lease and budget: give numbers of seconds"
+        end
+
+        check_wait(wait)
+        check_lease(lease)
+        unless budget >= 0 && budget < lease # False for NaN.
+          raise InvalidInputError,
+                "work budget #{budget} s: it must be from 0 to less than the lease of #{lease} s"
+        end
+
+        Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease))
+      end
+
+      # @return [String] the bytes of a token without a final line end, or none
+      def check_token(token)
+        return "".b.freeze if token.nil?
+
+        token = token.b.chomp
+        size = token.bytesize
+        unless size.between?(Limits::TOKEN_SIZE_BYTES_MIN, Limits::TOKEN_SIZE_BYTES_MAX)
+          raise InvalidInputError, "token: the token has #{size} bytes; give the server's client token, " \
+                                   "#{Limits::TOKEN_SIZE_BYTES_MIN} to #{Limits::TOKEN_SIZE_BYTES_MAX} bytes"
+        end
+        token.freeze
+      end
+
+      # Checks a key: 1-128 bytes of UTF-8 without space, LF and CR.
+      # @return [String] its bytes
+      def check_key(key)
+        raise InvalidInputError, "a key is a #{key.class}: give a String" unless key.is_a?(String)
+
+        text = utf8(key)
+        size_max = Limits::KEY_SIZE_BYTES_MAX
+        return text.b.freeze if text&.valid_encoding? && !text.match?(/[ \n\r]/) &&
+                                text.bytesize.between?(Limits::KEY_SIZE_BYTES_MIN, size_max)
+
+        raise InvalidInputError, "key #{quoted(key[0, size_max])} (#{key.bytesize} bytes): a key is 1 to " \
+                                 "#{size_max} bytes of UTF-8 without space, LF and CR"
+      end
+
+      # Returns 1-16 keys in ascending byte order without duplicates.
+      def check_keys(keys)
+        unless keys.respond_to?(:each) && !keys.is_a?(Hash)
+          raise InvalidInputError, "keys is a #{keys.class}: give a collection of Strings"
+        end
+
+        set = keys.map { |key| check_key(key) }.uniq.sort.freeze
+        return set if set.size.between?(1, Limits::SET_KEY_COUNT_MAX)
+
+        raise InvalidInputError,
+              "a key set of #{set.size}: give 1 to #{Limits::SET_KEY_COUNT_MAX} distinct keys"
+      end
+
+      # Returns checked keys as the program knows them.
+      def texts(keys)
+        keys.map { |key| key.dup.force_encoding(Encoding::UTF_8) }
+      end
+
+      # Returns checked keys for a message.
+      def shown(keys)
+        "[#{texts(keys).map { |key| quoted(key) }.join(", ")}]"
+      end
+
+      def refuse_semicolons(addresses)
+        return unless addresses.include?(";")
+
+        raise InvalidInputError, "separate addresses with commas, not with semicolons"
+      end
+
+      private
+
+      def quoted(key)
+        text = key.inspect
+        return text unless text.encoding == Encoding::UTF_8
+
+        text.gsub(HIDDEN) { |character| format("\\u%04X", character.ord) }
+      end
+
+      def real?(value)
+        value.is_a?(Numeric) && value.real?
+      end
+
+      def utf8(key)
+        return key if key.encoding == Encoding::UTF_8
+        return key.dup.force_encoding(Encoding::UTF_8) if key.encoding == Encoding::BINARY
+
+        key.encode(Encoding::UTF_8)
+      rescue EncodingError
+        nil
+      end
+
+      def check_wait(wait)
+        return if wait >= 0 && wait <= Limits::WAIT_SECONDS_MAX
+
+        raise InvalidInputError, "wait #{wait} s: it must be 0 to #{Limits::WAIT_SECONDS_MAX} s"
+      end
+
+      def check_hold_max(seconds, lease)
+        fits = real?(seconds) && (lease..Limits::HOLD_SECONDS_MAX).cover?(seconds)
+        return seconds.to_i if fits && (seconds % 1).zero?
+
+        raise InvalidInputError, "hold_max #{seconds.inspect}: it must be whole seconds, from the lease of " \
+                                 "#{lease} s to #{Limits::HOLD_SECONDS_MAX} s (30 days)"
+      end
+
+      def check_lease(lease)
+        # Comparisons with NaN are false.
+        return if lease >= Limits::LEASE_SECONDS_MIN && lease <= Limits::LEASE_SECONDS_MAX &&
+                  (lease % 1).zero?
+
+        raise InvalidInputError, "lease #{lease} s: it must be #{Limits::LEASE_SECONDS_MIN} to " \
+                                 "#{Limits::LEASE_SECONDS_MAX} whole seconds"
+      end
+    end
+
+    private
+
+    # Other messages would quote a URL with its token.
+    def refuse_urls(addresses)
+      return unless addresses.any? { |address| address.to_s.b.match?(%r{://|@}) }
+
+      raise InvalidInputError, "an address is host:port, not a URL; give a URL to Ticketing.from_url"
+    end
+
+    def check_count(fingerprint)
+      count = @addresses.size
+      return if (fingerprint ? [3, 5] : [1]).include?(count)
+
+      raise InvalidInputError,
+            "#{count} addresses and #{fingerprint ? "a" : "no"} fingerprint: give 1 address and no " \
+            "fingerprint for a single server, or 3 or 5 addresses and a fingerprint for a cluster"
+    end
+
+    def check_fingerprint(fingerprint)
+      digits = 2 * Limits::FINGERPRINT_SIZE_BYTES
+      return fingerprint.b if fingerprint.bytesize == Limits::FINGERPRINT_SIZE_BYTES
+      return [fingerprint.b.strip].pack("H*") if fingerprint.b.strip.match?(/\A\h{#{digits}}\z/o)
+
+      raise InvalidInputError, "fingerprint #{fingerprint.inspect}: it must be #{digits} hexadecimal " \
+                               "digits, as the server prints it"
+    end
+
+    # Call it after @tls is set.
+    def check_server_name(name)
+      return name if name.nil? || @tls
+
+      raise InvalidInputError, "TLS server name #{name.inspect} without TLS: enable TLS, or remove the name"
+    end
+
+    def check_pending_limit(count)
+      return count if count.is_a?(Integer) && count.between?(1, Limits::PENDING_LIMIT_MAX)
+
+      raise InvalidInputError, "pending limit #{count}: it must be 1 to #{Limits::PENDING_LIMIT_MAX}"
+    end
+
+    def address(text)
+      Settings.refuse_semicolons(text.to_s)
+      host, port = split(text.strip) if text.is_a?(String)
+      unless port&.between?(1, 65_535)
+        raise InvalidInputError, "address #{text.inspect} is invalid; write it as host:port, and an IPv6 " \
+                                 "address in brackets: [::1]:#{Limits::PORT_DEFAULT}"
+      end
+
+      if @token.empty? && !Address.new(host).loopback?
+        raise InvalidInputError, "address #{text} without a token: give the server's client token; " \
+                                 "only loopback addresses work without one"
+      end
+
+      Address.new(host, port)
+    end
+
+    # Returns the host and the port, or nil.
+    def split(text)
+      match = %r{\A(?:\[(?<ip6>[\h:.]+)\]|(?<host>[^\s:\[\],/]+))(?::(?<port>\d{1,5}))?\z}.match(text)
+      return if match.nil? || (match[:ip6] && !Address.new(match[:ip6]).ip&.ipv6?)
+
+      [match[:ip6] || match[:host], match[:port]&.to_i || Limits::PORT_DEFAULT]
+    end
+
+    def tls_context(tls)
+      case tls
+      when false, nil then nil
+      when OpenSSL::SSL::SSLContext then tls
+      when true then verifying
+      else verifying(cert_store: Tls.store(tls.to_s))
+      end
+    end
+
+    def verifying(**trust)
+      context = OpenSSL::SSL::SSLContext.new
+      # Transport#secure verifies the name after the handshake, because OpenSSL does not check
+      # addresses.
+      context.set_params(verify_mode: OpenSSL::SSL::VERIFY_PEER, verify_hostname: false, **trust)
+      context
+    end
+  end
+end

@@ -1,0 +1,249 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # An acquire. It makes attempts until one has a definite outcome. No I/O.
+  # @api private
+  class AcquireCall < Call
+    attr_accessor :timer
+    attr_reader :began_at
+
+    def initialize(keys, terms)
+      super()
+      @keys = keys
+      @terms = terms
+      @timer = @engine = @request = @pause = nil
+      @withdrawing = false # A request was lost after it was sent.
+      @hold = nil # A long hold whose first renewal has no answer yet.
+      @was_usable = false
+      @enqueued_at = nil # When the request was first sent, in microseconds. The queue is in this order.
+      @named_leader = nil # The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
+      @went_silent = nil # The address of the last attempt, if its connection was closed as silent.
+    end
+
+    # Starts the call in an engine.
+    def call(engine, now)
+      @engine = engine
+      @began_at = now
+      engine.acquire(self, now)
+    end
+
+    # Returns the seconds within which the engine ends the call.
+    def limit(timing)
+      granting = (@terms.wait.zero? ? timing.immediate_find : @terms.wait) + timing.answer_grace
+      @terms.hold_max ? granting + timing.release_window : granting
+    end
+
+    # Ends the call before it sends anything.
+    def refuse(error, now)
+      report(error, now)
+      end_with(error)
+    end
+
+    # Sends the first request. The call may end at once.
+    def begin(now)
+      @deadline = now + (@terms.wait.zero? ? @engine.timing.immediate_find : @terms.wait)
+      @engine.timers.set(self, @deadline)
+      dispatch(now)
+    end
+
+    # Sends the request, or waits for a usable connection.
+    def dispatch(_now)
+      connection = @engine.router.choose
+      return @engine.waiting[self] = true unless connection
+
+      @was_usable = true
+      @request = Request.new(self, connection)
+      connection.submit(@request)
+    end
+
+    # Encodes the request. Returns nil if the wait has ended.
+    def frame(request, session, now)
+      unless @terms.wait.zero?
+        left = @deadline - now
+        return if left <= 0
+
+        # Rounding errors may make the sum of two floats larger than the wait.
+        request.wait = [left.ceil, @terms.wait].min
+      end
+      hint = session.hint(@enqueued_at, @engine.hint_time(now)) if @enqueued_at && !@terms.wait.zero?
+      @enqueued_at ||= @engine.next_enqueue_time(now)
+      frame = session.acquire(request, request.wait, @terms.lease, @keys)
+      hint ? hint << frame : frame
+    end
+
+    # Ends the call with the reply, or tries again.
+    def answered(request, reply, now)
+      @request = @went_silent = nil
+      if Replies.retryable?(reply)
+        @named_leader = reply.op == Wire::MOVED ? reply.value : Wire::NO_SLOT
+        try_again(now)
+      elsif Replies.grant?(reply)
+        return begin_hold(reply.value, now) if @terms.hold_max
+
+        since = request.session.granted_after(request)
+        granted(Grant.new(@keys, reply.value, since, @terms.lease, now, @engine.clocks), now)
+      else
+        finish(refusal(reply), now)
+      end
+    end
+
+    # Handles the end of the first renewal of a long hold.
+    def renewed(outcome, now)
+      case outcome
+      when true
+        @hold.go_on
+        granted(@hold, now)
+      when false then give_up(InsufficientLeaseError.new, now)
+      when RejectedError then give_up(HoldRefusedError.new, now)
+      else give_up(IndeterminateError.new, now)
+      end
+    end
+
+    # Tries again at once if the server did not receive the request. Otherwise withdraws it first.
+    def lost(request, sent, now)
+      @request = nil
+      @went_silent = request.connection.went_silent? ? request.connection.address : nil
+      return continue(now) unless sent
+
+      @withdrawing = true
+      @engine.timers.cancel(self)
+      @engine.withdraw(Withdrawal.new(request, self), now, answer_due_at(request))
+    end
+
+    # Handles the end of the withdrawal of a lost request.
+    def withdrawn(confirmed, now)
+      return if @outcome
+      return finish(IndeterminateError.new, now) unless confirmed
+
+      @withdrawing = false
+      @engine.timers.set(self, @deadline)
+      continue(now)
+    end
+
+    # Handles the end of a pause, of the wait, or of the time for the answer.
+    def expired(now)
+      if @request&.state == :sent
+        answer_due(now)
+      elsif @request.nil? && now < @deadline
+        @engine.timers.set(self, @deadline)
+        dispatch(now)
+      else
+        give_up(wait_ended, now)
+      end
+    end
+
+    # Ends the call because its caller was interrupted. Releases the lock if it was granted.
+    def abandon(now)
+      return unless @engine # The call has not started.
+
+      give_up(CancelledError.new, now) unless @outcome
+      @outcome.release(@engine, now) if @outcome.is_a?(Grant)
+    end
+
+    # Ends the call because the broker closes.
+    def close(now)
+      if @withdrawing || @hold || @request&.state == :sent
+        give_up(IndeterminateError.new, now)
+      else
+        give_up(ClosedError.new, now)
+      end
+    end
+
+    private
+
+    def overdue
+      @enqueued_at ? IndeterminateError.new : super
+    end
+
+    def refusal(reply)
+      case reply.op
+      when Wire::TIMED_OUT then TimeoutError.new
+      when Wire::BUSY then BusyError.new
+      when Wire::REFUSED then RejectedError.of(reply.value, @keys)
+      else IndeterminateError.new
+      end
+    end
+
+    def answer_due(now)
+      request = @request
+      due = answer_due_at(request)
+      return @engine.timers.set(self, due) if now < due
+
+      give_up(IndeterminateError.new, now)
+      request.connection.close_if_silent(request.sent_at, now)
+    end
+
+    def answer_due_at(request)
+      request.sent_at + request.wait + @engine.timing.answer_grace
+    end
+
+    # Ends the call without an answer. A request that was sent is withdrawn.
+    def give_up(error, now)
+      if @request&.state == :sent
+        AbandonedAcquire.new(@engine, @keys).begin(@request, now)
+      else
+        @request&.discard
+        @hold&.release(@engine, now)
+      end
+      finish(error, now)
+    end
+
+    # Tries again if there is time left.
+    def continue(now)
+      if now >= @deadline
+        finish(wait_ended, now)
+      else
+        dispatch(now)
+      end
+    end
+
+    def try_again(now)
+      return finish(wait_ended, now) if now >= @deadline
+
+      @pause ||= Pause.new(@engine.timing)
+      @engine.timers.set(self, [now + @pause.next, @deadline].min)
+    end
+
+    def begin_hold(token, now)
+      @engine.timers.cancel(self)
+      @hold = Hold.new(@engine, @keys, token, @terms, now)
+      @hold.confirm(self, now)
+    end
+
+    def granted(grant, now)
+      left = grant.valid_before - now
+      return finish(grant, now) if left.positive? && left >= @terms.budget
+
+      grant.release(@engine, now)
+      finish(InsufficientLeaseError.new, now)
+    end
+
+    def report(outcome, now)
+      events = @engine.events or return
+      keys = Settings.texts(@keys)
+      if outcome.is_a?(Error)
+        events.report(:acquire_failed, keys, outcome, now - @began_at)
+      else
+        events.report(:acquired, keys, now - @began_at)
+      end
+    end
+
+    # The outcome if the wait ends while no request is outstanding.
+    def wait_ended
+      return @engine.router.unreachable unless @was_usable
+
+      if @went_silent
+        NotConnectedError.new("the connection to #{@went_silent} went silent; check the server and the " \
+                              "network, or wait longer")
+      else
+        @named_leader ? @engine.router.leaderless(@named_leader) : TimeoutError.new
+      end
+    end
+
+    def finish(outcome, now)
+      @engine.finish_acquire(self)
+      report(outcome, now)
+      end_with(outcome)
+    end
+  end
+end

@@ -1,0 +1,65 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Waits until a connection is usable. No I/O.
+  # @api private
+  class ReadyCall < Call
+    attr_accessor :timer
+    attr_reader :began_at
+
+    # timeout is in seconds.
+    def initialize(timeout)
+      super()
+      @timeout = timeout
+      @timer = @engine = nil
+    end
+
+    # Starts the call in an engine.
+    def call(engine, now)
+      engine.ready(self, now)
+    end
+
+    # Returns the seconds within which the engine ends the call.
+    def limit(_timing)
+      [@timeout, 0].max
+    end
+
+    # Looks for a usable connection. The call may end at once.
+    def begin(engine, now)
+      @engine = engine
+      @began_at = now
+      engine.timers.set(self, now + @timeout)
+      dispatch(now)
+    end
+
+    # Ends the call if a connection is usable. Otherwise it waits for one.
+    def dispatch(_now)
+      if @engine.router.any_usable?
+        finish(true)
+      else
+        @engine.waiting[self] = true
+      end
+    end
+
+    def expired(_now)
+      finish(@engine.router.unreachable)
+    end
+
+    # Ends the call because its caller was interrupted.
+    def abandon(_now)
+      finish(CancelledError.new) if @engine && !@outcome
+    end
+
+    # Ends the call because the broker closes.
+    def close(_now)
+      finish(ClosedError.new)
+    end
+
+    private
+
+    def finish(outcome)
+      @engine.finish_ready(self)
+      end_with(outcome)
+    end
+  end
+end

@@ -1,0 +1,125 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Chooses the connection for a request, and says why there is none. Requests stay on one connection as
+  # long as it serves them, so that they keep their order. No I/O.
+  # @api private
+  class Router
+    NO_ANSWER = "no answer yet; check the address, and that both sides use TLS or neither"
+    private_constant :NO_ANSWER
+
+    # Whether the token was refused in the last handshake that got a verdict.
+    attr_writer :refused
+
+    def initialize(connections, token)
+      @token_has_colon = token.include?(":")
+      @connections = connections
+      @leader = nil
+      @turn = 0 # The position of the connection that took the last request, or of the next one in turn.
+      @current = nil # The result of #choose, until something changes.
+      @last_failure = nil
+      @refused = false
+    end
+
+    # Returns the leader's connection if it is usable, otherwise the one whose turn it is, or nil.
+    def choose
+      return @current if @current
+
+      @current = choose_besides([])
+    end
+
+    # Like #choose, but prefers a connection without an unanswered attempt, and then that with the oldest one.
+    # silent has the sessions in the order of the attempts.
+    def choose_besides(silent)
+      chosen = @connections.rotate(@turn).select(&:usable?).min_by do |connection|
+        [silent.index(connection.session) || -1, connection.slot == @leader ? 0 : 1]
+      end
+      @current = nil
+      @turn = @connections.index(chosen) if chosen
+      chosen
+    end
+
+    def any_usable?
+      @connections.any?(&:usable?)
+    end
+
+    # Gives a connection the slot of its hello, unless a usable connection has it.
+    def claim(connection, slot)
+      connection.slot = nil
+      other = with_slot(slot)
+      if other&.usable?
+        raise Wire::ProtocolError, "handshake: #{connection.address} and #{other.address} both have slot " \
+                                   "#{slot}; give the address of each node once"
+      end
+
+      other&.slot = nil
+      connection.slot = slot
+    end
+
+    # Sets the leader's slot, and hurries the connections that may lead to it. NO_SLOT stands for none.
+    def leader=(slot)
+      @leader = slot == Wire::NO_SLOT ? nil : slot
+      @current = nil
+      return if @leader.nil? || with_slot(slot)&.usable?
+
+      @connections.each { |connection| connection.hurry if connection.slot == slot || !connection.had_hello? }
+    end
+
+    # Sends no more requests over a connection that does not serve them.
+    def pass_over(connection)
+      @leader = nil if connection.slot == @leader
+      @turn = (@turn + 1) % @connections.size if connection.equal?(@connections[@turn])
+      @current = nil
+    end
+
+    def connection_usable
+      @refused = false
+      @current = nil # It can be the leader's.
+    end
+
+    # Records a lost connection or a failed attempt to connect.
+    def connection_ended(connection)
+      @last_failure = "#{connection.address}: #{connection.failure}"
+      pass_over(connection)
+    end
+
+    # Returns the error of a call that found no usable connection.
+    def unreachable
+      return unauthorized if @refused
+
+      delays = @connections.select(&:delay).map { |connection| "#{connection.address}: #{connection.delay}" }
+      NotConnectedError.new("no server could be reached: #{joined([@last_failure, *delays])}")
+    end
+
+    # Returns the error of a call whose last answer named this leader, or NO_SLOT.
+    def leaderless(slot)
+      return unreachable unless any_usable? # The last answer is out of date, and would hide the cause.
+
+      known = with_slot(slot)
+      missing = (known ? [known] : @connections).reject(&:usable?)
+      return NoLeaderError.new if slot == Wire::NO_SLOT || missing.empty?
+
+      reason = joined(missing.flat_map { |connection| [connection.failure, connection.delay] })
+      addresses = missing.map { |connection| connection.address.to_s }.join(" or ")
+      NotConnectedError.new("the leader (slot #{slot}) at #{addresses} cannot be reached: #{reason}")
+    end
+
+    private
+
+    def unauthorized
+      error = UnauthorizedError.new
+      return error unless @token_has_colon
+
+      error.exception("#{error.message}; the token has a colon, and a URL takes no user name: " \
+                      "write ticketing://TOKEN@HOST")
+    end
+
+    def with_slot(slot)
+      @connections.find { |connection| connection.slot == slot }
+    end
+
+    def joined(reasons)
+      reasons.any? ? reasons.compact.uniq.join("; ") : NO_ANSWER
+    end
+  end
+end
