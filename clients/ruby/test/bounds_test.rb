@@ -79,7 +79,7 @@ class BoundsTest < Minitest::Test
   def test_the_end_of_the_lease_is_reported_within_a_second_of_a_suspension
     world = World.single
     ended = []
-    granted(world).on_lease_end(world.engine, -> { ended << world.now }, world.now)
+    granted(world).on_lease_end(-> { ended << world.now }, world.now)
     world.pass(3.5)
     world.lead += 40
     world.pass(60)
@@ -90,9 +90,9 @@ class BoundsTest < Minitest::Test
     world = World.single
     released = world.grant.tap { |grant| world.release(grant) }
     ended = world.grant
-    assert_silent { released.collected(world.engine, world.now) }
+    assert_silent { released.collected(world.now) }
     world.pass(31)
-    assert_silent { ended.collected(world.engine, world.now) }
-    assert_output(nil, /garbage-collected/) { world.grant.collected(world.engine, world.now) }
+    assert_silent { ended.collected(world.now) }
+    assert_output(nil, /garbage-collected/) { world.grant.collected(world.now) }
   end
 end

@@ -21,7 +21,7 @@ class EngineTest < Minitest::Test
     assert_equal ["R", ["k"], (2**64) - 1], [request.op, request.keys, request.token]
     world.reply(connection, "R", request.request_id)
     assert_equal true, release.outcome
-    assert_equal 0, world.engine.pending_count
+    assert_equal 0, world.pending_count
   end
 
   def test_a_set_is_one_request
@@ -104,8 +104,9 @@ class EngineTest < Minitest::Test
 
   def test_a_queued_request_is_retried_on_another_connection
     world = World.single
+    world.take_writable
     call = world.acquire("k")
-    queued = world.engine.writable.keys.first
+    queued, = world.take_writable
     world.cut(queued)
     assert_nil call.outcome
     connection, request = world.one # The retry comes without a pause.
@@ -124,7 +125,7 @@ class EngineTest < Minitest::Test
     world.pass(0.1)
     assert_instance_of IndeterminateError, call.outcome
     assert_equal [connection], world.disconnects
-    assert_equal 0, world.engine.pending_count
+    assert_equal 0, world.pending_count
   end
 
   def test_a_grant_after_the_grace_is_released
@@ -150,7 +151,7 @@ class EngineTest < Minitest::Test
     call.abandon(world.now)
     assert_instance_of CancelledError, call.outcome
     assert_empty world.sent
-    assert_equal 0, world.engine.pending_count
+    assert_equal 0, world.pending_count
   end
 
   def test_a_discarded_request_does_not_repeat_the_one_before_it
@@ -384,6 +385,6 @@ class EngineTest < Minitest::Test
     assert_instance_of ClosedError, ready.outcome
     assert_instance_of ClosedError, call.outcome
     assert_predicate world.engine, :closed?
-    assert_nil world.engine.timers.next
+    assert_nil world.timers.next
   end
 end

@@ -23,7 +23,7 @@ class EventsTest < Minitest::Test
 
   # Returns the engine's events since the last time.
   def take(world)
-    events = world.engine.callbacks.events
+    events = world.callbacks.events
     events.dup.tap { events.clear }
   end
 
@@ -63,7 +63,7 @@ class EventsTest < Minitest::Test
     world = World.single
     grant = world.grant # Its lease is 30 s.
     ended = 0
-    2.times { grant.on_lease_end(world.engine, -> { ended += 1 }, world.now) }
+    2.times { grant.on_lease_end(-> { ended += 1 }, world.now) }
     world.release(grant)
     connection, request = world.one
     world.reply(connection, "E", request.request_id, 6)
@@ -76,13 +76,13 @@ class EventsTest < Minitest::Test
   def test_the_end_of_a_released_lock_is_not_reported
     world = World.single
     grant = world.grant
-    grant.on_lease_end(world.engine, -> { flunk }, world.now)
+    grant.on_lease_end(-> { flunk }, world.now)
     world.release(grant)
     connection, request = world.one
     world.reply(connection, "R", request.request_id)
-    grant.on_lease_end(world.engine, -> { flunk }, world.now)
+    grant.on_lease_end(-> { flunk }, world.now)
     world.pass(31)
-    assert_nil world.engine.timers.next
+    assert_nil world.timers.next
   end
 
   def test_a_block_that_outlives_its_lease

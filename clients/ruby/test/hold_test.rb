@@ -33,7 +33,7 @@ class HoldTest < Minitest::Test
   def assert_stopped
     @world.pass(10)
     assert_empty @world.sent
-    assert_empty @world.engine.holds
+    assert_empty @world.context.pending.instance_variable_get(:@holds)
   end
 
   def assert_released
@@ -81,7 +81,7 @@ class HoldTest < Minitest::Test
   def test_a_lost_hold_is_reported_at_once
     hold = held
     ends = []
-    hold.on_lease_end(@world.engine, -> { ends << @world.now }, @world.now)
+    hold.on_lease_end(-> { ends << @world.now }, @world.now)
     @world.pass(10)
     answer("N")
     assert_stopped
@@ -116,7 +116,7 @@ class HoldTest < Minitest::Test
 
   def test_a_collected_ticket_ends_its_hold
     hold = held
-    assert_output(nil, /garbage-collected/) { hold.collected(@world.engine, @world.now) }
+    assert_output(nil, /garbage-collected/) { hold.collected(@world.now) }
     assert_released
   end
 end

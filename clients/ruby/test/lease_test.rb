@@ -157,6 +157,6 @@ class LeaseTest < Minitest::Test
     connection, acquire = world.one
     world.reply(connection, "T", acquire.request_id)
     world.pass(1)
-    assert_nil world.engine.timers.next
+    assert_nil world.timers.next
   end
 end

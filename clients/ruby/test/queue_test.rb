@@ -93,7 +93,7 @@ class QueueTest < Minitest::Test
     call = world.release
     assert_equal((1006...1600).to_a, refuse_for(world, 610).select { |at| at > 1005 })
     assert_instance_of ReleaseUnconfirmedError, call.outcome
-    assert_equal 1, world.engine.callbacks.events.map(&:first).count(:released)
+    assert_equal 1, world.callbacks.events.map(&:first).count(:released)
   end
 
   def test_a_release_is_carried_out_after_an_outage
@@ -138,6 +138,6 @@ class QueueTest < Minitest::Test
     assert_equal Limits::BACKGROUND_RETRY_COUNT_MAX, world.up.sent.size
     world.engine.close(world.now)
     assert_predicate world.engine, :closed?
-    assert_nil world.engine.timers.next
+    assert_nil world.timers.next
   end
 end

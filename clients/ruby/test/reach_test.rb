@@ -73,7 +73,7 @@ class ReachTest < Minitest::Test
     assert_includes second.failure, "took more than 30 s"
     assert_equal [first, second], world.look_ups
     second.looked_up([nil], world.now)
-    assert_predicate world.up(second).engine.router, :any_usable?
+    assert_predicate world.up(second).context.router, :any_usable?
   end
 
   # Yields an address that drops packets, because the backlog of its listener is full.
@@ -88,7 +88,7 @@ class ReachTest < Minitest::Test
       world = World.new(resolves: false)
       connection = world.connections[0]
       connection.looked_up([silent] * 20, world.now)
-      dialer = Dialer.new(world.engine, connection) { flunk }
+      dialer = Dialer.new(connection, world.timers, TIMING) { flunk }
       dialer.advance(world.now)
       counts = Array.new(36) { dialer.attempts.size.tap { world.pass(0.25) } }
       assert_equal [*1..16, 16, 16, 16, 16, *15.downto(0)], counts
@@ -102,8 +102,7 @@ class ReachTest < Minitest::Test
       Addrinfo.stub(:getaddrinfo, [silent, Addrinfo.tcp(*server.address.split(":"))]) do
         Ticketing.open("localhost:1") do |broker|
           assert(broker.acquire("k", wait: 4, lease: 30) { true })
-          sleep(0.01) until broker.instance_variable_get(:@backend).instance_variable_get(:@engine)
-                                  .connections.all?(&:usable?)
+          sleep(0.01) until server.accepted_count == 2
         end
       end
     end

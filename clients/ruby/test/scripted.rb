@@ -126,6 +126,10 @@ class Granter
     @script.address
   end
 
+  def accepted_count
+    @script.peers.size
+  end
+
   # How many connections the clients have not closed.
   def open_count
     @connections.count(&:alive?)

@@ -81,7 +81,7 @@ class WithdrawalTest < Minitest::Test
       assert_instance_of IndeterminateError, call.outcome
       world.pass(20)
       assert_empty world.sent
-      assert_equal 0, world.engine.pending_count
+      assert_equal 0, world.pending_count
     end
     world = World.single
     call = lose(world, wait: 2)
@@ -108,7 +108,7 @@ class WithdrawalTest < Minitest::Test
     call = lose(world)
     call.abandon(world.now)
     assert_instance_of CancelledError, call.outcome
-    assert_equal 0, world.engine.pending_count
+    assert_equal 0, world.pending_count
     answer_withdrawal(world, "R")
     assert_empty world.sent
   end
@@ -148,7 +148,7 @@ class WithdrawalTest < Minitest::Test
       withdrawal(world)
       assert_instance_of ClientCapacityError, world.acquire("k").outcome
       finish.call(connection, request.request_id)
-      assert_equal 0, world.engine.pending_count
+      assert_equal 0, world.pending_count
     end
   end
 
@@ -160,6 +160,6 @@ class WithdrawalTest < Minitest::Test
     refute_predicate world.engine, :closed?
     answer_withdrawal(world, "R")
     assert_predicate world.engine, :closed?
-    assert_nil world.engine.timers.next
+    assert_nil world.timers.next
   end
 end

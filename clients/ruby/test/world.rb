@@ -8,9 +8,7 @@ class World
   # The keys of a withdrawal. The nonce of every connection is 0.
   WITHDRAWAL_KEYS = ["\0#{"0" * 32}"].freeze
 
-  Moment = Struct.new(:sent_at, :lead)
-
-  attr_reader :engine, :connects, :disconnects
+  attr_reader :engine, :timers, :callbacks, :connections, :connects, :disconnects
   # The hints that #sent has taken, with their connections.
   attr_reader :hints
   # The connections whose names were looked up. That ends at once, unless `resolves` is false.
@@ -61,7 +59,12 @@ class World
 
   def initialize(settings = World.settings, timing: Ticketing::TIMING, resolves: true)
     @now = 1000.0
-    @engine = Ticketing::Engine.new(settings, timing, Callbacks.new, self)
+    @settings = settings
+    @timers = Ticketing::Timers.new
+    @actions = Ticketing::Actions.new
+    @callbacks = Callbacks.new
+    @engine = Ticketing::Engine.new(settings, timing: timing, timers: @timers, actions: @actions,
+                                              callbacks: @callbacks, clocks: self)
     @lead = 1e9
     @resolves = resolves
     @hints = []
@@ -70,17 +73,27 @@ class World
     @disconnects = []
     @engine.start(@now)
     pump
+    @connections = @look_ups.dup
   end
 
-  def connections
-    @engine.connections
+  def context
+    @engine.instance_variable_get(:@context)
+  end
+
+  def pending_count
+    context.pending.acquire_count
+  end
+
+  # Returns the connections that have asked to write since the last time.
+  def take_writable
+    @actions.enum_for(:take_writable).to_a
   end
 
   # Performs the handshake on these connections, by default on all.
   def up(*chosen, slot: nil)
     (chosen.empty? ? connections : chosen).each do |connection|
       connection.connected(connection.epoch, @now)
-      is_single = @engine.settings.voters.zero?
+      is_single = @settings.voters.zero?
       feed(connection, is_single ? Server.hello : Server.hello(1, slot || connections.index(connection)))
       raise "no proof" unless connection.output(connection.epoch, @now).bytesize == 32
 
@@ -123,9 +136,9 @@ class World
   # Advances the time and handles each deadline.
   def pass(seconds)
     limit = @now + seconds
-    while (at = @engine.timers.next) && at <= limit
+    while (at = @timers.next) && at <= limit
       @now = [@now, at].max
-      @engine.timers.expire(@now)
+      @timers.expire(@now)
       pump
     end
     @now = limit
@@ -133,7 +146,7 @@ class World
 
   # Advances the time to the next deadline.
   def pass_to_next
-    pass(@engine.timers.next - @now)
+    pass(@timers.next - @now)
   end
 
   # Takes all output and returns the requests in it with their connections, without hints.
@@ -168,7 +181,8 @@ class World
   end
 
   def grant(token = 41)
-    Ticketing::Grant.new(["k"], token, Moment.new(@now, @lead), 30, @now, self)
+    lease = Ticketing::Lease.new(Ticketing::Lease::Start.new(@now, @lead), 30, self)
+    Ticketing::Grant.new(context, ["k"], token, lease, @now)
   end
 
   def release(grant = self.grant)
@@ -186,11 +200,10 @@ class World
 
   # Records the engine's actions. Output stays in the connections until it is read.
   def pump
-    @engine.actions.each do |action, connection|
+    @actions.take_steps do |action, connection|
       { look_up: @look_ups, connect: @connects, disconnect: @disconnects }.fetch(action) << connection
       connection.looked_up([nil], @now) if action == :look_up && @resolves
     end
-    @engine.actions.clear
   end
 
   private

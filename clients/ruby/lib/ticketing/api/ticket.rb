@@ -23,7 +23,7 @@ module Ticketing
     # would never be collected. Ruby makes finalizers of this kind faster than blocks.
     Finalizer = Struct.new(:backend, :grant) do
       def call(_object_id)
-        backend.post(grant.method(:collected))
+        backend.post(->(_engine, now) { grant.collected(now) })
       end
     end
     private_constant :Finalizer
@@ -68,7 +68,7 @@ module Ticketing
       raise InvalidInputError, "on_lease_end without a block: give one" unless block
 
       grant = @grant # Without a reference to the ticket.
-      @backend.post(->(engine, now) { grant.on_lease_end(engine, block, now) }) or @backend.check_process
+      @backend.post(->(_engine, now) { grant.on_lease_end(block, now) }) or @backend.check_process
       nil
     end
 

@@ -25,6 +25,18 @@ module Ticketing
       nil # The program ends, so no thread can start.
     end
 
+    # Waits for a LeaseEnd in a thread of its own, after the engine has closed.
+    def await(lease_end)
+      thread("ticketing lease end") do
+        while (seconds = lease_end.seconds_to_sleep)
+          sleep(seconds)
+        end
+        lease_end.tell
+      end
+    rescue ThreadError
+      lease_end.tell if Thread.main.alive? # Otherwise the program ends.
+    end
+
     # Waits until everything was called, for at most that many seconds. A callback may close the broker too.
     def close(seconds)
       @queue.close
@@ -34,16 +46,16 @@ module Ticketing
     private
 
     def start
-      # The thread inherits the backend's mask, which is not meant for the program's code.
-      thread = Thread.new do
-        Thread.handle_interrupt(Object => :immediate) do
-          while (work = @queue.pop)
-            perform(work)
-          end
+      thread("ticketing callbacks") do
+        while (work = @queue.pop)
+          perform(work)
         end
       end
-      thread.name = "ticketing callbacks"
-      thread
+    end
+
+    # The thread inherits the backend's mask, which is not meant for the program's code.
+    def thread(name, &work)
+      Thread.new { Thread.handle_interrupt(Object => :immediate, &work) }.tap { |thread| thread.name = name }
     end
 
     # Not even a SystemStackError may end the thread, or later callbacks would never run.

@@ -31,8 +31,9 @@ module Ticketing
 
     # The block gets the first socket that connects, and the time. Otherwise the connection gets the
     # last failure.
-    def initialize(engine, connection, &connected)
-      @engine = engine
+    def initialize(connection, timers, timing, &connected)
+      @timers = timers
+      @timing = timing
       @connection = connection
       @epoch = connection.epoch
       @connected = connected
@@ -45,7 +46,7 @@ module Ticketing
     # Starts to connect to the next address.
     def advance(now)
       nil until @untried.empty? || start(@untried.shift, now)
-      @next_at = @untried.empty? ? Float::INFINITY : now + @engine.timing.connect_stagger
+      @next_at = @untried.empty? ? Float::INFINITY : now + @timing.connect_stagger
       wait(now)
     end
 
@@ -73,7 +74,7 @@ module Ticketing
 
     # Ends all attempts.
     def close
-      @engine.timers.cancel(self)
+      @timers.cancel(self)
       Transport.finish(@attempts.shift.to_io, :close) until @attempts.empty?
     end
 
@@ -87,7 +88,7 @@ module Ticketing
       KEEPALIVE.each { |option, value| socket.setsockopt(:TCP, option, value) }
       socket.setsockopt(:TCP, :NODELAY, true)
       socket.connect_nonblock(address, exception: false)
-      @attempts << Attempt.new(self, socket, now + @engine.timing.connect)
+      @attempts << Attempt.new(self, socket, now + @timing.connect)
       true
     rescue *Transport::FAILURES => e
       failed(socket, e)
@@ -100,7 +101,7 @@ module Ticketing
     end
 
     def wait(now)
-      return @engine.timers.set(self, [@next_at, @attempts.first.deadline].min) if @attempts.any?
+      return @timers.set(self, [@next_at, @attempts.first.deadline].min) if @attempts.any?
 
       close
       @connection.lost(@epoch, @failure, now)

@@ -11,19 +11,19 @@ module Ticketing
 
     attr_accessor :timer
 
-    def initialize(backend)
+    def initialize(backend, timers)
+      @timers = timers
       @backend = backend
       @timer = nil
     end
 
-    # Starts in an engine.
-    def call(engine, now)
-      @engine = engine
+    # Starts in the backend's thread.
+    def call(_engine, now)
       expired(now)
     end
 
     def expired(now)
-      return @engine.timers.set(self, now + PAUSE) unless Thread.list.all?(ThreadBackend::Loop)
+      return @timers.set(self, now + PAUSE) unless Thread.list.all?(ThreadBackend::Loop)
 
       ObjectSpace.each_object(Ticket).select { |ticket| ticket.backend.equal?(@backend) }.each(&:abandon)
       @backend.post(->(engine, later) { engine.close(later) }) # After the releases.

@@ -16,7 +16,11 @@ module Ticketing
       @settings = settings
       @process = Process.pid
       @callbacks = Callbacks.new(settings.listener)
-      @engine = Engine.new(settings, timing, @callbacks)
+      @timing = timing
+      @timers = Timers.new
+      @actions = Actions.new
+      @engine = Engine.new(settings, timing: timing, timers: @timers, actions: @actions,
+                                     callbacks: @callbacks)
       @transports = {}.compare_by_identity
       @dialers = {}.compare_by_identity
       @inbox = Thread::Queue.new
@@ -55,8 +59,7 @@ module Ticketing
 
     # Blocks until a posted call has ended or passed its limit, and returns its outcome.
     def await(call)
-      timing = @engine.timing
-      @watchdog.wait(call, call.limit(timing) + timing.caller_margin)
+      @watchdog.wait(call, call.limit(@timing) + @timing.caller_margin)
     end
 
     # Ends a call because its thread was interrupted, or has stopped waiting.
@@ -70,7 +73,7 @@ module Ticketing
       return unless own_process?
 
       post(->(engine, now) { engine.close(now) })
-      limit = @engine.timing.close_drain + @engine.timing.caller_margin
+      limit = @timing.close_drain + @timing.caller_margin
       deadline = Clocks.monotonic + limit
       return unless @thread.join(limit)
 
@@ -121,7 +124,7 @@ module Ticketing
 
     # The program ends without closing the broker. Ruby waits for this thread.
     def outlive_program
-      post(ReleaseAtExit.new(self))
+      post(ReleaseAtExit.new(self, @timers))
       serve
     end
 
@@ -129,7 +132,7 @@ module Ticketing
     def end_engine
       now = Clocks.monotonic
       @engine.close(now)
-      @engine.terminate(now) unless @engine.closed?
+      @engine.terminate(now)
       [*@transports.values, *@dialers.values].each(&:close)
       @ended = true
       run_posted
@@ -141,7 +144,7 @@ module Ticketing
     def step
       run_posted
       now = Clocks.monotonic
-      @engine.timers.expire(now)
+      @timers.expire(now)
       pump(now)
     end
 
@@ -155,8 +158,7 @@ module Ticketing
     # Carries out the engine's actions and writes its output.
     def pump(now)
       act(now)
-      until @engine.writable.empty?
-        connection, = @engine.writable.shift
+      @actions.take_writable do |connection|
         @transports[connection]&.write(now)
         act(now)
       end
@@ -165,9 +167,8 @@ module Ticketing
     # Carries out the engine's actions. A transport must be closed before another one is written,
     # which may carry withdrawals of its acquires.
     def act(now)
-      until @engine.actions.empty?
-        action, connection = @engine.actions.shift
-        case action
+      @actions.take_steps do |step, connection|
+        case step
         when :look_up then look_up(connection, now)
         when :connect then dial(connection, now)
         else [@transports.delete(connection), @dialers.delete(connection)].compact.each(&:close)
@@ -197,7 +198,7 @@ module Ticketing
     def dial(connection, now)
       return unless connection.phase == :connecting
 
-      @dialers[connection] = Dialer.new(@engine, connection) do |socket, later|
+      @dialers[connection] = Dialer.new(connection, @timers, @timing) do |socket, later|
         @dialers.delete(connection)
         (@transports[connection] = Transport.new(self, connection, @settings, socket)).start(later)
       end
@@ -230,7 +231,7 @@ module Ticketing
     def time_to_sleep
       return 0 if !@inbox.empty? || @engine.closed?
 
-      at = @engine.timers.next
+      at = @timers.next
       at && [at - Clocks.monotonic, 0].max
     end
 

@@ -11,7 +11,7 @@ module Ticketing
       super()
       @keys = keys
       @terms = terms
-      @timer = @engine = @request = @pause = nil
+      @timer = @context = @request = @pause = nil
       @withdrawing = false # A request was lost after it was sent.
       @hold = nil # A long hold whose first renewal has no answer yet.
       @was_usable = false
@@ -22,7 +22,6 @@ module Ticketing
 
     # Starts the call in an engine.
     def call(engine, now)
-      @engine = engine
       @began_at = now
       engine.acquire(self, now)
     end
@@ -34,22 +33,25 @@ module Ticketing
     end
 
     # Ends the call before it sends anything.
-    def refuse(error, now)
+    def refuse(context, error, now)
+      @context = context
       report(error, now)
       end_with(error)
     end
 
     # Sends the first request. The call may end at once.
-    def begin(now)
-      @deadline = now + (@terms.wait.zero? ? @engine.timing.immediate_find : @terms.wait)
-      @engine.timers.set(self, @deadline)
+    def begin(context, now)
+      @context = context
+      context.pending.add_acquire(self)
+      @deadline = now + (@terms.wait.zero? ? @context.timing.immediate_find : @terms.wait)
+      @context.timers.set(self, @deadline)
       dispatch(now)
     end
 
     # Sends the request, or waits for a usable connection.
     def dispatch(_now)
-      connection = @engine.router.choose
-      return @engine.waiting[self] = true unless connection
+      connection = @context.router.choose
+      return @context.router.wait(self) unless connection
 
       @was_usable = true
       @request = Request.new(self, connection)
@@ -65,8 +67,9 @@ module Ticketing
         # Rounding errors may make the sum of two floats larger than the wait.
         request.wait = [left.ceil, @terms.wait].min
       end
-      hint = session.hint(@enqueued_at, @engine.hint_time(now)) if @enqueued_at && !@terms.wait.zero?
-      @enqueued_at ||= @engine.next_enqueue_time(now)
+      clock = @context.queue_clock
+      hint = session.hint(@enqueued_at, clock.hint_time(now)) if @enqueued_at && !@terms.wait.zero?
+      @enqueued_at ||= clock.enqueue_time(now)
       frame = session.acquire(request, request.wait, @terms.lease, @keys)
       hint ? hint << frame : frame
     end
@@ -80,8 +83,8 @@ module Ticketing
       elsif Replies.grant?(reply)
         return begin_hold(reply.value, now) if @terms.hold_max
 
-        since = request.session.granted_after(request)
-        granted(Grant.new(@keys, reply.value, since, @terms.lease, now, @engine.clocks), now)
+        lease = Lease.new(request.session.granted_after(request), @terms.lease, @context.clocks)
+        granted(Grant.new(@context, @keys, reply.value, lease, now), now)
       else
         finish(refusal(reply), now)
       end
@@ -91,7 +94,7 @@ module Ticketing
     def renewed(outcome, now)
       case outcome
       when true
-        @hold.go_on
+        @hold.plan_renewal
         granted(@hold, now)
       when false then give_up(InsufficientLeaseError.new, now)
       when RejectedError then give_up(HoldRefusedError.new, now)
@@ -106,8 +109,8 @@ module Ticketing
       return continue(now) unless sent
 
       @withdrawing = true
-      @engine.timers.cancel(self)
-      @engine.withdraw(Withdrawal.new(request, self), now, answer_due_at(request))
+      @context.timers.cancel(self)
+      Withdrawal.new(@context, request, self).begin(answer_due_at(request), now)
     end
 
     # Handles the end of the withdrawal of a lost request.
@@ -116,7 +119,7 @@ module Ticketing
       return finish(IndeterminateError.new, now) unless confirmed
 
       @withdrawing = false
-      @engine.timers.set(self, @deadline)
+      @context.timers.set(self, @deadline)
       continue(now)
     end
 
@@ -125,7 +128,7 @@ module Ticketing
       if @request&.state == :sent
         answer_due(now)
       elsif @request.nil? && now < @deadline
-        @engine.timers.set(self, @deadline)
+        @context.timers.set(self, @deadline)
         dispatch(now)
       else
         give_up(wait_ended, now)
@@ -134,10 +137,10 @@ module Ticketing
 
     # Ends the call because its caller was interrupted. Releases the lock if it was granted.
     def abandon(now)
-      return unless @engine # The call has not started.
+      return unless @context # The call has not started.
 
       give_up(CancelledError.new, now) unless @outcome
-      @outcome.release(@engine, now) if @outcome.is_a?(Grant)
+      @outcome.release(now) if @outcome.is_a?(Grant)
     end
 
     # Ends the call because the broker closes.
@@ -167,23 +170,23 @@ module Ticketing
     def answer_due(now)
       request = @request
       due = answer_due_at(request)
-      return @engine.timers.set(self, due) if now < due
+      return @context.timers.set(self, due) if now < due
 
       give_up(IndeterminateError.new, now)
       request.connection.close_if_silent(request.sent_at, now)
     end
 
     def answer_due_at(request)
-      request.sent_at + request.wait + @engine.timing.answer_grace
+      request.sent_at + request.wait + @context.timing.answer_grace
     end
 
     # Ends the call without an answer. A request that was sent is withdrawn.
     def give_up(error, now)
       if @request&.state == :sent
-        AbandonedAcquire.new(@engine, @keys).begin(@request, now)
+        AbandonedAcquire.new(@context, @keys).begin(@request)
       else
         @request&.discard
-        @hold&.release(@engine, now)
+        @hold&.release(now)
       end
       finish(error, now)
     end
@@ -200,13 +203,13 @@ module Ticketing
     def try_again(now)
       return finish(wait_ended, now) if now >= @deadline
 
-      @pause ||= Pause.new(@engine.timing)
-      @engine.timers.set(self, [now + @pause.next, @deadline].min)
+      @pause ||= Pause.new(@context.timing)
+      @context.timers.set(self, [now + @pause.next, @deadline].min)
     end
 
     def begin_hold(token, now)
-      @engine.timers.cancel(self)
-      @hold = Hold.new(@engine, @keys, token, @terms, now)
+      @context.timers.cancel(self)
+      @hold = Hold.new(@context, @keys, token, @terms, now)
       @hold.confirm(self, now)
     end
 
@@ -214,12 +217,12 @@ module Ticketing
       left = grant.valid_before - now
       return finish(grant, now) if left.positive? && left >= @terms.budget
 
-      grant.release(@engine, now)
+      grant.release(now)
       finish(InsufficientLeaseError.new, now)
     end
 
     def report(outcome, now)
-      events = @engine.events or return
+      events = @context.events or return
       keys = Settings.texts(@keys)
       if outcome.is_a?(Error)
         events.report(:acquire_failed, keys, outcome, now - @began_at)
@@ -230,18 +233,20 @@ module Ticketing
 
     # The outcome if the wait ends while no request is outstanding.
     def wait_ended
-      return @engine.router.unreachable unless @was_usable
+      return @context.router.unreachable unless @was_usable
 
       if @went_silent
         NotConnectedError.new("the connection to #{@went_silent} went silent; check the server and the " \
                               "network, or wait longer")
       else
-        @named_leader ? @engine.router.leaderless(@named_leader) : TimeoutError.new
+        @named_leader ? @context.router.leaderless(@named_leader) : TimeoutError.new
       end
     end
 
     def finish(outcome, now)
-      @engine.finish_acquire(self)
+      @context.pending.remove_acquire(self)
+      @context.router.stop_waiting(self)
+      @context.timers.cancel(self)
       report(outcome, now)
       end_with(outcome)
     end

@@ -1,10 +1,13 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Maintains one connection: connects, and reconnects until the broker closes. No I/O.
+  # One address: it connects, authenticates, and reconnects with back-off until the broker closes. No I/O.
   #
-  # Each connection has an epoch, which the backend reads when it connects and passes to every
-  # method. Events of earlier connections are ignored.
+  # Each attempt to connect has an epoch, which the backend reads when it connects and passes to every
+  # method. Events of earlier sockets are ignored.
+  #
+  # It reports to its owner through `claim`, `token_refused`, `connection_usable`, `connection_ended`, `learn`
+  # and `close_silent`.
   # @api private
   class Connection
     attr_reader :address, :epoch, :phase
@@ -12,31 +15,32 @@ module Ticketing
     attr_accessor :slot
     # The addresses of the host.
     attr_reader :found
-    # Why the last connection or attempt has ended. nil while the connection is usable.
+    # Why the last session or attempt has ended. nil while the connection is usable.
     attr_reader :failure
-    # The Liveness of the usable connection, or nil.
-    attr_reader :liveness
-    # The Session of the current connection, or nil.
+    # The Session of the current socket, or nil.
     attr_reader :session
     attr_accessor :timer
 
     # slot is nil in single mode.
-    def initialize(engine, address, slot, identity)
-      @engine = engine
+    def initialize(owner, settings, address, slot, timing:, timers:, actions:, clocks:)
+      @owner = owner
+      @settings = settings
       @address = address
       @slot = slot
-      @identity = identity
+      @timing = timing
+      @timers = timers
+      @actions = actions
+      @clocks = clocks
+      @random = Random.new # Not the program's, which may have a fixed seed.
       @epoch = 0
       @phase = :idle # :look_up, :connecting, :handshake, :usable, :backoff
-      @timer = nil
-      @backoff = engine.timing.backoff_min
-      @paused_at = 0.0
+      @backoff = timing.backoff_min
+      @paused_at = @opened_at = 0.0
       @outbox = Outbox.new
-      @session = @probe = @liveness = @found = @failure = nil
+      @timer = @session = @probe = @liveness = @found = @failure = nil
       @had_hello = false
       @looks_up = false # A look-up can outlast its attempt, and then serves the next.
       @handshake_output = ""
-      @opened_at = 0.0
     end
 
     def inspect
@@ -51,7 +55,7 @@ module Ticketing
       @had_hello
     end
 
-    # Whether the last connection was closed as silent.
+    # Whether the last session was closed as silent.
     def went_silent?
       @failure.equal?(Reasons::SILENT)
     end
@@ -66,9 +70,9 @@ module Ticketing
     def connect(now)
       @phase = :look_up
       @epoch += 1
-      @engine.actions << [:look_up, self] unless @looks_up
+      @actions.add(:look_up, self) unless @looks_up
       @looks_up = true
-      @engine.timers.set(self, now + @engine.timing.look_up)
+      @timers.set(self, now + @timing.look_up)
     end
 
     # Handles the addresses of the host, or the exception of its look-up.
@@ -79,9 +83,8 @@ module Ticketing
 
       @phase = :connecting
       @found = found.first(Limits::ADDRESS_COUNT_MAX)
-      @engine.actions << [:connect, self]
-      timing = @engine.timing
-      @engine.timers.set(self, now + (timing.connect_stagger * (@found.size - 1)) + timing.connect)
+      @actions.add(:connect, self)
+      @timers.set(self, now + (@timing.connect_stagger * (@found.size - 1)) + @timing.connect)
     end
 
     # TCP is connected. TLS and the handshake follow.
@@ -89,8 +92,8 @@ module Ticketing
       return unless epoch == @epoch && @phase == :connecting
 
       @phase = :handshake
-      @session = Session.new(@identity, @engine.settings.token, @engine.settings.voters)
-      @engine.timers.set(self, now + @engine.timing.handshake)
+      @session = Session.new(identity, @settings.token, @settings.voters)
+      @timers.set(self, now + @timing.handshake)
     end
 
     def received(epoch, data, now)
@@ -105,11 +108,11 @@ module Ticketing
       @liveness.received(now)
       session.receive(data) { |request, reply| take(request, reply, now) }
     rescue Wire::ProtocolError, Wire::TokenRefusedError, Wire::LeadershipLostError => e
-      @engine.router.refused = true if e.is_a?(Wire::TokenRefusedError)
+      @owner.token_refused if e.is_a?(Wire::TokenRefusedError)
       fail_with(e.message, now) if session.equal?(@session)
     end
 
-    # Handles the end of the connection. The socket has not accepted the last `untaken` bytes of the
+    # Handles the end of the socket. It has not accepted the last `untaken` bytes of the
     # output, so the server did not receive the requests that begin there.
     def lost(epoch, reason, now, untaken = 0)
       return if epoch != @epoch || @phase == :idle || @phase == :backoff
@@ -130,7 +133,7 @@ module Ticketing
 
     def submit(request)
       @outbox << request
-      @engine.writable[self] = true
+      @actions.write(self)
     end
 
     # Suspects or closes the connection if no bytes have arrived since then.
@@ -138,8 +141,15 @@ module Ticketing
       @liveness&.check(since, now)
     end
 
-    def close_as_silent(now)
+    # With others_since, the owner also closes all connections that have received no byte since then.
+    def close_as_silent(now, others_since: nil)
       fail_with(Reasons::SILENT, now)
+      @owner.close_silent(others_since, now) if others_since
+    end
+
+    # Closes the connection if it was silent as long as another.
+    def close_along(since, now)
+      @liveness&.close_along(since, now)
     end
 
     # Asks for a sign of life if requests are unanswered, because another node says that it leads.
@@ -153,20 +163,20 @@ module Ticketing
     # Closes the connection if it is full of unanswered requests and nothing has arrived for the time of an
     # attempt.
     def close_if_stuck(now)
-      close_if_silent(now - @engine.timing.release_attempt, now) if @session&.full?
+      close_if_silent(now - @timing.release_attempt, now) if @session&.full?
     end
 
     # Ends a long pause, because this node may lead now.
     def hurry
-      at = @paused_at + @engine.timing.backoff_min
-      @engine.timers.set(self, at) if @phase == :backoff && at < @timer.at
+      at = @paused_at + @timing.backoff_min
+      @timers.set(self, at) if @phase == :backoff && at < @timer.at
     end
 
     # Closes the connection for good.
     def shut(now)
       fail_with("the broker is closed", now) unless %i[idle backoff].include?(@phase)
       @phase = :idle
-      @engine.timers.cancel(self)
+      @timers.cancel(self)
     end
 
     # Returns the next bytes to write. The requests in them count as sent.
@@ -176,7 +186,7 @@ module Ticketing
       return take_handshake_output unless @handshake_output.empty?
       return "" if @outbox.empty?
 
-      session.lead = @engine.clocks.wall - now
+      session.lead = @clocks.wall - now
       batch = @outbox.take(session, now)
       unless batch.empty?
         @probe.watch(now)
@@ -187,22 +197,18 @@ module Ticketing
 
     private
 
+    def identity
+      fingerprint = @settings.domain.fingerprint
+      fingerprint ? Wire::Identity.member(fingerprint, @settings.voters) : Wire::Identity.single
+    end
+
     def awaits_plain_hello?
-      @session&.awaits_first_byte? && !@engine.settings.tls
+      @session&.awaits_first_byte? && !@settings.tls
     end
 
     def take(request, reply, now)
-      learn(reply, now) if reply.op == Wire::LEADER || Replies.retryable?(reply)
+      @owner.learn(self, reply, now) if reply.op == Wire::LEADER || Replies.retryable?(reply)
       request&.answered(reply, now)
-    end
-
-    # Learns from a reply which node leads.
-    def learn(reply, now)
-      @engine.router.pass_over(self) unless reply.op == Wire::LEADER
-      @engine.router.leader = reply.value unless reply.op == Wire::REFUSED
-      return unless reply.op == Wire::LEADER && reply.value == @slot
-
-      @engine.connections.each { |connection| connection.doubt(now) unless connection.equal?(self) }
     end
 
     def take_handshake_output
@@ -216,27 +222,27 @@ module Ticketing
       proof = session.handshake(data)
       if session.slot # After the hello, and again after the verdict: another connection can have been faster.
         @had_hello = true
-        @engine.router.claim(self, session.slot)
+        @owner.claim(self, session.slot)
       end
       unless proof.empty?
         @handshake_output = proof
-        @engine.writable[self] = true
+        @actions.write(self)
       end
       return false unless session.accepted?
 
       @phase = :usable
-      @probe = Probe.new(@engine, self)
-      @liveness = Liveness.new(@engine, self)
+      @probe = Probe.new(self, @timers, @timing)
+      @liveness = LivenessCheck.new(self, @timers, @timing)
       @failure = nil
       @opened_at = now
-      @engine.timers.cancel(self)
-      @engine.connection_usable(self, now)
+      @timers.cancel(self)
+      @owner.connection_usable(self, now)
       true
     end
 
     # Ends the connection because of a failure.
     def fail_with(reason, now)
-      @engine.actions << [:disconnect, self]
+      @actions.add(:disconnect, self)
       ended(reason, now)
     end
 
@@ -245,22 +251,21 @@ module Ticketing
       @phase = :backoff
       session = @session
       @session = nil
-      [@probe, @liveness].compact.each { |watch| @engine.timers.cancel(watch) }
+      [@probe, @liveness].compact.each { |watch| @timers.cancel(watch) }
       @probe = @liveness = nil
       @failure = reason
       @handshake_output = ""
-      @engine.connection_ended(self)
+      @owner.connection_ended(self)
       requests = (session ? session.abandon : []) + @outbox.abandon
       requests.each { |request| request.lost(now) unless request.state == :done }
     end
 
     def back_off(now)
-      timing = @engine.timing
-      @backoff = timing.backoff_min if usable? && now - @opened_at >= timing.session_long
+      @backoff = @timing.backoff_min if usable? && now - @opened_at >= @timing.session_long
       @paused_at = now
       # Many clients that lose a server together must not come back together.
-      @engine.timers.set(self, now + @engine.random.rand((@backoff / 2)..@backoff))
-      @backoff = [@backoff * 2, timing.backoff_max].min
+      @timers.set(self, now + @random.rand((@backoff / 2)..@backoff))
+      @backoff = [@backoff * 2, @timing.backoff_max].min
     end
   end
 end

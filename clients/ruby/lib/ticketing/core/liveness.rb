@@ -4,11 +4,12 @@ module Ticketing
   # Suspects a connection whose server owes an answer, and closes it if still no byte comes. The second look
   # counts from the suspicion, because a client that was stopped has to read first. No I/O.
   # @api private
-  class Liveness
+  class LivenessCheck
     attr_accessor :timer
 
-    def initialize(engine, connection)
-      @engine = engine
+    def initialize(connection, timers, timing)
+      @timers = timers
+      @timing = timing
       @connection = connection
       @session = connection.session
       @timer = nil
@@ -24,7 +25,7 @@ module Ticketing
 
     # Looks at the connection when the answer to a release, withdrawal or probe is overdue.
     def watch
-      @engine.timers.set(self, overdue_at) if @timer.nil? && @session.asked_at
+      @timers.set(self, overdue_at) if @timer.nil? && @session.asked_at
     end
 
     # Closes the connection soon, unless a byte comes.
@@ -32,7 +33,7 @@ module Ticketing
       return if @suspects
 
       @suspects = true
-      @engine.timers.set(self, now + @engine.timing.suspicion)
+      @timers.set(self, now + @timing.suspicion)
     end
 
     # Suspects the connection if no byte has come since then. That of an older server is closed at once.
@@ -47,14 +48,11 @@ module Ticketing
 
       is_overdue = @session.asked_at && now >= overdue_at
       if @suspects
-        @connection.close_as_silent(now)
-        @engine.connections.each { |other| other.liveness&.close_along(@session.asked_at, now) } if is_overdue
+        @connection.close_as_silent(now, others_since: (@session.asked_at if is_overdue))
       else
         is_overdue ? suspect(now) : watch
       end
     end
-
-    protected
 
     # Closes the connection if it was silent as long as another. What cut off one has probably cut off all.
     def close_along(since, now)
@@ -64,7 +62,7 @@ module Ticketing
     private
 
     def overdue_at
-      @session.asked_at + @engine.timing.silence
+      @session.asked_at + @timing.silence
     end
   end
 end

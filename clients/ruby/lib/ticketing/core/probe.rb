@@ -8,8 +8,9 @@ module Ticketing
   class Probe
     attr_accessor :timer
 
-    def initialize(engine, connection)
-      @engine = engine
+    def initialize(connection, timers, timing)
+      @timers = timers
+      @timing = timing
       @connection = connection
       @session = connection.session
       @timer = nil
@@ -19,7 +20,7 @@ module Ticketing
 
     # Looks after requests that were just sent.
     def watch(now)
-      @engine.timers.set(self, now + @engine.timing.probe) unless @timer
+      @timers.set(self, now + @timing.probe) unless @timer
     end
 
     # Asks if the known moment for the oldest acquire is too long ago. It stops if no acquire is unanswered.
@@ -27,10 +28,10 @@ module Ticketing
       return if @is_refused
 
       oldest = @session.oldest_acquire or return
-      due = @session.granted_after(oldest).sent_at + @engine.timing.probe
-      return @engine.timers.set(self, due) if due > now
+      due = @session.granted_after(oldest).sent_at + @timing.probe
+      return @timers.set(self, due) if due > now
 
-      @engine.timers.set(self, now + @engine.timing.probe)
+      @timers.set(self, now + @timing.probe)
       ask(now)
     end
 
@@ -59,7 +60,7 @@ module Ticketing
     def ask(now)
       if @asked_at.nil?
         submit(now)
-      elsif now - @asked_at >= @engine.timing.answer_grace
+      elsif now - @asked_at >= @timing.answer_grace
         @connection.close_if_silent(@asked_at, now)
       end
     end

@@ -11,7 +11,7 @@ module Ticketing
     def initialize(timeout)
       super()
       @timeout = timeout
-      @timer = @engine = nil
+      @timer = @context = nil
     end
 
     # Starts the call in an engine.
@@ -25,29 +25,29 @@ module Ticketing
     end
 
     # Looks for a usable connection. The call may end at once.
-    def begin(engine, now)
-      @engine = engine
+    def begin(context, now)
+      @context = context
       @began_at = now
-      engine.timers.set(self, now + @timeout)
+      context.timers.set(self, now + @timeout)
       dispatch(now)
     end
 
     # Ends the call if a connection is usable. Otherwise it waits for one.
     def dispatch(_now)
-      if @engine.router.any_usable?
+      if @context.router.any_usable?
         finish(true)
       else
-        @engine.waiting[self] = true
+        @context.router.wait(self)
       end
     end
 
     def expired(_now)
-      finish(@engine.router.unreachable)
+      finish(@context.router.unreachable)
     end
 
     # Ends the call because its caller was interrupted.
     def abandon(_now)
-      finish(CancelledError.new) if @engine && !@outcome
+      finish(CancelledError.new) if @context && !@outcome
     end
 
     # Ends the call because the broker closes.
@@ -58,7 +58,8 @@ module Ticketing
     private
 
     def finish(outcome)
-      @engine.finish_ready(self)
+      @context.router.stop_waiting(self)
+      @context.timers.cancel(self)
       end_with(outcome)
     end
   end

@@ -1,59 +1,41 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Asks the server to begin a lease again. It is sent like a release, and causes no event. No I/O.
+  # Asks the server to begin the lease of a Hold again. It causes no event. Each renewal is an object of its
+  # own, so that a late answer to one cannot confirm the next. No I/O.
   # @api private
-  class Renewal < RetryLoop
-    # The owner's `renewed` gets the outcome, which is that of a release.
-    def initialize(engine, hold, owner)
-      super([Wire::RENEWAL_MARKER, hold.keys.first], hold.token)
-      @engine = engine
+  class Renewal
+    include RetryLoop::Owner
+
+    # The owner's `renewed` gets the outcome of the RetryLoop, and the time.
+    def initialize(context, hold, owner)
+      @router = context.router
+      @hold = hold
       @owner = owner
+      keys = [Wire::RENEWAL_MARKER, hold.keys.first]
+      @attempts = RetryLoop.new(context, self, keys, hold.token, background: false)
     end
 
-    # Sends no more attempts, and ignores their answers.
-    def stop
-      @deadline = @owner = nil
-      @request.discard if @request&.state == :queued
-      @engine.finish_ready(self)
-    end
+    def begin(deadline, now) = @attempts.start(deadline, now)
 
-    private
+    def stop = @attempts.stop
 
-    def time_out(now)
-      close(now)
-    end
-
-    def finish(outcome, now)
-      owner = @owner
-      stop
-      owner.renewed(outcome, now)
-    end
+    def ended(outcome, now) = @owner.renewed(outcome, now)
   end
 
-  # A renewal while the work goes on. No refusal ends it, because another node may accept it. No I/O.
+  # A renewal while the work continues. No refusal ends it, because another node may accept it. No I/O.
   # @api private
   class LaterRenewal < Renewal
-    def initialize(engine, hold)
-      super(engine, hold, hold)
-    end
-
-    # Until it has begun, its timer says when it is due.
-    def expired(now)
-      @deadline ? super : @owner.renewal_due(now)
-    end
-
     # A suspension may have ended the hold.
-    def dispatch(now)
-      @owner.valid_before > now ? super : close(now)
-    end
+    def wanted?(now) = @hold.valid_before > now
 
     # Takes every refusal for NotActive.
-    def answered(request, reply, now)
-      return super if reply.op != Wire::REFUSED || Replies.retryable?(reply)
+    def outcome_of(request, reply, keys)
+      outcome = super
+      return outcome unless outcome.is_a?(RejectedError)
 
-      @engine.router.pass_over(request.connection)
-      lost(request, true, now)
+      @router.pass_over(request.connection)
+      nil
     end
   end
 end

@@ -1,24 +1,55 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # Chooses the connection for a request, and says why there is none. Requests stay on one connection as
-  # long as it serves them, so that they keep their order. No I/O.
+  # Owns the connections. It chooses one for a request, tracks the leader, and queues calls while none is
+  # usable. Requests stay on one connection as long as it serves them, so that they keep their order. No I/O.
   # @api private
   class Router
     NO_ANSWER = "no answer yet; check the address, and that both sides use TLS or neither"
     private_constant :NO_ANSWER
 
-    # Whether the token was refused in the last handshake that got a verdict.
-    attr_writer :refused
-
-    def initialize(connections, token)
-      @token_has_colon = token.include?(":")
-      @connections = connections
+    # events is nil without a listener. The parts are the keywords of a Connection.
+    def initialize(settings, events, **parts)
+      @token_has_colon = settings.token.include?(":")
+      @events = events
+      is_single = settings.voters.zero?
+      addresses = is_single ? settings.addresses * Limits::CONNECTIONS_SINGLE : settings.addresses
+      @connections = addresses.each_with_index.map do |address, position|
+        Connection.new(self, settings, address, is_single ? nil : position, **parts)
+      end
+      @waiting = {}.compare_by_identity
       @leader = nil
       @turn = 0 # The position of the connection that took the last request, or of the next one in turn.
       @current = nil # The result of #choose, until something changes.
       @last_failure = nil
-      @refused = false
+      @refused = false # Whether the token was refused in the last handshake that got a verdict.
+    end
+
+    def connect(now)
+      @connections.each { |connection| connection.connect(now) }
+    end
+
+    # Closes the connections for good.
+    def shut(now)
+      @connections.each { |connection| connection.shut(now) }
+    end
+
+    # Queues a call until a connection is usable. The call has `began_at` and `dispatch(now)`.
+    def wait(call)
+      @waiting[call] = true
+    end
+
+    def stop_waiting(call)
+      @waiting.delete(call)
+    end
+
+    # Returns the queued calls.
+    def waiting
+      @waiting.keys
+    end
+
+    def sessions
+      @connections.map(&:session)
     end
 
     # Returns the leader's connection if it is usable, otherwise the one whose turn it is, or nil.
@@ -56,13 +87,18 @@ module Ticketing
       connection.slot = slot
     end
 
-    # Sets the leader's slot, and hurries the connections that may lead to it. NO_SLOT stands for none.
-    def leader=(slot)
-      @leader = slot == Wire::NO_SLOT ? nil : slot
-      @current = nil
-      return if @leader.nil? || with_slot(slot)&.usable?
+    # Learns from a reply on a connection which node leads.
+    def learn(connection, reply, now)
+      pass_over(connection) unless reply.op == Wire::LEADER
+      follow(reply.value) unless reply.op == Wire::REFUSED
+      return unless reply.op == Wire::LEADER && reply.value == connection.slot
 
-      @connections.each { |connection| connection.hurry if connection.slot == slot || !connection.had_hello? }
+      @connections.each { |other| other.doubt(now) unless other.equal?(connection) }
+    end
+
+    # Closes the connections that have received no byte since then.
+    def close_silent(since, now)
+      @connections.each { |connection| connection.close_along(since, now) }
     end
 
     # Sends no more requests over a connection that does not serve them.
@@ -72,13 +108,23 @@ module Ticketing
       @current = nil
     end
 
-    def connection_usable
+    def token_refused
+      @refused = true
+    end
+
+    # Continues the queued calls, in the order in which they began.
+    def connection_usable(connection, now)
+      @events&.report(:connected, connection.address.to_s)
       @refused = false
       @current = nil # It can be the leader's.
+      calls = waiting.sort_by.with_index { |call, index| [call.began_at, index] }
+      @waiting.clear
+      calls.each { |call| call.dispatch(now) }
     end
 
     # Records a lost connection or a failed attempt to connect.
     def connection_ended(connection)
+      @events&.report(:disconnected, connection.address.to_s, connection.failure)
       @last_failure = "#{connection.address}: #{connection.failure}"
       pass_over(connection)
     end
@@ -105,6 +151,15 @@ module Ticketing
     end
 
     private
+
+    # Sets the leader's slot, and hurries the connections that may lead to it. NO_SLOT stands for none.
+    def follow(slot)
+      @leader = slot == Wire::NO_SLOT ? nil : slot
+      @current = nil
+      return if @leader.nil? || with_slot(slot)&.usable?
+
+      @connections.each { |connection| connection.hurry if connection.slot == slot || !connection.had_hello? }
+    end
 
     def unauthorized
       error = UnauthorizedError.new

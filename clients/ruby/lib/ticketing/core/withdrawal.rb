@@ -4,75 +4,96 @@ module Ticketing
   # Withdraws an acquire that was lost with its connection. It is sent over other connections, like a
   # release. No I/O.
   # @api private
-  class Withdrawal < RetryLoop
+  class Withdrawal
+    include RetryLoop::Owner
+
     # Takes the acquire's Request. If an AcquireCall still waits, it gets the result.
-    def initialize(acquire, call = nil)
-      super([Wire.withdrawal_key(acquire.session.nonce)], acquire.id)
+    def initialize(context, acquire, call = nil)
+      @pending = context.pending
       @call = call
+      keys = [Wire.withdrawal_key(acquire.session.nonce)]
+      @attempts = RetryLoop.new(context, self, keys, acquire.id, background: true)
     end
 
-    def answered(request, reply, now)
+    def begin(deadline, now)
+      return if @pending.closed?
+
+      @pending.add_release(self)
+      @attempts.start(deadline, now)
+    end
+
+    # Ends the withdrawal because the broker has closed.
+    def close(now) = @attempts.close(now)
+
+    def outcome_of(request, reply, keys)
       request.session.withdrawal_answered(reply)
       super
     end
 
-    private
-
-    def finish(outcome, now)
-      @deadline = nil
-      @engine.finish_release(self, now)
+    def ended(outcome, now)
+      @pending.remove_release(self, now)
       @call&.withdrawn(outcome == true, now)
     end
   end
 
   # Withdraws an acquire over its own connection. One attempt is enough: if the connection is lost,
-  # the acquire is lost too and gets another withdrawal.
+  # the acquire is lost too and gets a Withdrawal. No I/O.
   # @api private
-  class OwnWithdrawal < Withdrawal
-    def initialize(acquire)
-      super
-      @connection = acquire.connection
+  class OwnWithdrawal
+    def initialize(pending, acquire)
+      @pending = pending
+      @acquire = acquire
     end
 
-    def dispatch(_now)
-      @connection.submit(Request.new(self, @connection))
+    def begin
+      @pending.add_release(self)
+      @acquire.connection.submit(Request.new(self, @acquire.connection))
     end
 
-    private
-
-    def again(_request, now)
-      finish(ReleaseUnconfirmedError.new, now)
+    def frame(request, session, now)
+      session.release(request, @acquire.id, [Wire.withdrawal_key(session.nonce)], now)
     end
+
+    def answered(request, reply, now)
+      request.session.withdrawal_answered(reply)
+      close(now)
+    end
+
+    def lost(_request, _sent, now) = close(now)
+
+    def close(now) = @pending.remove_release(self, now)
   end
 
   # A sent acquire whose caller no longer waits. It is withdrawn, and a late grant is released. No I/O.
   # @api private
   class AbandonedAcquire
-    def initialize(engine, keys)
-      @engine = engine
+    def initialize(context, keys)
+      @context = context
       @keys = keys
     end
 
     # Takes over the request.
-    def begin(request, now)
+    def begin(request)
       request.call = self
       # An older server keeps the request in its queue, so it still counts as pending.
-      @pending_count = request.session.confirms_withdrawals ? 0 : 1
-      @engine.pending_count += @pending_count
-      @engine.withdraw(OwnWithdrawal.new(request), now)
+      @context.pending.add_acquire(self) unless request.session.confirms_withdrawals
+      OwnWithdrawal.new(@context.pending, request).begin
     end
 
     def answered(request, reply, now)
-      @engine.pending_count -= @pending_count
+      @context.pending.remove_acquire(self)
       return unless Replies.grant?(reply)
 
       # No caller relies on the lock, so it does not matter how long it is valid.
-      Grant.new(@keys, reply.value, request, 0, now, @engine.clocks).release(@engine, now)
+      Grant.new(@context, @keys, reply.value, Lease.new(request, 0, @context.clocks), now).release(now)
     end
 
     def lost(request, sent, now)
-      @engine.pending_count -= @pending_count
-      @engine.withdraw(Withdrawal.new(request), now) if sent
+      @context.pending.remove_acquire(self)
+      Withdrawal.new(@context, request).begin(now + @context.timing.release_window, now) if sent
     end
+
+    # A broker that closes has nothing more to do, because the withdrawal has begun.
+    def close(_now); end
   end
 end

@@ -1,0 +1,55 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # Calls the program's blocks when the lease of a Grant ends. It looks at the lease repeatedly, because a
+  # suspension of the machine can bring the end forward. No I/O.
+  # @api private
+  class LeaseEnd
+    attr_accessor :timer
+
+    def initialize(context, grant)
+      @context = context
+      @grant = grant
+      @timer = @blocks = nil
+    end
+
+    def add(block)
+      @blocks = [*@blocks, block]
+    end
+
+    def watch(now)
+      return unless @blocks
+      return outlive_engine if @context.pending.closed?
+
+      @context.timers.set(self, [@grant.valid_before, now + @context.timing.lease_watch].min)
+    end
+
+    # Calls no block until the next #watch.
+    def stop
+      @context.timers.cancel(self)
+      @blocks = nil if @context.pending.closed?
+    end
+
+    def expired(now)
+      now < @grant.valid_before ? watch(now) : tell
+    end
+
+    # Leaves the waiting to the backend, because the work may continue after the broker has closed.
+    def outlive_engine
+      @context.timers.cancel(self)
+      @context.callbacks.await(self) unless @grant.release_begun?
+    end
+
+    # For the backend: how long to sleep before it asks again, or nil if it is time to #tell.
+    def seconds_to_sleep
+      left = @grant.valid_before - @context.clocks.monotonic
+      [left, @context.timing.lease_watch].min if @blocks && left.positive?
+    end
+
+    def tell
+      blocks = @blocks
+      @blocks = nil
+      blocks&.each { |block| @context.callbacks.run(block) }
+    end
+  end
+end

@@ -1,0 +1,63 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # The work that an engine has under way. It keeps the limits, and knows what closing has to end or wait for.
+  # @api private
+  class Pending
+    # The block is called with the time whenever the last release or withdrawal has ended.
+    def initialize(acquire_count_max, &settled)
+      @acquire_count_max = acquire_count_max
+      @settled = settled
+      @acquires, @holds, @releases, @background_retries = Array.new(4) { {}.compare_by_identity }
+      @closed = false
+    end
+
+    # Whether no further work can begin.
+    def closed? = @closed
+
+    # Whether no release and no withdrawal is under way, other than background retries.
+    def settled? = @releases.empty?
+
+    # Acquires whose callers wait, and abandoned ones that the server will not withdraw.
+    def acquire_count = @acquires.size
+
+    def full? = acquire_count >= @acquire_count_max
+
+    def add_acquire(acquire) = @acquires.store(acquire, true)
+
+    def remove_acquire(acquire) = @acquires.delete(acquire)
+
+    # Adds a long hold whose lease is renewed.
+    def add_hold(hold) = @holds.store(hold, true)
+
+    def remove_hold(hold) = @holds.delete(hold)
+
+    # Adds a release or a withdrawal. There is always room for it.
+    def add_release(release) = @releases.store(release, true)
+
+    def remove_release(release, now)
+      @releases.delete(release)
+      @settled.call(now) if settled?
+    end
+
+    # Adds a RetryLoop that has passed its deadline. Returns false if it may not continue.
+    def add_background_retry(attempts)
+      return false if @closed || @background_retries.size >= Limits::BACKGROUND_RETRY_COUNT_MAX
+
+      @background_retries[attempts] = true
+    end
+
+    def remove_background_retry(attempts) = @background_retries.delete(attempts)
+
+    def end_acquires_and_renewals(now)
+      @acquires.dup.each_key { |acquire| acquire.close(now) } # A copy, because each one removes itself.
+      @holds.dup.each_key(&:stop)
+    end
+
+    # Ends all releases, withdrawals and background retries.
+    def close(now)
+      @closed = true
+      (@releases.keys + @background_retries.keys).each { |work| work.close(now) }
+    end
+  end
+end
