@@ -44,16 +44,6 @@ class BoundsTest < Minitest::Test
     script.close
   end
 
-  def test_a_fork_without_the_hooks_of_ruby_is_recognised
-    script = Script.new
-    Ticketing.open(script.address) do |broker|
-      Process.stub(:pid, Process.pid + 1) do
-        assert_raises(ClosedError) { broker.acquire("k", wait: 1, lease: 30) }
-      end
-    end
-    script.close
-  end
-
   def granted(world, suspension: 0, budget: 0)
     call = world.acquire("k", lease: 30, budget: budget)
     connection, request = world.one

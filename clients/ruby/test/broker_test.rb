@@ -192,7 +192,8 @@ class BrokerTest < Minitest::Test
   end
 
   def test_keepalive
-    transports = @broker.instance_variable_get(:@backend).instance_variable_get(:@transports).values
+    backend = @broker.instance_variable_get(:@backends).current
+    transports = backend.instance_variable_get(:@transports).values
     assert_equal 2, transports.size
     transports.product(Dialer::KEEPALIVE.to_a) do |transport, (option, value)|
       assert_equal value, transport.to_io.getsockopt(:TCP, option).int
@@ -275,7 +276,7 @@ class BrokerTest < Minitest::Test
   def test_calls_end_when_the_thread_fails
     pending = acquire
     @script.next
-    backend = @broker.instance_variable_get(:@backend)
+    backend = @broker.instance_variable_get(:@backends).current
     backend.instance_variable_get(:@thread).report_on_exception = false
     backend.post(->(*) { raise "a fault in the library" })
     assert_raises(IndeterminateError) { value(pending) }
@@ -304,7 +305,7 @@ class BrokerTest < Minitest::Test
     broker = Broker.new(@script.address, token: "0123456789abcdef", timing: Script::QUICK)
     refute_match(/0123456789abcdef/, broker.inspect)
     refute_match(/0123456789abcdef/,
-                 broker.instance_variable_get(:@backend).instance_variable_get(:@engine).inspect)
+                 broker.instance_variable_get(:@backends).current.instance_variable_get(:@engine).inspect)
   ensure
     broker.close
   end

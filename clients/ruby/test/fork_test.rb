@@ -1,60 +1,134 @@
 # frozen_string_literal: true
 
-require "English"
 require "rbconfig"
 require "scripted"
+require "ticketing/testing"
 
-# Tests of a forked child. Its calls must not block, and it must not use the parent's sockets.
+# A broker works in a forked child, over connections of its own. The parent's locks stay the parent's.
 class ForkTest < Minitest::Test
-  # The parent is a separate process, so that the child runs its exit handlers.
-  PROGRAM = <<~RUBY
+  include Ticketing::TestHelper
+
+  LIBRARY = File.expand_path("../lib", __dir__)
+  # The parent is a separate process, so that the child runs its exit handlers and finalizers.
+  PRELUDE = <<~RUBY
     require "ticketing"
 
-    broker = Ticketing.open(ARGV[0])
-    ticket = broker.acquire("k", wait: 5, lease: 30)
-    child = fork do
-      calls = [
-        -> { broker.acquire("k", wait: 5, lease: 1) },
-        -> { broker.acquire_set(["k"], wait: 5, lease: 1) },
-        -> { broker.ready(5) },
-        -> { ticket.release },
-        -> { ticket.abandon }
-      ]
-      calls.each_with_index do |call, index|
-        call.call
-        abort "call \#{index}: no ClosedError"
-      rescue Ticketing::ClosedError => e
-        abort "call \#{index}: \#{e.message}" unless e.message.include?("create a new one in the child")
-      end
-      broker.close
+    # Prints the loss of a connection, which no test expects.
+    class Losses < Ticketing::Listener
+      def disconnected(_address, reason) = (puts reason unless reason == "the broker is closed")
     end
-    Process.wait(child)
-    abort "the child: \#{$?}" unless $?.success?
-    abort "not released" unless ticket.release
-    broker.close
+
+    $stdout.sync = true
+    BROKER = Ticketing.from_url(ARGV[0], listener: Losses.new).freeze
+    def take(key, **terms, &work) = BROKER.acquire(key, **{ wait: 15, lease: 250, **terms }, &work)
+    def in_child(&work) = Process.wait2(fork(&work)).last.then { |status| puts status unless status.success? }
+
+    def outcome
+      yield
+    rescue Ticketing::Error => e
+      e.class.name.delete_prefix("Ticketing::")
+    end
   RUBY
   # The child lives until its input ends.
   ENDS_OF_PARENT = [
     "fork { $stdin.read }; Process.kill(:KILL, Process.pid)",
     "Process.daemon(true, true); $stdin.read"
   ].freeze
-  LIBRARY = File.expand_path("../lib", __dir__)
 
-  def test_a_child_does_not_affect_the_parents_broker
-    skip "this platform has no fork" unless Process.respond_to?(:fork)
-    script = Script.new
-    command = [RbConfig.ruby, "-w", "-I", LIBRARY, "-e", PROGRAM, script.address]
-    program = IO.popen([*command, { err: %i[child out] }])
-    2.times { script.accept }
-    assert_equal "k", script.answer("A", 41).keys.first
-    assert_equal "R", script.answer("R").op
-    said = Timeout.timeout(Server::TIMEOUT) { program.read }
-    program.close
-    assert_equal ["", 0], [said, $CHILD_STATUS.exitstatus]
-    assert(script.peers.all?(&:closed?))
+  # Runs a program against a real server, and compares the words that it and its children print.
+  def assert_prints(expected, code, **options)
+    command = [RbConfig.ruby, "-w", "-I", LIBRARY, "-e", PRELUDE, "-e", code, ticketing_server(**options).url]
+    program = IO.popen([*command, { err: %i[child out], pgroup: true }])
+    said = Timeout.timeout(3 * Server::TIMEOUT) { program.read }
+    assert_equal expected, said.split.join(" ")
   ensure
-    Process.kill(:KILL, program.pid) if program && !program.closed?
-    script&.close
+    Process.kill(:KILL, -program.pid) if program && !said
+    program&.close
+  end
+
+  def test_the_child_has_its_own_locks_and_leaves_those_of_the_parent
+    expected = "true TimeoutError ClosedError ClosedError ClosedError TimeoutError true true"
+    [{}, { tls: true }].each do |options|
+      assert_prints(expected, <<~RUBY, **options)
+        ticket = take("parent")
+        in_child do
+          puts take("child").release, outcome { take("parent", wait: 0) }
+          puts outcome { ticket.release }, outcome { ticket.abandon }, outcome { ticket.on_lease_end { nil } }
+          $kept = take("kept") # The child's exit releases it.
+        end
+        puts outcome { take("parent", wait: 0) }, take("kept").release, ticket.release
+      RUBY
+      ticketing_server.close
+      @ticketing_server = nil
+    end
+  end
+
+  def test_a_child_that_leaves_the_parents_block_releases_nothing
+    assert_prints("TimeoutError TimeoutError true", <<~RUBY)
+      child = nil
+      take("k") do |ticket|
+        child = fork or next
+        Process.wait(child)
+        puts outcome { take("k", wait: 0) }, ticket.release
+      end
+      puts(outcome { take("k", wait: 0) }) unless child
+    RUBY
+  end
+
+  def test_a_fork_while_other_threads_are_inside_calls
+    assert_prints("#{"1 " * 5}true [true] true", <<~RUBY, long_holds: true)
+      held = take("held", lease: 30, hold_max: 600)
+      waiter = Thread.new { take("held", wait: 60).release }
+      results = Thread::Queue.new
+      done = false
+      busy = Array.new(4) { Thread.new { results << take("shared").release until done } }
+      5.times do
+        results << results.pop
+        in_child do
+          Array.new(4) { Thread.new { take("shared") { nil } } }.each(&:join)
+          puts(Thread.list.count { |thread| thread.name == "ticketing" })
+        end
+      end
+      done = true
+      busy.each(&:join)
+      p held.release, Array.new(results.size) { results.pop }.uniq, waiter.value
+    RUBY
+  end
+
+  def test_the_child_renews_its_own_hold_and_not_that_of_a_dead_parent
+    assert_prints("true true", <<~RUBY, long_holds: true)
+      $parents = take("parent", lease: 3, hold_max: 600)
+      fork do
+        own = take("child", lease: 9, hold_max: 600)
+        first_end = own.valid_before
+        puts take("parent").release
+        sleep(0.01) until own.valid_before > first_end || own.remaining <= 0
+        puts own.valid_before > first_end
+      end
+      exit!
+    RUBY
+  end
+
+  def test_closing_affects_its_own_process_and_later_forks
+    assert_prints("ClosedError ClosedError true ClosedError", <<~RUBY)
+      in_child { BROKER.close; puts(outcome { take("k") }) }
+      in_child { BROKER.ready(15); BROKER.close; puts(outcome { take("k") }) }
+      puts take("k").release
+      BROKER.close
+      in_child { puts(outcome { take("k") }) }
+    RUBY
+  end
+
+  def test_the_first_call_in_a_grandchild_a_signal_handler_a_daemon_and_a_fork_without_hooks
+    assert_prints("true true true true true", <<~RUBY)
+      BROKER.ready(15)
+      in_child { puts take("k").release; in_child { puts take("k").release } }
+      in_child { trap(:USR1) { puts take("k").release }; Process.kill(:USR1, Process.pid) }
+      unhooked = Process.method(:_fork).super_method.call
+      unhooked.zero? ? exit!(puts(take("k").release).nil?) : Process.wait(unhooked)
+      Process.daemon(true, true)
+      puts take("k").release
+    RUBY
   end
 
   def test_the_server_sees_the_end_of_the_parent_while_the_child_lives

@@ -21,7 +21,7 @@ module Ticketing
     def initialize(message = "the call was cancelled") = super
   end
 
-  # The broker is closed, or belongs to the parent process. Nothing was sent.
+  # The broker is closed, or the ticket belongs to the parent process. Nothing was sent.
   class ClosedError < Error
     def initialize(message = "the broker is closed; create a new one") = super
   end

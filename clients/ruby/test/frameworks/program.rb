@@ -20,12 +20,13 @@ class Program
     @output = IO.popen({ "RUBYLIB" => LIBRARY, **environment }, command, chdir: directory, err: %i[child out])
   end
 
-  # Reads lines until one matches.
+  # Reads lines until one matches, and returns them.
   def wait_for(pattern)
     seen = +""
     Timeout.timeout(Server::TIMEOUT) do
       seen << (@output.gets or raise EOFError) until seen.match?(pattern)
     end
+    seen
   rescue Timeout::Error, EOFError
     raise "#{pattern.inspect} is not in the output:\n#{seen}"
   end

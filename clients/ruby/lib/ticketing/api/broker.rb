@@ -2,9 +2,8 @@
 
 module Ticketing
   # A client of one server or cluster. Its background thread keeps connections open and reconnects
-  # until the broker is closed. It is safe for concurrent use: share one in the whole process. After
-  # a fork, it belongs to the parent process. In the child, every call raises ClosedError, and
-  # #close has no effect.
+  # until the broker is closed. It is safe for concurrent use: share one in the whole process. In
+  # a forked child, its first call opens connections of its own. The parent's tickets stay the parent's.
   #
   # @example
   #   Ticketing.from_env do |broker|
@@ -79,7 +78,7 @@ module Ticketing
         addresses, fingerprint: fingerprint, token: token, tls: tls, server_name: server_name,
                    pending_limit: pending_limit, listener: listener
       )
-      @backend = ThreadBackend.new(@settings, timing)
+      @backends = BackendPerProcess.new { ThreadBackend.new(@settings, timing) }
     end
 
     # @return [Domain] the fencing domain of this broker's tokens
@@ -127,24 +126,23 @@ module Ticketing
     # @raise [NotConnectedError] no server could be reached
     # @raise [UnauthorizedError] the server refused the token
     def ready(timeout)
-      @backend.check_process
+      backend = @backends.current
       call = ReadyCall.new(timeout)
       begin
-        @backend.post(call)
-        result_of(call)
+        perform(backend, call)
         nil
       ensure
-        @backend.abandon(call) unless call.outcome
+        backend.abandon(call) unless call.outcome
       end
     end
 
     # Refuses new acquires, and waits up to 5 s until all locks are released whose release was asked for
     # before or in the meantime. Then it closes every connection. Pending acquires end with ClosedError, or
     # with IndeterminateError if they may have reached the server. Those are withdrawn within the same 5 s.
-    # Idempotent. It may be called in a signal handler.
+    # Idempotent. It may be called in a signal handler. In a forked child, it leaves the parent's broker open.
     # @return [void]
     def close
-      @backend.close
+      @backends.close
       nil
     end
 
@@ -158,22 +156,22 @@ module Ticketing
     # An interrupt can come at any time, even during the release. So the call stays unsettled until the
     # ticket is returned or released.
     def obtain(keys, terms, &work)
-      @backend.check_process
+      backend = @backends.current
       call = AcquireCall.new(keys, terms)
       settled = false
       begin
-        @backend.post(call)
-        ticket = Ticket.new(@backend, domain, result_of(call))
+        ticket = Ticket.new(backend, domain, perform(backend, call))
         result = work ? hold(ticket, &work) : ticket
         settled = true
         result
       ensure
-        @backend.abandon(call) unless settled
+        backend.abandon(call) unless settled
       end
     end
 
-    def result_of(call)
-      outcome = @backend.await(call)
+    def perform(backend, call)
+      backend.post(call) or backend.check_process
+      outcome = backend.await(call)
       raise outcome if outcome.is_a?(Error)
 
       outcome

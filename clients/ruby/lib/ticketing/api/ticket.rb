@@ -3,7 +3,7 @@
 module Ticketing
   # A held lock. It is safe for concurrent use, also in a signal handler. If the garbage collector finds
   # a ticket that was not released, it releases the lock in the background, with a warning. The end of the
-  # program releases it too.
+  # program releases it too. A forked child can neither release nor renew the parent's lock.
   class Ticket
     # @return [Domain] the fencing domain of the token
     attr_reader :domain
@@ -79,8 +79,8 @@ module Ticketing
     # @return [Boolean] true if the server has released the lock, false if it had ended before
     # @raise [ReleaseUnconfirmedError] no definite answer came; the broker goes on in the background
     # @raise [RejectedError] the server refused the request
-    # @raise [ClosedError] the broker is closed or belongs to the parent process; the lock ends with
-    #   its lease
+    # @raise [ClosedError] the broker is closed, so the lock ends with its lease; or this is a forked child,
+    #   and the lock is the parent's
     def release
       outcome = settle
       @backend.check_process if outcome.nil?

@@ -55,7 +55,7 @@ module Ticketing
 
     # The thread inherits the backend's mask, which is not meant for the program's code.
     def thread(name, &work)
-      Thread.new { Thread.handle_interrupt(Object => :immediate, &work) }.tap { |thread| thread.name = name }
+      Fork.label(Thread.new { Thread.handle_interrupt(Object => :immediate, &work) }, name)
     end
 
     # Not even a SystemStackError may end the thread, or later callbacks would never run.

@@ -32,16 +32,21 @@ module Ticketing
       # The thread inherits the caller's mask, which could prevent the program from ending. With this one,
       # the end of the program does not divide the engine's work.
       @thread = Loop.new { Thread.handle_interrupt(Object => :on_blocking) { run } }
-      @thread.name = "ticketing"
+      Fork.label(@thread, "ticketing")
     end
 
-    # Raises ClosedError in a forked child. The thread exists only in the parent, so calls would
-    # never end.
+    # The thread exists only in the process that started it. After a fork by C code, Ruby still takes it for
+    # alive.
+    def own_process?
+      Process.pid == @process
+    end
+
+    # Raises ClosedError in a forked child, where a call of a ticket would never end.
     def check_process
       return if own_process?
 
       raise ClosedError,
-            "the broker belongs to the parent process of this fork; create a new one in the child"
+            "the lock belongs to the parent process of this fork; release it there, or acquire it here"
     end
 
     # Gives work to the thread, which calls it with the engine and the current time, in order. Returns false
@@ -87,11 +92,6 @@ module Ticketing
     end
 
     private
-
-    # After a fork by C code, Ruby still takes the thread for alive.
-    def own_process?
-      Process.pid == @process
-    end
 
     # Wakes the thread if it waits for I/O, usually once: other threads can get here at the same time.
     def wake
@@ -181,10 +181,11 @@ module Ticketing
       is_numeric = @settings.numeric?(connection.address.host)
       return connection.looked_up(addresses_of(connection), now) if is_numeric
 
-      Loop.new do
+      resolver = Loop.new do
         found = addresses_of(connection)
         post(->(_engine, later) { connection.looked_up(found, later) })
       end
+      Fork.label(resolver, "ticketing lookup")
     rescue ThreadError => e # The program ends, so no thread can start.
       connection.looked_up(e, now)
     end

@@ -14,7 +14,7 @@ module Ticketing
       @bell = Thread::Queue.new
       @is_idle = false
       @thread = Thread.new { Thread.handle_interrupt(Object => :immediate) { run } }
-      @thread.name = "ticketing watchdog"
+      Fork.label(@thread, "ticketing watchdog")
     end
 
     # Blocks until the call has ended, for at most that many seconds. Returns its outcome.
