@@ -2,7 +2,11 @@
 
 module Ticketing
   # Base class of all errors of this library. The subclass says what is known about the lock.
-  class Error < StandardError; end
+  class Error < StandardError
+    # Whether the work has not begun, and another acquire is safe and may succeed.
+    # @return [Boolean]
+    def retryable? = false
+  end
 
   # An argument is invalid. Nothing was sent.
   class InvalidInputError < Error; end
@@ -13,6 +17,8 @@ module Ticketing
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
+
+    def retryable? = true
   end
 
   # The call was cancelled. The lock is not held; the request is withdrawn in the background.
@@ -29,15 +35,21 @@ module Ticketing
   # The lock was not granted within the wait. It is not held, and this request can never be granted.
   class TimeoutError < Error
     def initialize(message = "the lock was not granted within the wait; wait longer or try again") = super
+
+    def retryable? = true
   end
 
   # The server is at capacity. The lock is not held.
   class BusyError < Error
     def initialize(message = "the server is at capacity; try again later or raise its limits") = super
+
+    def retryable? = true
   end
 
   # No server could be reached. The lock is not held.
-  class NotConnectedError < Error; end
+  class NotConnectedError < Error
+    def retryable? = true
+  end
 
   # The server refused the token, or its cluster has another fingerprint. The lock is not held.
   class UnauthorizedError < Error
@@ -56,6 +68,8 @@ module Ticketing
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
+
+    def retryable? = true
   end
 
   # The server refused the request's values and changed nothing.
@@ -93,6 +107,8 @@ module Ticketing
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
+
+    def retryable? = true
   end
 
   # The block that held the lock ran for longer than the lease. The lock is not held.
@@ -112,6 +128,8 @@ module Ticketing
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
+
+    def retryable? = true
   end
 
   # The server does not allow hold_max. The lock is released in the background.
