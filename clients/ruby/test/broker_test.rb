@@ -200,6 +200,16 @@ class BrokerTest < Minitest::Test
     end
   end
 
+  def test_a_block_has_not_lost_its_lock_if_a_repeated_release_finds_the_key_free
+    call = start { @broker.acquire("k", wait: 5, lease: 250) { :done } }
+    @script.answer("A", 41)
+    assert_silent do
+      @script.answer("I")
+      assert_equal 41, @script.answer("N").token
+      assert_equal :done, value(call)
+    end
+  end
+
   def test_reconnects
     3.times do
       @script.peers.shift.socket.close
