@@ -61,9 +61,9 @@ class World
     @now = 1000.0
     @settings = settings
     @timers = Ticketing::Timers.new
-    @actions = Ticketing::Actions.new
+    @outbox = Ticketing::Outbox.new
     @callbacks = Callbacks.new
-    @engine = Ticketing::Engine.new(settings, timing: timing, timers: @timers, actions: @actions,
+    @engine = Ticketing::Engine.new(settings, timing: timing, timers: @timers, outbox: @outbox,
                                               callbacks: @callbacks, clocks: self)
     @lead = 1e9
     @resolves = resolves
@@ -86,7 +86,7 @@ class World
 
   # Returns the connections that have asked to write since the last time.
   def take_writable
-    @actions.enum_for(:take_writable).to_a
+    @outbox.enum_for(:take_writable).to_a
   end
 
   # Performs the handshake on these connections, by default on all.
@@ -200,7 +200,7 @@ class World
 
   # Records the engine's actions. Output stays in the connections until it is read.
   def pump
-    @actions.take_steps do |action, connection|
+    @outbox.take_actions do |action, connection|
       { look_up: @look_ups, connect: @connects, disconnect: @disconnects }.fetch(action) << connection
       connection.looked_up([nil], @now) if action == :look_up && @resolves
     end

@@ -18,8 +18,8 @@ module Ticketing
       @callbacks = Callbacks.new(settings.listener)
       @timing = timing
       @timers = Timers.new
-      @actions = Actions.new
-      @engine = Engine.new(settings, timing: timing, timers: @timers, actions: @actions,
+      @outbox = Outbox.new
+      @engine = Engine.new(settings, timing: timing, timers: @timers, outbox: @outbox,
                                      callbacks: @callbacks)
       @transports = {}.compare_by_identity
       @dialers = {}.compare_by_identity
@@ -158,7 +158,7 @@ module Ticketing
     # Carries out the engine's actions and writes its output.
     def pump(now)
       act(now)
-      @actions.take_writable do |connection|
+      @outbox.take_writable do |connection|
         @transports[connection]&.write(now)
         act(now)
       end
@@ -167,8 +167,8 @@ module Ticketing
     # Carries out the engine's actions. A transport must be closed before another one is written,
     # which may carry withdrawals of its acquires.
     def act(now)
-      @actions.take_steps do |step, connection|
-        case step
+      @outbox.take_actions do |action, connection|
+        case action
         when :look_up then look_up(connection, now)
         when :connect then dial(connection, now)
         else [@transports.delete(connection), @dialers.delete(connection)].compact.each(&:close)

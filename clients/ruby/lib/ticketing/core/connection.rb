@@ -22,22 +22,22 @@ module Ticketing
     attr_accessor :timer
 
     # slot is nil in single mode.
-    def initialize(owner, settings, address, slot, timing:, timers:, actions:, clocks:)
+    def initialize(owner, settings, address, slot, timing:, timers:, outbox:, clocks:)
       @owner = owner
       @settings = settings
       @address = address
       @slot = slot
       @timing = timing
       @timers = timers
-      @actions = actions
+      @outbox = outbox
       @clocks = clocks
       @random = Random.new # Not the program's, which may have a fixed seed.
       @epoch = 0
       @phase = :idle # :look_up, :connecting, :handshake, :usable, :backoff
       @backoff = timing.backoff_min
       @paused_at = @opened_at = 0.0
-      @outbox = Outbox.new
-      @timer = @session = @probe = @liveness = @found = @failure = nil
+      @send_queue = SendQueue.new
+      @timer = @session = @prober = @liveness = @found = @failure = nil
       @had_hello = false
       @looks_up = false # A look-up can outlast its attempt, and then serves the next.
       @handshake_output = ""
@@ -70,7 +70,7 @@ module Ticketing
     def connect(now)
       @phase = :look_up
       @epoch += 1
-      @actions.add(:look_up, self) unless @looks_up
+      @outbox.add(:look_up, self) unless @looks_up
       @looks_up = true
       @timers.set(self, now + @timing.look_up)
     end
@@ -83,7 +83,7 @@ module Ticketing
 
       @phase = :connecting
       @found = found.first(Limits::ADDRESS_COUNT_MAX)
-      @actions.add(:connect, self)
+      @outbox.add(:connect, self)
       @timers.set(self, now + (@timing.connect_stagger * (@found.size - 1)) + @timing.connect)
     end
 
@@ -117,7 +117,7 @@ module Ticketing
     def lost(epoch, reason, now, untaken = 0)
       return if epoch != @epoch || @phase == :idle || @phase == :backoff
 
-      @outbox.unsend(untaken)
+      @send_queue.unsend(untaken)
       ended(reason, now)
     end
 
@@ -132,8 +132,8 @@ module Ticketing
     end
 
     def submit(request)
-      @outbox << request
-      @actions.write(self)
+      @send_queue << request
+      @outbox.write(self)
     end
 
     # Suspects or closes the connection if no bytes have arrived since then.
@@ -157,7 +157,7 @@ module Ticketing
       return unless usable? && @session.outstanding.positive? && @session.may_be_suspected?
 
       @liveness.suspect(now)
-      @probe.challenge(now)
+      @prober.challenge(now)
     end
 
     # Closes the connection if it is full of unanswered requests and nothing has arrived for the time of an
@@ -184,12 +184,12 @@ module Ticketing
       session = @session
       return "" if epoch != @epoch || session.nil?
       return take_handshake_output unless @handshake_output.empty?
-      return "" if @outbox.empty?
+      return "" if @send_queue.empty?
 
       session.lead = @clocks.wall - now
-      batch = @outbox.take(session, now)
+      batch = @send_queue.take(session, now)
       unless batch.empty?
-        @probe.watch(now)
+        @prober.watch(now)
         @liveness.watch
       end
       batch
@@ -226,12 +226,12 @@ module Ticketing
       end
       unless proof.empty?
         @handshake_output = proof
-        @actions.write(self)
+        @outbox.write(self)
       end
       return false unless session.accepted?
 
       @phase = :usable
-      @probe = Probe.new(self, @timers, @timing)
+      @prober = Prober.new(self, @timers, @timing)
       @liveness = LivenessCheck.new(self, @timers, @timing)
       @failure = nil
       @opened_at = now
@@ -242,7 +242,7 @@ module Ticketing
 
     # Ends the connection because of a failure.
     def fail_with(reason, now)
-      @actions.add(:disconnect, self)
+      @outbox.add(:disconnect, self)
       ended(reason, now)
     end
 
@@ -251,12 +251,12 @@ module Ticketing
       @phase = :backoff
       session = @session
       @session = nil
-      [@probe, @liveness].compact.each { |watch| @timers.cancel(watch) }
-      @probe = @liveness = nil
+      [@prober, @liveness].compact.each { |watch| @timers.cancel(watch) }
+      @prober = @liveness = nil
       @failure = reason
       @handshake_output = ""
       @owner.connection_ended(self)
-      requests = (session ? session.abandon : []) + @outbox.abandon
+      requests = (session ? session.abandon : []) + @send_queue.abandon
       requests.each { |request| request.lost(now) unless request.state == :done }
     end
 

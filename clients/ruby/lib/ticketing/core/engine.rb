@@ -4,17 +4,17 @@ module Ticketing
   # The logic of a broker. It does no I/O, and reads clocks only to notice a suspension of the machine.
   #
   # A backend gives calls to the engine, and received bytes to the engine's connections. It then carries out
-  # the Actions, and expires the Timers when they are due. Only one thread uses an engine.
+  # what the Outbox asks for, and expires the Timers when they are due. Only one thread uses it.
   # @api private
   class Engine
     # The deadline for releases and withdrawals while the broker closes.
     attr_accessor :timer
 
-    def initialize(settings, timing:, timers:, actions:, callbacks:, clocks: Clocks)
+    def initialize(settings, timing:, timers:, outbox:, callbacks:, clocks: Clocks)
       @timing = timing
       @timers = timers
       events = settings.listener && callbacks
-      @router = Router.new(settings, events, timing: timing, timers: timers, actions: actions, clocks: clocks)
+      @router = Router.new(settings, events, timing: timing, timers: timers, outbox: outbox, clocks: clocks)
       @pending = Pending.new(settings.pending_limit) { |now| terminate(now) if @closing }
       @context = Context.new(router: @router, pending: @pending, queue_clock: QueueClock.new, timers: timers,
                              timing: timing, clocks: clocks, callbacks: callbacks, events: events).freeze

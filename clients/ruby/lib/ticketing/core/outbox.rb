@@ -1,50 +1,32 @@
 # frozen_string_literal: true
 
 module Ticketing
-  # The requests that wait for the socket of a connection, and those of its last write. No I/O.
+  # The I/O that connections ask of the backend.
   # @api private
   class Outbox
     def initialize
-      @queue = []
-      @batch = []
-      @batch_size = 0
+      @actions = []
+      @writable = {}.compare_by_identity
     end
 
-    def <<(request)
-      @queue << request
+    # The action is :look_up, :connect or :disconnect.
+    def add(action, connection)
+      @actions << [action, connection]
     end
 
-    def empty?
-      @queue.empty?
+    # Says that the connection has output.
+    def write(connection)
+      @writable[connection] = true
     end
 
-    # Returns the next bytes to write. Requests for which the session has no room stay queued. The backend
-    # asks for output again after every answer.
-    def take(session, now)
-      batch = "".b
-      @batch.clear
-      while batch.bytesize < Limits::BATCH_SIZE_BYTES_MAX && !session.full? && (request = @queue.shift)
-        next unless request.state == :queued && (frame = request.send_on(session, now))
-
-        request.offset = batch.bytesize
-        @batch << request
-        batch << frame
-      end
-      @batch_size = batch.bytesize
-      batch
+    # Removes the actions in their order, and yields each with its connection. The block may add more.
+    def take_actions
+      yield(*@actions.shift) until @actions.empty?
     end
 
-    # The socket has not accepted the last bytes, so the server did not receive the requests that begin there.
-    def unsend(byte_count)
-      taken = @batch_size - byte_count
-      @batch.each { |request| request.unsend if request.offset >= taken }
-    end
-
-    # Forgets everything, and returns the queued requests.
-    def abandon
-      @batch.clear
-      @batch_size = 0
-      @queue.slice!(0..)
+    # Removes the connections that have output, and yields each. The block may add more.
+    def take_writable
+      yield @writable.shift.first until @writable.empty?
     end
   end
 end

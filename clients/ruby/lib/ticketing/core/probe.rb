@@ -5,7 +5,7 @@ module Ticketing
   # client asks the server. Its question is a withdrawal of itself, which changes nothing. If the server is
   # silent then, the connection is closed. No I/O.
   # @api private
-  class Probe
+  class Prober
     attr_accessor :timer
 
     def initialize(connection, timers, timing)
