@@ -177,6 +177,28 @@ fn open_connections_follow_the_file_and_keep_the_rights_of_a_removed_token() {
 }
 
 #[test]
+fn a_deleted_application_is_locked_out_when_the_one_above_gets_its_prefix() {
+    let rig = Rig::new(None, &[]);
+    rig.replace("rights", &[OF_SHOP, "prefix bank/\n"].concat());
+    eventually("the token is revoked", || rig.verdict(Some(BANK)) == Some(VERDICT_REFUSED));
+    rig.client(SHOP).take(1, "bank/a", 60);
+    assert!(!rig.admin(&["status"]).contains("fault"));
+}
+
+#[test]
+fn a_refused_takeover_still_revokes_a_deleted_token() {
+    let rig = Rig::new(None, &["--removed-token-grace", "0s"]);
+    let mut shop = rig.client(SHOP);
+    let lost_line = OF_BANK.replace("application bank\n", "");
+    rig.replace("rights", &["application shop\nprefix shop/\n", &lost_line].concat());
+    rig.wait_for_status("tokens=1\nfault TICKETING_RIGHTS_FILE");
+    rig.wait_for_log("line 1: shop has taken over lines of bank");
+    assert_eq!(rig.verdict(Some(SHOP)), Some(VERDICT_REFUSED));
+    shop.expect_end();
+    assert!(is_refused(&mut rig.client(BANK), &acquire(9, 0, 60, "shop/a")));
+}
+
+#[test]
 fn with_a_grace_the_connections_of_removed_tokens_end() {
     let rig = Rig::new(Some(OPERATOR), &["--removed-token-grace", "1s"]);
     let [mut operator, mut shop, mut bank] = [OPERATOR, SHOP, BANK].map(|token| rig.client(token));

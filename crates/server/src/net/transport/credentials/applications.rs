@@ -2,7 +2,7 @@
 
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
 use super::{Facts, Made, ReadFile, RightsError};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList};
 use ticketing_engine::requests::logins::{Login, TokenId};
@@ -71,13 +71,18 @@ impl Applications {
             }
             value.all.push(rights);
         }
-        if let Some((at, fault)) = value.takeover(before) {
-            return Err(file.fault(file.sections[at].line, &fault));
+        if let Some((line, fault)) = value.takeover(file, before) {
+            let refusal = Some(file.message(line, &fault));
+            return Ok(Made { refusal, ..before.without_deleted_tokens(&value).made() });
         }
         let oddities = oddities.iter().take(WARNING_COUNT_MAX);
         let warnings = oddities.map(|(line, text)| file.message(*line, text)).collect();
-        let facts = Facts::Rights { applications: value.all.len(), tokens: value.tokens.len() };
-        Ok(Made { value, facts, warnings })
+        Ok(Made { warnings, ..value.made() })
+    }
+
+    fn made(self) -> Made<Self> {
+        let facts = Facts::Rights { applications: self.all.len(), tokens: self.tokens.len() };
+        Made::new(self, facts)
     }
 
     fn add_list(&mut self, at: &str, rights: &Arc<Rights>, list: &TokenList) -> Result<(), String> {
@@ -104,31 +109,56 @@ impl Applications {
     }
 
     /// If only the line `application` is deleted, the lines after it join the application before,
-    /// and each of the two gets the keys of the other. Returns that one's index and the fault.
-    fn takeover(&self, before: &Self) -> Option<(usize, String)> {
+    /// and each of the two gets the keys of the other. Returns that one's line and the fault.
+    ///
+    /// The tokens show whether this has happened: if they are gone too, the application was deleted
+    /// on purpose. Only for an application without tokens, its prefixes have to show it.
+    fn takeover(&self, file: &RightsFile, before: &Self) -> Option<(usize, String)> {
         let indexes: BTreeMap<_, _> = self.all.iter().map(|it| it.name()).zip(0..).collect();
         let mut previous = None;
         for former in &before.all {
-            if let Some(at) = indexes.get(former.name()) {
-                previous = Some((*at, former));
+            if let Some(&at) = indexes.get(former.name()) {
+                let section: &Section = &file.sections[at];
+                let prefixes: BTreeSet<_> = section.prefixes.iter().map(String::as_bytes).collect();
+                previous = Some((section, prefixes, former));
                 continue;
             }
-            let Some((at, earlier)) = previous else { continue };
-            let (heir, gone): (&Rights, _) = (&self.all[at], former.name());
-            let has_prefix = heir.prefixes().any(|it| former.allows(it) && !earlier.allows(it));
-            let tokens = before.tokens.iter().filter(|token| token.rights.name() == gone);
-            let mut kept = tokens.flat_map(Listed::ids).filter_map(|id| self.listed(id));
-            if has_prefix || kept.any(|token| token.rights.name() == heir.name()) {
+            let Some((heir, prefixes, earlier)) = &previous else { continue };
+            let gone = former.name();
+            let is_taken_over = if before.has_token(gone) {
+                let tokens = before.tokens.iter().filter(|token| token.rights.name() == gone);
+                let mut kept = tokens.flat_map(Listed::ids).filter_map(|id| self.listed(id));
+                kept.any(|token| token.rights.name() == heir.name)
+            } else {
+                former.prefixes().all(|prefix| prefixes.contains(prefix))
+                    && former.prefixes().any(|prefix| !earlier.allows(prefix))
+            };
+            if is_taken_over {
                 let fault = format!(
                     "{} has taken over lines of {gone}; put the line `application {gone}` back, or \
                      delete all its lines. To join the two, move the lines first, and delete \
                      {gone} after a reload",
-                    heir.name()
+                    heir.name
                 );
-                return Some((at, fault));
+                return Some((heir.line, fault));
             }
         }
         None
+    }
+
+    /// What stays in force if `refused` is not applied. A mistake in one place must not keep a token
+    /// valid that was revoked in another.
+    fn without_deleted_tokens(&self, refused: &Self) -> Self {
+        let mut rest = self.clone();
+        for token in &mut rest.tokens {
+            token.forms.retain(|(id, _)| refused.listed(id).is_some());
+        }
+        rest.tokens.retain(|token| !token.forms.is_empty());
+        // An application that was deleted with its tokens must not count as one that never had any.
+        let names: BTreeSet<_> = refused.all.iter().map(|rights| rights.name()).collect();
+        let is_left = |name| names.contains(name) || rest.has_token(name) || !self.has_token(name);
+        rest.all = self.all.iter().filter(|rights| is_left(rights.name())).cloned().collect();
+        rest
     }
 
     /// In the order of the file.
@@ -138,8 +168,11 @@ impl Applications {
 
     /// The name of the first application that has no token.
     pub(super) fn without_token(&self) -> Option<&str> {
-        let has_token = |name: &&str| self.tokens.iter().any(|token| token.rights.name() == *name);
-        self.all.iter().map(|rights| rights.name()).find(|name| !has_token(name))
+        self.all.iter().map(|rights| rights.name()).find(|name| !self.has_token(name))
+    }
+
+    fn has_token(&self, name: &str) -> bool {
+        self.tokens.iter().any(|token| token.rights.name() == name)
     }
 
     pub(super) fn listed(&self, id: &TokenId) -> Option<&Listed> {

@@ -63,7 +63,7 @@ impl Files {
         let read_first = |path| read(File::open(path)?, CREDENTIAL_FILE_SIZE_BYTES_MAX);
         let files = paths.iter().map(|path| ReadFile::new(path, read_first(path)));
         let files = with_token_files(files.collect(), follow);
-        let Made { value, facts, warnings } = make(&files)?;
+        let Made { value, facts, warnings, .. } = make(&files)?;
         let current = Current::new(value);
         let hash = hash(&files);
         self.watched.push(Box::new(Watched {
@@ -147,7 +147,7 @@ impl Files {
 
 /// The files of one setting, whatever is made of them.
 trait Watch: Send {
-    /// Returns whether the value was replaced.
+    /// Returns whether the value now is what the files say.
     fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool;
     fn condition(&mut self) -> &mut Condition;
 }
@@ -197,7 +197,14 @@ impl<T: Send + Sync> Watch for Watched<T> {
         let setting = self.condition.setting;
         let is_usable = self.condition.facts.refusal(now_unix_seconds).is_none();
         let fault = match (self.make)(&files) {
-            Ok(Made { value, facts, warnings }) => {
+            Ok(Made { value, facts, refusal: Some(fault), .. }) => {
+                self.current.set(value);
+                self.condition.facts = facts;
+                error!("{fault}. What was read before stays in force, except for deleted tokens");
+                self.condition.fault = Some(fault);
+                return false;
+            }
+            Ok(Made { value, facts, warnings, refusal: None }) => {
                 match facts.refusal(now_unix_seconds).filter(|_| is_usable) {
                     None => {
                         self.current.set(value);

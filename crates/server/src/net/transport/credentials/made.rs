@@ -23,12 +23,15 @@ pub(crate) struct Made<T> {
     pub(crate) facts: Facts,
     /// What is odd about the files.
     pub(crate) warnings: Vec<String>,
+    /// Why a change of the files was refused. The value is then the previous one, without the
+    /// tokens that the files no longer have.
+    pub(crate) refusal: Option<String>,
 }
 
 impl<T> Made<T> {
     /// A value without warnings.
     pub(crate) const fn new(value: T, facts: Facts) -> Self {
-        Self { value, facts, warnings: Vec::new() }
+        Self { value, facts, warnings: Vec::new(), refusal: None }
     }
 }
 

@@ -47,8 +47,8 @@ pub(crate) fn client_tokens(
         }
         (None, Some(path)) => files.open("TICKETING_TOKEN_FILE", &[path], |files| {
             let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
-            let warnings = value.warnings().to_vec();
-            Ok(Made { facts: Facts::Tokens(value.count()), warnings, value })
+            let (warnings, facts) = (value.warnings().to_vec(), Facts::Tokens(value.count()));
+            Ok(Made { warnings, ..Made::new(value, facts) })
         }),
         (None, None) => Ok(Current::new(TokenSet::none())),
     }
@@ -102,8 +102,8 @@ pub(crate) fn peer_tokens(
     match (&settings.peer_token, &settings.peer_token_file) {
         (None, Some(path)) => files.open("TICKETING_PEER_TOKEN_FILE", &[path], |files| {
             let value = PeerTokens::from_content(&files[0].path, lines(&files[0])?)?;
-            let warnings = value.warnings().to_vec();
-            Ok(Made { facts: Facts::Tokens(value.count()), warnings, value })
+            let (warnings, facts) = (value.warnings().to_vec(), Facts::Tokens(value.count()));
+            Ok(Made { warnings, ..Made::new(value, facts) })
         }),
         // The cluster's settings are refused before if there is neither.
         (token, _) => {

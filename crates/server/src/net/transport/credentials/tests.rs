@@ -103,6 +103,16 @@ fn write(home: &tempfile::TempDir, contents: &Contents) {
     }
 }
 
+/// Whether an `application` line is deleted together with further lines of that application. What is
+/// left of it is then meant for the one above.
+fn hands_over_keys(before: &[&str], after: &[&str]) -> bool {
+    let mut sections = before.chunk_by(|_, next| !next.starts_with("application"));
+    sections.any(|section| {
+        let (name, lines) = (section[0], &section[1..]);
+        !after.contains(&name) && !after.windows(lines.len()).any(|kept| kept == lines)
+    })
+}
+
 #[test]
 fn no_open_connection_gains_a_key_by_a_deletion() {
     let mut narrowed_count = 0;
@@ -125,12 +135,13 @@ fn no_open_connection_gains_a_key_by_a_deletion() {
                     lines.remove(pick(lines.len()));
                 }
             }
+            let is_accident = is_deletion && !hands_over_keys(&valid[1], &contents[1]);
             let is_valid = rig.reload(&contents);
             // A new connection may come before the open ones have got their present rights.
             rig.connect(TOKENS[pick(TOKENS.len())]);
             let early = rig.allowed();
             rig.review();
-            for after in [early, rig.allowed()].iter().filter(|_| is_deletion) {
+            for after in [early, rig.allowed()].iter().filter(|_| is_accident) {
                 let changes = || before.iter().zip(after).filter(|(was, is)| was != is);
                 let has_gained = changes().any(|(_, is)| *is);
                 assert!(!has_gained, "seed {seed}, step {step}: from {valid:?} to {contents:?}");

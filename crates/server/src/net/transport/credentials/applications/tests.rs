@@ -175,13 +175,51 @@ fn a_reload_refuses_lines_that_have_lost_their_application() {
     let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
     for lines in ["prefix bank/\n", "token the-secret-of-the-bank\nprefix shop/bank/\n"] {
         let before = parse(format!("{shop}application bank\n{lines}")).expect("valid").value;
-        let after = |content: String| reload(content.as_bytes(), "", &before).err();
+        let after = |content: String| reload(content.as_bytes(), "", &before).expect("valid").refusal;
         let message = after(format!("{shop}{lines}")).expect("a fault");
         assert!(message.contains("line 1: shop has taken over lines of bank"), "{message}");
         assert_eq!(after(shop.clone()), None);
         assert_eq!(after(format!("{shop}application renamed\n{lines}")), None);
         assert_eq!(after(format!("{shop}{lines}application bank\nprefix bank/\n")), None);
     }
+}
+
+#[test]
+fn an_application_that_is_deleted_whole_may_leave_its_keys_to_the_one_above() {
+    let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
+    let token = "token the-secret-of-the-bank\n";
+    for (token, keys, given) in [
+        (token, "prefix bank/", "prefix bank/"),
+        (token, "prefix bank/", "prefix bank/old/"),
+        (token, "all-keys", "all-keys"),
+        ("", "all-keys", "prefix bank/"),
+        ("", "prefix bank/\nprefix loan/", "prefix bank/"),
+    ] {
+        let before = parse(format!("{shop}application bank\n{token}{keys}")).expect("valid").value;
+        let made = reload(format!("{shop}{given}").as_bytes(), "", &before).expect("valid");
+        assert_eq!((made.refusal, rights(&made.value, "the-secret-of-the-bank")), (None, None));
+        assert!(rights(&made.value, SHOP).expect("accepted").allows(b"bank/old/a"), "{given}");
+    }
+}
+
+#[test]
+fn a_refused_takeover_revokes_deleted_tokens_and_grants_nothing_new() {
+    let secret = |name: &str| format!("the-secret-of-the-{name}");
+    let of = |name: &str| format!("application {name}\ntoken {}\nprefix {name}/\n", secret(name));
+    let before = parse(["shop", "bank", "mail", "news"].map(of).concat()).expect("valid").value;
+    let edited = ["shop", "bank", "mail"].map(of).concat() + "prefix news/\n" + &of("wiki");
+    let faulty = edited.replace("application bank\n", "");
+    let mut in_force = before.clone();
+    for _ in 0..2 {
+        let made = reload(faulty.as_bytes(), "", &in_force).expect("valid");
+        assert!(made.refusal.expect("a takeover").contains("lines of bank"));
+        in_force = made.value;
+        for name in ["shop", "bank", "mail"] {
+            assert_eq!(rights(&in_force, &secret(name)), rights(&before, &secret(name)));
+        }
+        assert_eq!(["news", "wiki"].map(|name| rights(&in_force, &secret(name))), [None, None]);
+    }
+    assert_eq!(reload(edited.as_bytes(), "", &in_force).expect("valid").refusal, None);
 }
 
 #[test]
