@@ -13,9 +13,10 @@ use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
 use std::time::Duration;
 use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// Time for the holder of the lock to give it up, when a waiting call has taken its marker.
+/// Time for the holder of the lock to give it up, when it has met the probe of a waiting call.
 const WAIT_MIN: Duration = Duration::from_secs(1);
 const TOO_LATE: &str = "the lock was granted with too little of its lease left, so the command \
                         was not run; try again, or give a shorter --budget";
@@ -85,10 +86,9 @@ impl Held {
         terms: &mut Terms,
         marker: Option<Marker>,
     ) -> Result<&TicketSet, Failure> {
+        let waits = !lock.wait.time.is_zero();
         let acquired = match &marker {
-            Some(marker) if !lock.wait.time.is_zero() => {
-                self.wait_under_marker(broker, lock, terms, marker).await?
-            }
+            Some(marker) if waits => wait_unless_skipped(broker, lock, terms, marker).await?,
             _ => broker.acquire_set(&lock.keys(), terms.options()).await,
         };
         let skipped = lock.skip_exit_code.into();
@@ -106,11 +106,7 @@ impl Held {
         };
         terms.granted(ticket);
         if let Some(marker) = marker {
-            // The minimum counts from the start of the command, not from that of the wait.
-            if let Some(earlier) = self.marker.take() {
-                earlier.release().await?;
-            }
-            self.marker = Some(marker.acquire(broker).await?);
+            self.marker = Some(marker.acquire(broker, waits).await?);
         }
         if terms.has_budget(ticket) {
             Ok(ticket)
@@ -118,36 +114,40 @@ impl Held {
             Err(Failure::new(NOT_ACQUIRED, TOO_LATE))
         }
     }
+}
 
-    /// Takes the marker before it waits for a held lock: afterwards, the minimum in which this call
-    /// began could be over. A holder of the lock that thus misses the marker leaves its run to this
-    /// call. Fails without the marker, and otherwise returns the result for the lock.
-    async fn wait_under_marker(
-        &mut self,
-        broker: &Broker,
-        lock: &Lock,
-        terms: &Terms,
-        marker: &Marker,
-    ) -> Result<Result<TicketSet, Error>, Failure> {
-        let (keys, begin) = (lock.keys(), Instant::now());
-        let left = || lock.wait.time.saturating_sub(begin.elapsed());
-        // An immediate try has a time of its own to find a server. Here the wait sets that.
-        loop {
-            let result = tokio::select! {
-                biased;
-                result = broker.acquire_set(&keys, terms.options().wait(Duration::ZERO)) => result,
-                Err(error) = broker.ready(left()) => Err(error),
-            };
-            match result {
-                Err(Error::Timeout) => break,
-                Err(Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized)
-                    if !left().is_zero() => {}
-                result => return Ok(result),
-            }
+/// Waits for the lock, and returns the result of that. Fails as soon as the marker shows another
+/// run. A holder of the lock that misses the marker because of a probe leaves its run to this call.
+async fn wait_unless_skipped(
+    broker: &Broker,
+    lock: &Lock,
+    terms: &Terms,
+    marker: &Marker,
+) -> Result<Result<TicketSet, Error>, Failure> {
+    let (keys, begin) = (lock.keys(), Instant::now());
+    let left = || lock.wait.time.saturating_sub(begin.elapsed());
+    // An immediate try has a time of its own to find a server. Here the wait sets that.
+    loop {
+        let result = tokio::select! {
+            biased;
+            result = broker.acquire_set(&keys, terms.options().wait(Duration::ZERO)) => result,
+            Err(error) = broker.ready(left()) => Err(error),
+        };
+        match result {
+            Err(Error::Timeout) => break,
+            Err(Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized)
+                if !left().is_zero() => {}
+            result => return Ok(result),
         }
-        self.marker = Some(marker.acquire(broker).await?);
-        Ok(broker.acquire_set(&keys, terms.options().wait(left().max(WAIT_MIN))).await)
     }
+    let is_over = Notify::new();
+    let wait = async {
+        let result = broker.acquire_set(&keys, terms.options().wait(left().max(WAIT_MIN))).await;
+        is_over.notify_one();
+        Ok(result)
+    };
+    let (result, ()) = tokio::try_join!(wait, marker.watch(broker, is_over.notified()))?;
+    Ok(result)
 }
 
 fn variables(ticket: &TicketSet, terms: &Terms, lock: &Lock) -> Vec<Variable> {

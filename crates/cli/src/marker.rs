@@ -1,15 +1,24 @@
 //! The minimum hold: a second lock, the *marker*, which is left to its lease. While it is held,
 //! later calls skip their run.
+//!
+//! Only a call that starts its command keeps the marker. A call that waits for the lock may never
+//! run, so it only *probes* the marker: it takes it and releases it at once.
 
 use crate::duration::{Given, write};
 use crate::exit::{Code, Failure, USAGE};
 use crate::terms::LEASE_MAX;
+use std::pin::pin;
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode, TicketSet};
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
+use tokio::time::{sleep, timeout};
 
 /// Appended to each key.
 const SUFFIX: &str = "#min";
+/// The shortest lease, in case a call dies during its probe.
+const PROBE_LEASE: Duration = Duration::from_secs(1);
+/// The shortest wait, in which the probes of other calls end.
+const PROBE_WAIT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Marker {
     keys: Vec<String>,
@@ -41,15 +50,55 @@ impl Marker {
         Ok(Self { keys: markers, lease: hold_min.time, skipped })
     }
 
-    /// Takes the marker. The caller must hold the lock itself, or go on to wait for it.
-    pub(crate) async fn acquire(&self, broker: &Broker) -> Result<TicketSet, Failure> {
-        let options = AcquireOptions::new().wait(Duration::ZERO).lease(self.lease);
-        broker.acquire_set(&self.keys, options).await.map_err(|error| match error {
-            Error::Timeout => {
-                Failure::new(self.skipped, "skipped: the --hold-min of the last run is not over")
-            }
+    /// Takes the marker for a run. The caller must hold the lock itself. A call that `waits` also
+    /// waits for the probes of others; any other call leaves its run to the one that probes.
+    pub(crate) async fn acquire(&self, broker: &Broker, waits: bool) -> Result<TicketSet, Failure> {
+        self.take(broker, self.lease, waits).await.map_err(|error| match error {
+            Error::Timeout => self.skip(),
             Error::Rejected(ErrorCode::BadKey) => Failure::of_rights(&self.keys),
             error => error.into(),
         })
+    }
+
+    /// Fails if the minimum of another run is not over, or if one begins before `stop`. That run
+    /// may outlast its minimum, so a look at the marker after the wait would not find it.
+    pub(crate) async fn watch(&self, broker: &Broker, stop: impl Future) -> Result<(), Failure> {
+        let mut stop = pin!(stop);
+        loop {
+            // A probe is never cancelled, because it could then be in the way of this call's run.
+            match self.take(broker, PROBE_LEASE, true).await {
+                Ok(probe) => drop(probe.release().await),
+                Err(Error::Timeout) => return Err(self.skip()),
+                // The wait for the lock decides whether an outage ends the call.
+                Err(_) => {}
+            }
+            tokio::select! {
+                biased;
+                _ = &mut stop => return Ok(()),
+                () = sleep(self.lease / 2) => {}
+            }
+        }
+    }
+
+    async fn take(
+        &self,
+        broker: &Broker,
+        lease: Duration,
+        waits: bool,
+    ) -> Result<TicketSet, Error> {
+        let take =
+            |wait| broker.acquire_set(&self.keys, AcquireOptions::new().wait(wait).lease(lease));
+        match take(Duration::ZERO).await {
+            // A lease ends an eighth late. So the marker of a run whose minimum is not over
+            // outlasts this time, and the probe of another call does not.
+            Err(Error::Timeout) if waits => {
+                timeout(self.lease / 10, take(PROBE_WAIT)).await.unwrap_or(Err(Error::Timeout))
+            }
+            result => result,
+        }
+    }
+
+    fn skip(&self) -> Failure {
+        Failure::new(self.skipped, "skipped: the --hold-min of the last run is not over")
     }
 }

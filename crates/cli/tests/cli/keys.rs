@@ -1,8 +1,8 @@
 //! Keys with a hyphen or without rights, and the markers of `--hold-min`.
 
 use crate::command::servers::{ONE, Servers, Setup};
-use crate::command::{code, output, program, stderr, stdout, ticketing};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use crate::command::{code, end, output, program, signal, stderr, stdout, ticketing, until};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use ticketing_test_models::servers::{Act, Request, Server};
 use ticketing_wire_codec::{ErrorCode, Reply};
 
@@ -66,63 +66,104 @@ async fn a_held_marker_skips_the_run_and_frees_the_lock() {
         _ => Act::Grant(41),
     })
     .await;
-    let arguments = ["lock", "k", "--hold-min", "10s", "--wait", "7s", "--", "echo", "ran"];
+    let arguments = ["lock", "k", "--hold-min", "200s", "--wait", "7s", "--", "echo", "ran"];
     let output = output(ticketing(server.address, &arguments)).await;
     assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
     assert!(stderr(&output).starts_with("ticketing: skipped: "), "{output:?}");
-    assert_eq!(server.opcodes(), "AAR");
+    assert_eq!(server.opcodes(), "AAAR");
     let requests = server.requests();
-    assert_eq!((requests[0].terms, &*requests[2].keys[0]), (Some((0, 60)), "k"));
+    assert_eq!((requests[0].terms, &*requests[3].keys[0]), (Some((0, 60)), "k"));
 }
 
-/// The lock is held, and is granted to a call that waits.
-fn grant_after_a_wait(request: &Request) -> Act {
-    match (&*request.keys[0], request.terms) {
-        ("k", Some((0, _))) => Act::Reply(Reply::TimedOut { request_id: request.id }),
-        _ => Act::Grant(41),
-    }
+fn timed_out(request: &Request) -> Act {
+    Act::Reply(Reply::TimedOut { request_id: request.id })
 }
 
-const WAITING: [&str; 9] = ["lock", "k", "--hold-min", "3s", "--wait", "200s", "--", "echo", "ran"];
+/// The lease of each request for the marker. A release has none.
+fn leases_of_marker(server: &Server) -> Vec<Option<u8>> {
+    let requests = server.requests().into_iter().filter(|request| request.keys[0] == "k#min");
+    requests.map(|request| request.terms.map(|(_, lease)| lease)).collect()
+}
+
+const WAITING: [&str; 9] = ["lock", "k", "--hold-min", "4m", "--wait", "200s", "--", "echo", "ran"];
+const SKIPPED: &str = "ticketing: skipped: the --hold-min of the last run is not over\n";
 
 #[tokio::test]
 async fn a_start_within_the_minimum_of_another_is_skipped_however_long_it_would_wait() {
-    static LOCK_COUNT: AtomicUsize = AtomicUsize::new(0);
-    // The other run's marker ends before its lock.
-    let server = Server::start(|request| {
-        if matches!(request.terms, Some((0, _))) && LOCK_COUNT.load(Ordering::Relaxed) == 0 {
-            return Act::Reply(Reply::TimedOut { request_id: request.id });
-        }
-        LOCK_COUNT.fetch_add(1, Ordering::Relaxed);
-        Act::Grant(41)
+    // The other run's lock outlasts the test.
+    let server = Server::start(|request| match (&*request.keys[0], request.terms) {
+        ("k", Some((1.., _))) => Act::Nothing,
+        _ => timed_out(request),
     })
     .await;
     let output = output(ticketing(server.address, &WAITING)).await;
-    assert_eq!((code(&output), stdout(&output)), (75, ""), "{output:?}");
-    assert!(stderr(&output).starts_with("ticketing: skipped: "), "{output:?}");
+    assert_eq!((code(&output), stdout(&output), stderr(&output)), (75, "", SKIPPED));
 }
 
 #[tokio::test]
-async fn a_later_start_waits_under_the_marker_and_its_minimum_begins_with_its_command() {
-    let server = Server::start(grant_after_a_wait).await;
+async fn a_waiter_that_never_runs_does_not_skip_the_next() {
+    static IS_MARKED: AtomicBool = AtomicBool::new(false);
+    static HAS_WAITER: AtomicBool = AtomicBool::new(false);
+    let server = Server::start(|request| match (&*request.keys[0], request.terms) {
+        ("k", Some((0, _))) => timed_out(request),
+        ("k", Some(_)) if !HAS_WAITER.swap(true, Ordering::Relaxed) => Act::Nothing,
+        ("k#min", Some(_)) if IS_MARKED.swap(true, Ordering::Relaxed) => timed_out(request),
+        ("k#min", None) => {
+            IS_MARKED.store(false, Ordering::Relaxed);
+            Act::Grant(41)
+        }
+        _ => Act::Grant(41),
+    })
+    .await;
+    let first = ticketing(server.address, &WAITING).spawn().expect("it runs");
+    until("the first waits without the marker", || {
+        let has_probed = leases_of_marker(&server) == [Some(1), None];
+        has_probed && HAS_WAITER.load(Ordering::Relaxed) && !IS_MARKED.load(Ordering::Relaxed)
+    })
+    .await;
+    let second = output(ticketing(server.address, &WAITING)).await;
+    signal(&first, "TERM");
+    assert_eq!(stdout(&end(first).await), "");
+    assert_eq!((code(&second), stdout(&second)), (0, "ran\n"), "{second:?}");
+    assert_eq!(leases_of_marker(&server), [Some(1), None, Some(1), None, Some(240)]);
+}
+
+#[tokio::test]
+async fn a_waiter_is_skipped_when_another_run_begins_however_long_that_lasts() {
+    static PROBE_COUNT: AtomicUsize = AtomicUsize::new(0);
+    let server = Server::start(|request| match (&*request.keys[0], request.terms) {
+        ("k", Some((1.., _))) => Act::Nothing,
+        ("k#min", Some(_)) if PROBE_COUNT.fetch_add(1, Ordering::Relaxed) < 2 => Act::Grant(41),
+        (_, Some(_)) => timed_out(request),
+        _ => Act::Grant(41),
+    })
+    .await;
+    let arguments = WAITING.map(|argument| if argument == "4m" { "1s" } else { argument });
+    let output = output(ticketing(server.address, &arguments)).await;
+    assert_eq!((code(&output), stdout(&output), stderr(&output)), (75, "", SKIPPED));
+}
+
+#[tokio::test]
+async fn the_probe_of_another_waiter_is_not_taken_for_a_run() {
+    // Both keys are held at every immediate try, and are granted to a call that waits.
+    let server = Server::start(|request| match request.terms {
+        Some((0, _)) => timed_out(request),
+        _ => Act::Grant(41),
+    })
+    .await;
     let output = output(ticketing(server.address, &WAITING)).await;
     assert_eq!((code(&output), stdout(&output)), (0, "ran\n"), "{output:?}");
-    assert_eq!(server.opcodes(), "AAARAR");
-    let requests = server.requests();
-    let keys: Vec<_> = requests.iter().map(|request| &*request.keys[0]).collect();
-    assert_eq!(keys, ["k", "k#min", "k", "k#min", "k#min", "k"]);
-    assert!(matches!(requests[2].terms, Some((100..=200, 60))), "{requests:?}");
 }
 
 #[tokio::test]
-async fn a_wait_in_vain_frees_the_marker() {
+async fn a_wait_in_vain_leaves_the_marker_free() {
     let server = Server::start(|request| match &*request.keys[0] {
-        "k" => Act::Reply(Reply::TimedOut { request_id: request.id }),
+        "k" => timed_out(request),
         _ => Act::Grant(41),
     })
     .await;
     assert_eq!(code(&output(ticketing(server.address, &WAITING)).await), 75);
-    assert_eq!((&*server.opcodes(), &*server.requests()[3].keys[0]), ("AAAR", "k#min"));
+    assert_eq!(leases_of_marker(&server), [Some(1), None]);
 }
 
 #[tokio::test]
@@ -169,7 +210,6 @@ async fn a_minimum_hold_that_cannot_work_is_refused_before_anything_is_sent() {
 
 #[tokio::test]
 async fn a_run_beside_another_is_skipped_without_advice_to_try_again() {
-    let timed_out = |request: &Request| Act::Reply(Reply::TimedOut { request_id: request.id });
     let server = Server::start(timed_out).await;
     let arguments = ["lock", "k", "--hold-min", "10s", "--", "echo", "ran"];
     let output = output(ticketing(server.address, &arguments)).await;
@@ -214,7 +254,6 @@ async fn the_crontab_of_the_handbook_runs_its_job_once_on_three_hosts() {
         let output = output(program("sh", servers.address, &["-c", &script])).await;
         logged.push(stdout(&output).to_owned());
     }
-    let skipped = "ticketing: skipped: the --hold-min of the last run is not over\n";
-    assert_eq!(logged, ["ran\n", skipped, skipped]);
+    assert_eq!(logged, ["ran\n", SKIPPED, SKIPPED]);
     assert_eq!(servers.counts().1, 1, "only the marker is held");
 }

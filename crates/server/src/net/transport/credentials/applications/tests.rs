@@ -175,7 +175,8 @@ fn a_reload_refuses_lines_that_have_lost_their_application() {
     let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
     for lines in ["prefix bank/\n", "token the-secret-of-the-bank\nprefix shop/bank/\n"] {
         let before = parse(format!("{shop}application bank\n{lines}")).expect("valid").value;
-        let after = |content: String| reload(content.as_bytes(), "", &before).expect("valid").refusal;
+        let after =
+            |content: String| reload(content.as_bytes(), "", &before).expect("valid").refusal;
         let message = after(format!("{shop}{lines}")).expect("a fault");
         assert!(message.contains("line 1: shop has taken over lines of bank"), "{message}");
         assert_eq!(after(shop.clone()), None);
