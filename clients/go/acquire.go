@@ -21,7 +21,7 @@ type AcquireOptions struct {
 	// Budget is the least time that the work needs, less than Lease. A grant with less time left is
 	// released and reported as ErrInsufficientLease.
 	Budget time.Duration
-	// HoldMax makes the lock a long hold: the broker restarts the lease until the release, but for no
+	// HoldMax makes the lock a long hold: the broker renews the lease until the release, but for no
 	// longer than this. Whole seconds, from Lease to 30 days; 0 is a plain lock. Lease then need not cover
 	// the work. The server must allow long holds, otherwise the error is ErrHoldRefused.
 	HoldMax time.Duration
@@ -80,7 +80,7 @@ func (b *Broker) acquire(ctx context.Context, keys []string, options AcquireOpti
 		return nil, err
 	}
 	began := time.Now()
-	if err := checkSameClock(b.lineClock.origin, began); err != nil {
+	if err := checkSameClock(b.hintClock.origin, began); err != nil {
 		return nil, err
 	}
 	ticket, err := newAcquireCall(ctx, b, keys, terms, began).run(ctx)
@@ -99,11 +99,11 @@ type acquireCall struct {
 	answers  chan *request
 	pause    pause
 
-	endsWithContext bool // The deadline is the context's, because that is before the end of the wait.
-	wasUsable       bool
-	firstSentAt     uint64     // On the line clock. 0 until then.
-	refusal         wire.Reply // The last answer, if it was M, NoLeader or NotActive.
-	silentLink      *link      // Of the last attempt, if that was lost because its connection was closed as silent.
+	endsWithContext  bool // The deadline is the context's, because that is before the end of the wait.
+	wasUsable        bool
+	firstSentAt      uint64      // On the hint clock. 0 until then.
+	refusal          wire.Reply  // The last answer, if it was M, NoLeader or NotActive.
+	silentConnection *connection // Of the last attempt, if that was lost because its connection was closed as silent.
 }
 
 func newAcquireCall(ctx context.Context, b *Broker, keys []string, terms terms, now time.Time) *acquireCall {
@@ -213,16 +213,16 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 // submit queues the request on a usable connection. If it has to wait for one, it goes behind the calls
 // that began earlier.
 func (c *acquireCall) submit(ctx context.Context, r *request) (*session, error) {
-	line := &c.broker.line
-	if line.isEmpty() {
-		if s := c.broker.find(nil); s != nil && s.submit(r) {
+	waiting := &c.broker.router.waiting
+	if waiting.isEmpty() {
+		if s := c.broker.router.find(nil); s != nil && s.submit(r) {
 			return s, nil
 		}
 	}
-	place := line.join(c.began)
-	defer line.leave(place)
+	place := waiting.join(c.began)
+	defer waiting.leave(place)
 	for {
-		if s := c.broker.find(nil); s != nil && line.isFirst(place) {
+		if s := c.broker.router.find(nil); s != nil && waiting.isFirst(place) {
 			if s.submit(r) {
 				return s, nil
 			}
@@ -254,7 +254,7 @@ func (c *acquireCall) giveUp(s *session, r *request, unsent, sent error) error {
 	case r.end == lostUnsent:
 		return unsent
 	case r.end == replied && isGrant(r.reply.Op):
-		c.broker.releaseUnwanted(c.keys, r.reply.Token)
+		c.broker.releaseInBackground(c.keys, r.reply.Token)
 	}
 	return sent
 }
@@ -265,9 +265,9 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 	switch r.end {
 	case lostUnsent:
 		if s.closedAsSilent.Load() {
-			c.silentLink = s.link
+			c.silentConnection = s.connection
 		} else if r.state == stateLost {
-			c.silentLink = nil
+			c.silentConnection = nil
 		}
 		return nil, retryNow, nil
 	case lostSent:
@@ -288,26 +288,26 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 			return nil, finished, rejected(Code(r.reply.Code), c.keys)
 		}
 	}
-	c.refusal, c.silentLink = r.reply, nil
+	c.refusal, c.silentConnection = r.reply, nil
 	return nil, retryLater, nil
 }
 
 func (c *acquireCall) granted(ctx context.Context, r *request) (*Ticket, nextStep, error) {
 	now, wall := c.broker.settings.clocks()
 	t := &Ticket{broker: c.broker, keys: c.keys, token: r.reply.Token, grantedAt: now}
-	t.term.from, t.term.length = r.notGrantedAt, c.terms.lease
-	left := t.term.end(now, wall).Sub(now)
+	t.lease.from, t.lease.length = r.notGrantedAt, c.terms.lease
+	left := t.lease.end(now, wall).Sub(now)
 	if c.terms.holdMax > 0 {
 		var err error
 		if t.hold, err = beginHold(ctx, c.broker, c.keys[0], t.token, c.terms); err != nil {
-			c.broker.releaseUnwanted(c.keys, t.token)
+			c.broker.releaseInBackground(c.keys, t.token)
 			return nil, finished, err
 		}
 		left = t.Remaining()
 	}
 	if left <= 0 || left < c.terms.budget {
-		t.stopRestarts()
-		c.broker.releaseUnwanted(c.keys, r.reply.Token)
+		t.stopRenewals()
+		c.broker.releaseInBackground(c.keys, r.reply.Token)
 		return nil, finished, fmt.Errorf("%w (%v left, %v needed)", ErrInsufficientLease, left, c.terms.budget)
 	}
 	if t.hold != nil {
@@ -327,16 +327,16 @@ func (c *acquireCall) waitEnded(ctx context.Context) error {
 	case c.endsWithContext:
 		return cancelled(ctx)
 	case !c.wasUsable:
-		return c.broker.unreachable()
-	case c.silentLink != nil:
-		return fmt.Errorf("%w: the connection to %s went silent; wait longer or try again", ErrNotConnected, c.silentLink.address)
+		return c.broker.router.unreachable()
+	case c.silentConnection != nil:
+		return fmt.Errorf("%w: the connection to %s went silent; wait longer or try again", ErrNotConnected, c.silentConnection.address)
 	case c.refusal.Op != wire.Moved && c.refusal.Op != wire.Refused:
 		return ErrTimeout
-	case c.broker.find(nil) == nil:
+	case c.broker.router.find(nil) == nil:
 		// Without a connection the last answer is out of date, and would hide the cause.
-		return c.broker.unreachable()
+		return c.broker.router.unreachable()
 	case c.refusal.Op == wire.Moved && c.refusal.Slot != wire.NoSlot:
-		if cause := c.broker.slots.whyUnreachable(c.refusal.Slot, c.broker.links); cause != nil {
+		if cause := c.broker.router.slots.whyUnreachable(c.refusal.Slot, c.broker.router.connections); cause != nil {
 			return fmt.Errorf("%w: %w", ErrNotConnected, cause)
 		}
 	}

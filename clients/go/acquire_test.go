@@ -233,10 +233,10 @@ func TestUnauthorized(t *testing.T) {
 // stuck returns a session whose socket accepts no bytes, so that later requests stay queued.
 func stuck(t *testing.T) (*session, *Broker, net.Conn) {
 	t.Helper()
-	broker := unlinked(t)
+	broker := unconnected(t)
 	ours, theirs := net.Pipe()
-	s := newSession(broker.links[0], ours, wire.Nonce{})
-	broker.links[0].current.Store(s)
+	s := newSession(broker.router.connections[0], ours, wire.Nonce{})
+	broker.router.connections[0].current.Store(s)
 	broker.workers.Add(1)
 	go func() { defer broker.workers.Done(); s.serve() }()
 	t.Cleanup(func() { ours.Close(); broker.Close() })
@@ -269,11 +269,11 @@ func TestLostConnectionWithdrawsOnlySentRequests(t *testing.T) {
 	// The withdrawal and the queued request need another connection.
 	ours, theirs := net.Pipe()
 	t.Cleanup(func() { ours.Close() })
-	second := newSession(broker.links[0], ours, wire.Nonce{})
-	broker.links[0].current.Store(second)
+	second := newSession(broker.router.connections[0], ours, wire.Nonce{})
+	broker.router.connections[0].current.Store(second)
 	broker.workers.Add(1)
 	go func() { defer broker.workers.Done(); second.serve() }()
-	broker.announceUsable()
+	broker.router.announceUsable()
 	for range []int{0, 1} {
 		request, err := wiretest.ReadRequest(theirs)
 		if err != nil || request.Kind == wire.Acquire && request.Keys[0] != "queued" {
@@ -415,7 +415,7 @@ func TestWaitEndsWithTheContext(t *testing.T) {
 func TestStepOfTheSystemClockDoesNotChangeTheWait(t *testing.T) {
 	ctx, cancel := context.WithDeadline(background, time.Now().Add(time.Second).Round(0)) // Without the monotonic clock.
 	defer cancel()
-	call := newAcquireCall(ctx, unlinked(t), []string{"k"}, terms{wait: waitMax}, time.Now())
+	call := newAcquireCall(ctx, unconnected(t), []string{"k"}, terms{wait: waitMax}, time.Now())
 	defer call.timer.Stop()
 	if text := call.deadline.String(); !strings.Contains(text, "m=") {
 		t.Errorf("the deadline %s is not on the monotonic clock", text)

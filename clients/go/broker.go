@@ -16,21 +16,16 @@ import (
 // close it before the program ends: otherwise releases in the background are lost, and their locks stay
 // held until their leases end. os.Exit and log.Fatal skip a deferred Close.
 type Broker struct {
-	settings  *settings
-	links     []*link
-	slots     slots
-	line      line
-	lineClock lineClock
-	preferred atomic.Int32 // The position of the link that took the last request, or of the next in turn.
-	leader    atomic.Int32 // Slot, or noLeader.
-	refused   atomic.Bool  // The token was refused in the last handshake that got a verdict.
-	calls     atomic.Int64 // Acquires whose caller waits.
-	retained  atomic.Int64 // Abandoned acquires that an older server may keep in its queue.
-	leftovers atomic.Int32 // Releases and withdrawals that go on after their time.
+	settings          *settings
+	router            *router
+	hintClock         hintClock
+	calls             atomic.Int64 // Acquires whose caller waits.
+	retained          atomic.Int64 // Abandoned acquires that an older server may keep in its queue.
+	backgroundRetries atomic.Int32 // Releases and withdrawals that continue after their deadline.
 
 	closing   chan struct{}   // Closed when Close begins.
 	closed    chan struct{}   // Closed when Close returns.
-	open      context.Context // Ends when Close begins, and with it all restarts.
+	open      context.Context // Ends when Close begins, and with it all renewals.
 	endOpen   context.CancelFunc
 	terminate context.CancelFunc
 	ended     context.Context // Ends when releases and withdrawals must stop and connections close.
@@ -41,7 +36,6 @@ type Broker struct {
 	pending   int           // Releases and withdrawals that have not ended.
 	isDrained bool          // The broker is closing, and no call, release or withdrawal is pending.
 	drained   chan struct{} // Closed when isDrained is set.
-	usable    chan struct{} // Closed and replaced when a link becomes usable.
 }
 
 // Open returns a broker for the single server at address ("host:port", by default port 5225).
@@ -53,7 +47,7 @@ func Open(address string, options ...Option) (*Broker, error) {
 	}
 	b := newBroker(settings)
 	for i := 0; i < connectionsSingle; i++ {
-		b.addLink(settings.addresses[0], wire.Single())
+		b.addConnection(settings.addresses[0], wire.Single())
 	}
 	b.start()
 	return b, nil
@@ -72,7 +66,7 @@ func OpenCluster(fingerprint Fingerprint, addresses []string, options ...Option)
 	}
 	b := newBroker(settings)
 	for _, address := range settings.addresses {
-		b.addLink(address, wire.Member(fingerprint, len(addresses)))
+		b.addConnection(address, wire.Member(fingerprint, len(addresses)))
 	}
 	b.start()
 	return b, nil
@@ -81,38 +75,37 @@ func OpenCluster(fingerprint Fingerprint, addresses []string, options ...Option)
 func newBroker(settings *settings) *Broker {
 	b := &Broker{
 		settings: settings,
+		router:   newRouter(settings),
 		closing:  make(chan struct{}),
 		closed:   make(chan struct{}),
 		drained:  make(chan struct{}),
-		usable:   make(chan struct{}),
 	}
 	b.ended, b.terminate = context.WithCancel(context.Background())
 	b.open, b.endOpen = context.WithCancel(context.Background())
-	b.leader.Store(noLeader)
-	b.lineClock.origin = time.Now()
-	warnOfFakeTime(b.lineClock.origin)
+	b.hintClock.origin = time.Now()
+	warnOfFakeTime(b.hintClock.origin)
 	return b
 }
 
-func (b *Broker) addLink(address string, identity wire.Identity) {
+func (b *Broker) addConnection(address string, identity wire.Identity) {
 	host, port, _ := net.SplitHostPort(address) // The settings have checked it.
-	b.links = append(b.links, &link{
-		broker:   b,
-		address:  address,
-		dialer:   dialer{settings: b.settings, host: host, port: port},
-		position: int32(len(b.links)),
-		identity: identity,
-		hint:     make(chan struct{}, 1),
+	b.router.connections = append(b.router.connections, &connection{
+		broker:     b,
+		address:    address,
+		dialer:     dialer{settings: b.settings, host: host, port: port},
+		position:   int32(len(b.router.connections)),
+		identity:   identity,
+		leaderHint: make(chan struct{}, 1),
 	})
 }
 
 func (b *Broker) start() {
-	for _, l := range b.links {
+	for _, c := range b.router.connections {
 		b.workers.Add(1)
-		go func(l *link) {
+		go func(c *connection) {
 			defer b.workers.Done()
-			l.run(b.ended)
-		}(l)
+			c.run(b.ended)
+		}(c)
 	}
 }
 
@@ -126,7 +119,7 @@ func (b *Broker) String() string { return "broker for " + strings.Join(b.setting
 // ErrUnauthorized if the server refused the token. It also matches the context's error and its cause.
 func (b *Broker) Ready(ctx context.Context) error {
 	for {
-		session, usable := b.choose(nil)
+		session, usable := b.router.choose(nil)
 		switch {
 		case b.closingBegun():
 			return ErrClosed
@@ -136,7 +129,7 @@ func (b *Broker) Ready(ctx context.Context) error {
 		select {
 		case <-usable:
 		case <-ctx.Done():
-			return endedBy(ctx, b.unreachable())
+			return endedBy(ctx, b.router.unreachable())
 		case <-b.closing:
 			return ErrClosed
 		}
@@ -244,7 +237,7 @@ func (b *Broker) checkDrained() {
 // voters returns the number of slots, 0 in single mode.
 func (b *Broker) voters() int {
 	if b.settings.domain.cluster {
-		return len(b.links)
+		return len(b.router.connections)
 	}
 	return 0
 }

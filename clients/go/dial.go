@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// network is how links reach their servers. Tests have their own.
+// network is how connections reach their servers. Tests have their own.
 type network struct {
 	lookUp func(ctx context.Context, host string) ([]string, error)
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
@@ -27,7 +27,7 @@ var networkDefault = network{
 	dial: new(net.Dialer).DialContext,
 }
 
-// dialer opens the TCP connections of one link. A net.Dialer has one time limit for the lookup and all
+// dialer opens the TCP connections of one connection. A net.Dialer has one time limit for the lookup and all
 // addresses, and tries those of one family one after the other.
 type dialer struct {
 	settings    *settings

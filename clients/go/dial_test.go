@@ -26,7 +26,7 @@ func expectCause(t *testing.T, err error, parts ...string) {
 
 func waitCause(t *testing.T, broker *Broker, part string) {
 	t.Helper()
-	eventually(t, part, func() bool { return strings.Contains(broker.unreachable().Error(), part) })
+	eventually(t, part, func() bool { return strings.Contains(broker.router.unreachable().Error(), part) })
 }
 
 func TestNextAddressIsTriedWhileTheFirstIsSilent(t *testing.T) {

@@ -2,174 +2,92 @@ package ticketing
 
 import (
 	"context"
-	"errors"
-	"runtime"
+	"log"
+	"os"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
-	"ticketing.example/ticketing-client/internal/wire/wiretest"
 )
 
-// leader returns a broker that sends all requests over one connection.
-func leader(t *testing.T, options ...Option) (*Broker, *peer) {
-	t.Helper()
-	broker, _, peers := cluster(t, 3, options...)
-	setLeader(t, broker, peers[1], 1)
-	return broker, peers[1]
+// withWallClockAhead lets the wall clock jump, as it does when a suspended machine goes on.
+func withWallClockAhead(nanoseconds *atomic.Int64) Option {
+	return func(s *settings) error {
+		s.clocks = func() (time.Time, time.Time) {
+			monotonic, wall := readClocks()
+			return monotonic, wall.Add(time.Duration(nanoseconds.Load()))
+		}
+		return nil
+	}
 }
 
-// A request that was sent and answered while an acquire waited proves that the lock was granted later.
-func TestLeaseCountsFromALaterRequest(t *testing.T) {
-	for _, c := range []struct {
-		reply      wire.Reply
-		keepsOrder bool
-		counts     bool
-	}{
-		{wire.Reply{Op: wire.Granted, Token: 1}, true, true},
-		{wire.Reply{Op: wire.TimedOut}, true, true},
-		{wire.Reply{Op: wire.TimedOut}, false, false},
-		{wire.Reply{Op: wire.Busy}, true, false},
-		{wire.Reply{Op: wire.Refused, Code: wire.BadKey}, true, false},
+func TestSuspensionMovesTheEndEarlier(t *testing.T) {
+	var ahead atomic.Int64
+	ticket, _ := held(t, withWallClockAhead(&ahead))
+	work, cancel := ticket.Context(background)
+	defer cancel()
+	end := ticket.ValidBefore()
+	for _, c := range []struct{ ahead, lost time.Duration }{
+		{40 * time.Millisecond, 0}, {-time.Minute, 0}, {10 * time.Second, 10 * time.Second}, {0, 10 * time.Second},
 	} {
-		broker, peer := leader(t)
-		requests := arrivals(peer)
-		if c.keepsOrder {
-			acquire, withdrawal := cancelOne(t, broker, requests)
-			peer.reply(wire.Reply{Op: wire.TimedOut, ID: acquire.ID})
-			peer.reply(wire.Reply{Op: wire.Released, ID: withdrawal.ID})
-		}
-		done := acquire(background, broker, "k", terms10)
-		request := next(t, requests)
-		between := time.Now()
-		later := acquire(background, broker, "later", terms10)
-		c.reply.ID = next(t, requests).ID
-		peer.reply(c.reply)
-		await(t, later)
-		peer.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 2})
-		ticket := await(t, done).ticket
-		if since := ticket.ValidBefore().Add(-terms10.Lease); since.After(between) != c.counts {
-			t.Errorf("%+v: the lease counts from %v after the later request", c, since.Sub(between))
+		ahead.Store(int64(c.ahead))
+		if lost := end.Sub(ticket.ValidBefore()); lost.Round(time.Second) != c.lost || c.lost == 0 && lost != 0 {
+			t.Errorf("%v ahead: the end is %v earlier", c.ahead, lost)
 		}
 	}
-}
-
-func nextProbe(t *testing.T, from *peer) wiretest.Request {
-	t.Helper()
-	request, err := wiretest.ReadRequest(from)
-	if err != nil || !from.isProbe(request) {
-		t.Fatalf("got %+v, %v, want a probe", request, err)
+	if text := ticket.ValidBefore().String(); !strings.Contains(text, "m=") {
+		t.Errorf("%s is not on the monotonic clock", text)
 	}
-	return request
+	ahead.Store(int64(terms10.Lease))
+	await(t, work.Done())
+	expect(t, context.Cause(work), ErrLeaseEnded)
 }
 
-func TestProbesWhileACallWaits(t *testing.T) {
-	short := fast
-	short.probe = time.Millisecond
-	broker, peer := leader(t, withTiming(short))
+func TestSuspensionBeforeTheGrantIsInsufficientLease(t *testing.T) {
+	var ahead atomic.Int64
+	broker, peer := leader(t, withWallClockAhead(&ahead))
 	done := acquire(background, broker, "k", terms10)
-	request, err := wiretest.ReadRequest(peer)
-	if err != nil {
-		t.Fatal(err)
-	}
-	probe := nextProbe(t, peer)
-	between := time.Now()
-	peer.reply(wire.Reply{Op: wire.Released, ID: probe.ID})
-	probe = nextProbe(t, peer)
-	peer.reply(wire.Reply{Op: wire.Released, ID: probe.ID})
-	peer.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 2})
-	ticket := await(t, done).ticket
-	if since := ticket.ValidBefore().Add(-terms10.Lease); !since.After(between) {
-		t.Errorf("the lease counts from %v before the last probe", between.Sub(since))
-	}
+	request := peer.read()
+	ahead.Store(int64(terms10.Lease + time.Second))
+	peer.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 1})
+	expect(t, await(t, done).err, ErrInsufficientLease)
 }
 
-// A call does not spend its whole wait on a server that stands still.
-func TestAcquireLeavesASilentConnection(t *testing.T) {
-	broker, _, peers := cluster(t, 3, withTiming(silencing()))
-	setLeader(t, broker, peers[1], 1)
-	acquire(background, broker, "k", AcquireOptions{Wait: waitMax, Lease: time.Second})
-	request := next(t, arrivals(peers[1]))
-	others := arrivals(peers[0], peers[2])
-	withdrawal := nextWithdrawal(t, others, request)
-	withdrawal.from.reply(wire.Reply{Op: wire.Released, ID: withdrawal.ID})
-	if again := next(t, others); again.Kind != wire.Acquire {
-		t.Fatalf("sent %+v", again.Request)
-	}
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
 }
 
-// Otherwise the queue could grow for the whole wait.
-func TestConnectionThatAcceptsNoBytesIsClosed(t *testing.T) {
-	s, broker, _ := stuck(t)
-	timing := &broker.settings.timing
-	timing.answerGrace, timing.probe = time.Millisecond, time.Millisecond
-	acquire(background, broker, "k", AcquireOptions{Wait: waitMax, Lease: time.Second})
-	await(t, s.done)
-}
-
-func TestNoMoreProbesToAnOlderServer(t *testing.T) {
-	short := fast
-	short.probe = time.Millisecond
-	broker, peer := leader(t, withTiming(short))
-	acquire(background, broker, "k", terms10)
-	if _, err := wiretest.ReadRequest(peer); err != nil {
-		t.Fatal(err)
-	}
-	probe := nextProbe(t, peer)
-	peer.reply(wire.Reply{Op: wire.NotHeld, ID: probe.ID})
-	setLeader(t, broker, peer, wire.NoSlot) // Now the client has read the answer.
-	setLeader(t, broker, peer, 1)
-	time.Sleep(2 * short.probe) // Another probe would be due now.
-	broker.links[1].current.Load().watch()
-	acquire(background, broker, "next", terms10)
-	if request, err := wiretest.ReadRequest(peer); err != nil || request.Kind != wire.Acquire {
-		t.Fatalf("got %+v, %v", request, err)
-	}
-}
-
-func TestContextEndsWithTheLease(t *testing.T) {
-	ticket, _ := held(t)
-	ticket.term.from, ticket.term.length = time.Now(), time.Millisecond
-	ctx, cancel := ticket.Context(background)
-	defer cancel()
-	await(t, ctx.Done())
-	expect(t, context.Cause(ctx), ErrLeaseEnded)
-	expect(t, ctx.Err(), context.DeadlineExceeded)
-}
-
-// Otherwise another client could get the lock while the context says that it is held.
-func TestContextKeepsTheLock(t *testing.T) {
-	ticket, _ := held(t)
-	broker := ticket.broker
-	ctx, cancel := ticket.Context(background)
-	defer cancel()
+func TestCollectedTicketWarnsUnlessItsLeaseHasEnded(t *testing.T) {
 	collectGarbage(t)
-	broker.mu.Lock()
-	defer broker.mu.Unlock()
-	if broker.pending != 0 {
-		t.Error("the garbage collector has released the lock")
+	lines := make(logLines, 10)
+	log.SetOutput(lines)
+	defer log.SetOutput(os.Stderr)
+	broker, peer := leader(t)
+	for _, key := range []string{"ended", "held\x1b\u009b\u202e"} {
+		done := acquire(background, broker, key, terms10)
+		peer.reply(wire.Reply{Op: wire.Granted, ID: peer.read().ID, Token: 1})
+		if ticket := await(t, done).ticket; key == "ended" {
+			ticket.lease.length = 0
+		}
+		eventually(t, "the release", func() bool {
+			collectGarbage(t)
+			broker.mu.Lock()
+			defer broker.mu.Unlock()
+			return broker.pending > 0
+		})
+		peer.reply(wire.Reply{Op: wire.Released, ID: peer.read().ID})
+		eventually(t, "its end", func() bool {
+			broker.mu.Lock()
+			defer broker.mu.Unlock()
+			return broker.pending == 0
+		})
 	}
-	expect(t, ctx.Err(), nil)
-}
-
-// collectGarbage returns when the finalizers of all garbage have run.
-func collectGarbage(t *testing.T) {
-	t.Helper()
-	for range []int{0, 1} { // The first one may run before others of the same collection.
-		finalized := make(chan struct{})
-		runtime.SetFinalizer(&Ticket{}, func(*Ticket) { close(finalized) })
-		runtime.GC()
-		await(t, finalized)
+	if line := await(t, lines); !strings.Contains(line, `"held\x1b\u009b\u202e"] was garbage-collected`) || len(lines) > 0 {
+		t.Errorf("%s, and %d more lines", line, len(lines))
 	}
-}
-
-func TestContextEndsWithTheCallers(t *testing.T) {
-	ticket, _ := held(t)
-	cause := errors.New("the user disconnected")
-	parent, stop := context.WithCancelCause(background)
-	ctx, cancel := ticket.Context(parent)
-	defer cancel()
-	stop(cause)
-	await(t, ctx.Done())
-	expect(t, context.Cause(ctx), cause)
 }

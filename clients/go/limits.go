@@ -23,9 +23,9 @@ const (
 	votersCountMax = 5
 	// addressCountMax limits how many addresses of a name are tried.
 	addressCountMax = 16
-	// leftoverCountMax limits the releases and withdrawals that go on after their time. Further locks
-	// end with their leases.
-	leftoverCountMax = 16_384
+	// backgroundRetryCountMax limits the releases and withdrawals that continue after their deadline.
+	// Further locks end with their leases.
+	backgroundRetryCountMax = 16_384
 
 	// suspensionMin is the lead of the wall clock over the monotonic one above which the machine counts
 	// as having been suspended.
@@ -37,8 +37,8 @@ const (
 
 	// holdMaxMax is the largest bound of a long hold.
 	holdMaxMax = 30 * 24 * time.Hour
-	// restartsPerLeaseCount is how often a long hold restarts its lease within the length of one.
-	restartsPerLeaseCount = 3
+	// renewalsPerLeaseCount is how often a long hold renews its lease within the length of one.
+	renewalsPerLeaseCount = 3
 
 	// batchSizeBytesMax limits the bytes per write, and so the requests that become indeterminate if
 	// the connection breaks.
@@ -53,47 +53,47 @@ const (
 
 // timing contains all durations of the client, so that tests can use shorter ones.
 type timing struct {
-	lookup         time.Duration // Of a name. The resolver asks the next name server only after 5 s.
-	nextAddress    time.Duration // When the next address of a name is tried too.
-	connect        time.Duration // TCP connect to one address.
-	handshake      time.Duration // Includes the TLS handshake.
-	backoffMin     time.Duration // First pause before reconnecting. It doubles.
-	backoffMax     time.Duration
-	sessionLong    time.Duration // After a session of this length, the back-off starts again.
-	immediateFind  time.Duration // How long an acquire with wait 0 may search for a server.
-	answerGrace    time.Duration // How long after its wait an acquire may be unanswered. A probe has no wait.
-	probe          time.Duration // How old the latest proof about an unanswered acquire may become.
-	releaseWindow  time.Duration // How long a release is pending, and a withdrawal without a caller.
-	releaseAttempt time.Duration // How long an attempt of a release or a withdrawal may be unanswered.
-	leftover       time.Duration // How long either goes on in all, if it was not confirmed in time.
-	leftoverPause  time.Duration // Between its further attempts.
-	silence        time.Duration // When a connection that owes an answer and receives nothing is suspected.
-	suspicion      time.Duration // How soon a suspected connection has to receive a byte.
-	retryMin       time.Duration // First pause between attempts of one call. It doubles.
-	retryMax       time.Duration
-	closeDrain     time.Duration // How long Close waits for releases and withdrawals.
-	stallGrace     time.Duration // How much longer a caller waits for a goroutine that should have ended.
+	lookup           time.Duration // Of a name. The resolver asks the next name server only after 5 s.
+	nextAddress      time.Duration // When the next address of a name is tried too.
+	connect          time.Duration // TCP connect to one address.
+	handshake        time.Duration // Includes the TLS handshake.
+	backoffMin       time.Duration // First pause before reconnecting. It doubles.
+	backoffMax       time.Duration
+	sessionLong      time.Duration // After a session of this length, the back-off starts again.
+	immediateFind    time.Duration // How long an acquire with wait 0 may search for a server.
+	answerGrace      time.Duration // How long after its wait an acquire may be unanswered. A probe has no wait.
+	probe            time.Duration // How old the latest proof about an unanswered acquire may become.
+	releaseWindow    time.Duration // How long a release is pending, and a withdrawal without a caller.
+	releaseAttempt   time.Duration // How long an attempt of a release or a withdrawal may be unanswered.
+	backgroundWindow time.Duration // How long either continues in all, if it was not confirmed in time.
+	backgroundPause  time.Duration // Between its further attempts.
+	silence          time.Duration // When a connection that owes an answer and receives nothing is suspected.
+	suspicion        time.Duration // How soon a suspected connection has to receive a byte.
+	retryMin         time.Duration // First pause between attempts of one call. It doubles.
+	retryMax         time.Duration
+	closeDrain       time.Duration // How long Close waits for releases and withdrawals.
+	stallGrace       time.Duration // How much longer a caller waits for a goroutine that should have ended.
 }
 
 var timingDefault = timing{
-	lookup:         30 * time.Second,
-	nextAddress:    250 * time.Millisecond,
-	connect:        5 * time.Second,
-	handshake:      10 * time.Second,
-	backoffMin:     100 * time.Millisecond,
-	backoffMax:     3200 * time.Millisecond,
-	sessionLong:    time.Second,
-	immediateFind:  5 * time.Second,
-	answerGrace:    5 * time.Second,
-	probe:          time.Second,
-	releaseWindow:  5 * time.Second,
-	releaseAttempt: 2 * time.Second,
-	leftover:       600 * time.Second,
-	leftoverPause:  time.Second,
-	silence:        2 * time.Second,
-	suspicion:      500 * time.Millisecond,
-	retryMin:       10 * time.Millisecond,
-	retryMax:       100 * time.Millisecond,
-	closeDrain:     5 * time.Second,
-	stallGrace:     time.Second,
+	lookup:           30 * time.Second,
+	nextAddress:      250 * time.Millisecond,
+	connect:          5 * time.Second,
+	handshake:        10 * time.Second,
+	backoffMin:       100 * time.Millisecond,
+	backoffMax:       3200 * time.Millisecond,
+	sessionLong:      time.Second,
+	immediateFind:    5 * time.Second,
+	answerGrace:      5 * time.Second,
+	probe:            time.Second,
+	releaseWindow:    5 * time.Second,
+	releaseAttempt:   2 * time.Second,
+	backgroundWindow: 600 * time.Second,
+	backgroundPause:  time.Second,
+	silence:          2 * time.Second,
+	suspicion:        500 * time.Millisecond,
+	retryMin:         10 * time.Millisecond,
+	retryMax:         100 * time.Millisecond,
+	closeDrain:       5 * time.Second,
+	stallGrace:       time.Second,
 }

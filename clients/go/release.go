@@ -12,7 +12,7 @@ import (
 // one after each releaseAttempt in the releaseWindow, and a spare one.
 const releaseOutstandingMax = 4
 
-// releaseCall is one release, the withdrawal of a lost acquire, or a restart. It makes attempts until one
+// releaseCall is one release, the withdrawal of a lost acquire, or a renewal. It makes attempts until one
 // has a definite answer or the deadline passes. From enterRelease to its end, a release is pending.
 type releaseCall struct {
 	broker   *Broker
@@ -29,12 +29,12 @@ type releaseCall struct {
 	silent   []*session      // Sessions that have not answered an attempt in time.
 
 	isWithdrawal bool
-	hold         *hold     // Of a restart, except the first.
+	hold         *hold     // Of a renewal, except the first.
 	grantedAt    time.Time // When the client received the grant. Of a release only.
 
-	done         chan struct{}
-	result       error              // Set before done is closed.
-	stopLeftover context.CancelFunc // Likewise. Nil unless it has gone on after its time.
+	done           chan struct{}
+	result         error              // Set before done is closed.
+	stopBackground context.CancelFunc // Likewise. Nil unless it has continued after its deadline.
 }
 
 func newReleaseCall(b *Broker, keys []string, token uint64) *releaseCall {
@@ -54,9 +54,9 @@ func newRepeatedCall(b *Broker, r wire.Request) *releaseCall {
 	}
 }
 
-// releaseUnwanted releases a grant in the background because no caller waits for it. After Close, the
+// releaseInBackground releases a grant in the background because no caller waits for it. After Close, the
 // lock ends with its lease.
-func (b *Broker) releaseUnwanted(keys []string, token uint64) {
+func (b *Broker) releaseInBackground(keys []string, token uint64) {
 	if b.enterRelease() {
 		call := newReleaseCall(b, keys, token)
 		call.grantedAt = time.Now()
@@ -81,33 +81,33 @@ func (c *releaseCall) finish() {
 }
 
 func (c *releaseCall) end(result error) {
-	c.stopOrGoOn(result)
+	c.stopOrContinue(result)
 	c.broker.settings.listener.released(c.request.Keys, result, c.grantedAt)
 	c.result = result
 	close(c.done)
 	c.broker.exitRelease()
 }
 
-// stopOrGoOn lets a call without a definite answer go on in the background, as a leftover: a lease that
+// stopOrContinue lets a call without a definite answer continue as a background retry, because a lease that
 // the server has saved does not run while the server is away. The call must still be pending.
-func (c *releaseCall) stopOrGoOn(result error) {
+func (c *releaseCall) stopOrContinue(result error) {
 	c.timer.Stop()
 	b, timing := c.broker, &c.broker.settings.timing
 	if result != ErrReleaseUnconfirmed || b.ended.Err() != nil {
 		return
 	}
-	if b.leftovers.Add(1) > leftoverCountMax {
-		b.leftovers.Add(-1)
+	if b.backgroundRetries.Add(1) > backgroundRetryCountMax {
+		b.backgroundRetries.Add(-1)
 		return
 	}
-	c.deadline, c.pause = c.began.Add(timing.leftover), pause{timing.leftoverPause, timing.leftoverPause}
-	c.arm(timing.leftoverPause)
+	c.deadline, c.pause = c.began.Add(timing.backgroundWindow), pause{timing.backgroundPause, timing.backgroundPause}
+	c.arm(timing.backgroundPause)
 	ctx, stop := context.WithCancel(context.Background())
-	c.stopLeftover = stop
+	c.stopBackground = stop
 	b.workers.Add(1)
 	go func() {
 		defer b.workers.Done()
-		defer b.leftovers.Add(-1)
+		defer b.backgroundRetries.Add(-1)
 		defer c.timer.Stop()
 		c.run(ctx)
 	}()
@@ -173,18 +173,18 @@ func (c *releaseCall) run(ctx context.Context) (result error, finished bool) {
 // send makes one attempt and sets the timer for the next one. If no connection is usable, the call
 // waits for the signal that one is.
 func (c *releaseCall) send() {
-	if c.hold != nil && !c.hold.needsRestart() {
+	if c.hold != nil && !c.hold.needsRenewal() {
 		c.usable, c.deadline = nil, time.Now()
 		c.arm(0)
 		return
 	}
-	c.session, c.usable = c.broker.choose(c.silent)
+	c.session, c.usable = c.broker.router.choose(c.silent)
 	if c.session == nil {
 		c.current = nil
 		c.arm(c.broker.settings.timing.releaseWindow)
 		return
 	}
-	c.current = &request{Request: c.request, isWithdrawal: c.isWithdrawal, isLaterRestart: c.hold != nil, answers: c.answers}
+	c.current = &request{Request: c.request, isWithdrawal: c.isWithdrawal, isLaterRenewal: c.hold != nil, answers: c.answers}
 	if c.session.submit(c.current) {
 		c.arm(c.broker.settings.timing.releaseAttempt)
 	} else {

@@ -107,7 +107,7 @@ var fast = timing{
 	backoffMin: time.Millisecond, backoffMax: 8 * time.Millisecond, sessionLong: time.Hour,
 	immediateFind: testTimeout, answerGrace: testTimeout, probe: testTimeout,
 	releaseWindow: testTimeout, releaseAttempt: testTimeout,
-	leftover: testTimeout, leftoverPause: testTimeout, silence: testTimeout, suspicion: testTimeout, stallGrace: testTimeout,
+	backgroundWindow: testTimeout, backgroundPause: testTimeout, silence: testTimeout, suspicion: testTimeout, stallGrace: testTimeout,
 	retryMin: time.Millisecond, retryMax: time.Millisecond,
 	closeDrain: 0, // Some tests leave calls pending.
 }
@@ -130,15 +130,15 @@ func open(t *testing.T, s *script, options ...Option) *Broker {
 	return broker
 }
 
-// unlinked returns a broker that has not started to connect.
-func unlinked(t *testing.T) *Broker {
+// unconnected returns a broker that has not started to connect.
+func unconnected(t *testing.T) *Broker {
 	t.Helper()
 	settings, err := newSettings([]string{"127.0.0.1:1"}, Domain{}, []Option{withTiming(fast)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	broker := newBroker(settings)
-	broker.addLink(settings.addresses[0], wire.Single())
+	broker.addConnection(settings.addresses[0], wire.Single())
 	return broker
 }
 
@@ -157,9 +157,9 @@ func waitUsable(t *testing.T, b *Broker, count int) {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	for {
-		usable, signal := 0, b.usableSignal()
-		for _, l := range b.links {
-			if l.current.Load() != nil {
+		usable, signal := 0, b.router.usableSignal()
+		for _, c := range b.router.connections {
+			if c.current.Load() != nil {
 				usable++
 			}
 		}
@@ -169,7 +169,7 @@ func waitUsable(t *testing.T, b *Broker, count int) {
 		select {
 		case <-signal:
 		case <-ctx.Done():
-			t.Fatalf("%d of %d links became usable", usable, count)
+			t.Fatalf("%d of %d connections became usable", usable, count)
 		}
 	}
 }
@@ -185,11 +185,11 @@ func (p *peer) isProbe(request wiretest.Request) bool {
 	return request.Kind == wire.Release && request.Token == request.ID && request.Keys[0] == wire.WithdrawalKey(p.nonce)
 }
 
-func isNote(request wiretest.Request) bool {
+func isHint(request wiretest.Request) bool {
 	return request.Kind == wire.Release && strings.HasPrefix(request.Keys[0], " ")
 }
 
-// arrivals receives requests from several peers until they are closed. It leaves out probes and notes.
+// arrivals receives requests from several peers until they are closed. It leaves out probes and hints.
 func arrivals(peers ...*peer) <-chan arrival {
 	all := make(chan arrival, 1024)
 	for _, p := range peers {
@@ -199,7 +199,7 @@ func arrivals(peers ...*peer) <-chan arrival {
 				if err != nil {
 					return
 				}
-				if !p.isProbe(request) && !isNote(request) {
+				if !p.isProbe(request) && !isHint(request) {
 					all <- arrival{request, p}
 				}
 			}

@@ -29,12 +29,12 @@ type request struct {
 	deadline       time.Time // Of an acquire with a wait: Wait is the time left until then.
 	sentAt         time.Time // Just before it was written to the socket.
 	notGrantedAt   time.Time // Of an answered acquire: it was granted after this time.
-	firstSentAt    uint64    // Of an acquire with a wait, on the line clock. 0 until its call has sent one.
+	firstSentAt    uint64    // Of an acquire with a wait, on the hint clock. 0 until its call has sent one.
 	state          requestState
 	isWithdrawal   bool
-	isLaterRestart bool // Every refusal counts as NotActive, because another node may still accept it.
-	isNote         bool // Its answer means nothing.
-	isNoted        bool // It was sent behind a note.
+	isLaterRenewal bool // Every refusal counts as NotActive, because another node may still accept it.
+	isHint         bool // A queue position hint. Its answer means nothing.
+	hasHint        bool // It was sent behind a hint.
 	isAbandoned    bool // No caller waits for the answer. A grant is released.
 	isRetained     bool // It is abandoned, but counts towards the pending limit.
 	id             uint64
@@ -54,14 +54,14 @@ const (
 	lostSent              // The server may have received the request.
 )
 
-// session is a connection after its handshake. One goroutine writes, one reads. On an idle
+// session is one socket of a connection, after its handshake. One goroutine writes, one reads. On an idle
 // connection, a caller writes its request itself.
 type session struct {
-	link  *link
-	conn  net.Conn
-	nonce wire.Nonce
-	wake  chan struct{} // Wakes the writer.
-	done  chan struct{} // Closed when the session has ended.
+	connection *connection
+	conn       net.Conn
+	nonce      wire.Nonce
+	wake       chan struct{} // Wakes the writer.
+	done       chan struct{} // Closed when the session has ended.
 	// Whether Write returns how many of the bytes the socket has accepted. Under TLS it does not.
 	countsBytes bool
 	// Whether Write accepts a request at once if the server has read all earlier ones.
@@ -72,7 +72,7 @@ type session struct {
 
 	mu    sync.Mutex
 	ended bool
-	silence
+	liveness
 	queue    []*request
 	batch    []*request // The requests in the current write. There is one write at a time.
 	bytes    []byte     // Of the batch.
@@ -91,20 +91,20 @@ type session struct {
 	hasNamedItself    bool        // The bytes being read have an L in which the node names itself.
 }
 
-func newSession(l *link, conn net.Conn, nonce wire.Nonce) *session {
+func newSession(c *connection, conn net.Conn, nonce wire.Nonce) *session {
 	_, isTCP := conn.(*net.TCPConn)
 	_, isTLS := conn.(*tls.Conn)
 	return &session{
-		link:                l,
+		connection:          c,
 		conn:                conn,
 		nonce:               nonce,
 		wake:                make(chan struct{}, 1),
 		done:                make(chan struct{}),
 		countsBytes:         isTCP,
 		hasSendBuffer:       isTCP || isTLS,
-		exchange:            wire.NewExchange[*request](l.broker.voters()),
+		exchange:            wire.NewExchange[*request](c.broker.voters()),
 		confirmsWithdrawals: true,
-		silence:             silence{receivedAt: time.Now()},
+		liveness:            liveness{receivedAt: time.Now()},
 	}
 }
 
@@ -116,7 +116,7 @@ func (s *session) serve() error {
 		s.writeLoop()
 	}()
 	err := s.readLoop()
-	s.link.disable()
+	s.connection.disable()
 	s.stop()
 	s.conn.Close()
 	s.writers.Wait() // Now it is known which bytes the socket has accepted.
@@ -186,7 +186,7 @@ func (s *session) endWait(r *request) (state requestState, due time.Time) {
 
 func (s *session) due(r *request) time.Time {
 	wait := time.Duration(r.Wait) * time.Second
-	return r.sentAt.Add(wait + s.link.broker.settings.timing.answerGrace)
+	return r.sentAt.Add(wait + s.connection.broker.settings.timing.answerGrace)
 }
 
 func (s *session) writeLoop() {
@@ -232,7 +232,7 @@ func (s *session) takeBatch() []byte {
 	now := time.Now()
 	taken := 0
 	for _, r := range s.queue {
-		if s.ended || len(batch) > batchSizeBytesMax-wire.NoteSizeBytes-wire.RequestSizeBytesMax {
+		if s.ended || len(batch) > batchSizeBytesMax-wire.HintSizeBytes-wire.RequestSizeBytesMax {
 			break
 		}
 		taken++
@@ -259,7 +259,7 @@ func (s *session) takeBatch() []byte {
 		if !r.Kind.IsAcquire() {
 			s.expectAnswer(now)
 		} else if s.watcher == nil {
-			s.watcher = time.AfterFunc(s.link.broker.settings.timing.probe, s.watch)
+			s.watcher = time.AfterFunc(s.connection.broker.settings.timing.probe, s.watch)
 		}
 		batch, r.id = s.exchange.Send(batch, &r.Request, r)
 	}
@@ -269,17 +269,17 @@ func (s *session) takeBatch() []byte {
 	return batch
 }
 
-// keepPlace remembers when an acquire is first sent, and appends a note before each later sending. The
+// keepPlace remembers when an acquire is first sent, and appends a hint before each later sending. The
 // caller holds the mutex.
 func (s *session) keepPlace(batch []byte, r *request, now time.Time) []byte {
-	clock := &s.link.broker.lineClock
+	clock := &s.connection.broker.hintClock
 	if r.firstSentAt == 0 {
 		r.firstSentAt = clock.take(now)
 		return batch
 	}
-	r.isNoted = true
-	note := &request{Request: wire.Note(r.firstSentAt, clock.read(now)), isNote: true}
-	batch, _ = s.exchange.Send(batch, &note.Request, note)
+	r.hasHint = true
+	hint := &request{Request: wire.Hint(r.firstSentAt, clock.read(now)), isHint: true}
+	batch, _ = s.exchange.Send(batch, &hint.Request, hint)
 	return batch
 }
 
@@ -290,7 +290,7 @@ func (s *session) batchTaken(taken int) {
 		for _, r := range s.batch {
 			if r.offset >= taken && r.state == stateSent {
 				r.state = stateQueued
-				if !r.isNoted {
+				if !r.hasHint {
 					r.firstSentAt = 0
 				}
 			}
@@ -329,25 +329,25 @@ func (s *session) receive(data []byte) error {
 	isLeader := s.hasNamedItself
 	s.mu.Unlock()
 	if isLeader { // Only now, because no goroutine may hold the mutexes of two sessions.
-		s.link.broker.suspectOthers(s)
+		s.connection.broker.router.suspectOthers(s)
 	}
 	return err
 }
 
 // deliver passes a reply to its call. The caller holds the mutex.
 func (s *session) deliver(r *request, reply wire.Reply) {
-	broker := s.link.broker
-	if r.isLaterRestart && reply.Op == wire.Refused {
+	broker := s.connection.broker
+	if r.isLaterRenewal && reply.Op == wire.Refused {
 		reply.Code = wire.NotActive
 	}
 	switch {
-	case r.isNote:
+	case r.isHint:
 		return
 	case reply.Op == wire.Moved:
-		broker.leave(s.link)
-		broker.setLeader(reply.Slot)
+		broker.router.leave(s.connection)
+		broker.router.setLeader(reply.Slot)
 	case isNotServing(reply):
-		broker.leave(s.link)
+		broker.router.leave(s.connection)
 	}
 	r.state = stateDone
 	s.learn(r, reply)
@@ -361,15 +361,15 @@ func (s *session) deliver(r *request, reply wire.Reply) {
 	default:
 		broker.forget(r)
 		if isGrant(reply.Op) {
-			broker.releaseUnwanted(r.Keys, reply.Token)
+			broker.releaseInBackground(r.Keys, reply.Token)
 		}
 	}
 }
 
 func (s *session) announce(reply wire.Reply) {
-	broker := s.link.broker
-	broker.setLeader(reply.Slot)
-	if reply.Slot != wire.NoSlot && broker.slots.owner(int32(reply.Slot)) == s.link {
+	broker := s.connection.broker
+	broker.router.setLeader(reply.Slot)
+	if reply.Slot != wire.NoSlot && broker.router.slots.owner(int32(reply.Slot)) == s.connection {
 		s.hasNamedItself = true
 	}
 }
@@ -413,13 +413,13 @@ func (s *session) abandon() {
 func (s *session) lose(r *request) {
 	state := r.state
 	r.state = stateDone
-	s.link.broker.forget(r)
+	s.connection.broker.forget(r)
 	switch {
 	case state == stateDone: // Given up.
 	case state == stateSent && r.Kind.IsAcquire():
 		s.withdrawLost(r)
 	case r.isAbandoned && r.isWithdrawal:
-		s.link.broker.exitRelease()
+		s.connection.broker.exitRelease()
 	case state == stateSent:
 		r.finish(lostSent)
 	default:

@@ -61,10 +61,10 @@ func TestFailedWriteLeavesLaterRequestsUnsent(t *testing.T) {
 // brokenSession runs a session on a pipe with the given connection.
 func brokenSession(t *testing.T, conn *failingConn) (*session, net.Conn) {
 	t.Helper()
-	broker := unlinked(t)
+	broker := unconnected(t)
 	ours, theirs := net.Pipe()
 	conn.Conn = ours
-	s := newSession(broker.links[0], conn, wire.Nonce{})
+	s := newSession(broker.router.connections[0], conn, wire.Nonce{})
 	s.countsBytes = true
 	broker.workers.Add(1)
 	go func() { defer broker.workers.Done(); _ = s.serve() }()
@@ -78,8 +78,8 @@ func brokenSession(t *testing.T, conn *failingConn) (*session, net.Conn) {
 // bufferedSession returns a session that takes its connection for one with a send buffer. Nothing runs it.
 func bufferedSession(t *testing.T, conn net.Conn) *session {
 	t.Helper()
-	broker := unlinked(t)
-	s := newSession(broker.links[0], conn, wire.Nonce{})
+	broker := unconnected(t)
+	s := newSession(broker.router.connections[0], conn, wire.Nonce{})
 	s.countsBytes, s.hasSendBuffer = true, true
 	t.Cleanup(func() { conn.Close(); broker.Close() })
 	return s

@@ -20,8 +20,8 @@ type Ticket struct {
 	keys      []string
 	token     uint64
 	grantedAt time.Time
-	term      term
-	hold      *hold // Nil for a plain lock. It replaces term.
+	lease     lease
+	hold      *hold // Nil for a plain lock. It replaces lease.
 
 	mu      sync.Mutex
 	release *releaseCall // The last release. Nil until there is one.
@@ -72,7 +72,7 @@ func (t *Ticket) Domain() Domain {
 // It is never later than the end of the lease at the server, and at most about 2 s earlier. It moves
 // earlier if the machine was suspended, so call it again instead of keeping it. See Context.
 //
-// That of a long hold moves later with each restart of the lease, but never once it has passed.
+// That of a long hold moves later with each renewal of the lease, but never once it has passed.
 func (t *Ticket) ValidBefore() time.Time {
 	end, _ := t.read()
 	return end
@@ -87,7 +87,7 @@ func (t *Ticket) read() (validBefore, now time.Time) {
 		clocks = t.broker.settings.clocks
 	}
 	now, wall := clocks()
-	return t.term.end(now, wall), now
+	return t.lease.end(now, wall), now
 }
 
 // Remaining returns the time until ValidBefore. It is negative afterwards.
@@ -142,7 +142,7 @@ func (t *Ticket) watchHold(work context.Context, end context.CancelCauseFunc) {
 	end(ErrLeaseEnded)
 }
 
-func (t *Ticket) stopRestarts() {
+func (t *Ticket) stopRenewals() {
 	if t.hold != nil {
 		t.hold.stop()
 	}
@@ -193,7 +193,7 @@ func (t *Ticket) Abandon() {
 
 // beginRelease returns the release that is under way or has ended the lock, otherwise a new one.
 func (t *Ticket) beginRelease() (call *releaseCall, isNew bool, err error) {
-	t.stopRestarts()
+	t.stopRenewals()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.release != nil && !t.release.mayRepeat() {
@@ -202,8 +202,8 @@ func (t *Ticket) beginRelease() (call *releaseCall, isNew bool, err error) {
 	if !t.broker.enterRelease() {
 		return nil, false, ErrClosed
 	}
-	if t.release != nil && t.release.stopLeftover != nil {
-		t.release.stopLeftover()
+	if t.release != nil && t.release.stopBackground != nil {
+		t.release.stopBackground()
 	}
 	runtime.SetFinalizer(t, nil)
 	t.release = newReleaseCall(t.broker, t.keys, t.token)

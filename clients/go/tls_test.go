@@ -116,10 +116,10 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 		}
 	}
 	broker.Close()
-	if broker.find(nil) != nil {
+	if broker.router.find(nil) != nil {
 		t.Fatal("a connection is usable")
 	}
-	err := broker.unreachable()
+	err := broker.router.unreachable()
 	expect(t, err, ErrNotConnected)
 	if !strings.Contains(err.Error(), s.address()+": TLS: ") {
 		t.Fatalf("%v does not contain the address and the cause", err)

@@ -28,7 +28,7 @@ func (s *session) giveUp(r *request) requestState {
 // holds the mutex.
 func (s *session) withdraw(r *request) {
 	if !s.confirmsWithdrawals {
-		s.link.broker.retain(r)
+		s.connection.broker.retain(r)
 	}
 	s.sendWithdrawal(r.id)
 }
@@ -36,7 +36,7 @@ func (s *session) withdraw(r *request) {
 // sendWithdrawal queues a withdrawal of the request with that id on this connection. It returns nil if
 // Close does not wait for it any more. The caller holds the mutex.
 func (s *session) sendWithdrawal(id uint64) *request {
-	if !s.link.broker.enterRelease() {
+	if !s.connection.broker.enterRelease() {
 		return nil
 	}
 	keys := []string{wire.WithdrawalKey(s.nonce)}
@@ -54,7 +54,7 @@ func (s *session) sendWithdrawal(id uint64) *request {
 // withdrawLost withdraws an acquire over other connections, because its own has ended. If a caller
 // waits, it gets the result. The caller holds the mutex.
 func (s *session) withdrawLost(r *request) {
-	broker := s.link.broker
+	broker := s.connection.broker
 	if !broker.enterRelease() {
 		r.finish(lostSent)
 		return
@@ -72,7 +72,7 @@ func (s *session) withdrawLost(r *request) {
 		if result == nil {
 			end = lostUnsent
 		}
-		call.stopOrGoOn(result)
+		call.stopOrContinue(result)
 		r.finish(end)
 	}()
 }

@@ -26,7 +26,7 @@ func cancelOne(t *testing.T, broker *Broker, requests <-chan arrival) (request, 
 // earlier replies.
 func settle(t *testing.T, broker *Broker, requests <-chan arrival) {
 	t.Helper()
-	for range broker.links {
+	for range broker.router.connections {
 		done := acquire(background, broker, "k", terms10)
 		request := next(t, requests)
 		if request.Kind != wire.Acquire {

@@ -48,17 +48,17 @@ type Request struct {
 // id, and the nonce is that of the connection that carried the acquire. Protocol, "Withdraw".
 func WithdrawalKey(nonce Nonce) string { return "\x00" + hex.EncodeToString(nonce[:]) }
 
-// NoteSizeBytes is the size of a note's frame.
-const NoteSizeBytes = 28
+// HintSizeBytes is the size of a hint's frame.
+const HintSizeBytes = 28
 
-// Note returns the Release that lets the acquire with the next id keep its place. The times are in
-// microseconds: when that acquire was first sent, and now.
-func Note(first, now uint64) Request {
+// Hint returns the queue position hint, a Release that lets the acquire with the next id keep its place.
+// The times are in microseconds: when that acquire was first sent, and now.
+func Hint(first, now uint64) Request {
 	return Request{Kind: Release, Token: first, Keys: []string{string(binary.BigEndian.AppendUint64([]byte{' '}, now))}}
 }
 
-// Restart returns the ReleaseSet that begins the lease of a grant again. The key is the grant's first.
-func Restart(token uint64, key string) Request {
+// Renewal returns the ReleaseSet that renews the lease of a grant. The key is the grant's first.
+func Renewal(token uint64, key string) Request {
 	return Request{Kind: ReleaseSet, Token: token, Keys: []string{" ", key}}
 }
 

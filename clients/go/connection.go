@@ -14,15 +14,15 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// link maintains one connection: it connects, and reconnects until the broker closes.
-type link struct {
-	broker   *Broker
-	address  string
-	dialer   dialer
-	position int32 // Among the broker's links.
-	identity wire.Identity
-	current  atomic.Pointer[session] // Nil if the link is not usable.
-	hint     chan struct{}           // Gets a value when the node is named as the leader.
+// connection is one address: it dials, authenticates, and reconnects with back-off until the broker closes.
+type connection struct {
+	broker     *Broker
+	address    string
+	dialer     dialer
+	position   int32 // Among the router's connections.
+	identity   wire.Identity
+	current    atomic.Pointer[session] // Nil if the connection is not usable.
+	leaderHint chan struct{}           // Gets a value when the node is named as the leader.
 
 	lastFailure     atomic.Pointer[error]
 	awaitsFirstByte atomic.Bool // Of the hello, without TLS.
@@ -31,16 +31,16 @@ type link struct {
 const noHelloHint = "the server may expect TLS, or a proxy may wait for the client's first byte; " +
 	"in this protocol the server speaks first"
 
-// trouble says why the link is not usable.
-func (l *link) trouble() error {
+// trouble says why the connection is not usable.
+func (c *connection) trouble() error {
 	var now error
 	switch {
-	case l.dialer.isLookingUp.Load():
-		now = fmt.Errorf("the name %s is still being looked up", l.dialer.host)
-	case l.awaitsFirstByte.Load():
+	case c.dialer.isLookingUp.Load():
+		now = fmt.Errorf("the name %s is still being looked up", c.dialer.host)
+	case c.awaitsFirstByte.Load():
 		now = errors.New("no hello yet: " + noHelloHint)
 	}
-	before := l.lastFailure.Load()
+	before := c.lastFailure.Load()
 	switch {
 	case now != nil && before != nil:
 		return fmt.Errorf("%w (before: %w)", now, *before)
@@ -52,22 +52,22 @@ func (l *link) trouble() error {
 	return errors.New("no answer yet; check the address, and that both sides use TLS or neither")
 }
 
-func (l *link) run(ctx context.Context) {
-	backoff := newBackoff(&l.broker.settings.timing)
+func (c *connection) run(ctx context.Context) {
+	backoff := newBackoff(&c.broker.settings.timing)
 	for {
-		session, err := l.connect(ctx)
+		session, err := c.connect(ctx)
 		if err == nil {
 			began := time.Now()
-			err = l.serve(ctx, session)
+			err = c.serve(ctx, session)
 			backoff.sessionLasted(time.Since(began))
 		}
 		failure := err
-		l.lastFailure.Store(&failure)
+		c.lastFailure.Store(&failure)
 		if ctx.Err() != nil {
 			err = ErrClosed
 		}
-		l.broker.settings.listener.disconnected(l.address, err)
-		if !l.rest(ctx, backoff.next()) {
+		c.broker.settings.listener.disconnected(c.address, err)
+		if !c.rest(ctx, backoff.next()) {
 			return
 		}
 	}
@@ -75,13 +75,13 @@ func (l *link) run(ctx context.Context) {
 
 // rest pauses before reconnecting. A leader hint ends the pause, but not before it has lasted
 // backoffMin. It returns false as soon as the context ends.
-func (l *link) rest(ctx context.Context, pause time.Duration) bool {
+func (c *connection) rest(ctx context.Context, pause time.Duration) bool {
 	select {
-	case <-l.hint: // It came before the pause.
+	case <-c.leaderHint: // It came before the pause.
 	default:
 	}
-	least := min(pause, l.broker.settings.timing.backoffMin)
-	return wait(ctx, least, nil) && wait(ctx, pause-least, l.hint)
+	least := min(pause, c.broker.settings.timing.backoffMin)
+	return wait(ctx, least, nil) && wait(ctx, pause-least, c.leaderHint)
 }
 
 // wait returns after the duration or when a value arrives. It returns false as soon as the context
@@ -99,10 +99,10 @@ func wait(ctx context.Context, duration time.Duration, early <-chan struct{}) bo
 	}
 }
 
-// lead tells the link that its node may be the leader.
-func (l *link) lead() {
+// lead tells the connection that its node may be the leader.
+func (c *connection) lead() {
 	select {
-	case l.hint <- struct{}{}:
+	case c.leaderHint <- struct{}{}:
 	default:
 	}
 }
@@ -130,10 +130,10 @@ func (b *backoff) sessionLasted(duration time.Duration) {
 	}
 }
 
-// connect opens a connection, performs the handshake and returns the session.
-func (l *link) connect(ctx context.Context) (*session, error) {
-	settings := l.broker.settings
-	tcp, err := l.dialer.dial(ctx)
+// connect opens a socket, performs the handshake and returns the session.
+func (c *connection) connect(ctx context.Context) (*session, error) {
+	settings := c.broker.settings
+	tcp, err := c.dialer.dial(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w; check the address, and that the server is running", err)
 	}
@@ -143,20 +143,20 @@ func (l *link) connect(ctx context.Context) (*session, error) {
 	if settings.tls != nil {
 		config := settings.tls.Clone()
 		if config.ServerName == "" {
-			config.ServerName = l.dialer.host
+			config.ServerName = c.dialer.host
 		}
 		conn = tls.Client(conn, config)
 	}
-	nonce, err := l.handshake(conn)
+	nonce, err := c.handshake(conn)
 	if err != nil {
 		conn.Close()
 		return nil, err
 	}
-	return newSession(l, conn, nonce), nil
+	return newSession(c, conn, nonce), nil
 }
 
-func (l *link) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
-	settings := l.broker.settings
+func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
+	settings := c.broker.settings
 	if err := conn.SetDeadline(time.Now().Add(settings.timing.handshake)); err != nil {
 		return nonce, err
 	}
@@ -166,16 +166,16 @@ func (l *link) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 		}
 	}
 	var slot uint8
-	l.awaitsFirstByte.Store(settings.tls == nil)
-	nonce, err = l.identity.Handshake(greeting{conn, &l.awaitsFirstByte}, settings.token, func(named uint8) error {
+	c.awaitsFirstByte.Store(settings.tls == nil)
+	nonce, err = c.identity.Handshake(greeting{conn, &c.awaitsFirstByte}, settings.token, func(named uint8) error {
 		slot = named
-		return l.claim(slot, false)
+		return c.claim(slot, false)
 	})
-	if l.awaitsFirstByte.Swap(false) && errors.Is(err, os.ErrDeadlineExceeded) {
+	if c.awaitsFirstByte.Swap(false) && errors.Is(err, os.ErrDeadlineExceeded) {
 		return nonce, fmt.Errorf("no hello within %v: %s", settings.timing.handshake, noHelloHint)
 	}
 	if err == nil || errors.Is(err, wire.ErrRefused) {
-		l.broker.refused.Store(err != nil)
+		c.broker.router.refused.Store(err != nil)
 	}
 	if err == nil {
 		err = conn.SetDeadline(time.Time{})
@@ -183,10 +183,10 @@ func (l *link) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	if err != nil {
 		return nonce, err
 	}
-	return nonce, l.claim(slot, true) // Another link may have got the slot meanwhile.
+	return nonce, c.claim(slot, true) // Another connection may have got the slot meanwhile.
 }
 
-// greeting is a connection during its handshake. It notes when the first byte has come.
+// greeting is a socket during its handshake. It notes when the first byte has come.
 type greeting struct {
 	net.Conn
 	awaitsFirstByte *atomic.Bool
@@ -200,26 +200,26 @@ func (g greeting) Read(buffer []byte) (int, error) {
 	return n, err
 }
 
-func (l *link) claim(slot uint8, serves bool) error {
+func (c *connection) claim(slot uint8, serves bool) error {
 	if slot == wire.NoSlot {
 		return nil
 	}
-	return l.broker.slots.claim(l, slot, serves)
+	return c.broker.router.slots.claim(c, slot, serves)
 }
 
-func (l *link) serve(ctx context.Context, session *session) error {
+func (c *connection) serve(ctx context.Context, session *session) error {
 	stop := context.AfterFunc(ctx, func() { session.conn.Close() })
 	defer stop()
-	l.broker.settings.listener.connected(l.address)
-	l.current.Store(session)
-	l.broker.announceUsable()
+	c.broker.settings.listener.connected(c.address)
+	c.current.Store(session)
+	c.broker.router.announceUsable()
 	return session.serve()
 }
 
-// disable makes the link unusable. It is called before the session's requests end, so that their
-// calls do not choose the link again.
-func (l *link) disable() {
-	l.current.Store(nil)
-	l.broker.leave(l)
-	l.broker.slots.vacate(l)
+// disable makes the connection unusable. It is called before the session's requests end, so that their
+// calls do not choose the connection again.
+func (c *connection) disable() {
+	c.current.Store(nil)
+	c.broker.router.leave(c)
+	c.broker.router.slots.vacate(c)
 }

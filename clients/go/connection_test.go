@@ -40,11 +40,11 @@ func TestBackoffIsRandom(t *testing.T) {
 }
 
 func TestLeaderHintEndsThePause(t *testing.T) {
-	broker := unlinked(t)
+	broker := unconnected(t)
 	rested := make(chan bool, 1)
-	go func() { rested <- broker.links[0].rest(background, time.Hour) }()
+	go func() { rested <- broker.router.connections[0].rest(background, time.Hour) }()
 	for deadline := time.After(testTimeout); ; {
-		broker.setLeader(0) // A hint from before the pause does not count.
+		broker.router.setLeader(0) // A hint from before the pause does not count.
 		select {
 		case <-rested:
 			return
@@ -164,7 +164,7 @@ func TestFollowsTheLeader(t *testing.T) {
 	withdrawal := nextWithdrawal(t, requests, request)
 	withdrawal.from.reply(wire.Reply{Op: wire.NotHeld, ID: withdrawal.ID})
 	expect(t, await(t, done).err, ErrIndeterminate)
-	if broker.leader.Load() != noLeader {
+	if broker.router.leader.Load() != noLeader {
 		t.Fatal("the leader is still known after its connection was lost")
 	}
 	peers[2] = scripts[2].accept()
@@ -200,9 +200,9 @@ func setLeader(t *testing.T, broker *Broker, from *peer, slot uint8) {
 
 func waitLeader(t *testing.T, broker *Broker, want int32) {
 	t.Helper()
-	for deadline := time.Now().Add(testTimeout); broker.leader.Load() != want; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(testTimeout); broker.router.leader.Load() != want; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("leader %d, want %d", broker.leader.Load(), want)
+			t.Fatalf("leader %d, want %d", broker.router.leader.Load(), want)
 		}
 	}
 }

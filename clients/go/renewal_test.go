@@ -10,7 +10,7 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// longHold returns a long hold whose first restart is confirmed, and the requests that follow.
+// longHold returns a long hold whose first renewal is confirmed, and the requests that follow.
 func longHold(t *testing.T, terms AcquireOptions, options ...Option) (*Ticket, <-chan arrival) {
 	t.Helper()
 	_, broker, peers := pair(t, options...)
@@ -18,8 +18,8 @@ func longHold(t *testing.T, terms AcquireOptions, options ...Option) (*Ticket, <
 	done := acquire(background, broker, "a", terms)
 	request := next(t, requests)
 	request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 7})
-	restart := next(t, requests)
-	restart.from.reply(wire.Reply{Op: wire.ReleasedSet, ID: restart.ID})
+	renewal := next(t, requests)
+	renewal.from.reply(wire.Reply{Op: wire.ReleasedSet, ID: renewal.ID})
 	result := await(t, done)
 	expect(t, result.err, nil)
 	return result.ticket, requests
@@ -33,8 +33,8 @@ func TestContextOfALongHoldHasNoDeadlineAndEndsWithItsLoss(t *testing.T) {
 		t.Errorf("it has the deadline %v", deadline)
 	}
 	end := ticket.ValidBefore()
-	restart := next(t, requests)
-	restart.from.reply(wire.Reply{Op: wire.NotHeld, ID: restart.ID})
+	renewal := next(t, requests)
+	renewal.from.reply(wire.Reply{Op: wire.NotHeld, ID: renewal.ID})
 	await(t, work.Done())
 	expect(t, context.Cause(work), ErrLeaseEnded)
 	if !ticket.ValidBefore().Before(end) {
@@ -42,7 +42,7 @@ func TestContextOfALongHoldHasNoDeadlineAndEndsWithItsLoss(t *testing.T) {
 	}
 }
 
-func TestRestartDoesNotReviveAHoldThatASuspensionEnded(t *testing.T) {
+func TestRenewalDoesNotReviveAHoldThatASuspensionEnded(t *testing.T) {
 	var ahead atomic.Int64
 	ticket, _ := longHold(t, AcquireOptions{Lease: time.Minute, HoldMax: time.Hour}, withWallClockAhead(&ahead))
 	ahead.Store(int64(time.Minute))
@@ -50,7 +50,7 @@ func TestRestartDoesNotReviveAHoldThatASuspensionEnded(t *testing.T) {
 		t.Fatalf("%v are left after the suspension", left)
 	}
 	ahead.Store(0)
-	if ticket.hold.confirm(time.Now(), nil) || ticket.hold.needsRestart() || ticket.Remaining() > 0 {
+	if ticket.hold.confirm(time.Now(), nil) || ticket.hold.needsRenewal() || ticket.Remaining() > 0 {
 		t.Error("the hold goes on")
 	}
 }

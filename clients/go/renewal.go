@@ -9,25 +9,25 @@ import (
 	"ticketing.example/ticketing-client/internal/wire"
 )
 
-// hold restarts the lease of a long hold. It does not refer to its ticket, so a forgotten ticket is
+// hold renews the lease of a long hold. It does not refer to its ticket, so a forgotten ticket is
 // still collected.
 type hold struct {
 	broker  *Broker
 	request wire.Request
-	active  context.Context // Ends when the restarts stop for good.
+	active  context.Context // Ends when the renewals stop for good.
 	stop    context.CancelFunc
 	lost    chan struct{} // Closed when the server has said that the token holds nothing.
 
 	// The clock is read under the mutex too, so an end that was seen never moves.
 	mu     sync.Mutex
-	lease  term // From the beginning of the last confirmed restart.
-	bound  term // From the beginning of the first one.
+	lease  lease // From the beginning of the last confirmed renewal.
+	bound  lease // From the beginning of the first one.
 	lostAt time.Time
 }
 
-// beginHold sends the first restart of a grant. After an error, the caller releases the grant.
+// beginHold sends the first renewal of a grant. After an error, the caller releases the grant.
 func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms terms) (*hold, error) {
-	h := &hold{broker: b, request: wire.Restart(token, key), lost: make(chan struct{})}
+	h := &hold{broker: b, request: wire.Renewal(token, key), lost: make(chan struct{})}
 	h.active, h.stop = context.WithCancel(b.open)
 	call := newRepeatedCall(b, h.request)
 	unwatch := context.AfterFunc(ctx, h.stop)
@@ -51,7 +51,7 @@ func beginHold(ctx context.Context, b *Broker, key string, token uint64, terms t
 	return h, nil
 }
 
-// send makes the attempts of one restart. Unlike a release, it never goes on after its time.
+// send makes the attempts of one renewal. Unlike a release, it never continues after its deadline.
 func (h *hold) send(call *releaseCall) error {
 	result, finished := call.run(h.active)
 	call.timer.Stop()
@@ -64,11 +64,11 @@ func (h *hold) send(call *releaseCall) error {
 	return result
 }
 
-// keep restarts the lease until the hold stops.
+// keep renews the lease until the hold stops.
 func (h *hold) keep() {
 	defer h.stop()
 	// Only this goroutine changes the lease's beginning.
-	for wait(h.active, time.Until(h.lease.from.Add(h.lease.length/restartsPerLeaseCount)), nil) && h.needsRestart() {
+	for wait(h.active, time.Until(h.lease.from.Add(h.lease.length/renewalsPerLeaseCount)), nil) && h.needsRenewal() {
 		call := newRepeatedCall(h.broker, h.request)
 		call.hold = h
 		call.deadline, _ = h.read()
@@ -78,8 +78,8 @@ func (h *hold) keep() {
 	}
 }
 
-// needsRestart returns whether a restart could still move the end.
-func (h *hold) needsRestart() bool {
+// needsRenewal returns whether a renewal could still move the end.
+func (h *hold) needsRenewal() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now, wall := h.broker.settings.clocks()
@@ -87,7 +87,7 @@ func (h *hold) needsRestart() bool {
 	return h.active.Err() == nil && now.Before(end) && end.Before(h.bound.end(now, wall))
 }
 
-// confirm applies the result of a restart and returns whether the hold goes on.
+// confirm applies the result of a renewal and returns whether the hold goes on.
 func (h *hold) confirm(began time.Time, result error) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -31,7 +31,7 @@ func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 	short.suspicion = 10 * time.Millisecond
 	broker, _, peers := cluster(t, 3, withTiming(short))
 	setLeader(t, broker, peers[0], 0)
-	idle := broker.links[2].current.Load()
+	idle := broker.router.connections[2].current.Load()
 	acquire(background, broker, "k", terms10)
 	request := arrival{peers[0].read(), peers[0]}
 	setLeader(t, broker, peers[1], 1)
@@ -49,14 +49,14 @@ func TestAnswerEndsASuspicion(t *testing.T) {
 		peers[0].read()
 		setLeader(t, broker, peers[1], 1)
 		probe := nextProbe(t, peers[0])
-		s := broker.links[0].current.Load()
+		s := broker.router.connections[0].current.Load()
 		s.mu.Lock()
 		doubt := suspicion{readCount: s.readCount, due: time.Now().Add(-time.Hour)}
 		s.mu.Unlock()
 		if s.isConfirmed(doubt) {
 			t.Fatal("a late timer has confirmed the suspicion")
 		}
-		if doubt.isRenewed = true; !s.isConfirmed(doubt) {
+		if doubt.isExtended = true; !s.isConfirmed(doubt) {
 			t.Fatal("silence has not confirmed the suspicion")
 		}
 		peers[0].reply(wire.Reply{Op: op, ID: probe.ID, Slot: 1})
@@ -81,7 +81,7 @@ func TestSilenceIsNamedAsTheCause(t *testing.T) {
 // impatient is a timing in which a release is soon reported as unconfirmed, and soon sent again.
 func impatient() timing {
 	short := fast
-	short.releaseWindow, short.leftoverPause = time.Millisecond, time.Millisecond
+	short.releaseWindow, short.backgroundPause = time.Millisecond, time.Millisecond
 	return short
 }
 
@@ -94,7 +94,7 @@ func TestUnconfirmedReleaseGoesOn(t *testing.T) {
 		request := next(t, requests)
 		request.from.reply(wire.Reply{Op: op, ID: request.ID})
 	}
-	eventually(t, "the release ends", func() bool { return ticket.broker.leftovers.Load() == 0 })
+	eventually(t, "the release ends", func() bool { return ticket.broker.backgroundRetries.Load() == 0 })
 	if len(events) != 1 {
 		t.Errorf("%d events", len(events))
 	}
@@ -109,27 +109,27 @@ func TestUnconfirmedWithdrawalGoesOnButDelaysNoClose(t *testing.T) {
 	request.from.Close()
 	nextWithdrawal(t, requests, request)
 	nextWithdrawal(t, requests, request)
-	eventually(t, "the withdrawal is a leftover", func() bool { return broker.leftovers.Load() == 1 })
+	eventually(t, "the withdrawal is a background retry", func() bool { return broker.backgroundRetries.Load() == 1 })
 	await(t, closeInBackground(broker))
 }
 
-func TestLeftoversAreLimited(t *testing.T) {
+func TestBackgroundRetriesAreLimited(t *testing.T) {
 	ticket, _ := held(t, withTiming(impatient()))
-	leftovers := &ticket.broker.leftovers
-	for range []int{1, 2, 3} { // Each call replaces the leftover of the one before.
+	backgroundRetries := &ticket.broker.backgroundRetries
+	for range []int{1, 2, 3} { // Each call replaces the background retry of the one before.
 		expect(t, ticket.Release(background), ErrReleaseUnconfirmed)
-		eventually(t, "one leftover", func() bool { return leftovers.Load() == 1 })
+		eventually(t, "one background retry", func() bool { return backgroundRetries.Load() == 1 })
 	}
-	leftovers.Add(leftoverCountMax)
+	backgroundRetries.Add(backgroundRetryCountMax)
 	expect(t, ticket.Release(background), ErrReleaseUnconfirmed)
-	if ticket.release.stopLeftover != nil {
+	if ticket.release.stopBackground != nil {
 		t.Error("a release goes on beyond the limit")
 	}
 	short := impatient()
-	short.leftover = 5 * time.Millisecond
+	short.backgroundWindow = 5 * time.Millisecond
 	brief, _ := held(t, withTiming(short))
 	expect(t, brief.Release(background), ErrReleaseUnconfirmed)
-	eventually(t, "the leftover ends", func() bool { return brief.broker.leftovers.Load() == 0 })
+	eventually(t, "the background retry ends", func() bool { return brief.broker.backgroundRetries.Load() == 0 })
 }
 
 func closeInBackground(broker *Broker) <-chan error {

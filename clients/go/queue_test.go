@@ -28,23 +28,23 @@ func (p *peer) read() wiretest.Request {
 	return request
 }
 
-func TestNoteHasTheBytesOfTheProtocol(t *testing.T) {
-	note := wire.Note(1_000_000, 4_500_000)
-	frame := note.Append(nil, 1)
-	if got := fmt.Sprintf("%x", frame); got != "520019"+"0000000000000001"+"00000000000f4240"+"20"+"000000000044aa20" || len(frame) != wire.NoteSizeBytes {
+func TestHintHasTheBytesOfTheProtocol(t *testing.T) {
+	hint := wire.Hint(1_000_000, 4_500_000)
+	frame := hint.Append(nil, 1)
+	if got := fmt.Sprintf("%x", frame); got != "520019"+"0000000000000001"+"00000000000f4240"+"20"+"000000000044aa20" || len(frame) != wire.HintSizeBytes {
 		t.Error(got)
 	}
 }
 
-func TestLineClock(t *testing.T) {
+func TestHintClock(t *testing.T) {
 	now := time.Now()
-	clock, later := lineClock{origin: now}, now.Add(time.Millisecond)
+	clock, later := hintClock{origin: now}, now.Add(time.Millisecond)
 	if got := fmt.Sprint(clock.take(now), clock.take(now), clock.read(now), clock.read(later), clock.take(later)); got != "1 2 2 1000 1000" {
 		t.Error(got)
 	}
 }
 
-func TestAcquireIsSentAgainBehindANote(t *testing.T) {
+func TestAcquireIsSentAgainBehindAHint(t *testing.T) {
 	broker, peer := leader(t)
 	done := acquire(background, broker, "k", terms10)
 	request := peer.read()
@@ -52,22 +52,22 @@ func TestAcquireIsSentAgainBehindANote(t *testing.T) {
 	// If these answers counted, the client would follow another leader, or stop suspecting this one.
 	for _, answer := range []wire.Reply{{Op: wire.Moved, Slot: 2}, {Op: wire.NotHeld}, {Op: wire.Indeterminate}} {
 		peer.reply(wire.Reply{Op: wire.Moved, ID: request.ID, Slot: 1})
-		note := peer.read()
+		hint := peer.read()
 		request = peer.read()
 		if first == 0 {
-			first = note.Token
+			first = hint.Token
 		}
-		if !isNote(note) || note.ID+1 != request.ID || note.Token != first || first == 0 || binary.BigEndian.Uint64([]byte(note.Keys[0][1:])) < first {
-			t.Fatalf("sent %+v and %+v", note, request)
+		if !isHint(hint) || hint.ID+1 != request.ID || hint.Token != first || first == 0 || binary.BigEndian.Uint64([]byte(hint.Keys[0][1:])) < first {
+			t.Fatalf("sent %+v and %+v", hint, request)
 		}
-		answer.ID = note.ID
+		answer.ID = hint.ID
 		peer.reply(answer)
 	}
 	peer.reply(wire.Reply{Op: wire.TimedOut, ID: request.ID})
 	expect(t, await(t, done).err, ErrTimeout)
 }
 
-func TestImmediateTryHasNoNote(t *testing.T) {
+func TestImmediateTryHasNoHint(t *testing.T) {
 	broker, peer := leader(t)
 	acquire(background, broker, "k", AcquireOptions{Lease: time.Second})
 	peer.reply(wire.Reply{Op: wire.Moved, ID: peer.read().ID, Slot: 1})
@@ -82,7 +82,7 @@ func TestCallsThatWaitForAConnectionKeepTheirOrder(t *testing.T) {
 	broker := open(t, s)
 	for i := int32(0); i < count; i++ {
 		acquire(background, broker, fmt.Sprint(i), terms10)
-		eventually(t, "the call waits", func() bool { return broker.line.length.Load() == i+1 })
+		eventually(t, "the call waits", func() bool { return broker.router.waiting.length.Load() == i+1 })
 	}
 	peer := s.accept()
 	for i := 0; i < count; i++ {
@@ -92,17 +92,17 @@ func TestCallsThatWaitForAConnectionKeepTheirOrder(t *testing.T) {
 	}
 }
 
-func TestLineIsOrderedByBeginning(t *testing.T) {
-	var l line
+func TestWaitQueueIsOrderedByBeginning(t *testing.T) {
+	var q waitQueue
 	now := time.Now()
-	third, first, second := l.join(now.Add(2)), l.join(now), l.join(now.Add(1))
-	l.leave(second)
-	if !l.isFirst(first) {
+	third, first, second := q.join(now.Add(2)), q.join(now), q.join(now.Add(1))
+	q.leave(second)
+	if !q.isFirst(first) {
 		t.Fatal("the earliest call is not the first")
 	}
-	l.leave(first)
+	q.leave(first)
 	await(t, third.woken)
-	if l.leave(third); !l.isEmpty() {
-		t.Fatal("the line is not empty")
+	if q.leave(third); !q.isEmpty() {
+		t.Fatal("the queue is not empty")
 	}
 }

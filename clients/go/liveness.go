@@ -8,8 +8,8 @@ import (
 
 var errSilent = errors.New("the connection went silent; check that the server is running and reachable")
 
-// silence is what a session knows about whether its server is still there. The session's mutex guards it.
-type silence struct {
+// liveness is what a session knows about whether its server is still there. The session's mutex guards it.
+type liveness struct {
 	receivedAt time.Time // When bytes last arrived.
 	readCount  uint64
 	owedSince  time.Time   // When the first release, withdrawal or probe since then was sent. Zero if none was.
@@ -20,13 +20,13 @@ type silence struct {
 
 // suspicion closes a connection unless a byte arrives by its due time.
 type suspicion struct {
-	readCount uint64
-	due       time.Time
-	owedSince time.Time // If it is not zero, all connections are closed that have been silent since then.
-	isRenewed bool
+	readCount  uint64
+	due        time.Time
+	owedSince  time.Time // If it is not zero, all connections are closed that have been silent since then.
+	isExtended bool
 }
 
-func (s *silence) heard(now time.Time) {
+func (s *liveness) heard(now time.Time) {
 	s.receivedAt, s.owedSince = now, time.Time{}
 	s.readCount++
 }
@@ -37,14 +37,14 @@ func (s *session) expectAnswer(now time.Time) {
 		s.owedSince = now
 	}
 	if s.sweeper == nil {
-		s.sweeper = time.AfterFunc(s.link.broker.settings.timing.silence, s.sweep)
+		s.sweeper = time.AfterFunc(s.connection.broker.settings.timing.silence, s.sweep)
 	}
 }
 
 func (s *session) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	timing := &s.link.broker.settings.timing
+	timing := &s.connection.broker.settings.timing
 	if !s.owedSince.IsZero() && !s.ended && !s.isTrusted {
 		if left := timing.silence - time.Since(s.owedSince); left > 0 {
 			s.sweeper.Reset(left)
@@ -66,7 +66,7 @@ func (s *session) suspectIfAsked() {
 	if s.probe == nil {
 		s.sendProbe()
 	}
-	s.suspect(s.link.broker.settings.timing.suspicion, suspicion{})
+	s.suspect(s.connection.broker.settings.timing.suspicion, suspicion{})
 }
 
 // suspect closes the connection after that time, unless a byte arrives. The caller holds the mutex.
@@ -77,7 +77,7 @@ func (s *session) suspect(after time.Duration, doubt suspicion) {
 			return
 		}
 		if !doubt.owedSince.IsZero() {
-			s.link.broker.closeSilent(doubt.owedSince)
+			s.connection.broker.router.closeSilent(doubt.owedSince)
 		}
 		s.closeAsSilent()
 	})
@@ -89,10 +89,10 @@ func (s *session) isConfirmed(doubt suspicion) bool {
 	if s.ended || s.readCount != doubt.readCount {
 		return false
 	}
-	// A late timer means that the program stood still. Its reader has had no chance either.
-	if late := time.Since(doubt.due); late > readerDelayMax && !doubt.isRenewed {
-		doubt.isRenewed = true
-		s.suspect(min(late, s.link.broker.settings.timing.suspicion), doubt)
+	// A late timer means that the program was paused. Its reader has had no chance either.
+	if late := time.Since(doubt.due); late > readerDelayMax && !doubt.isExtended {
+		doubt.isExtended = true
+		s.suspect(min(late, s.connection.broker.settings.timing.suspicion), doubt)
 		return false
 	}
 	return true

@@ -1,0 +1,149 @@
+package ticketing
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ticketing.example/ticketing-client/internal/wire"
+)
+
+// noLeader is the value of router.leader if no leader is known.
+const noLeader = -1
+
+// router chooses the connection for a request, tracks the leader, and queues acquires while no connection
+// is usable. It stays with one connection for as long as it can, so that calls keep their order.
+type router struct {
+	settings    *settings
+	connections []*connection
+	slots       slots
+	waiting     waitQueue
+	preferred   atomic.Int32 // The position of the connection that took the last request, or of the next in turn.
+	leader      atomic.Int32 // Slot, or noLeader.
+	refused     atomic.Bool  // The token was refused in the last handshake that got a verdict.
+
+	mu     sync.Mutex
+	usable chan struct{} // Closed and replaced when a connection becomes usable.
+}
+
+func newRouter(settings *settings) *router {
+	r := &router{settings: settings, usable: make(chan struct{})}
+	r.leader.Store(noLeader)
+	return r
+}
+
+// choose returns a usable session, or a channel that is closed when a connection becomes usable.
+func (r *router) choose(avoid []*session) (*session, <-chan struct{}) {
+	if s := r.find(avoid); s != nil {
+		return s, nil
+	}
+	usable := r.usableSignal()
+	if s := r.find(avoid); s != nil {
+		return s, nil
+	}
+	return nil, usable
+}
+
+// find returns a usable session: the leader's if it is known, otherwise the one that took the last
+// request, otherwise the next in turn. If possible, it is none of those to avoid. It returns nil if
+// none is usable.
+func (r *router) find(avoid []*session) *session {
+	last := r.preferred.Load()
+	start := last
+	if leader := r.slots.owner(r.leader.Load()); leader != nil && leader.current.Load() != nil {
+		start = leader.position
+	}
+	var chosen *session
+	for i := range r.connections {
+		s := r.connections[(int(start)+i)%len(r.connections)].current.Load()
+		if s != nil && !slices.Contains(avoid, s) {
+			chosen = s
+			break
+		}
+		if chosen == nil {
+			chosen = s
+		}
+	}
+	if chosen != nil && chosen.connection.position != last {
+		r.preferred.CompareAndSwap(last, chosen.connection.position)
+	}
+	return chosen
+}
+
+func (r *router) setLeader(slot uint8) {
+	if slot == wire.NoSlot {
+		r.leader.Store(noLeader)
+		return
+	}
+	r.leader.Store(int32(slot))
+	r.slots.hurry(slot, r.connections)
+}
+
+// leave lets the next connection in turn take over, if this one takes the requests.
+func (r *router) leave(c *connection) {
+	if leader := r.leader.Load(); r.slots.owner(leader) == c {
+		r.leader.CompareAndSwap(leader, noLeader)
+	}
+	r.preferred.CompareAndSwap(c.position, (c.position+1)%int32(len(r.connections)))
+}
+
+// suspectOthers is called when a node has named itself as the leader.
+func (r *router) suspectOthers(leader *session) {
+	for _, c := range r.connections {
+		if s := c.current.Load(); s != nil && s != leader {
+			s.suspectIfAsked()
+		}
+	}
+}
+
+// closeSilent closes the sessions that have received nothing since then, because one was closed for
+// that. Idle ones have no other way to notice.
+func (r *router) closeSilent(since time.Time) {
+	for _, c := range r.connections {
+		if s := c.current.Load(); s != nil {
+			s.closeIfSilent(since)
+		}
+	}
+}
+
+func (r *router) announceUsable() {
+	r.waiting.wakeFirst()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.usable)
+	r.usable = make(chan struct{})
+}
+
+// usableSignal returns a channel that is closed when a connection becomes usable. Get it before you check
+// whether one is.
+func (r *router) usableSignal() <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.usable
+}
+
+// unreachable returns the error of a call that found no usable connection.
+func (r *router) unreachable() error {
+	if r.refused.Load() {
+		return unauthorized(r.settings.token)
+	}
+	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(r.connections))
+}
+
+// troubles says why these connections are not usable, each cause once.
+func troubles(connections []*connection) error {
+	var all error
+	seen := make(map[string]bool)
+	for _, c := range connections {
+		one := fmt.Errorf("%s: %w", c.address, c.trouble())
+		if all == nil {
+			all = one
+		} else if !seen[one.Error()] {
+			all = fmt.Errorf("%w; %w", all, one)
+		}
+		seen[one.Error()] = true
+	}
+	return all
+}
