@@ -130,7 +130,11 @@ func (s *session) serve() error {
 	return err
 }
 
-// submit queues a request, and writes it if the connection is idle and its last write was not shared. It returns false if the session has ended.
+// submit queues a request, and writes it if the connection is idle and its last write was not shared. It
+// returns false if the session has ended.
+//
+// A caller that writes takes the writer's steps, runs no code of the program meanwhile, and never reads. So
+// a caller that is held up is the same as a writer that is held up: the reader still delivers every answer.
 func (s *session) submit(r *request) bool {
 	s.mu.Lock()
 	if s.ended {

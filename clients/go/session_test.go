@@ -205,3 +205,31 @@ func TestFailedWriteOfACallerEndsTheSession(t *testing.T) {
 		t.Error("a request counts as sent")
 	}
 }
+
+// The reader neither waits for a caller that is held up after its bytes have left, nor takes that for silence.
+func TestCallerThatIsHeldUpInItsWriteKeepsItsAnswerAndTheConnection(t *testing.T) {
+	conn := newGatedConn()
+	var server net.Conn
+	conn.Conn, server = net.Pipe()
+	s := bufferedSession(t, conn)
+	served := serveInBackground(s)
+	answers := make(chan *request, 1)
+	go s.submit(releaseOf("k1", answers))
+	await(t, conn.writes)
+	(&peer{t: t, Conn: server}).reply(wire.Reply{Op: wire.Released, ID: 1})
+	if result, definite := releaseOutcome(await(t, answers)); result != nil || !definite {
+		t.Errorf("the release ended with %v, definite: %v", result, definite)
+	}
+	s.mu.Lock()
+	if !s.owedSince.IsZero() {
+		t.Error("the liveness check still waits for an answer")
+	}
+	s.mu.Unlock()
+	close(conn.results)
+	s.submit(releaseOf("k2", answers))
+	if second := await(t, conn.writes); !bytes.Equal(second, releaseOf("k2", nil).Append(nil, 2)) {
+		t.Errorf("wrote %q", second)
+	}
+	conn.Close()
+	await(t, served)
+}
