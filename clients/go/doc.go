@@ -23,7 +23,7 @@
 //
 // Every error matches one of the Err variables with errors.Is. They say what is known about the
 // lock. After ErrIndeterminate, the server may have granted the lock: do not enter the critical
-// section.
+// section. IsRetryable says whether another acquire is safe and may succeed.
 //
 // # Time
 //

@@ -67,6 +67,21 @@ var (
 		"upgrade all nodes and set TICKETING_LONG_HOLDS")
 )
 
+// retryable lists the errors after which another acquire is safe and may succeed.
+var retryable = []error{
+	ErrTimeout, ErrBusy, ErrClientCapacity, ErrNotConnected, ErrNoLeader, ErrInsufficientLease, ErrIndeterminate,
+}
+
+// IsRetryable reports whether the work has not begun, and another acquire is safe and may succeed. That is
+// true of ErrTimeout, ErrBusy, ErrClientCapacity, ErrNotConnected, ErrNoLeader, ErrInsufficientLease and
+// ErrIndeterminate, also if they are wrapped. It is false of nil and of all other errors, and of
+// ErrLeaseEnded in particular, because that work has run.
+func IsRetryable(err error) bool {
+	matches := func(target error) bool { return errors.Is(err, target) }
+	// These two may carry a retryable error of another call: as the context's cause, or as the work's error.
+	return !matches(ErrCancelled) && !matches(ErrLeaseEnded) && slices.ContainsFunc(retryable, matches)
+}
+
 // Code says why the server rejected a request.
 type Code uint8
 

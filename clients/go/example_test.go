@@ -23,8 +23,8 @@ func ExampleOpen() {
 		Lease: 30 * time.Second,
 	})
 	switch {
-	case errors.Is(err, ticketing.ErrTimeout):
-		log.Print("another process holds the lock")
+	case ticketing.IsRetryable(err):
+		log.Print("not held, try again later: ", err)
 	case err != nil:
 		log.Fatal(err)
 	default:

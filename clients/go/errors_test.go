@@ -1,0 +1,47 @@
+package ticketing
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"testing"
+)
+
+func TestIsRetryableAgreesWithTheVectors(t *testing.T) {
+	byName := map[string]error{
+		"InvalidInput": ErrInvalidInput, "ClientCapacity": ErrClientCapacity, "Cancelled": ErrCancelled,
+		"Closed": ErrClosed, "Timeout": ErrTimeout, "Busy": ErrBusy, "NotConnected": ErrNotConnected,
+		"Unauthorized": ErrUnauthorized, "NoLeader": ErrNoLeader, "Rejected": &RejectedError{Code: CodeBadKey},
+		"InsufficientLease": ErrInsufficientLease, "HoldRefused": ErrHoldRefused, "LeaseEnded": ErrLeaseEnded,
+		"Indeterminate": ErrIndeterminate, "ReleaseUnconfirmed": ErrReleaseUnconfirmed,
+	}
+	data, err := os.ReadFile("../../vectors/inputs/errors.json")
+	expect(t, err, nil)
+	var cases []struct {
+		Error     string
+		Retryable bool
+	}
+	expect(t, json.Unmarshal(data, &cases), nil)
+	if len(cases) != len(byName) {
+		t.Errorf("%d cases for %d errors", len(cases), len(byName))
+	}
+	for _, c := range cases {
+		err, ok := byName[c.Error]
+		if !ok || IsRetryable(err) != c.Retryable || IsRetryable(fmt.Errorf("wrapped: %w", err)) != c.Retryable {
+			t.Errorf("%s (%v): want retryable %v", c.Error, err, c.Retryable)
+		}
+	}
+}
+
+func TestOtherErrorsAreNotRetryableWhateverTheyCarry(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(background)
+	cancel(ErrTimeout) // As an errgroup does when another of its acquires has failed.
+	for _, err := range []error{nil, io.EOF, ErrNotHeld, cancelled(ctx), errors.Join(ErrLeaseEnded, ErrTimeout)} {
+		if IsRetryable(err) {
+			t.Errorf("%v is retryable", err)
+		}
+	}
+}
