@@ -28,6 +28,9 @@ type releaseCall struct {
 	session  *session        // Of the last attempt.
 	silent   []*session      // Sessions that have not answered an attempt in time.
 
+	// How many attempts may have taken effect: all but those that were never sent, or were refused.
+	uncertain int
+
 	isWithdrawal bool
 	hold         *hold     // Of a renewal, except the first.
 	grantedAt    time.Time // When the client received the grant. Of a release only.
@@ -140,6 +143,9 @@ func (c *releaseCall) run(ctx context.Context) (result error, finished bool) {
 	for {
 		select {
 		case r := <-c.answers:
+			if hadNoEffect(r) {
+				c.uncertain--
+			}
 			if result, definite := releaseOutcome(r); definite {
 				return result, true
 			}
@@ -186,6 +192,7 @@ func (c *releaseCall) send() {
 	}
 	c.current = &request{Request: c.request, isWithdrawal: c.isWithdrawal, isLaterRenewal: c.hold != nil, answers: c.answers}
 	if c.session.submit(c.current) {
+		c.uncertain++
 		c.arm(c.broker.settings.timing.releaseAttempt)
 	} else {
 		c.current = nil
@@ -207,6 +214,12 @@ func (c *releaseCall) arm(duration time.Duration) {
 	}
 	c.timer.Stop()
 	c.timer.Reset(duration)
+}
+
+// hadNoEffect returns whether an attempt that has ended has certainly released nothing.
+func hadNoEffect(r *request) bool {
+	op := r.reply.Op
+	return r.end == lostUnsent || r.end == replied && (op == wire.NotHeld || op == wire.Moved || op == wire.Refused)
 }
 
 // releaseOutcome turns the end of a request into the outcome of the release. If it is not definite, the

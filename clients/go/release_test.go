@@ -54,6 +54,22 @@ func TestReleaseAnswers(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAttemptWithAnUnknownOutcomeMayHaveReleased(t *testing.T) {
+	for _, first := range []wire.Reply{{Op: wire.Indeterminate}, {Op: wire.Refused, Code: wire.NotActive}} {
+		ticket, requests := held(t)
+		done := release(background, ticket)
+		for _, reply := range []wire.Reply{first, {Op: wire.NotHeld}} {
+			request := next(t, requests)
+			reply.ID = request.ID
+			request.from.reply(reply)
+		}
+		expect(t, await(t, done), ErrNotHeld)
+		if got := ticket.mayHaveReleased(); got != (first.Op == wire.Indeterminate) {
+			t.Errorf("after %c, an earlier attempt may have released the lock: %v", first.Op, got)
+		}
+	}
+}
+
 // Concurrent releases of one ticket send one request, and all of them get its result.
 func TestConcurrentReleasesSendOneRequest(t *testing.T) {
 	ticket, requests := held(t)

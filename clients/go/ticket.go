@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"ticketing.example/ticketing-client/internal/adapter"
 )
 
 // Ticket is a held lock. It is safe for concurrent use. If the garbage collector finds a ticket
@@ -206,7 +208,22 @@ func (t *Ticket) beginRelease() (call *releaseCall, isNew bool, err error) {
 		t.release.stopBackground()
 	}
 	runtime.SetFinalizer(t, nil)
-	t.release = newReleaseCall(t.broker, t.keys, t.token)
-	t.release.grantedAt = t.grantedAt
-	return t.release, true, nil
+	call = newReleaseCall(t.broker, t.keys, t.token)
+	call.grantedAt = t.grantedAt
+	if t.release != nil {
+		call.uncertain = 1 // The release before it has failed without a definite answer.
+	}
+	t.release = call
+	return call, true, nil
+}
+
+func init() {
+	adapter.MayHaveReleased = func(ticket any) bool { return ticket.(*Ticket).mayHaveReleased() }
+}
+
+// mayHaveReleased is asked after Release has returned ErrNotHeld. That release is the ticket's last.
+func (t *Ticket) mayHaveReleased() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.release.uncertain > 0
 }

@@ -11,12 +11,19 @@ import (
 	"time"
 
 	"ticketing.example/ticketing-client"
+	"ticketing.example/ticketing-client/internal/adapter"
 )
 
 const (
 	leaseDefault = 30 * time.Second
 	leaseMax     = 250 * time.Second
 	holdMaxMax   = 30 * 24 * time.Hour
+
+	// turnWaitMax is how long a job waits while the broker is at its pending limit. It is short, because a job
+	// that gets its lock after the minimum hold of another host's run would run twice.
+	turnWaitMax = 5 * time.Second
+	// turnPause is the time between its attempts.
+	turnPause = 10 * time.Millisecond
 )
 
 var (
@@ -72,9 +79,14 @@ func checkTime(name string, value, least, most time.Duration) error {
 	return nil
 }
 
-// acquire returns ErrTaken if the wait ends, and logs other errors.
+// acquire waits its turn if many jobs are due at once. It returns ErrTaken if the wait ends, and logs other errors.
 func (h holds) acquire(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
+	began := time.Now()
 	ticket, err := h.broker.Acquire(ctx, key, options)
+	for errors.Is(err, ticketing.ErrClientCapacity) && time.Since(began) < turnWaitMax {
+		time.Sleep(turnPause)
+		ticket, err = h.broker.Acquire(ctx, key, options)
+	}
 	if errors.Is(err, ticketing.ErrTimeout) {
 		return nil, ErrTaken
 	}
@@ -110,6 +122,9 @@ func (h holds) release(ctx context.Context, lock *held) error {
 	<-lock.watched
 	wasValid := lock.ticket.Remaining() > 0
 	err := lock.ticket.Release(context.WithoutCancel(ctx))
+	if wasValid && errors.Is(err, ticketing.ErrNotHeld) && adapter.MayHaveReleased(lock.ticket) {
+		return nil // Only the answer to the release was lost.
+	}
 	if err != nil && wasValid {
 		h.Logger.Error("ticketing: the release has failed", "key", lock.ticket.Key(), "token", lock.ticket.Token(), "error", err)
 	}

@@ -37,10 +37,10 @@ type host struct {
 	log  logLines
 }
 
-// adapter returns the option for a scheduler and the task for its job.
-type adapter func(*testing.T, *ticketing.Broker, Options, Work) (gocron.SchedulerOption, gocron.Task)
+// setup returns the option for a scheduler and the task for its job.
+type setup func(*testing.T, *ticketing.Broker, Options, Work) (gocron.SchedulerOption, gocron.Task)
 
-var adapters = map[string]adapter{
+var adapters = map[string]setup{
 	"Locker": func(t *testing.T, b *ticketing.Broker, o Options, work Work) (gocron.SchedulerOption, gocron.Task) {
 		locker, err := NewLocker(b, 10*time.Second, o)
 		check(t, err)
@@ -54,7 +54,7 @@ var adapters = map[string]adapter{
 }
 
 // startHost runs the job once, at once.
-func startHost(t *testing.T, s *server, adapter adapter, work Work) host {
+func startHost(t *testing.T, s *server, adapter setup, work Work) host {
 	h := host{make(chan error, 1), make(logLines, 16)}
 	options := Options{Lease: 3 * time.Second, HoldMax: time.Hour, Logger: slog.New(slog.NewTextHandler(h.log, nil))}
 	option, task := adapter(t, s.connect(), options, work)
@@ -88,7 +88,7 @@ func expect(t *testing.T, err, want error) {
 	}
 }
 
-func eachAdapter(t *testing.T, test func(*testing.T, adapter)) {
+func eachAdapter(t *testing.T, test func(*testing.T, setup)) {
 	t.Parallel()
 	for name, adapter := range adapters {
 		t.Run(name, func(t *testing.T) {
@@ -98,7 +98,7 @@ func eachAdapter(t *testing.T, test func(*testing.T, adapter)) {
 	}
 }
 
-func threeHosts(t *testing.T, adapter adapter, length time.Duration) {
+func threeHosts(t *testing.T, adapter setup, length time.Duration) {
 	s := startServer(t, true)
 	work := func(ctx context.Context, _ *ticketing.Ticket) error {
 		select {
@@ -120,17 +120,17 @@ func threeHosts(t *testing.T, adapter adapter, length time.Duration) {
 }
 
 func TestThreeHostsRunAnInstantJobOnce(t *testing.T) {
-	eachAdapter(t, func(t *testing.T, adapter adapter) { threeHosts(t, adapter, 0) })
+	eachAdapter(t, func(t *testing.T, adapter setup) { threeHosts(t, adapter, 0) })
 }
 
 func TestThreeHostsRunAJobLongerThanTheLeaseOnce(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("TICKETING_TEST_JOB_SECONDS"), "5") + "s")
 	check(t, err)
-	eachAdapter(t, func(t *testing.T, adapter adapter) { threeHosts(t, adapter, length) })
+	eachAdapter(t, func(t *testing.T, adapter setup) { threeHosts(t, adapter, length) })
 }
 
 func TestLostHoldEndsTheJobAndIsLogged(t *testing.T) {
-	eachAdapter(t, func(t *testing.T, adapter adapter) {
+	eachAdapter(t, func(t *testing.T, adapter setup) {
 		s := startServer(t, true)
 		tickets := make(chan *ticketing.Ticket, 1)
 		h := startHost(t, s, adapter, func(ctx context.Context, ticket *ticketing.Ticket) error {
@@ -149,7 +149,7 @@ func TestLostHoldEndsTheJobAndIsLogged(t *testing.T) {
 }
 
 func TestDefaultServerSkipsTheJobAndNamesTheSetting(t *testing.T) {
-	eachAdapter(t, func(t *testing.T, adapter adapter) {
+	eachAdapter(t, func(t *testing.T, adapter setup) {
 		h := startHost(t, startServer(t, false), adapter, func(context.Context, *ticketing.Ticket) error { return nil })
 		expect(t, await(t, h.ends, patience), errSkipped)
 		if line := await(t, h.log, patience); !strings.Contains(line, "TICKETING_LONG_HOLDS") {
