@@ -19,7 +19,8 @@ scripts/public-api.sh
 go test -race -vet=off -count=1 -v ./...
 # The README's metrics need Prometheus, in a module of its own.
 go -C metrics test -count=1 -v ./...
-../scripts/run_examples.py . testdata/released/*.md
+# Each release gets servers of its own, because the minimum hold of one's gocron job would skip that of the next.
+for page in testdata/released/*.md; do ../scripts/run_examples.py . "$page"; done
 
 # The adapter for gocron is a module of its own too.
 cd gocron
