@@ -125,6 +125,7 @@ class BaseTicket:
         if self._lease_end is not None:
             self._lease_end.cancel()
         self._release = engine.release(self._keys, grant.token, grant.received_at, now, promise)
+        self._release.follows_failure = call is not None
 
     # In any thread.
 
@@ -196,6 +197,10 @@ class BaseTicket:
         """Whether the lease has ended before the lock was released."""
         return self._release is None and self.remaining <= 0
 
+    def _may_have_released(self) -> bool:
+        """Whether a release that found the lock gone may have freed it in an earlier attempt."""
+        return self._release is not None and self._release.may_have_released
+
     def _end_block(
         self, error: BaseException | None, has_overrun: bool, outcome: bool | TicketingError
     ) -> None:
@@ -205,7 +210,7 @@ class BaseTicket:
         """
         if has_overrun and error is None:
             raise LeaseEndedError
-        if outcome is False:
-            LOGGER.warning("%r was no longer held when it was released", self)
-        elif outcome is not True:
+        if isinstance(outcome, TicketingError):
             LOGGER.warning("%r was not released and ends with its lease: %s", self, outcome)
+        elif not outcome and (has_overrun or not self._may_have_released()):
+            LOGGER.warning("%r was no longer held when it was released", self)

@@ -19,7 +19,16 @@ class ReleaseOwner(Protocol):
 class ReleaseCall:
     """A release. After 5 s without a definite answer it fails, and continues in the background."""
 
-    __slots__ = ("_background", "_loop", "_owner", "_waiters", "granted_at", "keys", "outcome")
+    __slots__ = (
+        "_background",
+        "_loop",
+        "_owner",
+        "_waiters",
+        "follows_failure",
+        "granted_at",
+        "keys",
+        "outcome",
+    )
 
     def __init__(
         self,
@@ -38,6 +47,8 @@ class ReleaseCall:
         #: True if the lock was released, False if it was no longer held. An error is not kept: it
         #: refers to its callers, which refer to the ticket.
         self.outcome: bool | None = None
+        #: Whether an earlier release of the same ticket has ended with an error.
+        self.follows_failure = False
         #: None after the end of the call.
         self._waiters: list[Promise[bool | TicketingError]] | None = []
 
@@ -55,6 +66,11 @@ class ReleaseCall:
     def failed(self) -> bool:
         """Whether the call has ended with an error."""
         return self._waiters is None and self.outcome is None
+
+    @property
+    def may_have_released(self) -> bool:
+        """Whether an outcome of False may be due to an earlier attempt that freed the lock."""
+        return self.follows_failure or self._loop.may_have_acted
 
     def begin(self, deadline: float, now: float) -> None:
         """Start the call."""

@@ -44,6 +44,7 @@ class RetryLoop:
         "_silent",
         "_timers",
         "_token",
+        "_uncertain",
         "_withdraws",
         "began_at",
         "connection",
@@ -90,8 +91,15 @@ class RetryLoop:
         self._silent: tuple[Session[Request], ...] = ()
         self._pauses: Pauses | None = None
         self._is_in_background = False
+        #: How many attempts were sent, and are not known to have changed nothing.
+        self._uncertain = 0
         #: None unless the loop runs.
         self._ended: Ended | None = None
+
+    @property
+    def may_have_acted(self) -> bool:
+        """Whether the server may have carried out an attempt, even if it answered another N."""
+        return self._uncertain > 0
 
     def begin(self, ended: Ended, deadline: float, now: float) -> None:
         """Make the first attempt. `ended` is called once, unless the loop is stopped before."""
@@ -134,6 +142,7 @@ class RetryLoop:
     def send(self, session: Session[Request], now: float) -> bytes:
         """Encode the request."""
         self.session = session
+        self._uncertain += 1
         return session.release(self, self._token, self._keys)
 
     def answered(
@@ -142,6 +151,8 @@ class RetryLoop:
         """End the loop after a definite answer. Otherwise retry."""
         if self._withdraws:
             session.withdrawal_answered(op)
+        if op in (wire.NOT_HELD, wire.MOVED, wire.REFUSED):
+            self._uncertain -= 1
         if op in wire.RELEASES:
             self._finish(True, now)
         elif op == wire.NOT_HELD:
