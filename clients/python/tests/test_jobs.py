@@ -4,19 +4,25 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
+import pickle
 import queue
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import celery_jobs
 import pytest
+import stored_jobs
 from apscheduler.events import EVENT_JOB_ERROR, EVENT_JOB_EXECUTED
+from apscheduler.jobstores.sqlalchemy import SQLAlchemyJobStore
 from apscheduler.schedulers.asyncio import AsyncIOScheduler
 from apscheduler.schedulers.background import BackgroundScheduler
+from celery import Celery
 
 import ticketing
 from operating import force_release, server_directory, until  # noqa: F401 - A fixture.
@@ -100,6 +106,101 @@ def test_apscheduler_logs_a_server_without_long_holds(
     assert "TICKETING_LONG_HOLDS" in caplog.text
 
 
+@pytest.fixture
+def stored_hosts(hosts: list[Host], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[Host]:
+    """Give each host a database, as the store named "database"."""
+    monkeypatch.setattr(stored_jobs, "BROKERS", [hosts[0].broker])
+    for number, host in enumerate(hosts):
+        store = SQLAlchemyJobStore(f"sqlite:///{tmp_path}/{number}")
+        host.scheduler.add_jobstore(store, "database")
+    return hosts
+
+
+def test_apscheduler_runs_a_job_from_its_database_once(stored_hosts: list[Host]) -> None:
+    for name in ("decorated", "rebound", "wrapped", "wrapped_again"):
+        job = getattr(stored_jobs, name)
+        assert pickle.loads(pickle.dumps(job)) is job
+        for host in stored_hosts:
+            host.scheduler.add_job(job, jobstore="database", misfire_grace_time=None)
+        outcomes = sorted((host.outcome() for host in stored_hosts), key=bool)
+        assert outcomes == [None, None, "done"], name
+
+
+def test_apscheduler_refuses_to_store_a_wrapper_that_no_import_makes(
+    stored_hosts: list[Host],
+) -> None:
+    host = stored_hosts[0]
+    below_another_decorator = functools.wraps(stored_jobs.bare)(lambda: "done")
+    for work in (stored_jobs.bare, below_another_decorator):
+        job = run_once(host.broker, "job", hold_min=0)(work)
+        with pytest.raises(ValueError, match="define it with @run_once"):
+            host.scheduler.add_job(job, jobstore="database")
+        host.scheduler.add_job(job, misfire_grace_time=None)
+        assert host.outcome() == "done"
+
+
+def test_apscheduler_reports_a_job_whose_work_would_begin_after_its_lock(hosts: list[Host]) -> None:
+    begun: list[bool] = []
+
+    async def coroutine() -> None:
+        begun.append(True)
+
+    def generator() -> Iterator[None]:
+        begun.append(True)
+        yield
+
+    async def async_generator() -> AsyncIterator[None]:
+        begun.append(True)
+        yield
+
+    class Awaitable:
+        def __await__(self) -> Any:
+            return coroutine().__await__()
+
+    def decorated(work: Callable[[], object]) -> Callable[[], object]:
+        return functools.wraps(work)(lambda: work())
+
+    remedies: dict[Callable[[], object], str] = {
+        coroutine: "async def that awaits it",
+        Awaitable: "async def that awaits it",
+        generator: "consume it inside the job",
+        async_generator: "consume it inside the job",
+    }
+    for work, remedy in remedies.items():
+        hosts[0].start(decorated(work), hold_min=0)
+        error = hosts[0].outcome()
+        assert isinstance(error, ticketing.InvalidInputError)
+        assert remedy in str(error)
+    assert not begun
+
+
+def test_a_task_that_a_job_returns_never_begins(ticketing_broker: Broker) -> None:
+    begun: list[bool] = []
+
+    async def work() -> None:
+        begun.append(True)
+
+    async def returns_a_coroutine() -> object:
+        return work()
+
+    async def main() -> None:
+        with pytest.raises(ticketing.InvalidInputError, match="returned this Task"):
+            run_once(ticketing_broker, "job", hold_min=0)(lambda: asyncio.create_task(work()))()
+        async with AsyncBroker.from_env() as broker:
+            with pytest.raises(ticketing.InvalidInputError, match="returned this coroutine"):
+                await run_once(broker, "job", hold_min=0)(returns_a_coroutine)()
+
+    asyncio.run(main())
+    assert not begun
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_jobs_beyond_the_pending_limit_wait_their_turn() -> None:
+    with Broker.from_env(pending_limit=1) as broker, ThreadPoolExecutor(4) as pool:
+        due = [run_once(broker, f"job {number}", hold_min=200) for number in range(4)]
+        assert list(pool.map(lambda once: once(lambda: "done")(), due)) == ["done"] * 4
+
+
 @pytest.mark.usefixtures("ticketing_server")
 def test_apscheduler_runs_an_async_job_once() -> None:
     async def work(number: int) -> tuple[int, str]:
@@ -137,6 +238,11 @@ def test_three_workers_of_celery(
             workers.enter_context(running(*worker, "--queues", name, "--hostname", name))
         runs = [celery_jobs.short.apply_async([7], queue=name) for name in "abc"]
         assert sorted((run.get(START_SECONDS_MAX) for run in runs), key=bool) == [None, None, 7]
+        runs = [celery_jobs.flaky.apply_async(queue=name) for name in "abc"]
+        assert sorted((run.get(START_SECONDS_MAX) for run in runs), key=bool) == [None, None, 2]
+        assert celery_jobs.moving.apply_async(queue="a").get(START_SECONDS_MAX) == "celery@c"
+        # The retry of a task that never ran has no part in another's minimum.
+        assert celery_jobs.flaky.apply_async(queue="b", retries=2).get(PATIENCE) is None
         first = celery_jobs.long.apply_async(queue="a")
         until(Path("token").exists)
         time.sleep(BEYOND_LEASE_SECONDS)
@@ -144,6 +250,37 @@ def test_three_workers_of_celery(
         assert [run.get(PATIENCE) for run in runs] == [None, None]
         force_release("long", int(Path("token").read_text()))
         assert isinstance(first.get(PATIENCE, propagate=False), ticketing.LeaseEndedError)
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_a_retry_of_celery_runs_an_async_job_and_fails_beside_another_run(
+    ticketing_broker: Broker,
+) -> None:
+    app, tries = Celery(set_as_current=False), list[int]()
+
+    async def work() -> int:
+        tries.append(1)
+        return 1 // (len(tries) - 1)
+
+    async def main() -> int | None:
+        async with AsyncBroker.from_env() as broker:
+            return await run_once(broker, "async", hold_min=200)(work)()
+
+    def in_a_loop() -> int | None:
+        return asyncio.run(main())
+
+    task = app.task(shared=False, autoretry_for=(ZeroDivisionError,))(in_a_loop)
+    assert [task.apply().get(), task.apply().get()] == [1, None]
+
+    @run_once(ticketing_broker, "held", hold_min=0, lease=1)
+    def held() -> str:
+        return "done"
+
+    task = app.task(shared=False)(held)
+    with ticketing_broker.acquire("held", wait=0, lease=250):
+        assert task.apply().get() is None
+        with pytest.raises(ticketing.TimeoutError, match="another run still goes on"):
+            task.apply(retries=1).get()
 
 
 @long_holds

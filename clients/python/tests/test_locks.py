@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 import gc
 import threading
 import time
@@ -164,13 +165,67 @@ def test_an_extension_asks_the_server(ticketing_broker: Broker) -> None:
         lock.reacquire()
 
 
+@long_holds
+def test_the_first_extension_of_a_plain_lease_finds_a_forced_release(
+    ticketing_broker: Broker,
+) -> None:
+    lock, told = Lock(ticketing_broker, "k", 200), threading.Event()
+    assert lock.acquire()
+    assert lock.ticket is not None
+    lock.ticket.on_lease_end(told.set)
+    force_release("k", lock.ticket.token)
+    with pytest.raises(LockNotOwnedError):
+        lock.extend(600)
+    assert told.wait(PATIENCE)
+
+
+def test_a_refused_extension_names_the_setting_and_leaves_the_lease(
+    ticketing_broker: Broker,
+) -> None:
+    with Lock(ticketing_broker, "k", 200, blocking=False) as lock:
+        assert lock.ticket is not None
+        end = lock.ticket.valid_before
+        for call in (functools.partial(lock.extend, 5), lock.reacquire):
+            with pytest.raises(ticketing.HoldRefusedError, match="TICKETING_LONG_HOLDS") as refusal:
+                call()
+            assert isinstance(refusal.value, NotImplementedError)
+        assert lock.ticket.valid_before == end
+        assert not Lock(ticketing_broker, "k", 200).acquire(blocking=False)
+        assert lock.extend(100, replace_ttl=True)  # The lease covers that.
+
+
+@long_holds
+@pytest.mark.parametrize("hold_max", [None, 3600])
+def test_a_closed_broker_extends_nothing(ticketing_server: DevServer, hold_max: int | None) -> None:
+    broker = ticketing_server.broker()
+    lock = Lock(broker, "k", 200, hold_max=hold_max)
+    assert lock.acquire()
+    broker.close()
+    with pytest.raises(ticketing.ClosedError):
+        lock.extend(600)
+
+
+def test_a_block_that_outlasts_its_timeout_leaves_the_next_thread_its_lock(
+    ticketing_broker: Broker,
+) -> None:
+    lock = Lock(ticketing_broker, "k", 0.2, thread_local=False)
+
+    def first() -> None:
+        with lock, ThreadPoolExecutor(1) as pool:
+            lock.timeout = 200
+            assert pool.submit(lock.acquire).result(PATIENCE)
+
+    with pytest.raises(LockNotOwnedError):
+        first()
+    assert not Lock(ticketing_broker, "k", 200).acquire(blocking=False)
+    lock.release()  # Outside a block, any thread may release it.
+
+
 def test_what_is_not_offered_fails_by_name(ticketing_broker: Broker) -> None:
     with Lock(ticketing_broker, "k", 60) as lock:
         calls: dict[str, Any] = {
             "locked": lock.locked,
             "token=": lambda: lock.acquire(token="mine"),  # type: ignore[arg-type]
-            "extend.*hold_max": lambda: lock.extend(5),
-            "reacquire.*hold_max": lock.reacquire,
         }
         for name, call in calls.items():
             with pytest.raises(NotImplementedError, match=name):

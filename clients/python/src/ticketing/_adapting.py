@@ -2,18 +2,28 @@
 
 from __future__ import annotations
 
+import asyncio
 import hashlib
 import logging
 import math
 import re
-from typing import Final, Generic, TypeVar
+import time
+from functools import partial
+from typing import Final, Generic, NamedTuple, TypeVar
 
+from ._api.aio import AsyncBroker, AsyncTicket
+from ._api.blocking import Broker, Ticket
 from ._api.ticket import BaseTicket
+from ._backends import Backend
+from ._backends.asyncio import AsyncioBackend
 from ._clocks import monotonic
+from ._config.settings import Terms
 from ._core.lease import Grant
 from ._core.renewal import Hold
+from ._core.request import Promise
+from ._core.retry import Answer
 from ._core.timers import TimerOwner
-from ._errors import InvalidInputError
+from ._errors import ClientCapacityError, InvalidInputError, RejectedError
 from ._limits import HOLD_SECONDS_MAX, KEY_SIZE_BYTES_MAX
 
 T = TypeVar("T", bound=BaseTicket)
@@ -24,6 +34,9 @@ MARKER_SUFFIX: Final = "#min"
 _NAME_SIZE_BYTES_MAX: Final = KEY_SIZE_BYTES_MAX - len(MARKER_SUFFIX)
 #: How much of a longer name stays readable before its hash.
 _HEAD_SIZE_BYTES_MAX: Final = 59
+#: How long a call with a shorter wait tries while its broker is at the pending limit.
+_TURN_SECONDS_MIN: Final = 5
+_TURN_PAUSE_SECONDS: Final = 0.1
 
 
 def key_of(prefix: str, name: str) -> str:
@@ -48,6 +61,51 @@ def check_seconds(name: str, seconds: object) -> float:
             f"{name} {seconds!r}: it must be a number of seconds from 0 to {HOLD_SECONDS_MAX}"
         )
     return seconds
+
+
+class LockRequest(NamedTuple):
+    """The arguments of an acquire."""
+
+    keys: tuple[str, ...]
+    wait: int
+    lease: int
+    hold_max: int | None
+
+    def wait_after(self, waited: float) -> int:
+        """Return what is left of the wait when the call has waited so long for its turn."""
+        return max(self.wait - math.ceil(waited), 0)
+
+    def gives_up_after(self, waited: float) -> bool:
+        """Whether the call has waited long enough for its turn."""
+        return waited >= max(self.wait, _TURN_SECONDS_MIN)
+
+
+def acquire_in_turn(broker: Broker, request: LockRequest) -> Ticket:
+    """Acquire, and wait while the broker is at its pending limit, which the originals lack."""
+    keys, wait, lease, hold_max = request
+    began = monotonic()
+    while True:
+        try:
+            return broker.acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
+        except ClientCapacityError:
+            if request.gives_up_after(monotonic() - began):
+                raise
+        time.sleep(_TURN_PAUSE_SECONDS)
+        wait = request.wait_after(monotonic() - began)
+
+
+async def acquire_in_turn_async(broker: AsyncBroker, request: LockRequest) -> AsyncTicket:
+    """See acquire_in_turn()."""
+    keys, wait, lease, hold_max = request
+    began = monotonic()
+    while True:
+        try:
+            return await broker.acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
+        except ClientCapacityError:
+            if request.gives_up_after(monotonic() - began):
+                raise
+        await asyncio.sleep(_TURN_PAUSE_SECONDS)
+        wait = request.wait_after(monotonic() - began)
 
 
 class Held(Generic[T]):
@@ -95,7 +153,15 @@ class TimeLimit(Grant):
     So the ticket's valid_before and on_lease_end are true of a lock that an adapter frees early.
     """
 
-    __slots__ = ("_ended_at", "_grant", "ends_at")
+    __slots__ = (
+        "_ended_at",
+        "_first_renewal",
+        "_grant",
+        "_is_stopped",
+        "_watcher",
+        "ends_at",
+        "was_refused",
+    )
 
     needs_release = False
 
@@ -105,6 +171,12 @@ class TimeLimit(Grant):
         self.token, self.received_at = grant.token, grant.received_at
         self.ends_at = monotonic() + seconds
         self._ended_at = math.inf
+        self._is_stopped = False
+        self._watcher: TimerOwner | None = None
+        #: What a plain lease becomes if the server confirms the renewal that is under way.
+        self._first_renewal: Hold | None = None
+        #: Whether the server has refused the last such renewal.
+        self.was_refused = False
         ticket._grant = self
 
     def valid_before(self) -> float:
@@ -120,10 +192,50 @@ class TimeLimit(Grant):
         """The long hold that is limited, unless it is a plain lease."""
         return self._grant if isinstance(self._grant, Hold) else None
 
+    def covers(self, end: float) -> bool:
+        """Whether the lock lasts until then without another renewal."""
+        return end <= self._grant.valid_before()
+
+    def make_hold(self, ticket: BaseTicket, lease: int, asker: Promise[bool]) -> None:
+        """Renew a plain lease for the first time, in the engine's thread, and wake the asker.
+
+        If the server confirms that in time, the lock is a long hold. Otherwise its lease stays.
+        """
+        engine, now = ticket._backend.engine, monotonic()
+        if self._is_stopped or engine.closing or self.hold is not None:
+            asker.set_result(True)
+            return
+        if self._first_renewal is None:
+            terms = Terms(wait=0, lease=lease, budget=0, hold_max=HOLD_SECONDS_MAX)
+            self.was_refused = False
+            self._first_renewal = engine.new_hold(ticket._keys[0], self.token, terms, now)
+            self._first_renewal.begin(partial(self._renewed, ticket._backend), now)
+        self._first_renewal.ask(asker, now)
+
+    def _renewed(self, backend: Backend, answer: Answer, now: float) -> None:
+        hold, self._first_renewal = self._first_renewal, None
+        assert hold is not None
+        if answer is True and now < self.valid_before():
+            self._grant = hold
+            if self._watcher is not None:
+                hold.watch(self._watcher)
+            if isinstance(backend, AsyncioBackend):
+                backend.keep(hold)
+            hold.plan_renewal()
+            return
+        self.was_refused = isinstance(answer, RejectedError)
+        if answer is False:
+            self._ended_at = min(self._ended_at, now)
+        hold.stop()
+
     def watch(self, watcher: TimerOwner) -> None:
         """Wake the watcher if the server ends the lock early."""
+        self._watcher = watcher
         self._grant.watch(watcher)
 
     def stop(self) -> None:
         """Stop keeping the lock."""
+        self._is_stopped, self._watcher = True, None
+        if self._first_renewal is not None:
+            self._first_renewal.stop()
         self._grant.stop()

@@ -7,11 +7,13 @@ def report() -> None:
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import functools
 import inspect
 import math
 import os
+import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from contextvars import ContextVar
 from typing import Any, Final, ParamSpec, TypeVar, overload
@@ -20,7 +22,10 @@ from ._adapting import (
     LOGGER,
     MARKER_SUFFIX,
     Held,
+    LockRequest,
     TimeLimit,
+    acquire_in_turn,
+    acquire_in_turn_async,
     check_seconds,
     key_of,
     log_loss,
@@ -31,6 +36,7 @@ from ._api.ticket import BaseTicket
 from ._clocks import monotonic
 from ._config.settings import check_terms
 from ._errors import InsufficientLeaseError, InvalidInputError, TimeoutError
+from ._frameworks import CeleryTask, celery_task, give_own_name
 from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX
 
 __all__ = ["current_ticket", "run_once"]
@@ -59,7 +65,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
     """Lets a call run a function only if no host runs it, or has begun it a short time ago.
 
     Other calls return None at once. Any other reason not to run is raised, such as
-    NotConnectedError. A run that outlasts its lock raises LeaseEndedError afterwards.
+    NotConnectedError. A run that outlasts its lock raises LeaseEndedError afterwards. The retry of
+    a Celery task is not skipped for the minimum that its own failed try began.
     """
 
     def __init__(
@@ -75,8 +82,8 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         """Check the arguments. Times are in seconds.
 
         Args:
-            broker: a broker, or a function that returns one for each run, as after a fork. An async
-                function needs an AsyncBroker.
+            broker: a broker, or a function that returns one for each run. An async function
+                needs an AsyncBroker.
             name: any text. The key is made of it as in all adapters.
             hold_min: time after the beginning of a run in which no host begins another. More than
                 250 s need a server that allows long holds.
@@ -92,20 +99,18 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         check_terms(0, lease, 0, hold_max)
         self._broker = broker
         self._key = key_of(prefix, name)
+        self._name = prefix + name
         self._hold_min = check_seconds("hold_min", hold_min)
-        self._job: dict[str, Any] = {
-            "key": self._key,
-            "wait": 0,
-            "lease": lease,
-            "hold_max": None if hold_max == lease else hold_max,
-        }
+        self._job = LockRequest(
+            (self._key,), wait=0, lease=lease, hold_max=None if hold_max == lease else hold_max
+        )
         #: A second lock keeps the minimum hold, so that the first can be released after the run.
-        self._marker: dict[str, Any] = {
-            "key": self._key + MARKER_SUFFIX,
-            "wait": 0,
-            "lease": min(math.ceil(hold_min), LEASE_SECONDS_MAX),
-            "hold_max": HOLD_SECONDS_MAX if hold_min > LEASE_SECONDS_MAX else None,
-        }
+        self._marker = LockRequest(
+            (self._key + MARKER_SUFFIX,),
+            wait=0,
+            lease=min(math.ceil(hold_min), LEASE_SECONDS_MAX),
+            hold_max=HOLD_SECONDS_MAX if hold_min > LEASE_SECONDS_MAX else None,
+        )
         #: By process id, because a fork has no part in its parent's run.
         self._running: dict[int, object] = {}
 
@@ -124,53 +129,114 @@ class run_once:  # noqa: N801 - It is used as a decorator.
 
         @functools.wraps(work)
         def blocking(*arguments: Any, **options: Any) -> Any:
-            with self._turn() as is_free:
-                return self._run(lambda: work(*arguments, **options)) if is_free else self._skip()
+            return self._run(lambda: work(*arguments, **options))
 
         @functools.wraps(work)
         async def asynchronous(*arguments: Any, **options: Any) -> Any:
-            with self._turn() as is_free:
-                if not is_free:
-                    return self._skip()
-                return await self._run_async(lambda: work(*arguments, **options))
+            return await self._run_async(lambda: work(*arguments, **options))
 
-        return asynchronous if inspect.iscoroutinefunction(work) else blocking
+        wrapper = asynchronous if inspect.iscoroutinefunction(work) else blocking
+        give_own_name(wrapper, self._key, sys._getframe(1))
+        return wrapper
 
     def _run(self, work: Callable[[], object]) -> object:
-        broker = self._broker_of(Broker)
-        with contextlib.ExitStack() as held:
-            try:
-                ticket = held.enter_context(broker.acquire(**self._job))
-                if self._hold_min:
-                    self._keep(broker.acquire(**self._marker))
-            except TimeoutError:
+        broker, task = self._broker_of(Broker), celery_task()
+        try:
+            ticket = acquire_in_turn(broker, self._job_request(task))
+        except TimeoutError:
+            return self._skip_unless_retry(task)
+        with ticket, self._alone() as is_alone:
+            if not is_alone:
+                return self._skip_unless_retry(task)
+            if self._hold_min and not self._mark(broker, task):
                 return self._skip()
-            held.enter_context(_running(ticket))
-            return work()
+            with _running(ticket):
+                return self._finished(work())
 
     async def _run_async(self, work: Callable[[], Awaitable[object]]) -> object:
-        broker = self._broker_of(AsyncBroker)
-        async with contextlib.AsyncExitStack() as held:
+        broker, task = self._broker_of(AsyncBroker), celery_task()
+        try:
+            ticket = await acquire_in_turn_async(broker, self._job_request(task))
+        except TimeoutError:
+            return self._skip_unless_retry(task)
+        async with ticket:
+            with self._alone() as is_alone:
+                if not is_alone:
+                    return self._skip_unless_retry(task)
+                if self._hold_min and not await self._mark_async(broker, task):
+                    return self._skip()
+                with _running(ticket):
+                    return self._finished(await work())
+
+    def _mark(self, broker: Broker, task: CeleryTask | None) -> bool:
+        """Begin the minimum hold. Return False if one lasts that is not this task's own."""
+        if task is not None and task.is_retry:
             try:
-                ticket = await held.enter_async_context(broker.acquire(**self._job))
-                if self._hold_min:
-                    self._keep(await broker.acquire(**self._marker))
+                acquire_in_turn(broker, self._task_request(task)).release()
             except TimeoutError:
-                return self._skip()
-            held.enter_context(_running(ticket))
-            return await work()
+                return True
+        try:
+            self._keep(acquire_in_turn(broker, self._marker_request(task)))
+        except TimeoutError:
+            return False
+        return True
+
+    async def _mark_async(self, broker: AsyncBroker, task: CeleryTask | None) -> bool:
+        if task is not None and task.is_retry:
+            try:
+                await (await acquire_in_turn_async(broker, self._task_request(task))).release()
+            except TimeoutError:
+                return True
+        try:
+            self._keep(await acquire_in_turn_async(broker, self._marker_request(task)))
+        except TimeoutError:
+            return False
+        return True
+
+    def _job_request(self, task: CeleryTask | None) -> LockRequest:
+        """A retry waits, because Celery may start it before the failed try has released."""
+        is_retry = task is not None and task.is_retry
+        return self._job._replace(wait=self._job.lease) if is_retry else self._job
+
+    def _marker_request(self, task: CeleryTask | None) -> LockRequest:
+        """A task takes a key of its own with the minimum, by which its retries recognise it."""
+        if task is None:
+            return self._marker
+        return self._marker._replace(keys=(*self._marker.keys, *self._task_request(task).keys))
+
+    def _task_request(self, task: CeleryTask) -> LockRequest:
+        key = key_of(self._name, f"#task-{task.id}")
+        return LockRequest((key,), wait=0, lease=self._job.lease, hold_max=None)
+
+    def _finished(self, result: object) -> object:
+        """Return the result of a run, unless it is work that would run after the release."""
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            remedy = "consume it inside the job, for example with list()"
+        elif inspect.isawaitable(result) and not (asyncio.isfuture(result) and result.done()):
+            remedy = "put run_once on an async def that awaits it, and give it an AsyncBroker"
+        else:
+            return result
+        if inspect.iscoroutine(result):
+            result.close()
+        elif asyncio.isfuture(result):
+            result.cancel()
+        raise InvalidInputError(
+            f"the job {self._key!r} returned this {type(result).__name__}, which would run after "
+            f"its lock is released; {remedy}"
+        )
 
     def _broker_of(self, kind: type[B]) -> B:
         broker = self._broker() if callable(self._broker) else self._broker
         if not isinstance(broker, kind):
             raise InvalidInputError(
                 f"the job {self._key!r} got this {type(broker).__name__}; give an async function "
-                "an AsyncBroker, and any other a Broker"
+                "an AsyncBroker, and any other a Broker. If the function returns a coroutine, put "
+                "run_once on an async def that awaits it"
             )
         return broker
 
     @contextlib.contextmanager
-    def _turn(self) -> Iterator[bool]:
+    def _alone(self) -> Iterator[bool]:
         """Yield whether no run goes on in this process. One that has lost its lock still may."""
         process, run = os.getpid(), object()
         try:
@@ -178,6 +244,15 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         finally:
             if self._running.get(process) is run:
                 del self._running[process]
+
+    def _skip_unless_retry(self, task: CeleryTask | None) -> object:
+        """Handle a run that goes on. A skipped retry would end a failed task as a success."""
+        if task is not None and task.is_retry:
+            raise TimeoutError(
+                f"the retry of the job {self._key!r} cannot run, because another run still goes "
+                "on; try again later"
+            )
+        return self._skip()
 
     def _skip(self) -> object:
         LOGGER.info("the job %r is skipped: it runs, or has begun within hold_min", self._key)
@@ -188,7 +263,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         limit = TimeLimit(marker, self._hold_min)
 
         def ended() -> None:
-            if self._marker["hold_max"] and monotonic() < limit.ends_at:
+            if self._marker.hold_max and monotonic() < limit.ends_at:
                 log_loss(marker)
             marker.abandon()
 

@@ -12,22 +12,32 @@ import threading
 import time
 from collections.abc import Iterator
 from types import SimpleNamespace, TracebackType
-from typing import Final, Generic, Literal, NoReturn, TypeVar
+from typing import Final, Generic, Literal, NamedTuple, NoReturn, TypeVar
+from weakref import WeakKeyDictionary
 
-from ._adapting import LOGGER, Held, TimeLimit, check_seconds, key_of
+from ._adapting import (
+    LOGGER,
+    Held,
+    LockRequest,
+    TimeLimit,
+    acquire_in_turn,
+    acquire_in_turn_async,
+    check_seconds,
+    key_of,
+)
 from ._api.aio import AsyncBroker, AsyncTicket
 from ._api.blocking import Broker, Ticket
 from ._api.waiter import Waiter
 from ._clocks import monotonic
 from ._config.settings import check_terms
 from ._core.request import Promise
-from ._errors import InvalidInputError, TimeoutError
+from ._errors import ClosedError, HoldRefusedError, InvalidInputError, TimeoutError
 from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, WAIT_SECONDS_MAX
 
 __all__ = ["AsyncLock", "Lock", "LockError", "LockNotOwnedError"]
 
 B = TypeVar("B", Broker, AsyncBroker)
-T = TypeVar("T", Ticket, AsyncTicket)
+T = TypeVar("T", bound=Ticket | AsyncTicket)
 
 #: What the time in the queue can cost of a lease.
 _QUEUE_COST_SECONDS_MAX: Final = 2
@@ -46,9 +56,40 @@ class LockNotOwnedError(LockError):
     """The lock was acquired, but has reached its timeout or was lost."""
 
 
-def _limit_of(ticket: Ticket | AsyncTicket) -> TimeLimit:
-    assert isinstance(ticket._grant, TimeLimit)
-    return ticket._grant
+class _ExtensionRefusedError(HoldRefusedError, NotImplementedError):
+    """The server does not renew a plain lease. Programs for 0.1.1 catch NotImplementedError."""
+
+
+class _Change(NamedTuple):
+    """What extend() or reacquire() asks for."""
+
+    action: str
+    seconds: float
+    from_now: bool
+
+
+class _Acquisition(Held[T]):
+    """One successful acquire() of a lock object, which may have many in turn."""
+
+    def __init__(self, ticket: T, lease: int, timeout: float) -> None:
+        self.limit = TimeLimit(ticket, timeout)
+        self.is_released = False
+        self._lease = lease
+        super().__init__(ticket)
+
+    def ask(self, answered: Promise[bool], end: float | None) -> bool:
+        """Renew a long hold, or a plain lease that does not cover the end. Return whether it does.
+
+        That also shows a loss. Without an answer, the last confirmed lease still counts.
+        """
+        ticket, limit, hold = self.ticket, self.limit, self.limit.hold
+        if hold is not None:
+            ticket._post(lambda: hold.ask(answered, monotonic()))
+        elif end is not None and not limit.covers(end):
+            ticket._post(lambda: limit.make_hold(ticket, self._lease, answered))
+        else:
+            return False
+        return True
 
 
 class _BaseLock(Generic[B, T]):
@@ -85,7 +126,7 @@ class _BaseLock(Generic[B, T]):
             raise_on_release_error: whether the end of a with block raises LockError, or logs it.
             prefix: stands before the name in the key.
             lease: time after which the long hold of a dead process is free: 1 to 250.
-            hold_max: asks for a long hold with this bound, which extend() and reacquire() need.
+            hold_max: asks for a long hold with this bound from the start, whatever the timeout.
                 The bound of other long holds is 30 days.
 
         Raises:
@@ -108,6 +149,7 @@ class _BaseLock(Generic[B, T]):
         self._lease = check_terms(0, lease, 0, None).lease
         self._hold_max = hold_max
         self._local = threading.local() if thread_local else SimpleNamespace()
+        self._by_caller: WeakKeyDictionary[object, _Acquisition[T]] = WeakKeyDictionary()
         terms = self._terms(0)
         check_terms(0, terms[0], 0, terms[1])
 
@@ -124,9 +166,28 @@ class _BaseLock(Generic[B, T]):
             "use acquire(blocking=False), or owned() for your own lock"
         )
 
-    def _held(self) -> Held[T] | None:
-        held: Held[T] | None = getattr(self._local, "held", None)
-        return held
+    @property
+    def _answer_seconds(self) -> float:
+        """How long a call waits for a renewal. A first one gives up sooner than that."""
+        timing = self._broker._timing
+        return timing.release_window + timing.caller_margin
+
+    def _held(self) -> _Acquisition[T] | None:
+        """Return the caller's own acquisition, and otherwise the latest one of this object.
+
+        So a holder that has outlasted its timeout never acts on the lock of its successor.
+        """
+        return self._own() or getattr(self._local, "held", None)
+
+    def _own(self) -> _Acquisition[T] | None:
+        caller = self._caller()
+        held = None if caller is None else self._by_caller.get(caller)
+        return None if held is None or held.is_released else held
+
+    @staticmethod
+    def _caller() -> object | None:
+        """Return the thread or the task that makes this call."""
+        raise NotImplementedError
 
     def _terms(self, wait: int) -> tuple[int, int | None]:
         """Return the lease and hold_max of a request. They cover the timeout."""
@@ -160,24 +221,21 @@ class _BaseLock(Generic[B, T]):
             # The server waits only for whole seconds.
             yield (sleep, 0) if left < 1 else (0, int(min(left, WAIT_SECONDS_MAX)))
 
-    def _keep(self, ticket: T) -> Literal[True]:
-        TimeLimit(ticket, self.timeout or math.inf)
-        self._local.held = Held(ticket)
-        return True
+    def _request(self, wait: int) -> LockRequest:
+        return LockRequest((self._key,), wait, *self._terms(wait))
 
-    def _ask(self, answered: Promise[bool]) -> bool:
-        """Ask the server about a long hold, and return whether there is one to ask about."""
-        ticket = self.ticket
-        hold = None if ticket is None else _limit_of(ticket).hold
-        if ticket is not None and hold is not None:
-            ticket._post(lambda: hold.ask(answered, monotonic()))
-        return hold is not None
+    def _keep(self, ticket: T, lease: int) -> _Acquisition[T]:
+        held = self._local.held = _Acquisition(ticket, lease, self.timeout or math.inf)
+        if self._own() is not None:
+            self._bind(held)
+        return held
 
-    def _owned(self) -> bool:
-        ticket = self.ticket
-        return ticket is not None and ticket.remaining > 0
+    def _bind(self, held: _Acquisition[T]) -> None:
+        """Let the caller act on this acquisition until its release, even if another one follows."""
+        if (caller := self._caller()) is not None:
+            self._by_caller[caller] = held
 
-    def _acquired(self, action: str) -> Held[T]:
+    def _acquired(self, action: str) -> _Acquisition[T]:
         held = self._held()
         if held is None:
             raise LockError(f"cannot {action} the lock {self.name!r}: acquire it first", self.name)
@@ -195,11 +253,14 @@ class _BaseLock(Generic[B, T]):
             f"the lock {self.name!r} was not acquired in time; wait longer or try again", self.name
         )
 
-    def _forget(self, held: Held[T], was_valid: bool, was_released: bool) -> None:
+    def _forget(self, held: _Acquisition[T], was_valid: bool, was_released: bool) -> None:
         """End a release. Another thread or task may have acquired this object since it began."""
-        if self._held() is held:
+        held.is_released = True
+        if getattr(self._local, "held", None) is held:
             self._local.held = None
-        if not (was_valid and was_released):
+        if (caller := self._caller()) is not None and self._by_caller.get(caller) is held:
+            del self._by_caller[caller]  # Its ticket would keep the broker open.
+        if not (was_valid and (was_released or held.ticket._may_have_released())):
             held.log_loss()
             raise self._not_owned()
 
@@ -208,30 +269,36 @@ class _BaseLock(Generic[B, T]):
             raise error
         LOGGER.warning("%s", error)
 
-    def _move_end(self, action: str, seconds: float, *, from_now: bool) -> Literal[True]:
-        ticket = self._acquired(action).ticket
-        limit = _limit_of(ticket)
+    def _new_end(self, held: _Acquisition[T], change: _Change) -> float:
+        """Return the end that a change asks for, or raise why it cannot be made."""
+        failure = f"cannot {change.action} the lock {self.name!r}"
         if not self.timeout:
-            raise LockError(f"cannot {action} the lock {self.name!r}: it has no timeout", self.name)
-        hold_max = self._terms(0)[1]
-        if hold_max is None:
-            raise NotImplementedError(
-                f"{action}() is not offered for a plain lease; give the lock a hold_max, and set "
-                "TICKETING_LONG_HOLDS on the server"
-            )
-        if ticket.remaining <= 0:  # It also keeps an end that has passed from moving.
+            raise LockError(f"{failure}: it has no timeout", self.name)
+        if held.ticket.remaining <= 0:
             raise self._not_owned()
-        now = monotonic()
-        end = (now if from_now else limit.ends_at) + seconds
-        if end > limit.received_at + hold_max:
-            raise LockError(
-                f"cannot {action} the lock {self.name!r} beyond its hold_max of {hold_max} s; "
-                "raise that",
-                self.name,
-            )
-        if end > now:
+        end = (monotonic() if change.from_now else held.limit.ends_at) + change.seconds
+        hold_max = self._hold_max or HOLD_SECONDS_MAX
+        if end > held.limit.received_at + hold_max:
+            remedy = "; raise that" if self._hold_max else ""
+            raise LockError(f"{failure} beyond its hold_max of {hold_max} s{remedy}", self.name)
+        return end
+
+    def _move_end(self, held: _Acquisition[T], action: str, end: float) -> Literal[True]:
+        """Set the end after the server was asked. If that fails, the lock keeps its time."""
+        limit = held.limit
+        if held.ticket.remaining <= 0:  # It also keeps an end that has passed from moving.
+            raise self._not_owned()
+        if not limit.covers(end):
+            failure = f"cannot {action} the lock {self.name!r} beyond its lease"
+            if held.ticket._backend.engine.closing:
+                raise ClosedError
+            if limit.hold is None and limit.was_refused:
+                raise _ExtensionRefusedError(f"{failure}: {HoldRefusedError()}")
+            if limit.hold is None:
+                raise LockError(f"{failure}: no server has confirmed that; try again", self.name)
+        if end > monotonic():
             limit.ends_at = end
-        if ticket.remaining <= 0:
+        if held.ticket.remaining <= 0:
             raise self._not_owned()
         return True
 
@@ -257,12 +324,13 @@ class Lock(_BaseLock[Broker, Ticket]):
         for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
             if pause:
                 time.sleep(pause)
-            lease, hold_max = self._terms(wait)
+            request = self._request(wait)
             try:
-                ticket = self._broker.acquire(self._key, wait=wait, lease=lease, hold_max=hold_max)
+                ticket = acquire_in_turn(self._broker, request)
             except TimeoutError:
                 continue
-            return self._keep(ticket)
+            self._keep(ticket, request.lease)
+            return True
         return False
 
     def release(self) -> None:
@@ -279,28 +347,49 @@ class Lock(_BaseLock[Broker, Ticket]):
 
     def owned(self) -> bool:
         """Whether this object holds the lock. Only for a long hold is the server asked."""
-        self._refresh()
-        return self._owned()
+        held = self._held()
+        if held is not None:
+            self._ask(held, None)
+        return held is not None and held.ticket.remaining > 0
 
     def extend(self, additional_time: float, replace_ttl: bool = False) -> Literal[True]:
-        """Add to the time that a long hold has left, or replace it."""
-        self._refresh()
-        return self._move_end("extend", additional_time, from_now=replace_ttl)
+        """Add to the time that the lock has left, or replace it.
+
+        A plain lease that does not cover the new time becomes a long hold.
+
+        Raises:
+            LockNotOwnedError: the lock has reached its timeout or was lost.
+            LockError: it was not acquired, has no timeout, or no server has answered.
+            HoldRefusedError: the server does not allow long holds. The lock keeps its time.
+
+        """
+        return self._change(_Change("extend", additional_time, from_now=replace_ttl))
 
     def reacquire(self) -> Literal[True]:
-        """Begin the timeout of a long hold again."""
-        self._refresh()
-        return self._move_end("reacquire", self.timeout or 0, from_now=True)
+        """Begin the timeout again. See extend()."""
+        return self._change(_Change("reacquire", self.timeout or 0, from_now=True))
 
-    def _refresh(self) -> None:
-        """Learn of a loss. Without an answer, the last confirmed lease still counts."""
+    def _change(self, change: _Change) -> Literal[True]:
+        held = self._acquired(change.action)
+        end = self._new_end(held, change)
+        self._ask(held, end)
+        return self._move_end(held, change.action, end)
+
+    def _ask(self, held: _Acquisition[Ticket], end: float | None) -> None:
         answered: Waiter[bool] = Waiter()
-        if self._ask(answered):
-            answered.wait(self._broker._timing.release_window, lambda: False)
+        if held.ask(answered, end):
+            answered.wait(self._answer_seconds, lambda: False)
+
+    @staticmethod
+    def _caller() -> object | None:
+        return threading.current_thread()
 
     def __enter__(self) -> Lock:
         if not self.acquire():
             raise self._not_acquired()
+        # Only a block binds its thread. After acquire(), a pool may hand the lock to any thread.
+        if (held := self._held()) is not None:
+            self._bind(held)
         return self
 
     def __exit__(
@@ -316,7 +405,10 @@ class Lock(_BaseLock[Broker, Ticket]):
 
 
 class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
-    """Lock for asyncio. All tasks of the loop share what one object owns."""
+    """Lock for asyncio. Tasks may share one object.
+
+    A task that has acquired it acts on its own acquisition, and any other task on the latest one.
+    """
 
     _BROKER = AsyncBroker
 
@@ -332,14 +424,13 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
         for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
             if pause:
                 await asyncio.sleep(pause)
-            lease, hold_max = self._terms(wait)
+            request = self._request(wait)
             try:
-                ticket = await self._broker.acquire(
-                    self._key, wait=wait, lease=lease, hold_max=hold_max
-                )
+                ticket = await acquire_in_turn_async(self._broker, request)
             except TimeoutError:
                 continue
-            return self._keep(ticket)
+            self._bind(self._keep(ticket, request.lease))
+            return True
         return False
 
     async def release(self) -> None:
@@ -350,23 +441,36 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
 
     async def owned(self) -> bool:
         """See Lock.owned()."""
-        await self._refresh()
-        return self._owned()
+        held = self._held()
+        if held is not None:
+            await self._ask(held, None)
+        return held is not None and held.ticket.remaining > 0
 
     async def extend(self, additional_time: float, replace_ttl: bool = False) -> Literal[True]:
         """See Lock.extend()."""
-        await self._refresh()
-        return self._move_end("extend", additional_time, from_now=replace_ttl)
+        return await self._change(_Change("extend", additional_time, from_now=replace_ttl))
 
     async def reacquire(self) -> Literal[True]:
         """See Lock.reacquire()."""
-        await self._refresh()
-        return self._move_end("reacquire", self.timeout or 0, from_now=True)
+        return await self._change(_Change("reacquire", self.timeout or 0, from_now=True))
 
-    async def _refresh(self) -> None:
+    async def _change(self, change: _Change) -> Literal[True]:
+        held = self._acquired(change.action)
+        end = self._new_end(held, change)
+        await self._ask(held, end)
+        return self._move_end(held, change.action, end)
+
+    async def _ask(self, held: _Acquisition[AsyncTicket], end: float | None) -> None:
         answered: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        if self._ask(answered):
-            await asyncio.wait([answered], timeout=self._broker._timing.release_window)
+        if held.ask(answered, end):
+            await asyncio.wait([answered], timeout=self._answer_seconds)
+
+    @staticmethod
+    def _caller() -> object | None:
+        try:
+            return asyncio.current_task()
+        except RuntimeError:  # Another thread reads the ticket.
+            return None
 
     async def __aenter__(self) -> AsyncLock:
         if not await self.acquire():

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import functools
 import threading
+import time
 from pathlib import Path
+from typing import Any
 
 from celery import Celery
+from celery.signals import task_prerun
 
 from ticketing import Broker
 from ticketing.jobs import current_ticket, run_once
@@ -16,7 +19,12 @@ LEASE_SECONDS = 3
 app = Celery(
     broker="filesystem://",
     backend="file://.",
-    broker_transport_options={"data_folder_in": ".", "data_folder_out": ".", "control_folder": "."},
+    broker_transport_options={
+        "data_folder_in": ".",
+        "data_folder_out": ".",
+        "control_folder": ".",
+        "polling_interval": 0.1,
+    },
 )
 
 
@@ -43,3 +51,30 @@ def long(_task: object) -> None:
     Path("token.new").rename("token")
     if not lost.wait(120):
         raise RuntimeError("the job was not told")
+
+
+@app.task(bind=True, autoretry_for=(ConnectionError,), default_retry_delay=0)
+@run_once(broker, "flaky", hold_min=200)
+def flaky(task: Any) -> int:
+    """Succeed in the third try."""
+    if task.request.retries < 2:
+        raise ConnectionError
+    return int(task.request.retries)
+
+
+@app.task(bind=True)
+@run_once(broker, "moving", hold_min=200)
+def moving(task: Any) -> str:
+    """Retry on the worker c, and keep the lock until that retry has begun."""
+    if task.request.retries:
+        return str(task.request.hostname)
+    retry = task.retry(countdown=0, queue="c", throw=False)
+    while not Path("retry of moving").exists():
+        time.sleep(0.02)
+    raise retry
+
+
+@task_prerun.connect
+def _note_retry(task: Any, **_: object) -> None:
+    if task.request.retries and task.name == moving.name:
+        Path("retry of moving").touch()
