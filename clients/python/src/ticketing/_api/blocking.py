@@ -32,6 +32,7 @@ class Ticket(BaseTicket):
 
     __slots__ = ()
 
+    _broker: Broker
     _backend: ThreadBackend
 
     def release(self) -> bool:
