@@ -23,16 +23,16 @@ namespace Ticketing.DistributedLock
         public string Name { get; }
 
         public IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
-            Demand(Checked(timeout), cancellationToken).GetAwaiter().GetResult();
+            Demand(Checked(timeout), isBlocking: true, cancellationToken).GetAwaiter().GetResult();
 
         public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellationToken) =>
-            new ValueTask<IDistributedSynchronizationHandle>(Demand(Checked(timeout), cancellationToken));
+            new ValueTask<IDistributedSynchronizationHandle>(Demand(Checked(timeout), isBlocking: false, cancellationToken));
 
         public IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
-            Try(Checked(timeout), cancellationToken).GetAwaiter().GetResult();
+            Try(Checked(timeout), isBlocking: true, cancellationToken).GetAwaiter().GetResult();
 
         public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-            new ValueTask<IDistributedSynchronizationHandle?>(Try(Checked(timeout), cancellationToken));
+            new ValueTask<IDistributedSynchronizationHandle?>(Try(Checked(timeout), isBlocking: false, cancellationToken));
 
         private static TimeSpan Checked(TimeSpan? given)
         {
@@ -42,13 +42,13 @@ namespace Ticketing.DistributedLock
                 : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, $"give 0 to {TimeoutMax}, or Timeout.InfiniteTimeSpan");
         }
 
-        private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, CancellationToken cancellationToken) =>
-            await Try(timeout, cancellationToken).ConfigureAwait(false)
+        private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken) =>
+            await Try(timeout, isBlocking, cancellationToken).ConfigureAwait(false)
             ?? throw new TimeoutException($"the lock \"{Name}\" was not granted within {timeout}; wait longer or try again");
 
-        private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, CancellationToken cancellationToken)
+        private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
-            ITicket? ticket = await waiter.Acquire(Name, timeout, cancellationToken).ConfigureAwait(false);
+            ITicket? ticket = await waiter.Acquire(Name, timeout, isBlocking, cancellationToken).ConfigureAwait(false);
             return ticket is null ? null : new TicketingLockHandle(ticket, logError);
         }
     }

@@ -1,5 +1,4 @@
 using System;
-using System.Text.RegularExpressions;
 using System.Threading;
 using System.Threading.Tasks;
 using Medallion.Threading;
@@ -10,15 +9,16 @@ namespace Ticketing.DistributedLock
     public sealed class TicketingLockHandle : IDistributedSynchronizationHandle
     {
         private readonly ITicket ticket;
-        private readonly Action<string> log;
-        private readonly Lazy<Task> release;
+        private readonly LockLog log;
+        private readonly Lazy<Task<ReleaseOutcome>> release;
+        private bool hadEnded;
 
         internal TicketingLockHandle(ITicket ticket, Action<string> logError)
         {
             this.ticket = ticket;
-            log = Logger(ticket, logError);
-            release = new Lazy<Task>(Release);
-            ticket.LeaseEnd.Register(LogEnd, log);
+            log = new LockLog(ticket, logError);
+            release = new Lazy<Task<ReleaseOutcome>>(BeginRelease);
+            ticket.LeaseEnd.Register(log.Lost);
         }
 
         /// <summary>Releases the lock of a handle that the program has dropped, as other providers do.</summary>
@@ -27,7 +27,7 @@ namespace Ticketing.DistributedLock
             if (ticket.Remaining > TimeSpan.Zero)
             {
                 ticket.Abandon();
-                log("the garbage collector released a lock whose handle was dropped; keep the handle, and dispose it");
+                log.Collected();
             }
         }
 
@@ -49,44 +49,33 @@ namespace Ticketing.DistributedLock
         }
 
         /// <summary>Releases the lock, and waits up to 5 s for the answer.</summary>
-        public void Dispose() => release.Value.GetAwaiter().GetResult();
+        public void Dispose() => Release(isBlocking: true).GetAwaiter().GetResult();
 
         /// <summary>Releases the lock.</summary>
         /// <returns>A task that completes with the answer, or after 5 s.</returns>
-        public ValueTask DisposeAsync() => new ValueTask(release.Value);
+        public ValueTask DisposeAsync() => new ValueTask(Release(isBlocking: false));
 
-        /// <summary>The ticket keeps the result, which must not keep the handle.</summary>
-        private static Action<string> Logger(ITicket ticket, Action<string> logError) => fault =>
-        {
-            try
-            {
-                string key = Regex.Replace(ticket.Keys[0], @"[\p{Cc}\p{Cf}]", match => $"\\u{(int)match.Value[0]:x4}");
-                logError($"Ticketing: error: {fault}: key \"{key}\", token {ticket.Token}");
-            }
-            catch (Exception)
-            {
-                // On the thread of a timer or of the finalizer, it would end the program.
-            }
-        };
-
-        private static void LogEnd(object log) => ((Action<string>)log)("the lock is lost or its time is over, so another may hold it");
-
-        private async Task Release()
+        private Task<ReleaseOutcome> BeginRelease()
         {
             GC.SuppressFinalize(this);
-            bool isEndLogged = ticket.LeaseEnd.IsCancellationRequested;
-            bool hasEnded = ticket.Remaining == TimeSpan.Zero;
+            hadEnded = ticket.Remaining == TimeSpan.Zero;
+            return ticket.ReleaseAsync();
+        }
+
+        /// <summary>A blocking call needs no thread of the pool.</summary>
+        private async Task Release(bool isBlocking)
+        {
             try
             {
-                ReleaseOutcome outcome = await ticket.ReleaseAsync().ConfigureAwait(false);
-                if (!isEndLogged && (hasEnded || outcome == ReleaseOutcome.NotHeld))
+                ReleaseOutcome outcome = isBlocking ? release.Value.GetAwaiter().GetResult() : await release.Value.ConfigureAwait(false);
+                if (hadEnded || outcome == ReleaseOutcome.NotHeld)
                 {
-                    LogEnd(log);
+                    log.Lost();
                 }
             }
             catch (TicketingException failure)
             {
-                log($"the release has failed ({failure.Message})");
+                log.ReleaseFailed(failure);
             }
         }
     }

@@ -13,63 +13,66 @@ namespace Ticketing.DistributedLock
         private readonly IBroker broker;
         private readonly TimeSpan lease;
         private readonly TimeSpan? holdMax;
-        private readonly AcquireOptions immediate;
 
         internal Waiter(IBroker broker, TimeSpan lease, TimeSpan? holdMax)
         {
             this.broker = broker;
             this.lease = lease;
             this.holdMax = holdMax;
-            immediate = Options(TimeSpan.Zero);
+            // Throws if a time is invalid.
+            _ = Options(TimeSpan.Zero);
         }
 
-        /// <summary>Returns <c>null</c> only if the server has said that another has the key.</summary>
-        internal async Task<ITicket?> Acquire(string key, TimeSpan timeout, CancellationToken cancellationToken)
+        /// <summary>
+        /// Returns <c>null</c> only if the server has said that another has the key. A blocking call does all its work on the
+        /// caller's thread, and returns a completed task, because the pool may have no thread left to continue it.
+        /// </summary>
+        internal async Task<ITicket?> Acquire(string key, TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
             cancellationToken.ThrowIfCancellationRequested();
             var waited = Stopwatch.StartNew();
-            TimeSpan left = timeout;
-            while (timeout == Timeout.InfiniteTimeSpan || left > WaitMax)
+            TimeSpan left = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout;
+            for (TimeSpan total = left; left > TimeSpan.Zero; left = left > WaitMax ? total - waited.Elapsed : TimeSpan.Zero)
             {
-                if (await Try(key, Options(WaitMax), cancellationToken).ConfigureAwait(false) is ITicket ticket)
+                if (await Try(key, left, isBlocking, cancellationToken).ConfigureAwait(false) is ITicket ticket)
                 {
                     return ticket;
                 }
-
-                left = timeout - waited.Elapsed;
             }
 
-            return await TryWithin(key, left > TimeSpan.Zero ? left : TimeSpan.Zero, cancellationToken).ConfigureAwait(false);
+            // A wait can also end without a word from the server, as when a connection breaks, so the key may be free.
+            return await Try(key, TimeSpan.Zero, isBlocking, cancellationToken).ConfigureAwait(false);
         }
 
-        private async Task<ITicket?> TryWithin(string key, TimeSpan wait, CancellationToken cancellationToken)
+        /// <summary>Makes one request. Returns <c>null</c> if its wait ends without a grant.</summary>
+        private async Task<ITicket?> Try(string key, TimeSpan left, bool isBlocking, CancellationToken cancellationToken)
         {
             using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            if (wait.Ticks % TimeSpan.TicksPerSecond != 0)
-            {
-                over.CancelAfter(wait);
-            }
-
             try
             {
-                return await Try(key, Options(wait), over.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                cancellationToken.ThrowIfCancellationRequested();
-                // The request may not have reached a server, so the key may be free.
-                return await Try(key, immediate, cancellationToken).ConfigureAwait(false);
-            }
-        }
+                TimeSpan wait = left < WaitMax ? left : WaitMax;
+                Task<ITicket> call = broker.AcquireAsync(key, Options(wait), over.Token);
+                if (wait.Ticks % TimeSpan.TicksPerSecond != 0)
+                {
+                    if (!isBlocking)
+                    {
+                        over.CancelAfter(wait);
+                    }
+                    else if (Task.WaitAny(new Task[] { call }, wait) < 0)
+                    {
+                        over.Cancel();
+                    }
+                }
 
-        private async Task<ITicket?> Try(string key, AcquireOptions options, CancellationToken cancellationToken)
-        {
-            try
-            {
-                return await broker.AcquireAsync(key, options, cancellationToken).ConfigureAwait(false);
+                return isBlocking ? call.GetAwaiter().GetResult() : await call.ConfigureAwait(false);
             }
             catch (LockTimeoutException)
             {
+                return null;
+            }
+            catch (OperationCanceledException) when (over.IsCancellationRequested)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
                 return null;
             }
         }

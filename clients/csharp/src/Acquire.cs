@@ -83,14 +83,14 @@ namespace Ticketing
                     while (TimeToWait(attempt) is { } left)
                     {
                         // The attempt may be sent in the meantime, which changes its end.
-                        await bell.Wait(left).ConfigureAwait(false);
+                        await bell.Wait(left);
                     }
 
                     if (Conclude(attempt) is { } grant)
                     {
                         return options.HoldMax == TimeSpan.Zero
                             ? CheckGrant(grant, grant.ValidBefore() - Clock.Now)
-                            : await BeginHold(grant).ConfigureAwait(false);
+                            : await BeginHold(grant);
                     }
                 }
             }
@@ -184,7 +184,7 @@ namespace Ticketing
             }
 
             TimeSpan end = isAwaited ? attempt.GraceEnd : Clock.Now + Limits.ReleaseWindow;
-            bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end).ConfigureAwait(false);
+            bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end);
             attempt.EndWait(isConfirmed ? End.Unsent : End.Lost);
         }
 
@@ -207,7 +207,7 @@ namespace Ticketing
                 using (closing.Register(hold.Stop))
                 using (caller.Register(hold.Stop))
                 {
-                    outcome = await hold.Confirm().ConfigureAwait(false);
+                    outcome = await hold.Confirm();
                 }
 
                 // Only now, so that no cancellation can stop a hold that is handed out.
@@ -401,7 +401,7 @@ namespace Ticketing
                 Answer = reply;
                 if (end == End.Lost)
                 {
-                    _ = acquire.WithdrawLost(this);
+                    _ = Loop.Shared.Run(() => acquire.WithdrawLost(this));
                 }
                 else if (!EndWait(end))
                 {

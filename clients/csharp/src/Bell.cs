@@ -13,24 +13,16 @@ namespace Ticketing
     internal sealed class Bell : IDisposable, IValueTaskSource
     {
         private ManualResetValueTaskSourceCore<bool> waiter;
-        private Timer? timer;
+        private Alarm? alarm;
         private bool isAwaited;
         private bool hasRung;
-        private bool hasHadRound;
-        private volatile bool isDisposed;
 
         internal Bell()
         {
             waiter.RunContinuationsAsynchronously = true;
         }
 
-        internal bool IsDisposed => isDisposed;
-
-        public void Dispose()
-        {
-            isDisposed = true;
-            timer?.Dispose();
-        }
+        public void Dispose() => alarm?.Dispose();
 
         void IValueTaskSource.GetResult(short token) => waiter.GetResult(token);
 
@@ -75,17 +67,7 @@ namespace Ticketing
         /// <summary>Waits until the bell rings, for this time at most.</summary>
         internal ValueTask Wait(TimeSpan time)
         {
-            if (!hasHadRound && time > Limits.BellRound)
-            {
-                hasHadRound = true;
-                BellRound.Join(this);
-            }
-            else
-            {
-                timer ??= new Timer(bell => ((Bell)bell).Ring(), this, Timeout.Infinite, Timeout.Infinite);
-                timer.Change(Clock.ForTimer(time), Timeout.InfiniteTimeSpan);
-            }
-
+            (alarm ??= new Alarm(Ring)).Set(time);
             return Wait();
         }
     }

@@ -63,13 +63,20 @@ namespace Ticketing
         /// <exception cref="UnauthorizedException">The server refused the token.</exception>
         /// <exception cref="NotConnectedException">No connection is usable after the timeout.</exception>
         /// <exception cref="ClosedException">The broker is closed.</exception>
-        public async Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default)
+        public Task ReadyAsync(TimeSpan timeout, CancellationToken cancellationToken = default) => Loop.Shared.Run(async () =>
         {
             ThrowIfClosed();
+            bool isEndless = timeout == Timeout.InfiniteTimeSpan || timeout.TotalMilliseconds > uint.MaxValue;
+            if (timeout.TotalMilliseconds <= -1 && !isEndless)
+            {
+                throw new ArgumentOutOfRangeException(nameof(timeout), timeout, "give 0 or more, or Timeout.InfiniteTimeSpan");
+            }
+
             using (var enough = CancellationTokenSource.CreateLinkedTokenSource(closing.Token, cancellationToken))
             {
-                enough.CancelAfter(timeout);
-                await router.UntilUsable(enough.Token).ConfigureAwait(false);
+                Task usable = router.UntilUsable(enough.Token);
+                await (isEndless ? usable : Within(usable, timeout));
+                enough.Cancel();
             }
 
             cancellationToken.ThrowIfCancellationRequested();
@@ -80,7 +87,7 @@ namespace Ticketing
             }
 
             throw router.Refused ? (TicketingException)new UnauthorizedException(router.TokenHasColon) : router.NotConnected();
-        }
+        });
 
         /// <summary>
         /// Acquires one key. Callers get the lock in the order of their requests, and the calls of one thread make theirs
@@ -150,7 +157,7 @@ namespace Ticketing
         {
             lock (gate)
             {
-                return closed ??= Close();
+                return closed ??= Loop.Shared.Run(Close);
             }
         }
 
@@ -161,15 +168,7 @@ namespace Ticketing
         /// <summary>
         /// Calls <see cref="CloseAsync"/> and waits for it. Prefer <see cref="DisposeAsync"/>, which blocks no thread.
         /// </summary>
-        public void Dispose()
-        {
-            Task close = CloseAsync();
-            // The limit holds even if the thread pool runs no more tasks.
-            if (Task.WaitAny(new[] { close }, Limits.Close) == 0)
-            {
-                close.GetAwaiter().GetResult();
-            }
-        }
+        public void Dispose() => CloseAsync().GetAwaiter().GetResult();
 
         Task<ITicket> IBroker.AcquireAsync(string key, AcquireOptions options, CancellationToken cancellationToken) =>
             Widened(AcquireAsync(key, options, cancellationToken));
@@ -184,7 +183,7 @@ namespace Ticketing
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken) =>
             WithLockSetAsync(keys, options, work, cancellationToken);
 
-        private static async Task<ITicket> Widened(Task<Ticket> acquire) => await acquire.ConfigureAwait(false);
+        private static Task<ITicket> Widened(Task<Ticket> acquire) => Loop.Shared.Run<ITicket>(async () => await acquire);
 
         private static Broker Configured(BrokerOptions options, Action<BrokerOptions>? configure)
         {
@@ -199,9 +198,9 @@ namespace Ticketing
                 throw new ArgumentNullException(nameof(options));
             }
 
-            return events is null
-                ? Acquire(keys, options, cancellationToken)
-                : events.Report(keys, Clock.Now, Acquire(keys, options, cancellationToken));
+            TimeSpan begin = Clock.Now;
+            Task<Ticket> acquire = Loop.Shared.Run(() => Acquire(keys, options, cancellationToken));
+            return events?.Report(keys, begin, acquire) ?? acquire;
         }
 
         private async Task<Ticket> Acquire(byte[][] keys, AcquireOptions options, CancellationToken cancellationToken)
@@ -216,7 +215,7 @@ namespace Ticketing
                 }
 
                 var acquire = new Acquire(router, releaser, permits, keys, options, closing.Token, cancellationToken);
-                Grant grant = await acquire.Run().ConfigureAwait(false);
+                Grant grant = await acquire.Run();
                 _ = acquire.Hold?.Keep(work, closing.Token);
                 return new Ticket(releaser, keys, grant, acquire.Hold, domain);
             }
@@ -232,18 +231,23 @@ namespace Ticketing
             // This wakes the pending calls. None of their code runs here.
             closing.Cancel();
             work.End();
-            await Within(work.Settled, Limits.ReleaseWindow).ConfigureAwait(false);
+            await Within(work.Settled, Limits.ReleaseWindow);
             Task disconnected = router.Close();
             releaser.Close();
             // Without connections, the rest ends too, unless the program's listener blocks.
-            await Within(Task.WhenAll(disconnected, work.Settled), bound - Clock.Now).ConfigureAwait(false);
+            await Within(disconnected, bound - Clock.Now);
+            await Within(work.Settled, bound - Clock.Now);
         }
 
+        /// <summary>Completes with the task, or after the time.</summary>
         private static async Task Within(Task task, TimeSpan time)
         {
-            using var enough = new CancellationTokenSource();
-            await Task.WhenAny(task, Clock.Pause(time, enough.Token)).ConfigureAwait(false);
-            enough.Cancel();
+            if (!task.IsCompleted)
+            {
+                using var bell = new Bell();
+                task.GetAwaiter().OnCompleted(bell.Ring);
+                await bell.Wait(time);
+            }
         }
 
         private void ThrowIfClosed()

@@ -5,7 +5,7 @@ using System.Threading.Tasks;
 
 namespace Ticketing
 {
-    /// <summary>Holds a session with one address. It reconnects after every failure until it is closed.</summary>
+    /// <summary>Holds a session with one address, on a thread of its own. It reconnects after every failure until it is closed.</summary>
     internal sealed class Connection : Session.IOwner
     {
         private readonly Dialer dialer;
@@ -13,7 +13,7 @@ namespace Ticketing
         private readonly Router router;
         private readonly CancellationTokenSource closing = new CancellationTokenSource();
         private readonly Random random = new Random();
-        private volatile TaskCompletionSource<bool>? hint;
+        private readonly ManualResetEvent hint = new ManualResetEvent(false);
         private volatile Session? session;
         private volatile string? lastFailure;
         private Task running = Task.CompletedTask;
@@ -50,10 +50,10 @@ namespace Ticketing
 
         public void SilentSince(TimeSpan since) => router.Silent(this, since);
 
-        internal void Start() => running = Task.Run(Run);
+        internal void Start() => running = OwnThread.Run("conn", Run);
 
         /// <summary>Another server says that this one is the leader. That ends a pause before the next attempt.</summary>
-        internal void Hint() => hint?.TrySetResult(true);
+        internal void Hint() => hint.Set();
 
         internal Task Close()
         {
@@ -61,29 +61,29 @@ namespace Ticketing
             return running;
         }
 
-        private async Task Run()
+        private void Run()
         {
             Pauses backoff = NewBackoff();
             while (!closing.IsCancellationRequested)
             {
-                bool wasLong = await RunSession().ConfigureAwait(false);
+                bool wasLong = RunSession();
                 if (wasLong)
                 {
                     backoff = NewBackoff();
                 }
 
-                await Pause(backoff.Next()).ConfigureAwait(false);
+                Pause(backoff.Next());
             }
         }
 
         /// <summary>Runs one session. Returns whether it was usable for long.</summary>
-        private async Task<bool> RunSession()
+        private bool RunSession()
         {
             Session? opened = null;
             TimeSpan openedAt = default;
             try
             {
-                Link link = await dialer.Dial(closing.Token).ConfigureAwait(false);
+                Link link = dialer.Dial(closing.Token);
                 opened = new Session(link, settings.Identity.SlotCount, settings.WallClock, this);
                 router.Admit(this, link.Slot);
                 openedAt = Clock.Now;
@@ -91,7 +91,7 @@ namespace Ticketing
                 using (closing.Token.Register(opened.Abort))
                 {
                     router.Connected(this);
-                    await opened.Serve().ConfigureAwait(false);
+                    opened.Serve();
                 }
             }
             catch (Exception failure)
@@ -110,14 +110,13 @@ namespace Ticketing
         /// Pauses for a random part of the time, so that many clients do not come back together. Only the first 0.1 s remain
         /// if the server is the leader.
         /// </summary>
-        private async Task Pause(TimeSpan longest)
+        private void Pause(TimeSpan longest)
         {
-            var hinted = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-            hint = hinted;
+            hint.Reset();
             TimeSpan time = longest * (0.5 + (random.NextDouble() / 2));
             TimeSpan first = time < Limits.BackoffMin ? time : Limits.BackoffMin;
-            await Clock.Pause(first, closing.Token).ConfigureAwait(false);
-            await Task.WhenAny(hinted.Task, Clock.Pause(time - first, closing.Token)).ConfigureAwait(false);
+            closing.Token.WaitHandle.WaitOne(first);
+            WaitHandle.WaitAny(new[] { closing.Token.WaitHandle, hint }, time - first);
         }
 
         private static Pauses NewBackoff() => new Pauses(Limits.BackoffMin, Limits.BackoffMax);

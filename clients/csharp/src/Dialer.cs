@@ -4,6 +4,7 @@ using System.IO;
 using System.Linq;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using System.Threading;
 using System.Threading.Tasks;
 
@@ -31,6 +32,25 @@ namespace Ticketing
         /// <summary>The slot in the server's hello.</summary>
         internal byte Slot { get; }
 
+        /// <summary>Closes a socket, and waits until the calls that block on it have ended.</summary>
+        internal static void Abort(Socket socket)
+        {
+            // Before .NET 5, disposing alone wakes no such call on Unix.
+            ShutDown(socket);
+            socket.Dispose();
+        }
+
+        /// <summary>Ends the calls that block on the socket. It does not wait for their threads, so the loop may call it.</summary>
+        internal void Interrupt()
+        {
+            ShutDown(Socket);
+            if (RuntimeInformation.IsOSPlatform(OSPlatform.Windows))
+            {
+                // There, a shutdown does not end a call that is under way.
+                Socket.Dispose();
+            }
+        }
+
         /// <summary>Whether bytes have arrived that were not read yet.</summary>
         internal bool HasUnreadBytes()
         {
@@ -43,9 +63,24 @@ namespace Ticketing
                 return false;
             }
         }
+
+        private static void ShutDown(Socket socket)
+        {
+            try
+            {
+                socket.Shutdown(SocketShutdown.Both);
+            }
+            catch (Exception closed) when (closed is SocketException || closed is ObjectDisposedException)
+            {
+                // It is not connected.
+            }
+        }
     }
 
-    /// <summary>Connects to one address: name lookup, TCP, TLS and the handshake, each within its time.</summary>
+    /// <summary>
+    /// Connects to one address: name lookup, TCP, TLS and the handshake, each within its time. All calls block, because a
+    /// socket that was once used asynchronously depends on the thread pool from then on.
+    /// </summary>
     internal sealed class Dialer
     {
         // .NET has these options, but .NET Standard 2.1 has no names for them.
@@ -80,22 +115,22 @@ namespace Ticketing
             : awaitsPlainHello ? "no hello yet: " + NoHelloHint
             : null;
 
-        internal async Task<Link> Dial(CancellationToken closing)
+        internal Link Dial(CancellationToken closing)
         {
             if (settings.Tls != null)
             {
-                await SystemStore.Load(closing).ConfigureAwait(false);
+                SystemStore.Load(closing);
             }
 
-            IPAddress[] addresses = await lookup.Find(closing).ConfigureAwait(false);
-            Socket socket = await Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing).ConfigureAwait(false);
+            IPAddress[] addresses = lookup.Find(closing);
+            Socket socket = Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing);
             string Slow() => awaitsPlainHello
                 ? "no hello within 10 s: " + NoHelloHint
                 : "no handshake within 10 s; check that both sides use TLS or neither";
             try
             {
                 awaitsPlainHello = settings.Tls is null;
-                return await Within(Limits.Handshake, Slow, socket, ShakeHands, closing).ConfigureAwait(false);
+                return Within(Limits.Handshake, Slow, socket, ShakeHands, closing);
             }
             finally
             {
@@ -106,9 +141,10 @@ namespace Ticketing
         /// <summary>
         /// Connects to the address that accepts first. Each begins after a delay, or when another has failed.
         /// </summary>
-        private async Task<Socket> Race(Queue<IPAddress> addresses, CancellationToken closing)
+        private Socket Race(Queue<IPAddress> addresses, CancellationToken closing)
         {
             using var race = CancellationTokenSource.CreateLinkedTokenSource(closing);
+            CancellationToken early = race.Token;
             var attempts = new List<Task<Socket>>();
             Exception last = new IOException("the host has no address");
             try
@@ -118,17 +154,16 @@ namespace Ticketing
                     closing.ThrowIfCancellationRequested();
                     if (addresses.TryDequeue(out IPAddress address))
                     {
-                        attempts.Add(Connect(address, race.Token));
+                        attempts.Add(OwnThread.Run("dial", () => Connect(address, early)));
                     }
 
-                    Task<Task<Socket>> any = Task.WhenAny(attempts);
-                    if (addresses.Count > 0
-                        && await Task.WhenAny(any, Task.Delay(Limits.AddressDelay)).ConfigureAwait(false) != any)
+                    int index = Task.WaitAny(attempts.ToArray(), addresses.Count > 0 ? Limits.AddressDelay : Timeout.InfiniteTimeSpan);
+                    if (index < 0)
                     {
                         continue;
                     }
 
-                    Task<Socket> ended = await any.ConfigureAwait(false);
+                    Task<Socket> ended = attempts[index];
                     attempts.Remove(ended);
                     if (ended.IsCompletedSuccessfully)
                     {
@@ -149,15 +184,15 @@ namespace Ticketing
 
         /// <summary>Closes the socket of an attempt that has lost the race, even if it has connected.</summary>
         private static void Discard(Task<Socket> attempt) =>
-            attempt.ContinueWith(ended => (ended.Exception is null ? ended.Result : null)?.Dispose(), TaskScheduler.Default);
+            attempt.ContinueWith(ended => (ended.Exception is null ? ended.Result : null)?.Dispose(), TaskContinuationOptions.ExecuteSynchronously);
 
-        private async Task<Socket> Connect(IPAddress address, CancellationToken early)
+        private Socket Connect(IPAddress address, CancellationToken early)
         {
             try
             {
                 static string Slow() => "no connection within 5 s; check the address and the firewalls in between";
                 var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-                return await Within(Limits.Connect, Slow, socket, to => Connect(to, address), early).ConfigureAwait(false);
+                return Within(Limits.Connect, Slow, socket, to => Connect(to, address), early);
             }
             catch (SocketException failure)
             {
@@ -165,10 +200,10 @@ namespace Ticketing
             }
         }
 
-        private async Task<Socket> Connect(Socket socket, IPAddress address)
+        private Socket Connect(Socket socket, IPAddress address)
         {
             KeepAlive(socket);
-            await socket.ConnectAsync(new IPEndPoint(address, endpoint.Port)).ConfigureAwait(false);
+            socket.Connect(new IPEndPoint(address, endpoint.Port));
             return socket;
         }
 
@@ -187,23 +222,23 @@ namespace Ticketing
             }
         }
 
-        private async Task<Link> ShakeHands(Socket socket)
+        private Link ShakeHands(Socket socket)
         {
             Stream stream = new NetworkStream(socket);
             if (settings.Tls != null)
             {
-                stream = await settings.Tls.Secure(stream, endpoint.Host).ConfigureAwait(false);
+                stream = settings.Tls.Secure(stream, endpoint.Host);
             }
 
             var hello = new byte[Handshake.HelloSize];
-            await ReadExactly(stream, hello.AsMemory(0, 1)).ConfigureAwait(false);
+            ReadExactly(stream, hello.AsSpan(0, 1));
             awaitsPlainHello = false;
-            await ReadExactly(stream, hello.AsMemory(1)).ConfigureAwait(false);
+            ReadExactly(stream, hello.AsSpan(1));
             byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
             checkSlot(Handshake.Slot(hello));
-            await stream.WriteAsync(proof).ConfigureAwait(false);
+            stream.Write(proof);
             var verdict = new byte[1];
-            await ReadExactly(stream, verdict).ConfigureAwait(false);
+            ReadExactly(stream, verdict);
             Handshake.CheckVerdict(verdict[0]);
             return new Link(socket, stream, Handshake.Nonce(hello), Handshake.Slot(hello));
         }
@@ -211,21 +246,22 @@ namespace Ticketing
         /// <summary>
         /// Closes the socket if the step fails, takes longer, or the broker closes. After its time, it fails with the message.
         /// </summary>
-        private static async Task<T> Within<T>(
-            TimeSpan time, Func<string> message, Socket socket, Func<Socket, Task<T>> step, CancellationToken closing)
+        private static T Within<T>(
+            TimeSpan time, Func<string> message, Socket socket, Func<Socket, T> step, CancellationToken closing)
         {
-            using var watchdog = CancellationTokenSource.CreateLinkedTokenSource(closing);
-            watchdog.CancelAfter(time);
-            using (watchdog.Token.Register(socket.Dispose))
+            TimeSpan end = Clock.Now + time;
+            using var watchdog = new Alarm(() => Link.Abort(socket));
+            watchdog.Set(time);
+            using (closing.Register(watchdog.Call))
             {
                 try
                 {
-                    return await step(socket).ConfigureAwait(false);
+                    return step(socket);
                 }
                 catch (Exception failure)
                 {
                     socket.Dispose();
-                    if (watchdog.IsCancellationRequested && !(failure is ProofRefused))
+                    if (Clock.Now >= end && !(failure is ProofRefused))
                     {
                         throw new IOException(message(), failure);
                     }
@@ -235,11 +271,11 @@ namespace Ticketing
             }
         }
 
-        private static async Task ReadExactly(Stream stream, Memory<byte> buffer)
+        private static void ReadExactly(Stream stream, Span<byte> buffer)
         {
             for (int filled = 0; filled < buffer.Length;)
             {
-                int count = await stream.ReadAsync(buffer.Slice(filled)).ConfigureAwait(false);
+                int count = stream.Read(buffer.Slice(filled));
                 filled += count > 0 ? count : throw new EndOfStreamException(
                     "handshake: the server closed the connection; check that both sides use TLS or neither");
             }

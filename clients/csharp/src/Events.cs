@@ -1,5 +1,6 @@
 using System;
 using System.Collections.Generic;
+using System.Threading;
 using System.Threading.Tasks;
 
 namespace Ticketing
@@ -8,6 +9,9 @@ namespace Ticketing
     internal sealed class Events
     {
         private readonly BrokerListener listener;
+
+        /// <summary>Reports acquires. A slow listener delays their callers, but no renewal.</summary>
+        private readonly Loop loop = new Loop("events");
 
         internal Events(BrokerListener listener)
         {
@@ -19,12 +23,12 @@ namespace Ticketing
         internal void Disconnected(string address, string reason) => Report(() => listener.Disconnected(address, reason));
 
         /// <summary>Reports how an acquire ends. Returns its result.</summary>
-        internal async Task<Ticket> Report(byte[][] keys, TimeSpan begin, Task<Ticket> acquire)
+        internal Task<Ticket> Report(byte[][] keys, TimeSpan begin, Task<Ticket> acquire) => loop.Run(async () =>
         {
             IReadOnlyList<string> names = Keys.Names(keys);
             try
             {
-                Ticket ticket = await acquire.ConfigureAwait(false);
+                Ticket ticket = await acquire;
                 Report(() => listener.Acquired(names, Clock.Now - begin));
                 return ticket;
             }
@@ -33,7 +37,7 @@ namespace Ticketing
                 Report(() => listener.AcquireFailed(names, error, Clock.Now - begin));
                 throw;
             }
-        }
+        });
 
         /// <summary>Reports how a release ends. Not on this thread, because it may hold the lock of the ticket.</summary>
         internal void Report(byte[][] keys, Grant grant, Task<ReleaseOutcome> release) =>
@@ -48,6 +52,9 @@ namespace Ticketing
 
         private static void Report(Action call)
         {
+            // Tasks that the listener begins must not come back to a loop.
+            SynchronizationContext? context = SynchronizationContext.Current;
+            SynchronizationContext.SetSynchronizationContext(null);
             try
             {
                 call();
@@ -55,6 +62,10 @@ namespace Ticketing
             catch (Exception)
             {
                 // A fault of the listener is not one of the lock.
+            }
+            finally
+            {
+                SynchronizationContext.SetSynchronizationContext(context);
             }
         }
     }

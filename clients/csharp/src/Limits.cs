@@ -66,8 +66,8 @@ namespace Ticketing
 
         internal const int TokenFileSizeBytesMax = 256 << 10;
 
-        /// <summary>How long a call waits before it gets a timer of its own.</summary>
-        internal static readonly TimeSpan BellRound = TimeSpan.FromMilliseconds(20);
+        /// <summary>The thread of a loop ends if it has had nothing to do for so long.</summary>
+        internal static readonly TimeSpan LoopIdle = TimeSpan.FromSeconds(10);
 
         /// <summary>How long the lookup of a name may take. A resolver asks its next name server only after 5 s.</summary>
         internal static readonly TimeSpan Lookup = TimeSpan.FromSeconds(30);

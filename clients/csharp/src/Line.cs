@@ -13,7 +13,7 @@ namespace Ticketing
         private readonly Func<Session?> current;
         private readonly object gate = new object();
         private readonly SortedSet<Place> places = new SortedSet<Place>();
-        private readonly Timer timer;
+        private readonly Alarm alarm;
         private long lastNumber;
 
         /// <summary>Whether calls wait or are being sent.</summary>
@@ -23,7 +23,7 @@ namespace Ticketing
         internal Line(Func<Session?> current)
         {
             this.current = current;
-            timer = new Timer(line => ((Line)line).SendDue(), this, Timeout.Infinite, Timeout.Infinite);
+            alarm = new Alarm(SendDue);
         }
 
         /// <summary>The session for a new call, or <c>null</c> if the call has to <see cref="Join"/>.</summary>
@@ -76,7 +76,7 @@ namespace Ticketing
             {
                 if (places.Count > 0 && current() != null)
                 {
-                    timer.Change(Clock.ForTimer(places.Min.DueAt - Clock.Now), Timeout.InfiniteTimeSpan);
+                    alarm.Set(places.Min.DueAt - Clock.Now);
                 }
             }
         }

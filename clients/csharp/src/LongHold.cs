@@ -73,9 +73,9 @@ namespace Ticketing
                 {
                     do
                     {
-                        await UntilDue().ConfigureAwait(false);
+                        await UntilDue();
                     }
-                    while (IsNeeded() && await RenewAgain().ConfigureAwait(false));
+                    while (IsNeeded() && await RenewAgain());
                 }
 
                 watch?.LookSoon();
@@ -113,7 +113,7 @@ namespace Ticketing
             TimeSpan due = begunAt + (lease / Limits.RenewalsPerLease);
             for (TimeSpan left = due - Clock.Now; left > TimeSpan.Zero && !isStopped; left = due - Clock.Now)
             {
-                await bell.Wait(left).ConfigureAwait(false);
+                await bell.Wait(left);
             }
         }
 
@@ -123,7 +123,7 @@ namespace Ticketing
             begunAt = Clock.Now;
             Grant next = bound.From(begunAt, lease);
             var request = new LaterRenewal(this, Clock.Now + Remaining);
-            ReleaseOutcome? outcome = await Run(request).ConfigureAwait(false);
+            ReleaseOutcome? outcome = await Run(request);
             lock (gate)
             {
                 if (isStopped || outcome is null || Remaining == TimeSpan.Zero)
@@ -157,7 +157,7 @@ namespace Ticketing
                     renewal = request;
                 }
 
-                await request.Repeat().ConfigureAwait(false);
+                await request.Repeat();
                 request.CancelUnsent();
                 return request.Outcome();
             }

@@ -26,7 +26,7 @@ namespace Ticketing
 
         internal bool IsUnderWay => pending?.IsCompleted == false;
 
-        internal async Task<IPAddress[]> Find(CancellationToken closing)
+        internal IPAddress[] Find(CancellationToken closing)
         {
             if (IPAddress.TryParse(host, out IPAddress numeric))
             {
@@ -34,10 +34,7 @@ namespace Ticketing
             }
 
             Task<IPAddress[]> lookup = pending ??= Start();
-            using var early = CancellationTokenSource.CreateLinkedTokenSource(closing);
-            await Task.WhenAny(lookup, Clock.Pause(limit, early.Token)).ConfigureAwait(false);
-            early.Cancel();
-            if (!lookup.IsCompleted)
+            if (Task.WaitAny(new Task[] { lookup }, (int)limit.TotalMilliseconds, closing) < 0)
             {
                 throw new IOException($"the lookup of the name took more than {limit.TotalSeconds:0} s; check the name servers");
             }
@@ -45,7 +42,7 @@ namespace Ticketing
             pending = null;
             try
             {
-                return await lookup.ConfigureAwait(false);
+                return lookup.GetAwaiter().GetResult();
             }
             catch (SocketException failure)
             {
@@ -54,16 +51,10 @@ namespace Ticketing
             }
         }
 
-        /// <summary>
-        /// A lookup cannot be cancelled, and on Linux the asynchronous call blocks a thread of the pool. So it gets a
-        /// background thread of its own.
-        /// </summary>
+        /// <summary>A lookup cannot be cancelled, so it gets a thread of its own.</summary>
         private Task<IPAddress[]> Start()
         {
-            const TaskCreationOptions Options =
-                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
-            Task<IPAddress[]> lookup =
-                Task.Factory.StartNew(() => resolve(host), CancellationToken.None, Options, TaskScheduler.Default);
+            Task<IPAddress[]> lookup = OwnThread.Run("name", () => resolve(host));
             Releaser.IgnoreFailure(lookup);
             return lookup;
         }

@@ -87,7 +87,7 @@ namespace Ticketing
                     // Not in Wait(), which would be another allocation of every release.
                     for (TimeSpan end = Clock.Now + Limits.ReleaseAttempt; TimeToWait(end, attempt) is { } left;)
                     {
-                        await bell.Wait(left).ConfigureAwait(false);
+                        await bell.Wait(left);
                     }
 
                     if (IsOver)
@@ -101,7 +101,7 @@ namespace Ticketing
                     }
                 }
 
-                await Wait(retryPauses.Next()).ConfigureAwait(false);
+                await Wait(retryPauses.Next());
             }
         }
 
@@ -112,15 +112,15 @@ namespace Ticketing
             retryPauses = new Pauses(Limits.UnwantedPause, Limits.UnwantedPause);
             if (latest?.HasEnded == false)
             {
-                await Wait(latest.SentAt + Limits.ReleaseAttempt - Clock.Now, latest).ConfigureAwait(false);
+                await Wait(latest.SentAt + Limits.ReleaseAttempt - Clock.Now, latest);
             }
 
             if (latest?.HasEnded != false)
             {
-                await Wait(retryPauses.Next()).ConfigureAwait(false);
+                await Wait(retryPauses.Next());
             }
 
-            await Repeat().ConfigureAwait(false);
+            await Repeat();
         }
 
         /// <summary>Sends no more attempts.</summary>
@@ -161,7 +161,7 @@ namespace Ticketing
         {
             for (TimeSpan end = Clock.Now + time; TimeToWait(end, attempt) is { } left;)
             {
-                await bell.Wait(left).ConfigureAwait(false);
+                await bell.Wait(left);
             }
         }
 

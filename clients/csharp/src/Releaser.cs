@@ -21,7 +21,7 @@ namespace Ticketing
         /// <summary>Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed.</summary>
         internal Task<ReleaseOutcome> Release(byte[][] keys, Grant grant)
         {
-            Task<ReleaseOutcome> release = Run(keys, grant.Token, Clock.Now + Limits.ReleaseWindow, false);
+            Task<ReleaseOutcome> release = Loop.Shared.Run(() => Run(keys, grant.Token, Clock.Now + Limits.ReleaseWindow, false));
             events?.Report(keys, grant, release);
             return release;
         }
@@ -54,7 +54,7 @@ namespace Ticketing
             try
             {
                 byte[][] keys = Protocol.WithdrawalKeys(nonce);
-                return await Run(keys, acquire.Id, deadline, true).ConfigureAwait(false) == ReleaseOutcome.Released;
+                return await Run(keys, acquire.Id, deadline, true) == ReleaseOutcome.Released;
             }
             catch (TicketingException)
             {
@@ -73,7 +73,7 @@ namespace Ticketing
             bool goesOn = false;
             try
             {
-                await release.Repeat().ConfigureAwait(false);
+                await release.Repeat();
                 if (release.Outcome() is { } outcome)
                 {
                     return outcome;

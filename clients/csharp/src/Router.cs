@@ -194,7 +194,7 @@ namespace Ticketing
                         return;
                     }
 
-                    await next.ConfigureAwait(false);
+                    await next;
                 }
             }
         }

@@ -9,6 +9,7 @@ namespace Ticketing
 {
     /// <summary>
     /// The time between the handshake and the end of a connection. It pipelines requests and finds their replies.
+    /// The thread of the connection reads, and another writes, because asynchronous sockets need the thread pool.
     /// </summary>
     internal sealed class Session
     {
@@ -21,8 +22,8 @@ namespace Ticketing
         private readonly Queue<Request> queue = new Queue<Request>();
         private readonly Dictionary<ulong, Request> sent = new Dictionary<ulong, Request>();
         private readonly AnswerOrder order = new AnswerOrder();
-        private readonly Bell work = new Bell();
-        private readonly Timer prober;
+        private readonly ManualResetEventSlim work = new ManualResetEventSlim();
+        private readonly Alarm prober;
         private readonly Suspicion suspicion;
         private Probe? probe;
         private bool isProbing;
@@ -46,7 +47,7 @@ namespace Ticketing
                 owner.SilentSince(since);
                 AbortAsSilent();
             });
-            prober = new Timer(session => ((Session)session).Probe(), this, Timeout.Infinite, Timeout.Infinite);
+            prober = new Alarm(Probe);
         }
 
         /// <summary>The connection of a session. It is called without a lock.</summary>
@@ -89,7 +90,7 @@ namespace Ticketing
                 if (!hasEnded)
                 {
                     queue.Enqueue(request);
-                    work.Ring();
+                    work.Set();
                     return;
                 }
             }
@@ -97,8 +98,8 @@ namespace Ticketing
             request.HandBack();
         }
 
-        /// <summary>Closes the socket, which ends the session.</summary>
-        internal void Abort() => link.Socket.Dispose();
+        /// <summary>Shuts the socket down, which ends the session.</summary>
+        internal void Abort() => link.Interrupt();
 
         /// <summary>Whether no byte has arrived since that time.</summary>
         internal bool IsSilentSince(TimeSpan since) => !link.HasUnreadBytes() && ReceivedAt <= since;
@@ -129,16 +130,16 @@ namespace Ticketing
                 SendProbe();
             }
 
-            _ = suspicion.Suspect(now, AbortAsSilent);
+            suspicion.Suspect(now, AbortAsSilent);
         }
 
         /// <summary>Sends requests and reads replies. Throws the reason when the session ends.</summary>
-        internal async Task Serve()
+        internal void Serve()
         {
-            Task writing = Write();
+            Task writing = OwnThread.Run("send", Write);
             try
             {
-                await Read().ConfigureAwait(false);
+                Read();
             }
             catch (Exception failure) when (isSilent)
             {
@@ -147,7 +148,7 @@ namespace Ticketing
             finally
             {
                 Stop();
-                await writing.ConfigureAwait(false);
+                writing.Wait();
                 link.Stream.Dispose();
             }
         }
@@ -156,6 +157,7 @@ namespace Ticketing
         internal void EndRequests()
         {
             Stop();
+            link.Socket.Dispose();
             prober.Dispose();
             suspicion.End();
             foreach (Request request in sent.Values.OrderBy(request => request.Id).ToArray())
@@ -178,7 +180,7 @@ namespace Ticketing
             }
 
             Abort();
-            work.Ring();
+            work.Set();
         }
 
         private void AbortAsSilent()
@@ -190,14 +192,14 @@ namespace Ticketing
             }
         }
 
-        private async Task Read()
+        private void Read()
         {
             var buffer = new byte[ReadBufferSizeBytes];
             int filled = 0;
             var answers = new List<(Request Request, Reply Reply)>();
             for (;;)
             {
-                int count = await link.Stream.ReadAsync(buffer.AsMemory(filled)).ConfigureAwait(false);
+                int count = link.Stream.Read(buffer, filled, buffer.Length - filled);
                 if (count == 0)
                 {
                     throw new EndOfStreamException("the server closed the connection");
@@ -272,19 +274,18 @@ namespace Ticketing
             }
         }
 
-        private async Task Write()
+        private void Write()
         {
             var batch = new byte[Limits.WriteBatchSizeBytes + (2 * Protocol.FrameSizeMax)];
             try
             {
                 while (!hasEnded)
                 {
-                    await work.Wait().ConfigureAwait(false);
-                    // Lets the callers that are about to run add their requests to the same write.
-                    await Task.Yield();
+                    work.Wait();
+                    work.Reset();
                     for (int size = TakeBatch(batch); size > 0; size = TakeBatch(batch))
                     {
-                        await link.Stream.WriteAsync(batch.AsMemory(0, size)).ConfigureAwait(false);
+                        link.Stream.Write(batch, 0, size);
                     }
                 }
             }
@@ -387,7 +388,7 @@ namespace Ticketing
         private void ProbeAfter(TimeSpan time)
         {
             isProbing = true;
-            prober.Change(Clock.ForTimer(time), Timeout.InfiniteTimeSpan);
+            prober.Set(time);
         }
     }
 }

@@ -1,6 +1,4 @@
 using System;
-using System.Threading;
-using System.Threading.Tasks;
 
 namespace Ticketing
 {
@@ -10,7 +8,7 @@ namespace Ticketing
         private readonly Session session;
         private readonly object gate;
         private readonly Action<TimeSpan> silentSince;
-        private readonly Timer sweeper;
+        private readonly Alarm sweeper;
         private bool isSweeping;
 
         /// <summary>When the first request was sent that needs a prompt answer, unless a byte has come since.</summary>
@@ -24,7 +22,7 @@ namespace Ticketing
             this.session = session;
             this.gate = gate;
             this.silentSince = silentSince;
-            sweeper = new Timer(suspicion => ((Suspicion)suspicion).Sweep(), this, Timeout.Infinite, Timeout.Infinite);
+            sweeper = new Alarm(Sweep);
         }
 
         /// <summary>A release, a withdrawal or a probe is being sent. The caller holds the lock.</summary>
@@ -40,14 +38,13 @@ namespace Ticketing
         /// <summary>
         /// Runs the action if the session is still silent after a while. The client itself may just have been paused.
         /// </summary>
-        internal async Task Suspect(TimeSpan since, Action action)
+        internal void Suspect(TimeSpan since, Action action) => new Alarm(() =>
         {
-            await Clock.Pause(Limits.Suspicion, CancellationToken.None).ConfigureAwait(false);
             if (!session.HasEnded && session.IsSilentSince(since))
             {
                 action();
             }
-        }
+        }).Set(Limits.Suspicion);
 
         /// <summary>To be called after the session has ended.</summary>
         internal void End() => sweeper.Dispose();
@@ -57,7 +54,7 @@ namespace Ticketing
             if (!isSweeping)
             {
                 isSweeping = true;
-                sweeper.Change(Clock.ForTimer(time), Timeout.InfiniteTimeSpan);
+                sweeper.Set(time);
             }
         }
 
@@ -81,7 +78,7 @@ namespace Ticketing
                 }
             }
 
-            _ = Suspect(since, () => silentSince(since));
+            Suspect(since, () => silentSince(since));
         }
     }
 }

@@ -14,8 +14,8 @@ namespace Ticketing
         private static readonly object Gate = new object();
         private static Task loading = Task.CompletedTask;
 
-        /// <summary>Completes when the cache is filled, once for all who ask meanwhile, or the token is cancelled.</summary>
-        internal static async Task Load(CancellationToken early)
+        /// <summary>Returns when the cache is filled, once for all who ask meanwhile. Throws if the token is cancelled.</summary>
+        internal static void Load(CancellationToken early)
         {
             if (!RuntimeInformation.IsOSPlatform(OSPlatform.Linux))
             {
@@ -27,7 +27,7 @@ namespace Ticketing
             {
                 if (loading.IsCompleted)
                 {
-                    loading = Task.Run(Read);
+                    loading = OwnThread.Run("roots", Read);
                     // The handshake reports a store that cannot be read, if that matters.
                     Releaser.IgnoreFailure(loading);
                 }
@@ -35,9 +35,7 @@ namespace Ticketing
                 shared = loading;
             }
 
-            using var enough = CancellationTokenSource.CreateLinkedTokenSource(early);
-            await Task.WhenAny(shared, Task.Delay(Timeout.Infinite, enough.Token)).ConfigureAwait(false);
-            enough.Cancel();
+            Task.WaitAny(new[] { shared }, early);
         }
 
         private static void Read()

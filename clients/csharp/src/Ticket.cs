@@ -112,7 +112,7 @@ namespace Ticketing
                         if (release is null)
                         {
                             hold?.Watch(leaseEnd);
-                            leaseEnd.Look();
+                            leaseEnd.Start();
                         }
                     }
 
@@ -157,17 +157,17 @@ namespace Ticketing
         /// lease. Use <see cref="ReleaseAsync"/> to see them.
         /// </summary>
         /// <returns>A task that completes when the release has ended.</returns>
-        public async ValueTask DisposeAsync()
+        public ValueTask DisposeAsync() => new ValueTask(Loop.Shared.Run(async () =>
         {
             try
             {
-                await ReleaseAsync().ConfigureAwait(false);
+                await ReleaseAsync();
             }
             catch (TicketingException)
             {
                 // The lock ends with its lease.
             }
-        }
+        }));
 
         /// <summary>
         /// Does the work and releases the lock, unless the work has done so. An error of the work takes precedence over the

@@ -6,7 +6,6 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Threading.Tasks;
 
 namespace Ticketing
 {
@@ -77,7 +76,7 @@ namespace Ticketing
         };
 
         /// <summary>Performs the TLS handshake. Throws if the server's certificate is refused.</summary>
-        internal async Task<Stream> Secure(Stream plain, string host)
+        internal Stream Secure(Stream plain, string host)
         {
             string? refusal = null;
             var secured = new SslStream(plain, false, (sender, certificate, chain, errors) =>
@@ -90,7 +89,7 @@ namespace Ticketing
                 string name = (ServerName ?? host).ToLowerInvariant();
                 name = name.EndsWith('.') ? name[..^1] : name;
                 // None lets the platform select the version. It no longer offers any before TLS 1.2.
-                await secured.AuthenticateAsClientAsync(name, null, SslProtocols.None, false).ConfigureAwait(false);
+                secured.AuthenticateAsClient(name, null, SslProtocols.None, false);
             }
             catch (AuthenticationException cause) when (refusal != null)
             {

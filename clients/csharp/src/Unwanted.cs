@@ -25,7 +25,7 @@ namespace Ticketing
                     }
                 }
 
-                await release.RepeatSlowly().ConfigureAwait(false);
+                await release.RepeatSlowly();
                 lock (releases)
                 {
                     if (releases.GetValueOrDefault(keys) == release)

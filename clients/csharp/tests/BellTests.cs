@@ -11,17 +11,15 @@ namespace Ticketing.Tests
         private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
         [Test]
-        public async Task OnlyTheFirstLongWaitEndsWithTheRound()
+        public async Task AWaitEndsWithARingOrAfterItsTime()
         {
             using var bell = new Bell();
-            await bell.Wait(Hour);
-            Task second = bell.Wait(Hour).AsTask();
+            Task wait = bell.Wait(Hour).AsTask();
             using var other = new Bell();
-            await other.Wait(Hour);
-            Assert.That(second.IsCompleted, Is.False);
+            await other.Wait(TimeSpan.FromMilliseconds(20));
+            Assert.That(wait.IsCompleted, Is.False);
             bell.Ring();
-            await second;
-            await bell.Wait(TimeSpan.FromMilliseconds(1));
+            await wait;
         }
 
         [Test]

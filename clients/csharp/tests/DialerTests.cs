@@ -16,10 +16,10 @@ namespace Ticketing.Tests
         private static readonly IPAddress Other = IPAddress.Parse("127.0.0.2");
 
         [Test]
-        public async Task TcpFindsOutSoonThatAnIdleConnectionIsLost()
+        public void TcpFindsOutSoonThatAnIdleConnectionIsLost()
         {
             using ScriptedServer server = new ScriptedServer(ScriptedServer.GrantAll()).Start();
-            Link link = await Dial(server, IPAddress.Loopback);
+            Link link = Dial(server, IPAddress.Loopback);
             using Socket socket = link.Socket;
             Assert.That(socket.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive), Is.Not.Zero);
             Assert.That(socket.GetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime), Is.EqualTo(20));
@@ -28,7 +28,7 @@ namespace Ticketing.Tests
         }
 
         [Test]
-        public async Task AnAddressThatDropsPacketsDoesNotHoldUpTheNext()
+        public void AnAddressThatDropsPacketsDoesNotHoldUpTheNext()
         {
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
             using var full = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
@@ -38,17 +38,17 @@ namespace Ticketing.Tests
             using var filler = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
             filler.Connect(full.LocalEndPoint);
             TimeSpan begin = Clock.Now;
-            using Socket socket = (await Dial(server, Other, IPAddress.Loopback)).Socket;
+            using Socket socket = Dial(server, Other, IPAddress.Loopback).Socket;
             Assert.That(Clock.Now - begin, Is.InRange(Limits.AddressDelay / 2, Limits.Connect / 2));
         }
 
         [Test]
-        public async Task SixteenAddressesAreTried()
+        public void SixteenAddressesAreTried()
         {
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
             IPAddress[] addresses = Enumerable.Repeat(Other, 16).Append(IPAddress.Loopback).ToArray();
-            Assert.ThrowsAsync<IOException>(() => Dial(server, addresses));
-            (await Dial(server, addresses[1..])).Socket.Dispose();
+            Assert.Throws<IOException>(() => Dial(server, addresses));
+            Dial(server, addresses[1..]).Socket.Dispose();
         }
 
         [Test]
@@ -63,12 +63,12 @@ namespace Ticketing.Tests
             }
 
             var lookup = new NameLookup("locks.test", Resolve, TimeSpan.FromMilliseconds(20));
-            Assert.ThrowsAsync<IOException>(() => lookup.Find(CancellationToken.None));
-            Assert.ThrowsAsync<IOException>(() => lookup.Find(CancellationToken.None));
+            Assert.Throws<IOException>(() => lookup.Find(CancellationToken.None));
+            Assert.Throws<IOException>(() => lookup.Find(CancellationToken.None));
             Assert.That(lookup.IsUnderWay);
             answer.SetResult(new[] { Other });
             await ScriptedServer.Until(() => !lookup.IsUnderWay, "the end of the lookup");
-            Assert.That(await lookup.Find(CancellationToken.None), Is.EqualTo(new[] { Other }));
+            Assert.That(lookup.Find(CancellationToken.None), Is.EqualTo(new[] { Other }));
             Assert.That(count, Is.EqualTo(1));
         }
 
@@ -80,7 +80,7 @@ namespace Ticketing.Tests
             Assert.That(failure!.Message, Does.Contain("in this protocol the server speaks first"));
         }
 
-        private static Task<Link> Dial(ScriptedServer server, params IPAddress[] addresses)
+        private static Link Dial(ScriptedServer server, params IPAddress[] addresses)
         {
             var settings = new Settings(new BrokerOptions("localhost:" + server.Port));
             var lookup = new NameLookup("localhost", host => addresses, Limits.Lookup);

@@ -6,7 +6,10 @@ using NUnit.Framework.Internal;
 
 namespace Ticketing.Tests
 {
-    /// <summary>Runs all tests of this assembly. With <c>--public-api</c>, it prints the public API instead.</summary>
+    /// <summary>
+    /// Runs all tests of this assembly. With <c>--public-api</c>, it prints the public API instead, and with
+    /// <c>--blocked-pool URL</c> it is the <see cref="BlockedPoolProgram"/>.
+    /// </summary>
     internal static class Program
     {
         private static int Main(string[] arguments)
@@ -14,6 +17,12 @@ namespace Ticketing.Tests
             if (Array.IndexOf(arguments, "--public-api") >= 0)
             {
                 Console.WriteLine(string.Join('\n', PublicApi.Entries()));
+                return 0;
+            }
+
+            if (arguments.Length == 2 && arguments[0] == "--blocked-pool")
+            {
+                BlockedPoolProgram.Run(arguments[1]);
                 return 0;
             }
 

@@ -1,7 +1,6 @@
 using System;
 using System.IO;
 using System.Net.Sockets;
-using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
 
@@ -25,7 +24,7 @@ namespace Ticketing.Tests
             }
 
             int frameSize = new Probe(nonce).Frame(new byte[Protocol.FrameSizeMax], TimeSpan.Zero);
-            Task serving = session.Serve();
+            Task serving = OwnThread.Run("test", session.Serve);
             Assert.That(await wire.FirstWriteSize.Task, Is.EqualTo(Count * frameSize));
             wire.End.SetResult(0);
             Assert.ThrowsAsync<EndOfStreamException>(() => serving);
@@ -56,14 +55,9 @@ namespace Ticketing.Tests
 
             internal TaskCompletionSource<int> End { get; } = new TaskCompletionSource<int>();
 
-            public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-                new ValueTask<int>(End.Task);
+            public override int Read(byte[] buffer, int offset, int count) => End.Task.Result;
 
-            public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
-            {
-                FirstWriteSize.TrySetResult(buffer.Length);
-                return default;
-            }
+            public override void Write(byte[] buffer, int offset, int count) => FirstWriteSize.TrySetResult(count);
         }
     }
 }
