@@ -36,7 +36,9 @@ namespace Ticketing.DistributedLock
 
         private static TimeSpan Checked(TimeSpan? given)
         {
-            TimeSpan timeout = given ?? Timeout.InfiniteTimeSpan;
+            // Like other providers, this one counts whole milliseconds, so a deadline that has only just passed is 0.
+            TimeSpan exact = given ?? Timeout.InfiniteTimeSpan;
+            TimeSpan timeout = exact - TimeSpan.FromTicks(exact.Ticks % TimeSpan.TicksPerMillisecond);
             return timeout == Timeout.InfiniteTimeSpan || (timeout >= TimeSpan.Zero && timeout <= TimeoutMax)
                 ? timeout
                 : throw new ArgumentOutOfRangeException(nameof(timeout), timeout, $"give 0 to {TimeoutMax}, or Timeout.InfiniteTimeSpan");

@@ -68,7 +68,7 @@ namespace Ticketing.DistributedLock
             try
             {
                 ReleaseOutcome outcome = isBlocking ? release.Value.GetAwaiter().GetResult() : await release.Value.ConfigureAwait(false);
-                if (hadEnded || outcome == ReleaseOutcome.NotHeld)
+                if (hadEnded || (outcome == ReleaseOutcome.NotHeld && !ticket.WasReleaseRepeated))
                 {
                     log.Lost();
                 }

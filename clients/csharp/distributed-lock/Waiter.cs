@@ -13,6 +13,7 @@ namespace Ticketing.DistributedLock
         private readonly IBroker broker;
         private readonly TimeSpan lease;
         private readonly TimeSpan? holdMax;
+        private readonly Turnstile turnstile = new Turnstile();
 
         internal Waiter(IBroker broker, TimeSpan lease, TimeSpan? holdMax)
         {
@@ -50,8 +51,14 @@ namespace Ticketing.DistributedLock
             using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             try
             {
-                TimeSpan wait = left < WaitMax ? left : WaitMax;
-                Task<ITicket> call = broker.AcquireAsync(key, Options(wait), over.Token);
+                TimeSpan wait = default;
+                Task<ITicket> Begin(TimeSpan time)
+                {
+                    wait = time < WaitMax ? time : WaitMax;
+                    return broker.AcquireAsync(key, Options(wait), over.Token);
+                }
+
+                Task<ITicket> call = await turnstile.Pass(Begin, left, isBlocking, cancellationToken).ConfigureAwait(false);
                 if (wait.Ticks % TimeSpan.TicksPerSecond != 0)
                 {
                     if (!isBlocking)

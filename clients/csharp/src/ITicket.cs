@@ -23,6 +23,9 @@ namespace Ticketing
         /// <inheritdoc cref="Ticket.LeaseEnd"/>
         CancellationToken LeaseEnd { get; }
 
+        /// <inheritdoc cref="Ticket.WasReleaseRepeated"/>
+        bool WasReleaseRepeated => false;
+
         /// <inheritdoc cref="Ticket.ReleaseAsync"/>
         Task<ReleaseOutcome> ReleaseAsync();
 

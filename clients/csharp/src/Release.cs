@@ -36,6 +36,7 @@ namespace Ticketing
         private Session? last;
         private Attempt? latest;
         private volatile bool isStopped;
+        private volatile bool hasUnknownAttempt;
         private ReleaseOutcome? outcome;
         private TicketingException? failure;
 
@@ -47,6 +48,9 @@ namespace Ticketing
             this.deadline = deadline;
             this.isWithdrawal = isWithdrawal;
         }
+
+        /// <summary>Whether an attempt was lost, answered with <c>I</c>, or still unanswered when another got its answer.</summary>
+        internal bool HasUnknownAttempt => hasUnknownAttempt;
 
         /// <summary>Whether its purpose has gone before the deadline.</summary>
         protected virtual bool IsObsolete => false;
@@ -219,6 +223,7 @@ namespace Ticketing
                 lock (release.gate)
                 {
                     release.silent.Remove(session);
+                    release.hasUnknownAttempt |= end == End.Lost || reply.Op == 'I' || release.silent.Count > 0;
                     if (end == End.Answered)
                     {
                         release.Answered(reply);

@@ -18,19 +18,23 @@ namespace Ticketing
             this.events = events;
         }
 
-        /// <summary>Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed.</summary>
-        internal Task<ReleaseOutcome> Release(byte[][] keys, Grant grant)
+        /// <summary>
+        /// Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed. Before it returns an outcome, it calls
+        /// <paramref name="repeated"/> if another attempt may have freed the lock.
+        /// </summary>
+        internal Task<ReleaseOutcome> Release(byte[][] keys, Grant grant, Action? repeated = null)
         {
-            Task<ReleaseOutcome> release = Loop.Shared.Run(() => Run(keys, grant.Token, Clock.Now + Limits.ReleaseWindow, false));
+            Task<ReleaseOutcome> release =
+                Loop.Shared.Run(() => Run(keys, grant.Token, Clock.Now + Limits.ReleaseWindow, false, repeated));
             events?.Report(keys, grant, release);
             return release;
         }
 
         /// <summary>Releases a lock after a failure. This release replaces one that goes on in the background.</summary>
-        internal Task<ReleaseOutcome> ReleaseAgain(byte[][] keys, Grant grant)
+        internal Task<ReleaseOutcome> ReleaseAgain(byte[][] keys, Grant grant, Action repeated)
         {
             unwanted.Stop(keys);
-            return Release(keys, grant);
+            return Release(keys, grant, repeated);
         }
 
         /// <summary>Ends what goes on in the background, after the router has closed.</summary>
@@ -66,7 +70,7 @@ namespace Ticketing
         internal static void IgnoreFailure(Task task) =>
             task.ContinueWith(done => _ = done.Exception, TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously);
 
-        private async Task<ReleaseOutcome> Run(byte[][] keys, ulong token, TimeSpan deadline, bool isWithdrawal)
+        private async Task<ReleaseOutcome> Run(byte[][] keys, ulong token, TimeSpan deadline, bool isWithdrawal, Action? repeated = null)
         {
             work.Begin();
             var release = new Release(router, keys, token, deadline, isWithdrawal);
@@ -76,6 +80,11 @@ namespace Ticketing
                 await release.Repeat();
                 if (release.Outcome() is { } outcome)
                 {
+                    if (release.HasUnknownAttempt)
+                    {
+                        repeated?.Invoke();
+                    }
+
                     return outcome;
                 }
 

@@ -22,6 +22,7 @@ namespace Ticketing
         private LeaseWatch? leaseEnd;
         private long validBeforeTicks = long.MaxValue;
         private bool isReleasedInTime;
+        private volatile bool wasReleaseRepeated;
 
         internal Ticket(Releaser releaser, byte[][] keys, Grant grant, LongHold? hold, string domain)
         {
@@ -122,6 +123,12 @@ namespace Ticketing
         }
 
         /// <summary>
+        /// Whether the release was sent again after an attempt with an unknown result. That attempt may have freed the lock, so
+        /// <see cref="ReleaseOutcome.NotHeld"/> then does not show that the lock was lost. Read it after the release has ended.
+        /// </summary>
+        public bool WasReleaseRepeated => wasReleaseRepeated;
+
+        /// <summary>
         /// Releases the lock and waits up to 5 s for the server's answer. Further calls return the same outcome. After an
         /// error, a further call tries again.
         /// </summary>
@@ -139,7 +146,9 @@ namespace Ticketing
                     isReleasedInTime |= release is null && Remaining > TimeSpan.Zero;
                     hold?.Stop();
                     leaseEnd?.Stop();
-                    release = release is null ? releaser.Release(keys, grant) : releaser.ReleaseAgain(keys, grant);
+                    wasReleaseRepeated |= release?.Exception?.InnerException is ReleaseUnconfirmedException;
+                    Action repeated = () => wasReleaseRepeated = true;
+                    release = release is null ? releaser.Release(keys, grant, repeated) : releaser.ReleaseAgain(keys, grant, repeated);
                 }
 
                 return release;

@@ -15,7 +15,7 @@ using Ticketing.DistributedLock;
 
 namespace Ticketing.Tests
 {
-    /// <summary>The provider for DistributedLock, with a real server.</summary>
+    /// <summary>The provider for DistributedLock, with a real server, or a scripted one for failures.</summary>
     [TestFixture]
     [FixtureLifeCycle(LifeCycle.InstancePerTestCase)]
     [Parallelizable(ParallelScope.Children)]
@@ -88,13 +88,107 @@ namespace Ticketing.Tests
         {
             Start(false);
             IDistributedLock job = Host(Minute);
-            TimeSpan instant = TimeSpan.FromTicks(1);
+            TimeSpan instant = TimeSpan.FromMilliseconds(1);
             await using IDistributedSynchronizationHandle handle = await job.AcquireAsync(instant);
             Assert.That(await job.TryAcquireAsync(instant), Is.Null);
+            Assert.That(job.TryAcquire(-instant / 2), Is.Null);
             Assert.Throws<TimeoutException>(() => job.Acquire(TimeSpan.FromSeconds(0.2)));
             using var cancel = new CancellationTokenSource(TimeSpan.FromSeconds(0.2));
             Assert.Catch<OperationCanceledException>(() => job.Acquire(TimeSpan.FromSeconds(60.5), cancel.Token));
             Assert.Throws<ArgumentOutOfRangeException>(() => job.AcquireAsync(-Minute));
+        }
+
+        [Test]
+        public async Task AWaitThatEndsWithoutAnAnswerIsNoContention()
+        {
+            ScriptedServer scripted = Serve(request =>
+            {
+                if (request.Op == 'R' && request.Token != request.RequestId)
+                {
+                    // The connection breaks during the wait, and the withdrawal is confirmed only after it.
+                    Task.Delay(TimeSpan.FromSeconds(1)).ContinueWith(_ => request.Peer.Reply('R', request.RequestId));
+                }
+                else if (request.Op == 'A' && request.Wait > 0)
+                {
+                    request.Peer.Close();
+                }
+                else
+                {
+                    ScriptedServer.GrantAll()(request);
+                }
+            });
+            Broker broker = Connect(scripted.Address);
+            await broker.ReadyAsync(Minute);
+            IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
+            await using IDistributedSynchronizationHandle? handle = await job.TryAcquireAsync(TimeSpan.FromSeconds(1));
+            Assert.That(handle, Is.Not.Null);
+        }
+
+        [Test]
+        public async Task CallsAboveThePendingLimitWaitTheirTurn()
+        {
+            const int PendingCountMax = 4;
+            ScriptedServer scripted = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
+            var options = new BrokerOptions(scripted.Address) { PendingCountMax = PendingCountMax, Listener = new FaultyListener() };
+            var locks = new TicketingLockProvider(Connect(options), Minute);
+            string[] keys = Enumerable.Range(0, 5 * PendingCountMax).Select(number => "k" + number).ToArray();
+            var calls = keys.Select(key => locks.CreateLock(key).AcquireAsync(Minute).AsTask()).ToList();
+            calls.Add(OwnThread.Run("test", () => locks.CreateLock("blocking").Acquire()));
+            scripted.Start();
+            Array.ForEach(await Task.WhenAll(calls), handle => handle.Dispose());
+            Assert.That(scripted.Requests.Where(request => request.Op == 'A').Select(request => request.Key).Except(new[] { "blocking" }), Is.EqualTo(keys));
+        }
+
+        [Test]
+        public async Task ABrokerThatStaysFullIsAnErrorAndNoContention()
+        {
+            Broker broker = Connect(new BrokerOptions(Serve(ScriptedServer.ConfirmReleases).Address) { PendingCountMax = 1 });
+            Releaser.IgnoreFailure(broker.AcquireAsync("other", new AcquireOptions(Minute, Minute)));
+            IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
+            using var cancel = new CancellationTokenSource();
+            Task endless = job.AcquireAsync(null, cancel.Token).AsTask();
+            await Task.WhenAll(
+                Fails(ErrorCode.ClientCapacity, () => job.TryAcquireAsync().AsTask()),
+                Fails(ErrorCode.ClientCapacity, () => OwnThread.Run("test", () => job.TryAcquire())));
+            cancel.Cancel();
+            Assert.CatchAsync<OperationCanceledException>(() => endless);
+        }
+
+        [TestCase("unanswered", false)]
+        [TestCase("lost", false)]
+        [TestCase("I", false)]
+        [TestCase("E", true)]
+        [TestCase("N", true)]
+        public async Task AKeyThatAnEarlierAttemptMayHaveFreedIsNoLoss(string first, bool isLoss)
+        {
+            int releaseCount = 0;
+            address = Serve(request =>
+            {
+                if (request.Op == 'A')
+                {
+                    request.Peer.Grant(request, 41);
+                }
+                else if (request.Token != 41)
+                {
+                    ScriptedServer.ConfirmReleases(request);
+                }
+                else if (Interlocked.Increment(ref releaseCount) > 1)
+                {
+                    request.Peer.Reply('N', request.RequestId);
+                }
+                else if (first == "lost")
+                {
+                    request.Peer.Close();
+                }
+                else if (first != "unanswered")
+                {
+                    request.Peer.Reply(first[0], request.RequestId, first == "E" ? new[] { Reply.CodeNotActive } : Array.Empty<byte>());
+                }
+            }).Address;
+            IDistributedSynchronizationHandle handle = await Host(Minute).AcquireAsync();
+            await handle.DisposeAsync();
+            handle.Dispose();
+            Assert.That((releaseCount, log.Count), Is.EqualTo((first == "N" ? 1 : 2, isLoss ? 1 : 0)));
         }
 
         [Test]

@@ -39,9 +39,11 @@ namespace Ticketing.Tests
                 }
             });
             Broker broker = Connect(server.Address);
-            Ticket ticket = await broker.AcquireAsync("k", Times);
-            Assert.That(await ticket.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.NotHeld));
-            Assert.That(releases, Is.EqualTo(3));
+            Ticket? ticket = null;
+            // The block reports no loss, because an earlier attempt may have freed the key.
+            await broker.WithLockAsync("k", Times, held => Task.FromResult(ticket = held));
+            Assert.That(await ticket!.ReleaseAsync(), Is.EqualTo(ReleaseOutcome.NotHeld));
+            Assert.That((releases, ticket.WasReleaseRepeated), Is.EqualTo((3, true)));
         }
 
         [Test]

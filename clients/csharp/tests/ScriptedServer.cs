@@ -39,6 +39,9 @@ namespace Ticketing.Tests
 
         internal bool IsNote => Op == 'R' && body[16] == ' ';
 
+        /// <summary>The wait of an <c>A</c>, in seconds.</summary>
+        internal byte Wait => body[8];
+
         /// <summary>The key of an <c>A</c>.</summary>
         internal string Key => Encoding.UTF8.GetString(body, 10, body.Length - 10);
 
