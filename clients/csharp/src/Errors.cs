@@ -65,6 +65,19 @@ namespace Ticketing
 
         /// <summary>The name of the error, which says what is known about the lock.</summary>
         public ErrorCode Code { get; }
+
+        /// <summary>
+        /// Whether the work has not begun, and another acquire is safe and may succeed. That includes
+        /// <see cref="IndeterminateException"/>. It excludes <see cref="LeaseEndedException"/>, because that work has run.
+        /// </summary>
+        public bool IsRetryable =>
+            Code == ErrorCode.Timeout
+            || Code == ErrorCode.Busy
+            || Code == ErrorCode.ClientCapacity
+            || Code == ErrorCode.NotConnected
+            || Code == ErrorCode.NoLeader
+            || Code == ErrorCode.InsufficientLease
+            || Code == ErrorCode.Indeterminate;
     }
 
     /// <summary>The server is at capacity: too many keys, waiters or requests. The lock is not held.</summary>
