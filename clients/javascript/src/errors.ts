@@ -28,6 +28,28 @@ export abstract class TicketingError extends Error {
   }
 }
 
+/** Marks the errors of this package. `instanceof` would miss those of its other module format. */
+const BRAND = Symbol.for("ticketing-client.error");
+Object.defineProperty(TicketingError.prototype, BRAND, { value: true });
+
+const RETRYABLE_CODES: readonly TicketingErrorCode[] = [
+  "Busy",
+  "ClientCapacity",
+  "Indeterminate",
+  "InsufficientLease",
+  "NoLeader",
+  "NotConnected",
+  "Timeout",
+];
+
+/**
+ * Returns whether the work has not begun, and another acquire is safe and may succeed. It is false for `LeaseEndedError`,
+ * because that work has run, and for anything that is not an error of this package.
+ */
+export function isRetryable(error: unknown): boolean {
+  return typeof error === "object" && error !== null && BRAND in error && RETRYABLE_CODES.includes((error as unknown as TicketingError).code);
+}
+
 /** An argument is invalid. Nothing was sent. */
 export class InvalidInputError extends TicketingError {
   readonly code = "InvalidInput";

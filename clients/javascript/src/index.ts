@@ -10,6 +10,7 @@ export {
   IndeterminateError,
   InsufficientLeaseError,
   InvalidInputError,
+  isRetryable,
   LeaseEndedError,
   NoLeaderError,
   NotConnectedError,

@@ -1,7 +1,10 @@
 // Tests of the errors as objects, which programs also create, such as in their own tests.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { test } from "node:test";
+import * as client from "../src/index.js";
 import {
   ClientCapacityError,
   ClosedError,
@@ -18,3 +21,21 @@ for (const kind of [ClientCapacityError, ClosedError, IndeterminateError, Insuff
     assert.equal(error.cause, cause);
   });
 }
+
+test("isRetryable agrees with the vectors, also for errors of the other module format", () => {
+  const text = readFileSync(new URL("../../../../../vectors/inputs/errors.json", import.meta.url), "utf8");
+  const cases = JSON.parse(text) as { error: string; retryable: boolean }[];
+  const kindCount = Object.values(client).filter((value) => value.prototype instanceof client.TicketingError).length;
+  assert.equal(cases.length, kindCount);
+  for (const module of [client, createRequire(import.meta.url)("../../cjs/index.js")]) {
+    for (const { error, retryable } of cases) {
+      const kind = (module as Record<string, new () => Error>)[`${error}Error`]!;
+      assert.equal(client.isRetryable(new kind()), retryable, error);
+    }
+  }
+});
+
+test("isRetryable is false for what the work throws", () => {
+  const foreign = Object.assign(new Error("another library's"), { code: "Timeout" });
+  for (const thrown of [foreign, "Timeout", undefined, null]) assert.equal(client.isRetryable(thrown), false);
+});
