@@ -19,6 +19,7 @@ import { Lease } from "./lease.js";
 import { IMMEDIATE_MS, RELEASE_WINDOW_MS, RETRY_PAUSE_MS_MAX, RETRY_PAUSE_MS_MIN } from "./limits.js";
 import type { Lock } from "./lock.js";
 import type { AcquireTimes } from "./options.js";
+import type { PendingCall, PendingCalls } from "./pending.js";
 import { isNotServing } from "./protocol.js";
 import type { QueuePosition } from "./queue-position.js";
 import type { Releaser } from "./releaser.js";
@@ -31,16 +32,17 @@ export interface AcquireCall {
   readonly times: AcquireTimes;
   readonly signal: AbortSignal | undefined;
   readonly begin: number;
+  /** An adapter takes `Timeout` to mean that another has the lock, so only the server's answer may end its call in that way. */
+  readonly needsAnswer: boolean;
 }
 
 export interface AcquireContext {
   readonly router: Router;
   readonly releaser: Releaser;
-  /** The calls that count towards the limit. */
-  readonly pending: Set<Acquire>;
+  readonly pending: PendingCalls;
 }
 
-export class Acquire implements Caller, QueuePosition {
+export class Acquire implements Caller, PendingCall, QueuePosition {
   readonly turn: number;
   firstSentAt = 0;
   readonly #context: AcquireContext;
@@ -53,6 +55,7 @@ export class Acquire implements Caller, QueuePosition {
   #request: Request | undefined;
   #retryPause = RETRY_PAUSE_MS_MIN;
   #everUsable = false;
+  #wasSendingDelayed = false;
   /** The last answer, which said that its node grants no locks. */
   #refusal: Answer | undefined;
   /** The address of the connection that took the last attempt with it, if it was closed as silent. */
@@ -78,7 +81,6 @@ export class Acquire implements Caller, QueuePosition {
     this.attempt();
   }
 
-  /** Ends the call because the broker closes. */
   close(): void {
     if (this.#ended) return;
     const maybeSent = this.#request !== undefined && this.#request.state !== "queued";
@@ -119,7 +121,12 @@ export class Acquire implements Caller, QueuePosition {
   #ring(): void {
     const request = this.#request;
     if (request === undefined) return this.attempt();
-    if (request.state === "queued") return this.#giveUp(this.#waitOver());
+    if (request.state === "queued") {
+      if (!this.#call.needsAnswer || this.#wasSendingDelayed) return this.#giveUp(this.#waitOver());
+      // The program has kept the event loop busy for the whole wait, so the request is about to be written.
+      this.#wasSendingDelayed = true;
+      return this.#alarm.set(IMMEDIATE_MS);
+    }
     const left = request.overdueAt - now();
     if (left > 0) return this.#alarm.set(left);
     request.session!.closeIfSilent(request.sentAt.monotonic);
@@ -230,7 +237,10 @@ export class Acquire implements Caller, QueuePosition {
       return new NotConnectedError(`the connection to ${this.#silentAddress} went silent; wait longer or try again`);
     }
     const refusal = this.#refusal;
-    if (refusal === undefined) return this.#everUsable ? new TimeoutError() : router.unreachable();
+    if (refusal === undefined) {
+      if (!this.#everUsable) return router.unreachable();
+      return this.#call.needsAnswer ? new NotConnectedError("no server answered within the wait; try again") : new TimeoutError();
+    }
     // Without a connection the last answer is out of date, and would hide the cause.
     if (!router.anyUsable) return router.unreachable();
     const leader = refusal.op === "M" ? refusal.leader : undefined;

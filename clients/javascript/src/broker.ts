@@ -8,7 +8,16 @@ import { checkedKey, checkedKeySet, keyText, type Key } from "./keys.js";
 import type { Lease } from "./lease.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
 import { Once } from "./once.js";
-import { checkedBrokerOptions, checkedTimes, type AcquireOptions, type BrokerOptions, type UrlOptions } from "./options.js";
+import {
+  checkedBrokerOptions,
+  checkedTimes,
+  TURN_MS,
+  type AdapterOptions,
+  type AcquireOptions,
+  type BrokerOptions,
+  type UrlOptions,
+} from "./options.js";
+import { PendingCalls } from "./pending.js";
 import { Releaser } from "./releaser.js";
 import { Router } from "./router.js";
 import { brokerOptions, targetOfEnvironment, targetOfUrl } from "./target.js";
@@ -22,7 +31,6 @@ export class Broker {
   readonly #router: Router;
   readonly #releaser: Releaser;
   readonly #acquires: AcquireContext;
-  readonly #pendingCountMax: number;
   readonly #domain: TicketDomain;
   readonly #listener: BrokerListener | undefined;
   readonly #closing = new Once();
@@ -37,8 +45,7 @@ export class Broker {
     const config = checkedBrokerOptions(options);
     this.#router = new Router(config);
     this.#releaser = new Releaser(this.#router, config.listener);
-    this.#acquires = { router: this.#router, releaser: this.#releaser, pending: new Set() };
-    this.#pendingCountMax = config.pendingCountMax;
+    this.#acquires = { router: this.#router, releaser: this.#releaser, pending: new PendingCalls(config.pendingCountMax) };
     this.#listener = config.listener;
     this.#domain =
       config.fingerprint === undefined
@@ -139,22 +146,31 @@ export class Broker {
     return this.#closed;
   }
 
-  async #acquire(keys: readonly Buffer[], options: AcquireOptions): Promise<Ticket> {
-    const call: AcquireCall = { keys, times: checkedTimes(options), signal: options.signal, begin: now() };
-    const result = this.#refusal() ?? (await this.#run(call));
+  async #acquire(keys: readonly Buffer[], options: AdapterOptions): Promise<Ticket> {
+    const times = checkedTimes(options);
+    const turnMs = options[TURN_MS];
+    const call: AcquireCall = { keys, times, signal: options.signal, begin: now(), needsAnswer: turnMs !== undefined };
+    const result = this.#refusal(turnMs) ?? (await this.#run(call, turnMs));
     if (this.#listener !== undefined) this.#report(this.#listener, call, result);
     if (result instanceof TicketingError) throw traced(result);
     return new Ticket(this.#releaser, result, this.#domain);
   }
 
   /** Returns the error of a call that cannot begin. */
-  #refusal(): TicketingError | undefined {
+  #refusal(turnMs: number | undefined): TicketingError | undefined {
     if (this.#closing.happened) return new ClosedError();
-    return this.#acquires.pending.size < this.#pendingCountMax ? undefined : new ClientCapacityError();
+    return this.#acquires.pending.isFull && turnMs === undefined ? new ClientCapacityError() : undefined;
   }
 
-  #run(call: AcquireCall): Promise<Lease | TicketingError> {
-    return new Promise((resolve) => new Acquire(this.#acquires, call, resolve).start());
+  #run(call: AcquireCall, turnMs = 0): Promise<Lease | TicketingError> {
+    const { pending } = this.#acquires;
+    return new Promise((resolve) => {
+      if (!pending.isFull) return new Acquire(this.#acquires, call, resolve).start();
+      pending.waitForTurn(turnMs, (refusal) => {
+        if (refusal === undefined) new Acquire(this.#acquires, delayedUntilNow(call), resolve).start();
+        else resolve(refusal);
+      });
+    });
   }
 
   #report(listener: BrokerListener, call: AcquireCall, result: Lease | TicketingError): void {
@@ -165,7 +181,7 @@ export class Broker {
 
   async #close(): Promise<void> {
     this.#closing.happen();
-    for (const acquire of this.#acquires.pending) acquire.close();
+    this.#acquires.pending.close();
     this.#releaser.stopHolds();
     await this.#releaser.drained(RELEASE_WINDOW_MS);
     await this.#router.close();
@@ -173,6 +189,13 @@ export class Broker {
     // Without connections, the remaining work ends.
     await this.#releaser.drained(RELEASE_WINDOW_MS);
   }
+}
+
+/** Returns the call with the rest of its wait. If nothing is left, it still gets one immediate try. */
+function delayedUntilNow(call: AcquireCall): AcquireCall {
+  const begin = now();
+  const waitSeconds = Math.max(0, Math.ceil(call.times.waitSeconds - (begin - call.begin) / 1000));
+  return { ...call, begin, times: { ...call.times, waitSeconds } };
 }
 
 /** Supports `await using broker = new Broker(...)`, from Node.js 18.18. */

@@ -47,7 +47,12 @@ const RETRYABLE_CODES: readonly TicketingErrorCode[] = [
  * because that work has run, and for anything that is not an error of this package.
  */
 export function isRetryable(error: unknown): boolean {
-  return typeof error === "object" && error !== null && BRAND in error && RETRYABLE_CODES.includes((error as unknown as TicketingError).code);
+  return (
+    typeof error === "object" &&
+    error !== null &&
+    BRAND in error &&
+    RETRYABLE_CODES.includes((error as unknown as TicketingError).code)
+  );
 }
 
 /** An argument is invalid. Nothing was sent. */

@@ -17,7 +17,7 @@ export class LeaseEnd {
   #held: Ticket | undefined;
 
   constructor(ticket: Ticket, lease: Lease) {
-    if (lease instanceof Hold) lease.onLost = () => this.#check();
+    if (lease instanceof Hold) this.follow(lease);
     this.#held = ticket;
     this.#watch();
   }
@@ -26,6 +26,11 @@ export class LeaseEnd {
     // While the event loop is busy, the alarm is late.
     this.#check();
     return this.#controller.signal;
+  }
+
+  /** Aborts the signal as soon as the server says that the hold is lost. */
+  follow(hold: Hold): void {
+    hold.onLost = () => this.#check();
   }
 
   /** Keeps the signal from aborting, because the lock is no longer held. */

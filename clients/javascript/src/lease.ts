@@ -6,23 +6,21 @@ import type { Lock } from "./lock.js";
 
 export class Lease {
   readonly #from: Moment;
-  readonly #lengthMs: number;
   #lostMs = 0;
 
   constructor(
     readonly lock: Lock,
     from: Moment,
-    seconds: number,
+    readonly seconds: number,
   ) {
     this.#from = from;
-    this.#lengthMs = seconds * 1000;
   }
 
   /** The monotonic clock stands still while the machine is suspended, and the server's does not. So this can move earlier. */
   get validBefore(): number {
     const unseenMs = unseenSince(this.#from);
     if (unseenMs > SUSPENSION_MS_MIN) this.#lostMs = Math.max(this.#lostMs, unseenMs);
-    return this.#from.monotonic + this.#lengthMs - this.#lostMs;
+    return this.#from.monotonic + this.seconds * 1000 - this.#lostMs;
   }
 
   get remainingMs(): number {

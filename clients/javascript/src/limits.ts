@@ -26,6 +26,8 @@ export const FINGERPRINT_SIZE_BYTES = 32;
 /** Default number of acquires that a broker may have pending. */
 export const PENDING_COUNT_DEFAULT = 1024;
 export const PENDING_COUNT_MAX = 16_384;
+/** Longest time beyond its own wait for which an adapter's call waits for its turn under that limit. */
+export const TURN_MS_MAX = 10_000;
 
 /** The port of an address that has none. */
 export const PORT_DEFAULT = 5225;

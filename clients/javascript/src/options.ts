@@ -69,6 +69,14 @@ export interface AcquireOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The key of an option that only the adapters use. It is registered, because their broker may be of the other module format. */
+export const TURN_MS = Symbol.for("ticketing-client.turnMs");
+
+export interface AdapterOptions extends AcquireOptions {
+  /** How long the call may wait for its turn while the broker is at its pending limit. That time counts towards `wait`. */
+  readonly [TURN_MS]?: number;
+}
+
 /** The names of all properties of `T`, checked by the compiler. */
 type Names<T> = Readonly<Record<keyof T, true>>;
 

@@ -22,6 +22,9 @@ import type { Session } from "./session.js";
 /** Creates the request of an attempt. */
 export type CreateRequest = (listener: (outcome: Outcome) => void) => Request;
 
+/** `wasRepeated` says that the server may have carried out another attempt than the one whose answer is the result. */
+export type OnReleaseEnd = (result: ReleaseResult, wasRepeated: boolean) => void;
+
 /** The lock that is released, or the acquire that is withdrawn. */
 export type Subject = Lock | Request;
 
@@ -49,10 +52,12 @@ export class Release implements Caller {
   readonly #begin = now();
   #deadline: number;
   /** Absent once the result is reported. */
-  #onEnd: ((result: ReleaseResult) => void) | undefined;
+  #onEnd: OnReleaseEnd | undefined;
   #last: Session | undefined;
   #retryPause = RETRY_PAUSE_MS_MIN;
   #done = false;
+  /** The attempts that the server has carried out, or may have. */
+  #effectiveCount = 0;
   #lease: Lease | undefined;
 
   constructor(
@@ -60,7 +65,7 @@ export class Release implements Caller {
     subject: Subject | undefined,
     createRequest: CreateRequest,
     windowMs: number,
-    onEnd: (result: ReleaseResult) => void,
+    onEnd: OnReleaseEnd,
   ) {
     this.turn = context.router.nextTurn();
     this.#context = context;
@@ -90,6 +95,7 @@ export class Release implements Caller {
       return router.wait(this);
     }
     this.#silent.add(session);
+    this.#effectiveCount += 1;
     this.#nextAttempt.setLimit(Math.min(RELEASE_ATTEMPT_MS, left));
     session.submit(this.#createRequest((outcome) => this.#attemptEnded(session, outcome)));
   }
@@ -110,6 +116,7 @@ export class Release implements Caller {
   #attemptEnded(session: Session, outcome: Outcome): void {
     this.#silent.delete(session);
     if (this.#done) return;
+    if (hadNoEffect(outcome)) this.#effectiveCount -= 1;
     const result = outcome.type === "answered" ? definiteResult(outcome.reply, this.#subject) : undefined;
     if (result !== undefined) this.#end(result);
     // Otherwise, a later attempt is under way.
@@ -133,7 +140,7 @@ export class Release implements Caller {
     this.#deadline = this.#begin + BACKGROUND_RETRY_MS;
     this.#nextAttempt.isAwaited = false;
     this.#retry();
-    onEnd(new ReleaseUnconfirmedError());
+    onEnd(new ReleaseUnconfirmedError(), true);
   }
 
   #end(result: ReleaseResult | undefined): void {
@@ -141,8 +148,12 @@ export class Release implements Caller {
     this.#nextAttempt.clear();
     this.#context.router.stopWaiting(this);
     if (this.#onEnd === undefined) this.#context.backgroundRetries.delete(this.#subject!);
-    else this.#onEnd(result ?? new ReleaseUnconfirmedError());
+    else this.#onEnd(result ?? new ReleaseUnconfirmedError(), result === undefined || this.#effectiveCount > 1);
   }
+}
+
+function hadNoEffect(outcome: Outcome): boolean {
+  return outcome.type === "unsent" || (outcome.type === "answered" && (outcome.reply.op === "M" || isNotServing(outcome.reply)));
 }
 
 function definiteResult(reply: Answer, subject: Subject | undefined): ReleaseResult | undefined {

@@ -6,9 +6,10 @@ import { ClosedError } from "./errors.js";
 import { tell, type BrokerListener } from "./events.js";
 import { keyText } from "./keys.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
+import type { Lease } from "./lease.js";
 import type { Lock, ReleaseResult } from "./lock.js";
 import { Once } from "./once.js";
-import { Release, type CreateRequest, type ReleaseContext, type Subject } from "./release.js";
+import { Release, type CreateRequest, type OnReleaseEnd, type ReleaseContext, type Subject } from "./release.js";
 import { Hold } from "./renewal.js";
 import { releaseRequest, withdrawalRequest, type Request } from "./request.js";
 import type { Router } from "./router.js";
@@ -23,6 +24,7 @@ export class Releaser {
   readonly #context: ReleaseContext;
   readonly #listener: BrokerListener | undefined;
   #pendingCount = 0;
+  #areHoldsStopped = false;
   /** Happens when no release and no withdrawal is pending any more. */
   #idle = new Once();
 
@@ -31,14 +33,14 @@ export class Releaser {
     this.#listener = listener;
   }
 
-  release(lock: Lock, onEnd: (result: ReleaseResult) => void): void {
-    const end = (result: ReleaseResult): void => {
+  release(lock: Lock, onEnd: OnReleaseEnd): void {
+    const end: OnReleaseEnd = (result, wasRepeated) => {
       if (this.#listener !== undefined) this.#report(this.#listener, lock, result);
-      onEnd(result);
+      onEnd(result, wasRepeated);
     };
     const { router, backgroundRetries, holds } = this.#context;
     if (holds.size > 0) holds.get(lock)?.stop();
-    if (router.closed) return end(new ClosedError());
+    if (router.closed) return end(new ClosedError(), false);
     if (backgroundRetries.size > 0) backgroundRetries.get(lock)?.stop();
     this.#start(lock, (listener) => releaseRequest(lock.keys, lock.token, listener), RELEASE_WINDOW_MS, end);
   }
@@ -49,11 +51,17 @@ export class Releaser {
   }
 
   /** Creates a long hold, which stops when its lock is released. */
-  hold(lock: Lock, leaseSeconds: number, holdMaxSeconds: number): Hold {
-    return new Hold(this.#context, lock, leaseSeconds, holdMaxSeconds);
+  hold(lock: Lock, leaseSeconds: number, holdMaxSeconds: number, plain?: Lease): Hold {
+    return new Hold(this.#context, lock, leaseSeconds, holdMaxSeconds, plain);
+  }
+
+  /** Whether the broker has begun to close, so that no lease is renewed any more. */
+  get areHoldsStopped(): boolean {
+    return this.#areHoldsStopped;
   }
 
   stopHolds(): void {
+    this.#areHoldsStopped = true;
     for (const hold of this.#context.holds.values()) hold.stop();
   }
 
@@ -96,10 +104,10 @@ export class Releaser {
     void tell(() => listener.released?.({ keys: keys.map(keyText), outcome, heldMs }));
   }
 
-  #start(subject: Subject, create: CreateRequest, windowMs: number, onEnd: (result: ReleaseResult) => void): void {
+  #start(subject: Subject, create: CreateRequest, windowMs: number, onEnd: OnReleaseEnd): void {
     this.#pendingCount += 1;
-    const end = (result: ReleaseResult): void => {
-      onEnd(result);
+    const end: OnReleaseEnd = (result, wasRepeated) => {
+      onEnd(result, wasRepeated);
       this.#ended();
     };
     new Release(this.#context, subject, create, windowMs, end).attempt();

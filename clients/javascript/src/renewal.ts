@@ -6,7 +6,7 @@ import { Lease } from "./lease.js";
 import { LATE_RENEWAL_ANSWER_MS, LATE_RENEWAL_LEASE_FRACTION, RELEASE_WINDOW_MS, RENEWALS_PER_LEASE_COUNT } from "./limits.js";
 import type { Lock, ReleaseResult } from "./lock.js";
 import { Release, type CreateRequest, type ReleaseContext } from "./release.js";
-import { renewalRequest } from "./request.js";
+import { renewalRequest, type RenewalRole } from "./request.js";
 
 let blockedAt = -Infinity;
 
@@ -26,22 +26,26 @@ export class Hold extends Lease {
   onLost: (() => void) | undefined;
   readonly #context: ReleaseContext;
   readonly #leaseSeconds: number;
-  readonly #nextRenewal = new Alarm(() => this.#renew(), false);
+  readonly #nextRenewal = new Alarm(() => this.#renew(this.#dueAt), false);
   /** When the last renewal began. */
   #began: Moment;
   /** From the beginning of the last confirmed renewal. */
   #lease: Lease;
   #lostAt = Infinity;
   #attempts: Release | undefined;
+  /** The first renewal, while it is under way or once it is confirmed. */
+  #first: Promise<void> | undefined;
   #stopped = false;
 
-  constructor(context: ReleaseContext, lock: Lock, leaseSeconds: number, holdMaxSeconds: number) {
+  /** `plain` is the lease under which the work has begun already, if there is one. */
+  constructor(context: ReleaseContext, lock: Lock, leaseSeconds: number, holdMaxSeconds: number, plain?: Lease) {
     const began = moment();
     super(lock, began, holdMaxSeconds);
     this.#context = context;
     this.#leaseSeconds = leaseSeconds;
     this.#began = began;
-    this.#lease = new Lease(lock, began, leaseSeconds);
+    this.#lease = plain ?? new Lease(lock, began, leaseSeconds);
+    context.holds.set(lock, this);
   }
 
   override get validBefore(): number {
@@ -50,14 +54,30 @@ export class Hold extends Lease {
 
   /** Sends the first renewal, and reports its result unless the hold is stopped before. */
   begin(onEnd: (error: TicketingError | undefined) => void): void {
-    this.#context.holds.set(this.lock, this);
-    this.#send(true, (result) => {
+    this.#first = Promise.resolve();
+    this.#send("first-renewal", (result) => {
+      if (this.#stopped) return;
       if (result === "not-held") return onEnd(new InsufficientLeaseError());
       if (result !== "released")
         return onEnd(result instanceof RejectedError ? new HoldRefusedError() : new IndeterminateError());
       this.#scheduleRenewal();
       onEnd(undefined);
     });
+  }
+
+  /**
+   * Sends the first renewal of a plain lease, unless that has happened. Resolves when it is confirmed or the hold has stopped.
+   *
+   * @throws HoldRefusedError if the server refuses. The lease then stays as it was, and another call tries again.
+   */
+  beginLate(dueAt: number): Promise<void> {
+    if (this.#stopped) return Promise.resolve();
+    this.#first ??= new Promise<ReleaseResult>((resolve) => this.#renew(dueAt, resolve)).then((result) => {
+      if (!(result instanceof RejectedError)) return;
+      this.#first = undefined;
+      throw new HoldRefusedError();
+    });
+    return this.#first;
   }
 
   /** Ends the renewals for good. Later answers are ignored. */
@@ -77,31 +97,37 @@ export class Hold extends Lease {
     return this.#began.monotonic + (this.#leaseSeconds * 1000) / RENEWALS_PER_LEASE_COUNT;
   }
 
-  #renew(): void {
-    const isLate = now() - this.#dueAt > this.#leaseSeconds * 1000 * LATE_RENEWAL_LEASE_FRACTION;
+  #renew(dueAt: number, onFirstEnd?: (result: ReleaseResult) => void): void {
+    const isLate = now() - dueAt > this.#leaseSeconds * 1000 * LATE_RENEWAL_LEASE_FRACTION;
     this.#began = moment();
-    this.#send(false, (result) => {
-      if (this.remainingMs === 0 || typeof result !== "string") return this.stop();
-      if (result === "released") {
-        this.#lease = new Lease(this.lock, this.#began, this.#leaseSeconds);
-        return this.#scheduleRenewal();
-      }
-      this.#lostAt = now();
-      this.stop();
-      this.onLost?.();
+    this.#send(onFirstEnd === undefined ? "later-renewal" : "late-first-renewal", (result) => {
+      if (!this.#stopped && !(result instanceof RejectedError)) this.#renewalEnded(result);
+      onFirstEnd?.(result);
     });
     if (isLate && !this.#stopped) letAnswerArrive();
   }
 
-  #send(isFirst: boolean, onEnd: (result: ReleaseResult) => void): void {
+  #renewalEnded(result: ReleaseResult): void {
+    if (this.remainingMs === 0 || typeof result !== "string") return this.stop();
+    if (result === "released") {
+      this.#lease = new Lease(this.lock, this.#began, this.#leaseSeconds);
+      return this.#scheduleRenewal();
+    }
+    this.#lostAt = now();
+    this.stop();
+    this.onLost?.();
+  }
+
+  #send(role: RenewalRole, onEnd: (result: ReleaseResult) => void): void {
     const { keys, token } = this.lock;
-    const create: CreateRequest = (listener) => renewalRequest(keys[0]!, token, isFirst, listener);
-    const windowMs = isFirst ? RELEASE_WINDOW_MS : this.remainingMs;
+    const create: CreateRequest = (listener) => renewalRequest(keys[0]!, token, role, listener);
+    const hasWorkBegun = role !== "first-renewal";
+    const windowMs = hasWorkBegun ? this.remainingMs : RELEASE_WINDOW_MS;
     this.#attempts = new Release(this.#context, undefined, create, windowMs, (result) => {
       this.#attempts = undefined;
-      if (!this.#stopped) onEnd(result);
+      onEnd(result);
     });
-    if (!isFirst) this.#attempts.confineTo(this);
+    if (hasWorkBegun) this.#attempts.confineTo(this);
     this.#attempts.attempt();
   }
 }

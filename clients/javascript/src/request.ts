@@ -17,6 +17,9 @@ export type Outcome =
   /** The request may have been sent, and its caller gets no answer. */
   | { readonly type: "lost" };
 
+/** The first renewal follows the grant, or comes late, when the work has begun. Only a first renewal can be refused. */
+export type RenewalRole = "first-renewal" | "late-first-renewal" | "later-renewal";
+
 const NEVER: Moment = { monotonic: 0, wall: 0 };
 
 /** It counts as sent before its first byte is passed to the socket. */
@@ -37,7 +40,7 @@ export class Request {
     readonly encode: (request: Request) => Buffer,
     readonly listener: (outcome: Outcome) => void,
     /** What an `R` or `G` is that releases no lock. */
-    readonly role?: "later-renewal" | "hint" | "probe" | "withdrawal",
+    readonly role?: RenewalRole | "hint" | "probe" | "withdrawal",
     /** Of an acquire with a wait. */
     readonly position?: QueuePosition,
   ) {}
@@ -95,8 +98,8 @@ export function releaseRequest(keys: readonly Buffer[], token: bigint, listener:
 }
 
 /** Creates a renewal of the lease. `key` is the grant's first. */
-export function renewalRequest(key: Buffer, token: bigint, isFirst: boolean, listener: (outcome: Outcome) => void): Request {
-  return new Request("G", ({ id }) => encodeRenewal(id, token, key), listener, isFirst ? undefined : "later-renewal");
+export function renewalRequest(key: Buffer, token: bigint, role: RenewalRole, listener: (outcome: Outcome) => void): Request {
+  return new Request("G", ({ id }) => encodeRenewal(id, token, key), listener, role);
 }
 
 /** Creates the withdrawal of an acquire that was sent. Protocol, "Withdraw". */

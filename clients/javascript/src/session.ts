@@ -80,7 +80,7 @@ export class Session {
     this.#queue.push(request);
     this.#expectsAnswer ||= !request.isAcquire;
     // The work may block the event loop before the next write, and again before the answer is read.
-    if (request.role === "later-renewal") this.#flushOrFail();
+    if (request.role === "later-renewal" || request.role === "late-first-renewal") this.#flushOrFail();
     else this.#scheduleFlush();
   }
 

@@ -1,12 +1,13 @@
 // A held lock.
 
 import { inspect, type InspectOptions } from "node:util";
-import { traced } from "./errors.js";
+import { ClosedError, LeaseEndedError, traced } from "./errors.js";
 import { escaped, keyText } from "./keys.js";
 import { LeaseEnd } from "./lease-end.js";
 import type { Lease } from "./lease.js";
 import type { ReleaseOutcome, ReleaseResult } from "./lock.js";
 import type { Releaser } from "./releaser.js";
+import { Hold } from "./renewal.js";
 
 /** The domain of a fencing token: a single server or a cluster. */
 export type TicketDomain = { readonly mode: "single" } | { readonly mode: "cluster"; readonly fingerprint: string };
@@ -39,10 +40,11 @@ export class Ticket {
    */
   declare readonly validBefore: number;
   readonly #releaser: Releaser;
-  readonly #lease: Lease;
+  #lease: Lease;
   /** The release under way, or its definite result. */
   #release: Promise<ReleaseOutcome> | undefined;
   #releasedInTime = false;
+  #wasReleaseRepeated = false;
   #leaseEnd: LeaseEnd | undefined;
 
   /** @internal */
@@ -72,6 +74,15 @@ export class Ticket {
   }
 
   /**
+   * Whether an earlier attempt of the release may have freed the lock, so that `"not-held"` shows no loss.
+   *
+   * @internal
+   */
+  get wasReleaseRepeated(): boolean {
+    return this.#wasReleaseRepeated;
+  }
+
+  /**
    * Aborts at `validBefore` with a `LeaseEndedError` as its reason, unless the lock is released earlier. Pass it to whatever
    * the work waits for, such as `fetch`. The work need not keep the ticket too.
    */
@@ -81,6 +92,28 @@ export class Ticket {
       if (this.#release !== undefined) this.#leaseEnd.cancel();
     }
     return this.#leaseEnd.signal;
+  }
+
+  /**
+   * Makes a plain lease a long hold, for the adapter for redlock. `dueAt` is when the caller meant to do that. The release must not
+   * have begun.
+   *
+   * @throws HoldRefusedError or ClosedError, which leave the lease as it was; LeaseEndedError.
+   * @internal
+   */
+  async keepRenewing(holdMaxSeconds: number, dueAt: number): Promise<void> {
+    if (!this.#releaser.areHoldsStopped) await this.#hold(holdMaxSeconds).beginLate(dueAt);
+    if (this.#releaser.areHoldsStopped) throw new ClosedError();
+    if (this.remainingMs === 0) throw new LeaseEndedError();
+  }
+
+  #hold(holdMaxSeconds: number): Hold {
+    const lease = this.#lease;
+    if (lease instanceof Hold) return lease;
+    const hold = this.#releaser.hold(lease.lock, lease.seconds, holdMaxSeconds, lease);
+    this.#lease = hold;
+    this.#leaseEnd?.follow(hold);
+    return hold;
   }
 
   /**
@@ -98,7 +131,12 @@ export class Ticket {
   async #startRelease(): Promise<ReleaseOutcome> {
     this.#releaser.dropped.unwatch(this);
     this.#releasedInTime ||= this.remainingMs > 0;
-    const result = await new Promise<ReleaseResult>((resolve) => this.#releaser.release(this.#lease.lock, resolve));
+    const result = await new Promise<ReleaseResult>((resolve) =>
+      this.#releaser.release(this.#lease.lock, (result, wasRepeated) => {
+        this.#wasReleaseRepeated ||= wasRepeated;
+        resolve(result);
+      }),
+    );
     if (typeof result !== "string") {
       this.#release = undefined;
       throw traced(result);
