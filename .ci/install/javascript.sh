@@ -5,6 +5,8 @@ set -euo pipefail
 
 program npm npm
 program openssl openssl
+# The adapter for redlock is compared with the original.
+debian redis-server
 "$(dirname "$0")/../../clients/javascript/scripts/prepare.sh"
 
 cd "$(dirname "$0")/../../clients/javascript"

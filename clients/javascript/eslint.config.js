@@ -11,6 +11,8 @@ export default tseslint.config(
       "@typescript-eslint/no-confusing-void-expression": "off",
       // The rule does not see that fields can change during an await.
       "@typescript-eslint/no-unnecessary-condition": "off",
+      // The adapters accept some arguments only because their originals do.
+      "@typescript-eslint/no-unused-vars": ["error", { argsIgnorePattern: "^_" }],
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
       // Classes get Symbol.asyncDispose by declaration merging, because older runtimes lack it.
       "@typescript-eslint/no-unsafe-declaration-merging": "off",

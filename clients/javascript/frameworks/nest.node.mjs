@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Module } from "@nestjs/common";
 import { NestFactory } from "@nestjs/core";
 import { Cron, ScheduleModule } from "@nestjs/schedule";
+import { of } from "rxjs";
 import { runOnce } from "../dist/esm/adapters/run-once.js";
 import { startServer } from "../dist/test/test/support/real-server.js";
 
@@ -74,6 +75,15 @@ describe("runOnce with Nest", { concurrency: true, timeout: PATIENCE_MS }, () =>
     await startHost(t, runOnce(server.connect(), "forced", { ...LONG, holdMin: 200, logger }, job));
     await until(t, () => errors.some((line) => line.startsWith("LeaseEndedError")));
     assert.match(errors.join("\n"), /the hold is lost.*"forced", token \d+/);
+  });
+
+  test("Nest logs a job that returns an Observable", async (t) => {
+    const server = await startServer(t, false);
+    await startHost(
+      t,
+      runOnce(server.connect(), "cold", PLAIN, () => of(1)),
+    );
+    await until(t, () => errors.some((line) => line.includes("lastValueFrom")));
   });
 
   test("Nest logs a server without long holds", async (t) => {

@@ -68,6 +68,14 @@ void describe("the coordinator", { concurrency: true, timeout: JOB_MS + 2 * PATI
     assert.match(log, new RegExp(`the hold is lost.*"daily%20report:.*token ${String(token)}`));
   });
 
+  test("fails a task that returns a generator", async (t) => {
+    const { ends, log } = await runHosts(t, await startServer(t), [0], function* () {
+      yield 1;
+    });
+    assert.deepEqual(ends, ["InvalidInputError"]);
+    assert.match(log, /iterate over it inside the job/);
+  });
+
   test("fails on a default server and names the setting", async (t) => {
     const server = await startServer(t, false);
     const { ends, log } = await runHosts(t, server, [0], () => undefined);

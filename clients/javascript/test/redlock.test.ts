@@ -7,6 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../src/adapters/held.js";
 import Redlock, { ExecutionError, ResourceLockedError, type Settings } from "../src/adapters/redlock.js";
 import {
+  BusyError,
+  ClosedError,
   HoldRefusedError,
   InvalidInputError,
   NotConnectedError,
@@ -47,10 +49,16 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     assert.ok((await redlock.acquire(["c", "d"], MINUTE_MS)).token > lock.token);
   });
 
-  test("ends a lock after its duration, and extends it only within its lease", async (t) => {
-    const redlock = new Redlock([(await startServer(t, false)).connect()]);
+  test("ends a lock after its duration, and extends it only within its lease on a default server", async (t) => {
+    const { lines, logger } = recorder();
+    const redlock = new Redlock([(await startServer(t, false)).connect()], { logger });
     const first = await redlock.acquire(["a"], 4 * MINUTE_MS);
-    await assert.rejects(first.extend(5 * MINUTE_MS), { code: "InvalidInput", message: /holdMax/ });
+    for (const count of [1, 2]) {
+      await assert.rejects(first.extend(5 * MINUTE_MS), { code: "InvalidInput", message: /TICKETING_LONG_HOLDS/ });
+      assert.equal(lines.filter((line) => line.includes("TICKETING_LONG_HOLDS")).length, count);
+    }
+    assert.ok(first.expiration > Date.now() + 2 * MINUTE_MS && first.expiration <= Date.now() + 4 * MINUTE_MS);
+    await assert.rejects(redlock.acquire(["a"], MINUTE_MS, NO_WAIT), isLocked);
     const second = await first.extend(200);
     await assert.rejects(first.extend(200), ExecutionError);
     await redlock.acquire(["a"], MINUTE_MS, PATIENT);
@@ -65,7 +73,7 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     await sleep(7_000);
     await assert.rejects(redlock.acquire(["a"], 1_000), isLocked);
     await extended.release();
-    await (await (await redlock.acquire(["b"], 60 * MINUTE_MS)).extend(30 * MINUTE_MS)).release();
+    await (await (await redlock.acquire(["b"], 60 * MINUTE_MS)).extend(90 * MINUTE_MS)).release();
   });
 
   for (const [kind, ms] of [
@@ -98,13 +106,43 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     await assert.rejects(work, ExecutionError);
   });
 
-  test("without holdMax, aborts the signal after the duration and names the setting", async (t) => {
-    const redlock = new Redlock([(await startServer(t, false)).connect()], { logger: recorder().logger });
+  test("on a default server, keeps a routine's lease to its end, and then names the setting", async (t) => {
+    const { lines, logger } = recorder();
+    const settings = { ...NO_WAIT, logger, automaticExtensionThreshold: MINUTE_MS };
+    const redlock = new Redlock([(await startServer(t, false)).connect()], settings);
+    await redlock.using(["job"], MINUTE_MS, async () => {
+      await sleep(3_000);
+      await assert.rejects(redlock.acquire(["job"], 1_000), isLocked);
+    });
+    assert.equal(lines.join(), "");
     const work = redlock.using(["job"], 3_000, async (signal) => {
       await once(signal, "abort");
-      throw signal.error!;
+      lines.push(signal.error!.message);
     });
-    await assert.rejects(work, { name: "ExecutionError", message: /holdMax/ });
+    await assert.rejects(work, { name: "ExecutionError", message: /TICKETING_LONG_HOLDS/ });
+    assert.match(lines.join("\n"), /^.*TICKETING_LONG_HOLDS.*"job", token \d+\n.*TICKETING_LONG_HOLDS$/);
+  });
+
+  test("learns of a forced release at the first renewal, and at a release that was sent once", async (t) => {
+    const server = await startServer(t);
+    const redlock = new Redlock([server.connect()], { logger: recorder().logger });
+    const [extended, released] = [await redlock.acquire(["a"], MINUTE_MS), await redlock.acquire(["b"], MINUTE_MS)];
+    for (const { resources, token } of [extended, released]) await server.takeAway({ keys: resources, token });
+    await assert.rejects(extended.extend(2 * MINUTE_MS), ExecutionError);
+    assert.equal(extended.expiration, 0);
+    await assert.rejects(released.release(), ExecutionError);
+  });
+
+  test("fails with the remedy, and not as contention, if a call never gets its turn", async (t) => {
+    const { lines, logger } = recorder();
+    const redlock = new Redlock([(await startServer(t, false)).connect({ pendingCountMax: 1 })], { logger });
+    await redlock.acquire(["a"], MINUTE_MS);
+    const endless = [1, 2].map(() => redlock.acquire(["a"], MINUTE_MS, { retryCount: -1 }));
+    const closed = Promise.all(endless.map((call) => assert.rejects(call, ClosedError)));
+    await assert.rejects(redlock.acquire(["free"], MINUTE_MS, NO_WAIT), { code: "ClientCapacity", message: /pendingCountMax/ });
+    assert.match(lines.join(), /"free".*pendingCountMax/);
+    await redlock.quit();
+    await closed;
   });
 
   test("logs a server without long holds, and does not report it as a taken lock", async (t) => {
@@ -114,14 +152,19 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     assert.match(lines.join(), /TICKETING_LONG_HOLDS/);
   });
 
-  test("repeats a long wait, and only that", async () => {
+  test("tries for the whole wait, and reports a full server as what it is", async () => {
     const waits: number[] = [];
-    const acquireSet = (_: unknown, { wait }: AcquireOptions): Promise<never> =>
-      Promise.reject(waits.push(wait) < 4 ? new TimeoutError() : new NotConnectedError("away"));
-    const redlock = new Redlock([{ acquireSet } as unknown as Broker]);
+    const away = new NotConnectedError("away");
+    const errors = [new TimeoutError(), away, new BusyError(), new TimeoutError(), away, new BusyError(), new ClosedError()];
+    const acquireSet = (_: unknown, { wait }: AcquireOptions): Promise<never> => Promise.reject(errors[waits.push(wait) - 1]!);
+    const { lines, logger } = recorder();
+    const redlock = new Redlock([{ acquireSet } as unknown as Broker], { logger });
     await assert.rejects(redlock.acquire(["a"], 1_000), isLocked);
-    await assert.rejects(redlock.acquire(["a"], 1_000, { retryCount: -1 }), { name: "ExecutionError", message: /away/ });
-    assert.deepEqual(waits, [2, 255, 255, 255]);
+    await assert.rejects(redlock.acquire(["a"], 1_000, NO_WAIT), { name: "ExecutionError", message: /away/ });
+    await assert.rejects(redlock.acquire(["a"], 1_000, NO_WAIT), BusyError);
+    await assert.rejects(redlock.acquire(["a"], 1_000, { retryCount: -1 }), ClosedError);
+    assert.deepEqual(waits, [2, 0, 0, 255, 255, 255, 255]);
+    assert.match(lines.join(), /at capacity/);
   });
 
   test("refuses by name what it cannot do", async (t) => {

@@ -32,3 +32,41 @@ test("invalid options are refused before the first run", async (t) => {
   for (const options of invalid) assert.throws(() => runOnce(broker, "a", options as RunOnceOptions, () => 1), InvalidInputError);
   assert.throws(() => runOnce(broker, "", { holdMin: 5 }, () => 1), InvalidInputError);
 });
+
+test("a job's thenable runs under the lock, with the caller's this", async (t) => {
+  const broker = (await startServer(t, false)).connect();
+  const service = {
+    key: "lazy",
+    job: runOnce(broker, "lazy", { holdMin: 200 }, function (this: { key: string }) {
+      const query: PromiseLike<unknown> = {
+        then: (...handlers) =>
+          broker
+            .acquire(this.key, { wait: 0, lease: 5 })
+            .catch(String)
+            .then(...handlers),
+      };
+      return query;
+    }),
+  };
+  assert.match(String(await service.job()), /^TimeoutError/);
+});
+
+test("a job that returns a generator fails with the remedy", async (t) => {
+  const broker = (await startServer(t, false)).connect();
+  function* steps(): Generator<number> {
+    yield 1;
+  }
+  async function* laterSteps(): AsyncGenerator<number> {
+    yield await Promise.resolve(1);
+  }
+  for (const [index, job] of [steps, laterSteps, () => Promise.resolve(steps())].entries()) {
+    await assert.rejects(runOnce<[], unknown>(broker, `job ${index}`, { holdMin: 200 }, job)(), /iterate over it inside the job/);
+  }
+});
+
+test("more jobs than the broker's limit wait for their turn", async (t) => {
+  const broker = (await startServer(t, false)).connect({ pendingCountMax: 4 });
+  const indices = [...Array(20).keys()];
+  const results = await Promise.all(indices.map((index) => runOnce(broker, `job ${index}`, { holdMin: 200 }, () => index)()));
+  assert.deepEqual(results, indices);
+});

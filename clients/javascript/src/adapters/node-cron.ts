@@ -8,7 +8,7 @@ import { InvalidInputError } from "../errors.js";
 import type { Ticket } from "../ticket.js";
 import type { Held } from "./held.js";
 import { lockKey } from "./key.js";
-import { checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js";
+import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js";
 
 export { lockKey };
 
@@ -79,6 +79,7 @@ export class TicketingCoordinator implements RunCoordinator {
       }
       checkHeld(ticket);
       const result = await work(ticket, context);
+      checkFinished(result);
       checkHeld(ticket);
       return result;
     };

@@ -32,9 +32,9 @@ export class ExecutionError extends Error {
   }
 }
 
-/** Returns the one attempt of a call, which succeeded unless it has a fault. */
-export function attemptsOf(broker: Broker, fault?: Error): readonly Promise<ExecutionStats>[] {
-  const votesFor = new Set(fault === undefined ? [broker] : []);
-  const votesAgainst = new Map(fault === undefined ? [] : [[broker, fault]]);
+/** Returns the one attempt of a call, which succeeded unless it has an error. */
+export function attemptsOf(broker: Broker, error?: Error): readonly Promise<ExecutionStats>[] {
+  const votesFor = new Set(error === undefined ? [broker] : []);
+  const votesAgainst = new Map(error === undefined ? [] : [[broker, error]]);
   return [Promise.resolve({ membershipSize: 1, quorumSize: 1, votesFor, votesAgainst })];
 }

@@ -1,12 +1,9 @@
 // A lock as redlock hands it out: it ends after its duration, unless it is extended.
 
-import type { Broker } from "../broker.js";
-import { Alarm, now } from "../clock.js";
 import { InvalidInputError } from "../errors.js";
-import type { Held } from "./held.js";
-import { attemptsOf, ExecutionError, type ExecutionResult, type ExecutionStats } from "./redlock-errors.js";
-
-export const EXTENSION_REMEDY = "to keep a lock for longer, give the setting holdMax and set TICKETING_LONG_HOLDS on the server";
+import type { Ending } from "./held.js";
+import { ExecutionError, type ExecutionResult, type ExecutionStats } from "./redlock-errors.js";
+import type { Grant } from "./redlock-grant.js";
 
 export function checkDuration(duration: number): void {
   // Programs may compare the text with that of redlock.
@@ -14,58 +11,21 @@ export function checkDuration(duration: number): void {
   if (duration < 1) throw new InvalidInputError(`duration ${duration}: it must be at least 1 (milliseconds)`);
 }
 
-/** One grant, which a lock shares with its extensions. */
-export class Grant {
-  readonly #held: Held;
-  readonly #boundAt: number;
-  /** It also keeps the ticket from the garbage collector, because a program may let a lock run out. */
-  readonly #expiry = new Alarm(() => void this.release(), false);
-  #endsAt = Infinity;
-  #isReleased = false;
+export function endedError(grant: Grant, resources: string[], cause: unknown = grant.signal.reason): ExecutionError {
+  const reason = grant.refusal ?? "it was lost or released, or its time was over";
+  return new ExecutionError(`the lock on ${JSON.stringify(resources)} has ended: ${reason}`, [], { cause });
+}
 
-  constructor(
-    readonly broker: Broker,
-    held: Held,
-    holdMaxSeconds: number | undefined,
-  ) {
-    this.#held = held;
-    this.#boundAt = now() + (holdMaxSeconds === undefined ? held.ticket.remainingMs : holdMaxSeconds * 1000);
-  }
-
-  get token(): bigint {
-    return this.#held.ticket.token;
-  }
-
-  /** Aborts when the lease ends or the hold is lost. */
-  get signal(): AbortSignal {
-    return this.#held.ticket.signal;
-  }
-
-  get remainingMs(): number {
-    return this.#isReleased ? 0 : Math.max(0, Math.min(this.#endsAt - now(), this.#held.ticket.remainingMs));
-  }
-
-  /** The longest time from now that the lease or the hold allows. */
-  get roomMs(): number {
-    return this.#boundAt - now();
-  }
-
-  endAfter(ms: number): void {
-    this.#endsAt = now() + ms;
-    this.#expiry.set(ms);
-  }
-
-  /** Returns whether the lock was held until then. */
-  async release(): Promise<boolean> {
-    if (this.#isReleased) return false;
-    const isInTime = now() < this.#endsAt;
-    this.#isReleased = true;
-    this.#expiry.clear();
-    return (await this.#held.release()) && isInTime;
-  }
+export function checkEnding(grant: Grant, resources: string[], ending: Ending): void {
+  if (ending === "released") return;
+  if (ending === "lost") throw endedError(grant, resources);
+  throw new ExecutionError(`the release of ${JSON.stringify(resources)} has failed: ${ending.message}`, [], { cause: ending });
 }
 
 export class Lock {
+  /** A property of each lock too, so that a copy such as `{ ...lock }` has it. */
+  static readonly #EXPIRATION = { ...Object.getOwnPropertyDescriptor(this.prototype, "expiration"), enumerable: true };
+
   readonly resources: string[];
   /** The fencing token. */
   readonly token: bigint;
@@ -76,12 +36,13 @@ export class Lock {
   #isReplaced = false;
 
   /** @internal */
-  constructor(grant: Grant, resources: string[]) {
+  constructor(grant: Grant, resources: string[], attempts: readonly Promise<ExecutionStats>[]) {
     this.resources = resources;
     this.#grant = grant;
     this.token = grant.token;
     this.value = String(grant.token);
-    this.attempts = attemptsOf(grant.broker);
+    this.attempts = attempts;
+    Object.defineProperty(this, "expiration", Lock.#EXPIRATION);
   }
 
   /**
@@ -93,30 +54,40 @@ export class Lock {
     return left === 0 ? 0 : Date.now() + Math.floor(left);
   }
 
-  /** @throws ExecutionError if the lock had ended, or the release is not confirmed. */
+  /** @throws ExecutionError if the lock had ended, or the release is not confirmed. In that case, another call tries again. */
   async release(): Promise<ExecutionResult> {
     const start = Date.now();
-    if (await this.#grant.release()) return { attempts: this.attempts, start };
-    throw new ExecutionError(`the lock on ${JSON.stringify(this.resources)} had ended, or its release was not confirmed`, []);
+    checkEnding(this.#grant, this.resources, await this.#grant.release());
+    return { attempts: this.attempts, start };
   }
 
   /**
-   * Returns a lock that ends `duration` milliseconds from now, and replaces this one.
+   * Returns a lock that ends `duration` milliseconds from now, and replaces this one. If the lease does not cover that time,
+   * the lock becomes a long hold.
    *
-   * @throws ExecutionError if the lock has ended; InvalidInputError if neither its lease nor `holdMax` allows that time.
+   * @throws ExecutionError if the lock has ended. InvalidInputError if the server does not allow long holds, or the time is beyond
+   * `holdMax`; this lock then stays as it was.
    */
-  // eslint-disable-next-line @typescript-eslint/require-await -- A fault is a rejection.
   async extend(duration: number): Promise<Lock> {
     checkDuration(duration);
-    if (this.expiration === 0) throw new ExecutionError(`the lock on ${JSON.stringify(this.resources)} has ended`, []);
-    const { roomMs } = this.#grant;
-    if (duration > roomMs) {
+    const grant = this.#grant;
+    if (this.expiration === 0) throw endedError(grant, this.resources);
+    if (duration > grant.roomMs) {
       throw new InvalidInputError(
-        `extend(${duration}): the lock ends in ${Math.floor(roomMs)} ms at the latest; ${EXTENSION_REMEDY}`,
+        `extend(${duration}): the lock ends in ${Math.floor(grant.roomMs)} ms at the latest; raise holdMax, up to 30 days`,
       );
     }
+    const error = await grant.extend(duration);
+    // Released programs know this class for an extension that the lease does not allow.
+    if (error?.code === "HoldRefused") throw new InvalidInputError(`extend(${duration}): ${grant.refusal!}`, { cause: error });
+    if (error?.code === "Closed") throw error;
+    if (error !== undefined || grant.remainingMs === 0) throw endedError(grant, this.resources, error);
     this.#isReplaced = true;
-    this.#grant.endAfter(duration);
-    return new Lock(this.#grant, this.resources);
+    return new Lock(grant, this.resources, this.attempts);
+  }
+
+  /** Leaves out `token`, because JSON has no `bigint`. `value` has the same number. */
+  toJSON(): { resources: string[]; value: string; expiration: number } {
+    return { resources: this.resources, value: this.value, expiration: this.expiration };
   }
 }

@@ -2,24 +2,28 @@
 
 import { EventEmitter } from "node:events";
 import type { Broker } from "../broker.js";
-import { now } from "../clock.js";
-import { InvalidInputError, type TicketingError, type TicketingErrorCode } from "../errors.js";
-import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, WAIT_SECONDS_MAX } from "../limits.js";
-import { checkObject, type AcquireOptions } from "../options.js";
+import { now, pause } from "../clock.js";
+import { InvalidInputError, isRetryable, type TicketingError, type TicketingErrorCode } from "../errors.js";
+import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, TURN_MS_MAX, WAIT_SECONDS_MAX } from "../limits.js";
+import { Once } from "../once.js";
+import { checkObject, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
-import { isTimeout, watched } from "./held.js";
+import { isTimeout, type Ending } from "./held.js";
 import { lockKey } from "./key.js";
 import { attemptsOf, ExecutionError, ResourceLockedError, type ExecutionResult } from "./redlock-errors.js";
-import { checkDuration, EXTENSION_REMEDY, Grant, Lock } from "./redlock-lock.js";
+import { Grant, type Terms } from "./redlock-grant.js";
+import { checkDuration, checkEnding, endedError, Lock } from "./redlock-lock.js";
 
 export { ExecutionError, ResourceLockedError, type ExecutionResult, type ExecutionStats } from "./redlock-errors.js";
 export { Lock, lockKey };
 
 /** What the time in the queue can use up of a lease. */
 const QUEUE_LOSS_SECONDS = 2;
-/** No later try can succeed after these, so they must not look as if another had the lock. */
-const SET_UP_FAULTS: readonly TicketingErrorCode[] = ["HoldRefused", "Rejected", "Unauthorized"];
-const CALLER_FAULTS: readonly TicketingErrorCode[] = ["Closed", "InvalidInput"];
+/** Pause after an attempt that failed for another reason than a holder. */
+const RETRY_PAUSE_MS = 200;
+/** These come from the set-up or from a limit, so they must not look as if another had the lock. */
+const OPERATOR_ERRORS: readonly TicketingErrorCode[] = ["Busy", "ClientCapacity", "HoldRefused", "Rejected", "Unauthorized"];
+const CALLER_ERRORS: readonly TicketingErrorCode[] = ["Closed", "InvalidInput"];
 
 export interface Settings {
   /** The wait is `retryCount` times `retryDelay`, rounded up to seconds. -1 waits for ever. Default: 10. */
@@ -30,13 +34,16 @@ export interface Settings {
   readonly retryJitter: number;
   /** Has no effect: the broker counts the lease. */
   readonly driftFactor: number;
-  /** Has no effect: the broker renews a long hold after a third of its lease. */
+  /** `using` first renews a lease when a third of it is left, or this many milliseconds if that is more. Default: 500. */
   readonly automaticExtensionThreshold: number;
-  /** Makes locks long holds, which `using` and `extend` keep for up to this many whole seconds. Default: none. */
+  /**
+   * Makes locks long holds from the start, which `using` and `extend` keep for up to this many whole seconds. Without it, a lock
+   * becomes a long hold when it needs to, for up to 30 days.
+   */
   readonly holdMax?: number | undefined;
   /** Stands before each resource in its key. Default: none. */
   readonly prefix?: string | undefined;
-  /** Gets lost locks, failed releases and faults of the set-up. Default: `console`. */
+  /** Gets lost locks, failed releases and errors of the set-up or of a limit. Default: `console`. */
   readonly logger?: { error(message: string): void } | undefined;
 }
 
@@ -56,10 +63,12 @@ const DEFAULTS: Settings = {
   logger: undefined,
 };
 
-/** Emits `error` with the cause of each failed acquire. It needs no listener. */
+/** Emits `error` with the cause of each failed attempt. It needs no listener. */
 export class Redlock extends EventEmitter {
   readonly settings: Settings;
   readonly #broker: Broker;
+  /** The grants of `acquire` that are not released yet, by the `value` of their locks. */
+  readonly #grants = new Map<string, Grant>();
 
   /** @throws InvalidInputError for anything but one broker, for an invalid setting, and for scripts. */
   constructor(brokers: Iterable<Broker>, settings: Partial<Settings> = {}, scripts?: never) {
@@ -76,25 +85,28 @@ export class Redlock extends EventEmitter {
   /**
    * Locks 1 to 16 resources for `duration` milliseconds: all or none.
    *
-   * @throws ExecutionError if that did not succeed within the wait; a `TicketingError` if it cannot succeed.
+   * @throws ExecutionError if that did not succeed within the wait; a `TicketingError` if the set-up or a limit prevents it.
    */
   async acquire(resources: string[], duration: number, settings?: Partial<Settings>): Promise<Lock> {
     const grant = await this.#grant(resources, duration, settings);
-    grant.endAfter(duration);
-    return new Lock(grant, resources);
+    grant.keepFor(duration);
+    this.#grants.set(String(grant.token), grant);
+    return new Lock(grant, resources, attemptsOf(this.#broker));
   }
 
-  release(lock: Lock): Promise<ExecutionResult> {
-    return lock.release();
+  /** As {@link Lock.release}, also for a copy of a lock. Settings have no effect, because the broker retries by itself. */
+  async release(lock: Lock, _settings?: Partial<Settings>): Promise<ExecutionResult> {
+    return this.#original(lock).release();
   }
 
-  extend(lock: Lock, duration: number): Promise<Lock> {
-    return lock.extend(duration);
+  /** As {@link Lock.extend}, also for a copy of a lock. Settings have no effect, because the broker retries by itself. */
+  async extend(lock: Lock, duration: number, _settings?: Partial<Settings>): Promise<Lock> {
+    return this.#original(lock).extend(duration);
   }
 
   /**
-   * Runs `routine` under the lock, and releases it. The signal aborts when the lock ends: at `holdMax`, or without that setting
-   * soon after `duration`.
+   * Runs `routine` under the lock, which it renews for as long as the routine takes, and releases it. The signal aborts when the
+   * lock is lost, at `holdMax`, or soon after `duration` if the server does not allow long holds.
    *
    * @throws As {@link Redlock.acquire}; what `routine` throws; ExecutionError if the lock had ended before the routine.
    */
@@ -104,13 +116,17 @@ export class Redlock extends EventEmitter {
     const [settings, routine] = typeof third === "function" ? [undefined, third] : [third, fourth];
     if (typeof routine !== "function") throw new InvalidInputError("the last argument of using is the routine, a function");
     const grant = await this.#grant(resources, duration, settings);
+    grant.keepFor(Infinity);
+    let result: T;
+    let ending: Ending;
     try {
-      const result = await routine(signalOf(grant, resources), grant.token);
-      await new Lock(grant, resources).release();
-      return result;
+      result = await routine(signalOf(grant, resources), grant.token);
     } finally {
-      await grant.release();
+      ending = await grant.release();
     }
+    // The routine has run under its lock, and an error would make the program run it again. The broker continues to release.
+    if (typeof ending === "string" || ending.code !== "ReleaseUnconfirmed") checkEnding(grant, resources, ending);
+    return result;
   }
 
   /** Closes the broker. */
@@ -118,42 +134,62 @@ export class Redlock extends EventEmitter {
     return this.#broker.close();
   }
 
+  /** Programs store a lock as data, which has no methods, and hand that to `release` or `extend`. */
+  #original(lock: Lock): Lock {
+    if (typeof lock.release === "function") return lock;
+    const grant = this.#grants.get(lock.value);
+    if (grant !== undefined) return new Lock(grant, lock.resources, attemptsOf(this.#broker));
+    const remedy = "only the Redlock object that acquired a lock can release or extend a copy of it";
+    throw new ExecutionError(`the lock on ${JSON.stringify(lock.resources)} has ended or is not known here; ${remedy}`, []);
+  }
+
   async #grant(resources: string[], duration: number, given: Partial<Settings> | undefined): Promise<Grant> {
-    const { retryCount, retryDelay, holdMax, prefix = "", logger = console } = merged(this.settings, given ?? {});
+    const settings = merged(this.settings, given ?? {});
+    const { retryCount, retryDelay, prefix = "", logger = console } = settings;
     if (!Array.isArray(resources)) throw new InvalidInputError('the resources are an array, such as ["a"]');
     const keys = resources.map((resource) => lockKey(prefix, resource));
-    const times = timesFor(duration, holdMax);
+    const times = timesFor(duration, settings.holdMax);
+    const isEndless = retryCount === -1 || retryCount === Infinity;
+    const subject = JSON.stringify(resources);
     try {
-      const ticket = await this.#waitFor(keys, times, retryCount === -1 ? Infinity : retryCount * retryDelay);
-      return new Grant(this.#broker, watched(ticket, logger), times.holdMax);
-    } catch (error) {
-      const fault = error as TicketingError;
-      const subject = JSON.stringify(resources);
-      const cause = isTimeout(fault) ? new ResourceLockedError(`another has the lock on ${subject}`) : fault;
-      if (this.listenerCount("error") > 0) this.emit("error", cause);
-      if (SET_UP_FAULTS.includes(fault.code)) logger.error(`ticketing: ${subject} cannot be locked: ${fault.message}`);
-      if (SET_UP_FAULTS.includes(fault.code) || CALLER_FAULTS.includes(fault.code)) throw fault;
-      throw new ExecutionError(`${subject} was not locked: ${fault.message}`, attemptsOf(this.#broker, cause), { cause });
+      const ticket = await this.#waitFor(keys, times, isEndless ? Infinity : retryCount * retryDelay);
+      const terms = { ...times, thresholdMs: settings.automaticExtensionThreshold, logger };
+      return new Grant(ticket, terms, () => this.#grants.delete(String(ticket.token)));
+    } catch (thrown) {
+      const error = thrown as TicketingError;
+      const cause = isTimeout(error) ? new ResourceLockedError(`another has the lock on ${subject}`) : error;
+      this.#emitError(cause);
+      if (OPERATOR_ERRORS.includes(error.code)) logger.error(`ticketing: ${subject} cannot be locked: ${error.message}`);
+      if (OPERATOR_ERRORS.includes(error.code) || CALLER_ERRORS.includes(error.code)) throw error;
+      throw new ExecutionError(`${subject} was not locked: ${error.message}`, attemptsOf(this.#broker, cause), { cause });
     }
   }
 
-  /** Repeats a wait that is longer than one request allows. */
+  /** Tries for the whole wait, as redlock does: through an outage, a full server, and beyond the wait of one request. */
   async #waitFor(keys: string[], times: Times, waitMs: number): Promise<Ticket> {
     const deadline = now() + waitMs;
-    for (let left = waitMs; ;) {
+    for (let left = waitMs; ; left = Math.max(0, deadline - now())) {
+      const wait = Math.min(left / 1000, WAIT_SECONDS_MAX);
+      const options: AdapterOptions = { ...times, wait, [TURN_MS]: left + TURN_MS_MAX };
       try {
-        return await this.#broker.acquireSet(keys, { ...times, wait: Math.min(left / 1000, WAIT_SECONDS_MAX) });
+        return await this.#broker.acquireSet(keys, options);
       } catch (error) {
-        if (!isTimeout(error) || left <= WAIT_SECONDS_MAX * 1000) throw error;
-        left = Math.max(0, deadline - now());
+        if (isTimeout(error) && left > WAIT_SECONDS_MAX * 1000) continue;
+        if (isTimeout(error) || !isRetryable(error) || deadline - now() <= RETRY_PAUSE_MS) throw error;
+        this.#emitError(error as TicketingError);
+        await pause(RETRY_PAUSE_MS, new Once());
       }
     }
+  }
+
+  #emitError(error: Error): void {
+    if (this.listenerCount("error") > 0) this.emit("error", error);
   }
 }
 
 export default Redlock;
 
-type Times = Pick<AcquireOptions, "holdMax" | "lease">;
+type Times = Pick<Terms, "holdMax" | "lease">;
 
 function merged(base: Settings, given: Partial<Settings>): Settings {
   const names = Object.fromEntries(Object.keys(DEFAULTS).map((name) => [name, true])) as Record<keyof Settings, true>;
@@ -176,15 +212,17 @@ function timesFor(duration: number, holdMax: number | undefined): Times {
     throw new InvalidInputError(`duration ${duration} (milliseconds): it must be at most ${limit}`);
   }
   const needed = Math.min(seconds + QUEUE_LOSS_SECONDS, secondsMax);
-  return { lease: Math.min(needed, LEASE_SECONDS_MAX), holdMax: holdMax ?? (seconds > LEASE_SECONDS_MAX ? needed : undefined) };
+  return {
+    lease: Math.min(needed, LEASE_SECONDS_MAX),
+    holdMax: holdMax ?? (seconds > LEASE_SECONDS_MAX ? HOLD_SECONDS_MAX : undefined),
+  };
 }
 
 /** Returns the grant's signal with redlock's `error`, which programs throw. */
 function signalOf(grant: Grant, resources: string[]): RedlockAbortSignal {
   const signal: RedlockAbortSignal = grant.signal;
   const explain = (): void => {
-    const message = `the lock on ${JSON.stringify(resources)} is lost or its time is over; ${EXTENSION_REMEDY}`;
-    signal.error = new ExecutionError(message, [], { cause: signal.reason });
+    signal.error = endedError(grant, resources);
   };
   if (signal.aborted) explain();
   else signal.addEventListener("abort", explain);

@@ -6,7 +6,7 @@ import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX } from "../limits.js";
 import { checkObject } from "../options.js";
 import type { Ticket } from "../ticket.js";
 import { lockKey } from "./key.js";
-import { checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js";
+import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js";
 
 export { lockKey };
 
@@ -30,8 +30,9 @@ export interface RunOnceOptions {
  * Returns a function for a scheduler. It gives `job` its ticket and its own arguments, and resolves with the job's result. If the
  * job runs somewhere, or began less than `holdMin` ago, it resolves with `undefined` instead.
  *
- * The function fails with what `job` throws, with `LeaseEndedError` if the lock ended before the job, and with a `TicketingError`
- * for any other reason not to run, such as `HoldRefusedError`.
+ * The function fails with what `job` throws, with `LeaseEndedError` if the lock ended before the job, with `InvalidInputError` if
+ * the job returns a generator or an Observable, and with a `TicketingError` for any other reason not to run, such as
+ * `HoldRefusedError`.
  *
  * @throws InvalidInputError if the name or an option is invalid.
  */
@@ -52,13 +53,14 @@ export function runOnce<Arguments extends unknown[], T>(
   const runs = new Runs(broker, { lease, holdMax }, logger);
   // A run that has lost its lock may still go on in this process.
   let isRunning = false;
-  return async (...rest) => {
+  return async function (this: unknown, ...rest) {
     if (isRunning) return undefined;
     const held = await runs.begin(key, holdMin * 1000);
     if (held === undefined) return undefined;
     isRunning = true;
     try {
-      const result = await job(held.ticket, ...rest);
+      const result = await job.call(this, held.ticket, ...rest);
+      checkFinished(result);
       checkHeld(held.ticket);
       return result;
     } finally {

@@ -2,14 +2,16 @@
 
 import type { Broker } from "../broker.js";
 import { Alarm } from "../clock.js";
-import { InsufficientLeaseError, LeaseEndedError } from "../errors.js";
-import { LEASE_SECONDS_MAX } from "../limits.js";
-import { checkedTimes } from "../options.js";
+import { InsufficientLeaseError, InvalidInputError, LeaseEndedError } from "../errors.js";
+import { LEASE_SECONDS_MAX, TURN_MS_MAX } from "../limits.js";
+import { checkedTimes, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
 import { isTimeout, watched, type Held, type Logger } from "./held.js";
 import { MARKER_SUFFIX } from "./key.js";
 
 export const LEASE_SECONDS_DEFAULT = 30;
+/** How much of the minimum hold an acquire may wait for its turn. A run that began after all of it would be a second run. */
+const TURN_MINIMUM_FRACTION = 0.25;
 
 interface Times {
   readonly lease: number;
@@ -31,7 +33,7 @@ export class Runs {
 
   /** Returns the lock of a run, unless the run goes on somewhere or began less than `minimumMs` ago. */
   async begin(key: string, minimumMs: number): Promise<Held | undefined> {
-    const ticket = await this.#try(key, this.#times);
+    const ticket = await this.#try(key, this.#times, minimumMs);
     if (ticket === undefined) return undefined;
     const held = watched(ticket, this.#logger);
     let hasBegun = false;
@@ -51,16 +53,17 @@ export class Runs {
     const isLong = seconds > LEASE_SECONDS_MAX;
     // The bound lies beyond the release, so only a loss is logged.
     const times = isLong ? { lease: LEASE_SECONDS_MAX, holdMax: seconds + LEASE_SECONDS_MAX } : { lease: seconds };
-    const marker = await this.#try(key + MARKER_SUFFIX, times);
+    const marker = await this.#try(key + MARKER_SUFFIX, times, ms);
     if (marker === undefined) return false;
     const held = isLong ? watched(marker, this.#logger) : undefined;
     new Alarm(() => (held === undefined ? marker.abandon() : void held.release()), false).set(ms);
     return true;
   }
 
-  async #try(key: string, times: Times): Promise<Ticket | undefined> {
+  async #try(key: string, times: Times, minimumMs: number): Promise<Ticket | undefined> {
+    const options: AdapterOptions = { wait: 0, ...times, [TURN_MS]: Math.min(minimumMs * TURN_MINIMUM_FRACTION, TURN_MS_MAX) };
     try {
-      return await this.#broker.acquire(key, { wait: 0, ...times });
+      return await this.#broker.acquire(key, options);
     } catch (error) {
       if (isTimeout(error)) return undefined;
       throw error;
@@ -70,4 +73,20 @@ export class Runs {
 
 export function checkHeld(ticket: Ticket): void {
   if (ticket.remainingMs === 0) throw new LeaseEndedError();
+}
+
+/** Refuses a job's result whose work begins only when the caller consumes it, because the lock is released by then. */
+export function checkFinished(result: unknown): void {
+  if (/^\[object (Async)?Generator\]$/.test(Object.prototype.toString.call(result))) {
+    throw new InvalidInputError(
+      "the job returned a generator, whose body would run without the lock; iterate over it inside the job",
+    );
+  }
+  // RxJS marks an Observable with this method.
+  const mark = (Symbol as { observable?: symbol }).observable ?? "@@observable";
+  if (typeof (result as Record<string | symbol, unknown> | undefined)?.[mark] === "function") {
+    throw new InvalidInputError(
+      "the job returned an Observable, which would run without the lock; return lastValueFrom(observable)",
+    );
+  }
 }

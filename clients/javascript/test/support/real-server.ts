@@ -8,13 +8,15 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { TestContext } from "node:test";
 import { promisify } from "node:util";
-import { Broker, type Ticket } from "../../src/index.js";
+import { Broker, type Ticket, type UrlOptions } from "../../src/index.js";
 
 const PROGRAM = process.env.CONFORMANCE_SERVER ?? "ticketing-server";
 const START_MS_MAX = 30_000;
 
 export interface Server {
-  connect(): Broker;
+  connect(options?: UrlOptions): Broker;
+  /** Stops the process, as a frozen disk would, or lets it continue. */
+  signal(name: "SIGCONT" | "SIGSTOP"): void;
   /** Ends a hold as an operator does. */
   takeAway(ticket: Pick<Ticket, "keys" | "token">): Promise<unknown>;
 }
@@ -33,8 +35,9 @@ export async function startServer(t: TestContext, allowsLongHolds = true): Promi
   const [line] = (await once(createInterface(server.stdout), "line", { signal: AbortSignal.timeout(START_MS_MAX) })) as [string];
   const addresses = /listening on (\S+)/.exec(line)![1]!;
   return {
-    connect() {
-      const broker = new Broker({ addresses });
+    signal: (name) => void server.kill(name),
+    connect(options) {
+      const broker = new Broker({ addresses, ...options });
       brokers.push(broker);
       return broker;
     },
