@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import cron, { type RunCoordinator } from "node-cron";
+import cron, { type RunCoordinator, type ScheduledTask } from "node-cron";
 import { TicketingCoordinator, type CoordinatorOptions } from "../src/adapters/node-cron.js";
 import { HoldRefusedError, InvalidInputError, type Ticket } from "../src/index.js";
 import { startServer, type Server } from "./support/real-server.js";
@@ -20,6 +20,8 @@ async function runHosts(
   work: (ticket: Ticket) => unknown,
 ): Promise<{ ends: string[]; log: string }> {
   const due = new Date(Date.now() + 2_500);
+  due.setMilliseconds(0);
+  const tasks: ScheduledTask[] = [];
   const lines: string[] = [];
   const record = (...parts: unknown[]): void => void lines.push(parts.map(String).join(" "));
   const logger = { error: record, warn: record, info: record, debug: record };
@@ -36,6 +38,7 @@ async function runHosts(
       logger,
       missedExecutionTolerance: PATIENCE_MS,
     });
+    tasks.push(task);
     t.after(() => task.destroy());
     return new Promise<string>((resolve) => {
       task.on("execution:finished", () => resolve("finished"));
@@ -43,6 +46,11 @@ async function runHosts(
       task.on("execution:skipped", ({ reason }) => resolve(String(reason)));
     });
   });
+  if (Date.now() >= due.getTime()) {
+    // On a busy machine, the time can pass before all tasks are scheduled, and those would run tomorrow.
+    for (const task of tasks) void task.destroy();
+    return runHosts(t, server, delaysMs, work);
+  }
   return { ends: await Promise.all(ends), log: lines.join("\n") };
 }
 
