@@ -31,6 +31,8 @@ mod token_list;
 mod token_set;
 mod url;
 mod visible;
+#[cfg(feature = "certificates")]
+mod x509;
 
 pub use cluster_id::{BOOTSTRAP_WINDOW_SECONDS, CLUSTER_ID_SIZE_BYTES, ClusterId, ClusterIdFault};
 #[cfg(feature = "duration")]
@@ -56,3 +58,6 @@ pub use url::{is_url, without_url_tokens};
 #[doc(hidden)]
 pub use visible::excerpt;
 pub use visible::{path_warning, visible, visible_path};
+#[cfg(feature = "certificates")]
+#[doc(hidden)]
+pub use x509::CertificateFields;

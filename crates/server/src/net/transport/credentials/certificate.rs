@@ -1,11 +1,11 @@
 //! The names, the start and the end of a certificate.
 
-use super::x509::Fields;
 use crate::limits::CERTIFICATE_NOTICE_DAYS;
 use crate::os::calendar::{DAY_SECONDS, date};
 use rustls::pki_types::CertificateDer;
 use std::fmt;
 use std::ops::Range;
+use ticketing_auth::CertificateFields as Fields;
 use webpki::{EndEntityCert, Error};
 
 /// What operators need to know about a certificate.

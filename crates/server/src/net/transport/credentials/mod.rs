@@ -15,7 +15,6 @@ mod sources;
 #[cfg(test)]
 mod tests;
 mod usage;
-mod x509;
 
 use crate::net::transport::peer_tls::PeerTls;
 use client_tokens::ClientTokens;

@@ -14,15 +14,21 @@ const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumb
 const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(6) };
 const IP_ADDRESS: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(7) };
 
-pub(super) struct Fields {
+/// What operators are told about a certificate.
+#[derive(Debug)]
+pub struct CertificateFields {
     /// The hosts, addresses and URIs that the certificate is for.
-    pub(super) names: Vec<String>,
-    pub(super) valid_unix_seconds: Range<u64>,
+    pub names: Vec<String>,
+    /// When it is valid.
+    pub valid_unix_seconds: Range<u64>,
 }
 
-impl Fields {
+impl CertificateFields {
     /// Reads a certificate of version 3. Its other fields are skipped, however they are encoded.
-    pub(super) fn read(certificate: &[u8]) -> Result<Self> {
+    ///
+    /// # Errors
+    /// If the dates or the names cannot be read.
+    pub fn read(certificate: &[u8]) -> Result<Self> {
         let signed = at(&parts(AnyRef::from_der(certificate)?)?, 0)?;
         let fields = parts(signed)?;
         let validity = parts(at(&fields, VALIDITY_POSITION)?)?;
