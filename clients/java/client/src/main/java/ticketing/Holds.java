@@ -7,7 +7,7 @@ import java.util.concurrent.Semaphore;
 
 /** The long holds of a broker. They do not refer to their tickets, so the garbage collector still finds those. */
 final class Holds {
-    /** A restart never goes on in the background. */
+    /** A renewal never goes on in the background. */
     private static final Semaphore NO_PERMITS = new Semaphore(0);
 
     private final Router router;
@@ -44,36 +44,36 @@ final class Holds {
         running.values().forEach(Hold::stop);
     }
 
-    /** The restarts of one grant, one at a time. */
+    /** The renewals of one grant, one at a time. */
     final class Hold {
         private final LongGrant grant;
 
         // Guarded by this.
         private boolean stopped;
-        private Release restart;
+        private Release renewal;
         private Timers.Timer timer;
 
         private Hold(LongGrant grant) {
             this.grant = grant;
         }
 
-        /** Sends the first restart. The future tells its answer; it may never complete if the hold is stopped. */
+        /** Sends the first renewal. The future tells its answer; it may never complete if the hold is stopped. */
         CompletableFuture<ReleaseOutcome> begin() {
             LongGrant.Moment begun = grant.now();
             long deadline = begun.at() + Limits.RELEASE_WINDOW.toNanos();
-            return send(new Restart(RequestKind.FIRST_RESTART, deadline), begun);
+            return send(new Renewal(RequestKind.FIRST_RESTART, deadline), begun);
         }
 
         private void next() {
-            send(new Restart(RequestKind.RESTART, grant.validBefore()), grant.now());
+            send(new Renewal(RequestKind.RESTART, grant.validBefore()), grant.now());
         }
 
-        private CompletableFuture<ReleaseOutcome> send(Restart next, LongGrant.Moment begun) {
+        private CompletableFuture<ReleaseOutcome> send(Renewal next, LongGrant.Moment begun) {
             synchronized (this) {
                 if (stopped) {
                     return next.result;
                 }
-                restart = next;
+                renewal = next;
             }
             CompletableFuture<ReleaseOutcome> handled =
                     next.result.whenComplete((outcome, failure) -> ended(next, begun, outcome));
@@ -82,12 +82,12 @@ final class Holds {
         }
 
         /** The outcome is {@code null} after a failure. */
-        private void ended(Restart ended, LongGrant.Moment begun, ReleaseOutcome outcome) {
+        private void ended(Renewal ended, LongGrant.Moment begun, ReleaseOutcome outcome) {
             synchronized (this) {
                 if (stopped) {
                     return;
                 }
-                if (outcome == ReleaseOutcome.RELEASED && grant.restarted(begun)) {
+                if (outcome == ReleaseOutcome.RELEASED && grant.renewed(begun)) {
                     long due = begun.at() + grant.leaseNanos() / Limits.RESTARTS_PER_LEASE;
                     timer = timers.after(due - System.nanoTime(), this::next);
                     return;
@@ -102,8 +102,8 @@ final class Holds {
         private synchronized void stop() {
             stopped = true;
             running.remove(grant);
-            if (restart != null) {
-                restart.stop();
+            if (renewal != null) {
+                renewal.stop();
             }
             if (timer != null) {
                 timer.cancel();
@@ -111,10 +111,10 @@ final class Holds {
         }
 
         /** It is sent like a release, and {@code RELEASED} confirms it. */
-        private final class Restart extends Release {
+        private final class Renewal extends Release {
             private final boolean first;
 
-            Restart(RequestKind kind, long deadline) {
+            Renewal(RequestKind kind, long deadline) {
                 super(router, timers, NO_PERMITS, kind, Frames.restartKeys(grant.keys()), grant.token(), deadline);
                 this.first = kind == RequestKind.FIRST_RESTART;
             }

@@ -4,7 +4,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A grant whose lease is restarted. The clock is read, compared with the end and the end moved under one lock, so an
+ * A grant whose lease is renewed. The clock is read, compared with the end and the end moved under one lock, so an
  * end that a reader has seen never comes back.
  */
 final class LongGrant extends Grant {
@@ -16,7 +16,7 @@ final class LongGrant extends Grant {
     private final long holdNanos;
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
 
-    // Guarded by this. Both are null until the first restart is confirmed.
+    // Guarded by this. Both are null until the first renewal is confirmed.
     private Grant lease;
     private Grant bound;
 
@@ -51,8 +51,8 @@ final class LongGrant extends Grant {
         return super.left();
     }
 
-    /** Counts the lease from the beginning of a confirmed restart. Returns whether another one can move the end. */
-    synchronized boolean restarted(Moment begun) {
+    /** Counts the lease from the beginning of a confirmed renewal. Returns whether another one can move the end. */
+    synchronized boolean renewed(Moment begun) {
         if (bound == null) {
             // No work has begun, so it does not matter whether the lease of the grant has passed.
             bound = until(begun.at() + holdNanos, begun.wallLead());

@@ -51,7 +51,7 @@ class HoldTest {
     }
 
     @Test
-    void theRestartsDoNotKeepADroppedTicket() throws Exception {
+    void theRenewalsDoNotKeepADroppedTicket() throws Exception {
         try (ScriptedServer server = ScriptedServer.single(friendly());
                 Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
             broker.acquire("k", HOLD);
@@ -78,14 +78,14 @@ class HoldTest {
     }
 
     @Test
-    void aRestartMakesUpForASuspensionButTheBoundDoesNot() {
+    void aRenewalMakesUpForASuspensionButTheBoundDoesNot() {
         LongGrant grant = confirmed();
         sleptMillis.set(20_000);
         assertEquals(10e9, grant.left(), 3e9);
-        assertTrue(grant.restarted(grant.now()));
+        assertTrue(grant.renewed(grant.now()));
         assertEquals(30e9, grant.left(), 3e9);
         sleptMillis.set(40_000);
-        assertFalse(grant.restarted(grant.now()));
+        assertFalse(grant.renewed(grant.now()));
         assertEquals(20e9, grant.left(), 3e9);
     }
 
@@ -95,17 +95,17 @@ class HoldTest {
         sleptMillis.set(31_000);
         assertTrue(grant.left() < 0);
         sleptMillis.set(0);
-        assertFalse(grant.restarted(grant.now()));
+        assertFalse(grant.renewed(grant.now()));
         grant.lose();
         assertTrue(grant.left() < -500_000_000L);
     }
 
-    /** A hold whose first restart was confirmed after the lease of its grant. */
+    /** A hold whose first renewal was confirmed after the lease of its grant. */
     private LongGrant confirmed() {
         WallClock clock = new WallClock(() -> System.currentTimeMillis() + sleptMillis.get());
         long now = System.nanoTime();
         LongGrant grant = new LongGrant(new Grant(List.of(), 1, now, now, clock, clock.lead(now)), HOLD);
-        assertTrue(grant.restarted(grant.now()));
+        assertTrue(grant.renewed(grant.now()));
         return grant;
     }
 

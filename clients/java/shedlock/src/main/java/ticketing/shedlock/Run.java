@@ -32,7 +32,7 @@ final class Run {
     private Future<?> timer;
     private long timerEnd;
 
-    /** The broker restarts the lease until {@code holdEnd}, a value of {@link System#nanoTime()}. */
+    /** The broker renews the lease until {@code holdEnd}, a value of {@link System#nanoTime()}. */
     Run(Ticket ticket, Marker marker, long holdEnd, Consumer<Run> ended) {
         this.ticket = ticket;
         this.marker = marker;

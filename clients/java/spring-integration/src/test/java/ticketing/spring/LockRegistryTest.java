@@ -89,7 +89,7 @@ class LockRegistryTest {
     }
 
     @Test
-    void unlockTellsOfALossBeforeTheNextRestart() throws Exception {
+    void unlockTellsOfALossBeforeTheNextRenewal() throws Exception {
         TicketingLock lock = new TicketingLockRegistry(server.broker(), HOUR).obtain("early");
         lock.lock();
         server.release("early", lock.token());
