@@ -93,7 +93,12 @@ public final class AcquireOptions {
         return leaseSeconds;
     }
 
-    Duration budget() {
+    /**
+     * The work budget.
+     *
+     * @return the least time that the work needs, or zero
+     */
+    public Duration budget() {
         return budget;
     }
 }

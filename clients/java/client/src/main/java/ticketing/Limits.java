@@ -111,6 +111,9 @@ final class Limits {
     /** Longest time between two looks at the clocks while a program waits for the end of a lease. */
     static final Duration LEASE_CHECK_PAUSE = Duration.ofSeconds(1);
 
+    /** Time for the callback executor to report the end of a lease, before another thread does. */
+    static final Duration LEASE_END_GRACE = Duration.ofMillis(250);
+
     /** While an acquire waits, the client learns at least this often that it is not granted yet. */
     static final Duration PROBE_PAUSE = Duration.ofSeconds(1);
 

@@ -36,6 +36,9 @@ class Release {
 
     private Connection last;
     private int attempt;
+    /** The attempts that a server may have carried out, or still may. */
+    private int openAttempts;
+
     private long firstStepAt;
     private long lastStepAt;
     private Timers.Timer timer;
@@ -90,6 +93,7 @@ class Release {
             arm(connection == null ? nextPause() : Limits.RELEASE_ATTEMPT.toNanos(), now);
             if (connection != null) {
                 silent.add(connection);
+                openAttempts++;
             }
         }
         if (connection != null) {
@@ -113,6 +117,11 @@ class Release {
         }
         result.completeExceptionally(new TicketingException.ReleaseUnconfirmed());
         return true;
+    }
+
+    /** Whether an attempt may have freed the lock without an answer that says so. */
+    synchronized boolean mayHaveReleased() {
+        return openAttempts > 0;
     }
 
     /** Sends no more attempts. */
@@ -150,6 +159,10 @@ class Release {
         }
     }
 
+    private synchronized void attemptSettled() {
+        openAttempts--;
+    }
+
     private void complete(Reply reply) {
         stop();
         switch (reply.op()) {
@@ -176,6 +189,10 @@ class Release {
 
         @Override
         protected void ended(End end, Reply reply) {
+            // A late R or G stays open, because it explains the N that may have overtaken it.
+            if (end == End.UNSENT || end == End.ANSWERED && "RGI".indexOf(reply.op()) < 0) {
+                attemptSettled();
+            }
             if (end == End.ANSWERED && !reply.undecided()) {
                 complete(reply);
             } else {

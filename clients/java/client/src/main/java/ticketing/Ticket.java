@@ -82,7 +82,8 @@ public final class Ticket implements LockTicket, AutoCloseable {
 
     /**
      * Tells when the lease ends, so that the program can stop its work. The broker's callback executor completes the
-     * future. Until then, the garbage collector does not release the lock.
+     * future, or another thread if the executor has not done so within 250 ms. Until then, the garbage collector does
+     * not release the lock.
      *
      * @return a future that completes at {@link #validBeforeNanoTime()}. It is cancelled if the lock is released before
      */
@@ -121,6 +122,18 @@ public final class Ticket implements LockTicket, AutoCloseable {
         };
         String interrupted = "interrupted while waiting for the release; it continues in the background";
         return blocking.await(outcome(release, blocking), bound, giveUp, interrupted);
+    }
+
+    /**
+     * Whether the lock is known to have ended before its release, so that another client may have held it during the
+     * work. {@link ReleaseOutcome#NOT_HELD} alone does not tell: a release that is sent again, because the server was
+     * slow to answer, finds the lock freed by its own first attempt.
+     *
+     * @return true if the lease ended before the first release began, or if the server knew no such lock although no
+     *     attempt of this client can have freed it
+     */
+    public boolean isLost() {
+        return held.isLost();
     }
 
     /** Releases the lock in the background, without reporting the outcome. */
@@ -175,6 +188,8 @@ public final class Ticket implements LockTicket, AutoCloseable {
         private Release release;
         /** Whether the first release began before the lease ended. */
         private boolean releasedInTime;
+        /** Whether a release that has failed may have freed the lock. */
+        private boolean mayBeReleased;
 
         private LeaseEnd leaseEnd;
 
@@ -189,6 +204,14 @@ public final class Ticket implements LockTicket, AutoCloseable {
 
         synchronized boolean releasedInTime() {
             return releasedInTime;
+        }
+
+        synchronized boolean isLost() {
+            if (release == null) {
+                return grant.left() <= 0;
+            }
+            boolean notHeld = release.result.exceptionally(failure -> null).getNow(null) == ReleaseOutcome.NOT_HELD;
+            return !releasedInTime || notHeld && !mayBeReleased && !release.mayHaveReleased();
         }
 
         CompletableFuture<Void> leaseEnd(Ticket ticket) {
@@ -221,6 +244,7 @@ public final class Ticket implements LockTicket, AutoCloseable {
                 } else if (release.result.isCompletedExceptionally()) {
                     // After a failure, the lock may still be held.
                     release.stop();
+                    mayBeReleased |= release.mayHaveReleased();
                     release = releaser.release(grant);
                 }
                 current = release;

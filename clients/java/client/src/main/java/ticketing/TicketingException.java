@@ -26,6 +26,20 @@ public abstract sealed class TicketingException extends RuntimeException {
         return code;
     }
 
+    /**
+     * Whether the work has not begun, and another acquire is safe and may succeed.
+     *
+     * @return true for {@link Timeout}, {@link Busy}, {@link ClientCapacity}, {@link NotConnected}, {@link NoLeader},
+     *     {@link InsufficientLease} and {@link Indeterminate}; false for {@link LeaseEnded}, because that work has run
+     */
+    public boolean isRetryable() {
+        return switch (code) {
+            case TIMEOUT, BUSY, CLIENT_CAPACITY, NOT_CONNECTED, NO_LEADER, INSUFFICIENT_LEASE, INDETERMINATE -> true;
+            case INVALID_INPUT, REJECTED, UNAUTHORIZED, HOLD_REFUSED, CANCELLED, CLOSED, LEASE_ENDED,
+                    RELEASE_UNCONFIRMED -> false;
+        };
+    }
+
     /** The server is at capacity: too many keys, waiters or requests. The lock is not held. */
     public static final class Busy extends TicketingException {
         private static final long serialVersionUID = 1L;

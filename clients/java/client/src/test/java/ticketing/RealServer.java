@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.UnaryOperator;
 
 /** A server process for the tests of the adapters. CONFORMANCE_SERVER names the program. */
 public final class RealServer implements AutoCloseable {
@@ -41,7 +42,12 @@ public final class RealServer implements AutoCloseable {
 
     /** A connected broker, which is closed with the server. */
     public Broker broker() {
-        Broker broker = Broker.connect(BrokerOptions.single(address));
+        return broker(options -> options);
+    }
+
+    /** The same with other options. */
+    public Broker broker(UnaryOperator<BrokerOptions> change) {
+        Broker broker = Broker.connect(change.apply(BrokerOptions.single(address)));
         brokers.add(broker);
         broker.awaitReady(Duration.ofSeconds(30));
         return broker;

@@ -9,9 +9,11 @@ import static ticketing.ScriptedServer.until;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -39,6 +41,26 @@ class ReleaseTest {
     private static void assertUnconfirmed(CompletableFuture<ReleaseOutcome> release) {
         ExecutionException failure = assertThrows(ExecutionException.class, release::get);
         assertTrue(failure.getCause() instanceof TicketingException.ReleaseUnconfirmed, failure.toString());
+    }
+
+    @Test
+    void aLockIsLostOnlyIfNoAttemptOfItsOwnCanHaveFreedIt() throws Exception {
+        // The answers to the attempts of one release, and whether the lock was lost. E means NoLeader.
+        var cases = Map.of("R", false, "N", true, "EN", true, "IN", false);
+        for (String answers : cases.keySet()) {
+            var next = new AtomicInteger();
+            try (ScriptedServer server = ScriptedServer.single(friendly());
+                    Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
+                Ticket ticket = broker.acquire("k", TIMES);
+                assertEquals(false, ticket.isLost());
+                server.script(r -> {
+                    char op = answers.charAt(Math.min(next.getAndIncrement(), answers.length() - 1));
+                    r.peer().reply(op, r.requestId(), op == 'E' ? new byte[] {Reply.CODE_NO_LEADER} : new byte[0]);
+                });
+                ticket.release();
+                assertEquals(cases.get(answers), ticket.isLost(), answers);
+            }
+        }
     }
 
     @Test

@@ -52,7 +52,7 @@ public fun acquireOptions(
  * @throws TicketingException says whether the lock is held
  */
 public suspend fun Broker.acquireSuspending(key: String, options: AcquireOptions): Ticket =
-    acquireAsync(key, options).awaitTicket()
+    acquireAsync(key, options).awaitTicket(options)
 
 /**
  * Acquires the locks on 1 to 16 keys, all or none, suspending. The order does not matter, and duplicates are ignored.
@@ -60,7 +60,7 @@ public suspend fun Broker.acquireSuspending(key: String, options: AcquireOptions
  * @throws TicketingException as [acquireSuspending]
  */
 public suspend fun Broker.acquireSetSuspending(keys: Collection<String>, options: AcquireOptions): Ticket =
-    acquireSetAsync(keys, options).awaitTicket()
+    acquireSetAsync(keys, options).awaitTicket(options)
 
 /**
  * Releases the lock, suspending for up to 5 s. If the coroutine is cancelled, the release continues in the background.
@@ -101,11 +101,11 @@ public fun interface LockedWork<T> {
 
 /** Like [Broker.acquireSuspending], for a broker that may be a fake. */
 public suspend fun LockBroker.acquireSuspending(key: String, options: AcquireOptions): LockTicket =
-    acquireAsync(key, options).awaitTicket()
+    acquireAsync(key, options).awaitTicket(options)
 
 /** Like [Broker.acquireSetSuspending], for a broker that may be a fake. */
 public suspend fun LockBroker.acquireSetSuspending(keys: Collection<String>, options: AcquireOptions): LockTicket =
-    acquireSetAsync(keys, options).awaitTicket()
+    acquireSetAsync(keys, options).awaitTicket(options)
 
 /** Like [Ticket.releaseSuspending], for a ticket that may be a fake. */
 public suspend fun LockTicket.releaseSuspending(): ReleaseOutcome = releaseAsync().await()
@@ -119,9 +119,22 @@ public suspend fun <T> LockBroker.withLock(keys: Collection<String>, options: Ac
     held(acquireSetSuspending(keys, options)) { work.run(it) }
 
 /**
+ * The broker has checked the time left when the grant came, but a busy dispatcher may resume the coroutine much later.
+ */
+private suspend fun <K : LockTicket> CompletableFuture<K>.awaitTicket(options: AcquireOptions): K {
+    val ticket = awaitGrant()
+    // A fake may hand out an expired ticket on purpose.
+    if (ticket is Ticket && ticket.remaining() <= options.budget()) {
+        ticket.abandon()
+        throw TicketingException.InsufficientLease()
+    }
+    return ticket
+}
+
+/**
  * Like `await`, but releases the ticket if the coroutine is cancelled after the grant and before it resumes.
  */
-private suspend fun <K : LockTicket> CompletableFuture<K>.awaitTicket(): K = suspendCancellableCoroutine { continuation ->
+private suspend fun <K : LockTicket> CompletableFuture<K>.awaitGrant(): K = suspendCancellableCoroutine { continuation ->
     whenComplete { ticket, failure ->
         if (failure == null) {
             continuation.resume(ticket) { _, unwanted, _ -> unwanted.abandon() }

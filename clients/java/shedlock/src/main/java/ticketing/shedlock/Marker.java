@@ -43,7 +43,7 @@ final class Marker {
             options = options.withHoldMax(Duration.ofSeconds(seconds));
         }
         long begunAt = System.nanoTime();
-        Ticket taken = broker.acquire(key, options);
+        Ticket taken = Turns.acquire(broker, key, options);
         if (seconds <= 0) {
             Run.release(taken);
             return;

@@ -7,7 +7,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
-import ticketing.ReleaseOutcome;
 import ticketing.Ticket;
 import ticketing.TicketingException;
 
@@ -40,17 +39,13 @@ final class Run {
         this.ended = ended;
     }
 
-    /**
-     * Waits for the answer even in an interrupted thread, so that the next run finds the key free. Returns false if the
-     * server says that the lock was not held.
-     */
-    static boolean release(Ticket ticket) {
+    /** Waits for the answer even in an interrupted thread, so that the next run finds the key free. */
+    static void release(Ticket ticket) {
         boolean interrupted = Thread.interrupted();
         try {
-            return ticket.release() == ReleaseOutcome.RELEASED;
+            ticket.release();
         } catch (TicketingException failure) {
             LOG.log(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
-            return true;
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
@@ -132,9 +127,9 @@ final class Run {
             require(valid.getAndSet(false));
             boolean reported = !finish();
             takeBackInterrupt();
-            boolean late = ticket.remaining().isZero();
             ended.accept(Run.this);
-            if ((!release(ticket) || late) && !reported) {
+            release(ticket);
+            if (ticket.isLost() && !reported) {
                 report(ticket, "had ended before its job unlocked it, so another host may have run the job too");
             }
         }

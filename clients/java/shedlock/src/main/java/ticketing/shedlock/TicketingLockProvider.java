@@ -70,7 +70,7 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
         try {
             String key = LockNames.key(prefix + name);
             long begunAt = System.nanoTime();
-            ticket = broker.acquire(key, options.withHoldMax(bound));
+            ticket = Turns.acquire(broker, key, options.withHoldMax(bound));
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
             Run run = new Run(ticket, marker, begunAt + bound.toNanos(), ended -> runs.remove(name, ended));

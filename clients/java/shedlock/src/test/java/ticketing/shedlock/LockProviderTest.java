@@ -31,6 +31,7 @@ import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.ErrorLog;
 import ticketing.RealServer;
+import ticketing.StalledServer;
 import ticketing.TicketingException;
 
 /** The provider with ShedLock's executor and a real server. */
@@ -74,6 +75,42 @@ class LockProviderTest {
             TimeUnit.SECONDS.sleep(30);
         }));
         assertThrows(IllegalStateException.class, () -> locks.token("lost job"));
+    }
+
+    @Test
+    void aLostHoldInterruptsAJobWhileTheCallbackExecutorIsExhausted() {
+        TicketingLockProvider host = host(server.broker(options -> options.withCallbackExecutor(neverRun -> {})));
+        assertThrows(InterruptedException.class, () -> execute(host, job("starved"), () -> {
+            server.release("app:starved", host.token("starved"));
+            TimeUnit.SECONDS.sleep(30);
+        }));
+    }
+
+    @Test
+    void aReleaseThatIsRepeatedBecauseTheServerStalledIsNoLoss() throws Throwable {
+        try (StalledServer stalled = new StalledServer(); ErrorLog log = new ErrorLog("stalled")) {
+            execute(new TicketingLockProvider(stalled.broker()), job("stalled", HOUR, Duration.ofMinutes(1)), () -> {});
+            assertTrue(log.isEmpty());
+        }
+    }
+
+    @Test
+    void aLossThatOnlyTheReleaseRevealsIsLogged() throws Throwable {
+        TicketingLockProvider host = new TicketingLockProvider(server.broker());
+        try (ErrorLog log = new ErrorLog("revealed")) {
+            execute(host, job("revealed"), () -> server.release("revealed", host.token("revealed")));
+            assertTrue(log.next().contains("another host may"));
+        }
+    }
+
+    @Test
+    @Timeout(60)
+    void aJobWaitsItsTurnWhileTheBrokerIsFull() throws Throwable {
+        Broker broker = server.broker(options -> options.withPendingCountMax(1));
+        SimpleLock busy = rival.lock(job("busy")).orElseThrow();
+        broker.acquireAsync("app:busy", AcquireOptions.of(Duration.ofSeconds(1), LEASE));
+        assertTrue(new DefaultLockingTaskExecutor(host(broker)).executeWithLock(() -> 1, job("free")).wasExecuted());
+        busy.unlock();
     }
 
     @Test

@@ -3,7 +3,6 @@ package ticketing.spring;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import ticketing.ReleaseOutcome;
 import ticketing.Ticket;
 import ticketing.TicketingException;
 
@@ -79,9 +78,9 @@ final class Holding {
         ticket.abandon();
     }
 
-    /** It may lengthen a time to live, but never shortens what the outer work relies on. */
+    /** It may lengthen or remove a time to live, but never shortens what the outer work relies on. */
     synchronized void reenter(Duration ttl) {
-        if (timer != null && ttl != null && ttl.toNanos() > timerEnd - System.nanoTime()) {
+        if (timer != null && (ttl == null || ttl.toNanos() > timerEnd - System.nanoTime())) {
             limit(ttl);
         }
         reentered = true;
@@ -117,17 +116,17 @@ final class Holding {
         }
         boolean interrupted = Thread.interrupted();
         try {
-            // NOT_HELD also follows an attempt whose answer was lost. A false alarm is the smaller harm.
-            if (ticket.release() == ReleaseOutcome.NOT_HELD) {
-                LOG.log(System.Logger.Level.ERROR, ticket + " was no longer held when its release arrived");
-                return false;
-            }
+            ticket.release();
         } catch (TicketingException failure) {
             LOG.log(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
             }
+        }
+        if (ticket.isLost()) {
+            LOG.log(System.Logger.Level.ERROR, ticket + " was no longer held when its release arrived");
+            return false;
         }
         return true;
     }

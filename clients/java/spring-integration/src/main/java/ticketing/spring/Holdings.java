@@ -6,8 +6,6 @@ import java.util.ConcurrentModificationException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletionException;
-import org.springframework.dao.CannotAcquireLockException;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
@@ -26,14 +24,12 @@ final class Holdings {
     /** The longest hold of a broker. */
     private static final Duration HOLD_MAX = Duration.ofDays(30);
 
-    private final Broker broker;
     private final Duration lease;
     private final Duration holdMax;
     /** One lease beyond the end of a lock, for its handover. */
     private final Duration keyHoldMax;
 
-    private final Duration waitMax;
-    private final FailureLog failures = new FailureLog();
+    private final Acquirer acquirer;
     private final ThreadLocal<Map<String, Holding>> ofThread = ThreadLocal.withInitial(HashMap::new);
     /** The last lock that the thread has left without freeing its key. */
     private final ThreadLocal<Holding> outgoing = new ThreadLocal<>();
@@ -43,11 +39,10 @@ final class Holdings {
     Holdings(Broker broker, Duration lease, Duration holdMax, Duration waitMax) {
         // Checks the times.
         AcquireOptions.of(Duration.ZERO, lease).withHoldMax(holdMax);
-        this.broker = broker;
         this.lease = lease;
         this.holdMax = holdMax;
         this.keyHoldMax = Collections.min(List.of(holdMax.plus(lease), HOLD_MAX));
-        this.waitMax = waitMax;
+        this.acquirer = new Acquirer(broker, lease, keyHoldMax, waitMax);
     }
 
     void renewByItself(boolean renews) {
@@ -95,7 +90,8 @@ final class Holdings {
             outgoing.remove();
             left.freeKey();
         }
-        Ticket ticket = acquire(key, Math.max(0, waitNanos), interruptible);
+        long wait = Math.max(0, waitNanos);
+        Ticket ticket = interruptible ? acquirer.acquire(key, wait) : acquirer.acquireUninterruptibly(key, wait);
         if (ticket != null) {
             ofThread.get().put(key, Holding.begin(ticket, lease, keyHoldMax.minus(lease), renewsByItself ? null : ttl));
         }
@@ -127,38 +123,5 @@ final class Holdings {
     private static ConcurrentModificationException ended(String key) {
         return new ConcurrentModificationException("the lock " + key + " had ended before it was unlocked, "
                 + "so another client may have held it meanwhile; check the data that it protects");
-    }
-
-    /** Returns {@code null} after the wait. */
-    private Ticket acquire(String key, long waitNanos, boolean interruptible) {
-        long begunAt = System.nanoTime();
-        long left = waitNanos;
-        do {
-            try {
-                return interruptible ? broker.acquire(key, options(left)) : acquireUninterruptibly(key, options(left));
-            } catch (TicketingException.Timeout timeout) {
-                left = waitNanos - (System.nanoTime() - begunAt);
-            } catch (TicketingException.Cancelled interrupted) {
-                throw interrupted;
-            } catch (TicketingException failure) {
-                String message = "cannot lock " + key + ": " + failure.getMessage();
-                failures.report(failure.code(), message);
-                throw new CannotAcquireLockException(message, failure);
-            }
-        } while (left > 0);
-        return null;
-    }
-
-    private Ticket acquireUninterruptibly(String key, AcquireOptions options) {
-        try {
-            return broker.acquireAsync(key, options).join();
-        } catch (CompletionException failed) {
-            throw failed.getCause() instanceof TicketingException failure ? failure : failed;
-        }
-    }
-
-    private AcquireOptions options(long waitNanos) {
-        return AcquireOptions.of(Duration.ofNanos(Math.min(waitNanos, waitMax.toNanos())), lease)
-                .withHoldMax(keyHoldMax);
     }
 }

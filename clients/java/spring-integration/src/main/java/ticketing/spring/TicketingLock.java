@@ -77,4 +77,20 @@ public final class TicketingLock implements DistributedLock {
     public Condition newCondition() {
         throw new UnsupportedOperationException("a distributed lock has no conditions");
     }
+
+    /** The locks that one registry returns for one name are equal, so a set or a map finds them again. */
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof TicketingLock lock && holdings == lock.holdings && key.equals(lock.key);
+    }
+
+    @Override
+    public int hashCode() {
+        return key.hashCode();
+    }
+
+    @Override
+    public String toString() {
+        return "TicketingLock[key=" + key + "]";
+    }
 }

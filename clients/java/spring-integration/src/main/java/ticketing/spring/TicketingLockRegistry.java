@@ -2,13 +2,15 @@ package ticketing.spring;
 
 import java.time.Duration;
 import java.util.Objects;
+import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import org.springframework.scheduling.TaskScheduler;
 import ticketing.Broker;
 import ticketing.TicketingException;
 
 /** The locks of Spring Integration 7 as long holds. For version 6, use {@link TicketingLockRegistry6}. Thread-safe. */
-public final class TicketingLockRegistry implements RenewableLockRegistry<TicketingLock> {
+public final class TicketingLockRegistry
+        implements RenewableLockRegistry<TicketingLock>, ExpirableLockRegistry<TicketingLock> {
     private final Names names;
     private final Holdings holdings;
 
@@ -66,6 +68,10 @@ public final class TicketingLockRegistry implements RenewableLockRegistry<Ticket
     public void renewLock(Object lockKey, Duration ttl) {
         holdings.renew(names.key(lockKey), Objects.requireNonNull(ttl, "ttl"));
     }
+
+    /** Does nothing, because the registry keeps nothing of a lock that no thread holds. */
+    @Override
+    public void expireUnusedOlderThan(long age) {}
 
     /** Lets locks outlast their time to live, until {@code holdMax}. The broker does that, without the scheduler. */
     @Override

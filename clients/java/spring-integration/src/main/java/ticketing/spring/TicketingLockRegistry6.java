@@ -5,6 +5,7 @@ import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
+import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.integration.support.locks.RenewableLockRegistry;
 import ticketing.Broker;
 
@@ -12,8 +13,8 @@ import ticketing.Broker;
  * The locks of Spring Integration 6, and so of Spring Boot 3. They behave like those of {@link TicketingLockRegistry},
  * without a time to live. Thread-safe.
  */
-@SuppressWarnings("rawtypes") // In version 6, the interface has no type parameter.
-public final class TicketingLockRegistry6 implements RenewableLockRegistry {
+@SuppressWarnings("rawtypes") // In version 6, the interfaces have no type parameter.
+public final class TicketingLockRegistry6 implements RenewableLockRegistry, ExpirableLockRegistry {
     private final Names names;
     private final Holdings holdings;
 
@@ -62,6 +63,10 @@ public final class TicketingLockRegistry6 implements RenewableLockRegistry {
         holdings.renew(names.key(lockKey), null);
     }
 
+    /** Does nothing, because the registry keeps nothing of a lock that no thread holds. */
+    @Override
+    public void expireUnusedOlderThan(long age) {}
+
     /** Only version 7 has this method. It throws {@link UnsupportedOperationException}. */
     @Override
     public void renewLock(Object lockKey, Duration ttl) {
@@ -98,6 +103,11 @@ public final class TicketingLockRegistry6 implements RenewableLockRegistry {
         @Override
         public Condition newCondition() {
             throw new UnsupportedOperationException("a distributed lock has no conditions");
+        }
+
+        @Override
+        public String toString() {
+            return "TicketingLock[key=" + key + "]";
         }
     }
 }

@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ConcurrentModificationException;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CyclicBarrier;
@@ -25,14 +26,18 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.springframework.context.support.GenericApplicationContext;
 import org.springframework.dao.CannotAcquireLockException;
 import org.springframework.integration.leader.Context;
 import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
+import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.ErrorLog;
 import ticketing.RealServer;
+import ticketing.StalledServer;
 import ticketing.TicketingException;
 
 /** The registry with Spring Integration and a real server. */
@@ -94,6 +99,90 @@ class LockRegistryTest {
         lock.lock();
         server.release("early", lock.token());
         assertThrows(ConcurrentModificationException.class, lock::unlock);
+    }
+
+    @Test
+    void aReleaseThatIsRepeatedBecauseTheServerStalledIsNoLoss() throws Exception {
+        try (StalledServer stalled = new StalledServer(); ErrorLog log = new ErrorLog("stalled")) {
+            assertEquals("done", new TicketingLockRegistry(stalled.broker(), HOUR).executeLocked("stalled", () -> {
+                return "done";
+            }));
+            assertTrue(log.isEmpty());
+        }
+    }
+
+    @Test
+    void aLockNeedsNoThreadOfTheCallbackExecutor() throws Exception {
+        Broker broker = server.broker(options -> options.withCallbackExecutor(neverRun -> {}));
+        TicketingLock lock = host(broker).obtain("starved");
+        assertTrue(inThread(() -> {
+            lock.lock();
+            lock.unlock();
+            return lock.tryLock();
+        }).get(30, TimeUnit.SECONDS));
+    }
+
+    @Test
+    void aThreadWaitsItsTurnWhileTheBrokerIsFull() throws Exception {
+        Broker broker = server.broker(options -> options.withPendingCountMax(1));
+        rival.obtain("busy").lock();
+        broker.acquireAsync("app:busy", AcquireOptions.of(Duration.ofSeconds(1), LEASE));
+        assertTrue(host(broker).obtain("free").tryLock());
+    }
+
+    @Test
+    void aBrokerThatStaysFullIsAnErrorAndNoContention() {
+        Broker broker = server.broker(options -> options.withPendingCountMax(1));
+        rival.obtain("crowded").lock();
+        broker.acquireAsync("app:crowded", AcquireOptions.of(Duration.ofMinutes(1), LEASE));
+        Exception refusal = assertThrows(CannotAcquireLockException.class, host(broker).obtain("vacant")::tryLock);
+        assertInstanceOf(TicketingException.ClientCapacity.class, refusal.getCause());
+    }
+
+    @Test
+    void theRegistryIsFoundAsAnExpirableOneAndKeepsItsHeldLocks() {
+        try (var application = new GenericApplicationContext()) {
+            application.registerBean(TicketingLockRegistry.class, () -> locks);
+            application.refresh();
+            locks.obtain("kept").lock();
+            application.getBean(ExpirableLockRegistry.class).expireUnusedOlderThan(0);
+            assertFalse(rival.obtain("kept").tryLock());
+            locks.obtain("kept").unlock();
+        }
+    }
+
+    @Test
+    void aStoredLockIsFoundAgainAndALoggedOneNamesItsKey() {
+        Set<TicketingLock> stored = Set.of(locks.obtain("a"), locks.obtain("b"), rival.obtain("a"));
+        assertTrue(stored.contains(locks.obtain("a")));
+        assertEquals("TicketingLock[key=app:a]", locks.obtain("a").toString());
+    }
+
+    @Test
+    void enteringAgainWithoutATimeToLiveRemovesIt() throws Exception {
+        TicketingLock lock = locks.obtain("nested");
+        lock.lock(Duration.ofSeconds(2));
+        lock.lock();
+        assertFalse(rival.obtain("nested").tryLock(3, TimeUnit.SECONDS));
+        lock.unlock();
+        lock.unlock();
+    }
+
+    @Test
+    void anInterruptDoesNotEndTheWaitOfLock() throws Exception {
+        rival.obtain("patient").lock();
+        FutureTask<Boolean> wait = new FutureTask<>(() -> {
+            locks.obtain("patient").lock();
+            return Thread.interrupted();
+        });
+        Thread waiter = new Thread(wait);
+        waiter.start();
+        while (waiter.getState() != Thread.State.TIMED_WAITING) {
+            TimeUnit.MILLISECONDS.sleep(10);
+        }
+        waiter.interrupt();
+        rival.obtain("patient").unlock();
+        assertTrue(wait.get());
     }
 
     @Test

@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Timeout;
 import org.springframework.integration.leader.Context;
 import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import ticketing.RealServer;
 
 /** The project file runs it with Spring Integration 6 in the place of 7. */
@@ -39,6 +40,8 @@ class Version6Test {
             });
             election.start();
             long token = granted.get();
+            ExpirableLockRegistry.class.cast(locks).expireUnusedOlderThan(0);
+            assertEquals("TicketingLock[key=app:boss]", locks.obtain("boss").toString());
             assertFalse(locks.obtain("boss").tryLock());
             assertThrows(IllegalStateException.class, () -> locks.renewLock("boss"));
             server.release("app:boss", token);

@@ -1,0 +1,101 @@
+package ticketing.spring;
+
+import java.time.Duration;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.locks.LockSupport;
+import org.springframework.dao.CannotAcquireLockException;
+import ticketing.AcquireOptions;
+import ticketing.Broker;
+import ticketing.Ticket;
+import ticketing.TicketingException;
+
+/** Waits for a key for as long as a caller likes. It blocks, so it needs no thread of the callback executor. */
+final class Acquirer {
+    /** A caller waits at least this long for its turn while the broker has as many pending calls as it allows. */
+    private static final Duration TURN_WAIT_MIN = Duration.ofSeconds(5);
+
+    /** The pending calls may be waiting for a lock of the caller, so it must give up at some time. */
+    private static final Duration TURN_WAIT_MAX = Duration.ofSeconds(255);
+
+    private static final Duration TURN_PAUSE_MAX = Duration.ofMillis(100);
+
+    private final Broker broker;
+    private final Duration lease;
+    private final Duration holdMax;
+    /** The longest wait of one acquire. */
+    private final Duration waitMax;
+
+    private final FailureLog failures = new FailureLog();
+
+    Acquirer(Broker broker, Duration lease, Duration holdMax, Duration waitMax) {
+        this.broker = broker;
+        this.lease = lease;
+        this.holdMax = holdMax;
+        this.waitMax = waitMax;
+    }
+
+    /** Like {@link #acquire}, but it asks again after an interrupt, which it keeps for later. */
+    Ticket acquireUninterruptibly(String key, long waitNanos) {
+        long begunAt = System.nanoTime();
+        boolean interrupted = Thread.interrupted();
+        try {
+            while (true) {
+                try {
+                    return acquire(key, left(waitNanos, begunAt));
+                } catch (TicketingException.Cancelled again) {
+                    interrupted |= Thread.interrupted();
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
+        }
+    }
+
+    /**
+     * Returns {@code null} after the wait.
+     *
+     * @throws TicketingException.Cancelled if the thread is interrupted
+     */
+    Ticket acquire(String key, long waitNanos) {
+        long begunAt = System.nanoTime();
+        do {
+            try {
+                return acquireInTurn(key, left(waitNanos, begunAt));
+            } catch (TicketingException.Timeout timeout) {
+                continue;
+            } catch (TicketingException.Cancelled interrupted) {
+                throw interrupted;
+            } catch (TicketingException failure) {
+                String message = "cannot lock " + key + ": " + failure.getMessage();
+                failures.report(failure.code(), message);
+                throw new CannotAcquireLockException(message, failure);
+            }
+        } while (left(waitNanos, begunAt) > 0);
+        return null;
+    }
+
+    private Ticket acquireInTurn(String key, long waitNanos) {
+        long begunAt = System.nanoTime();
+        long turnWait = Math.max(TURN_WAIT_MIN.toNanos(), Math.min(waitNanos, TURN_WAIT_MAX.toNanos()));
+        while (true) {
+            Duration wait = Duration.ofNanos(Math.min(left(waitNanos, begunAt), waitMax.toNanos()));
+            try {
+                return broker.acquire(key, AcquireOptions.of(wait, lease).withHoldMax(holdMax));
+            } catch (TicketingException.ClientCapacity full) {
+                if (left(turnWait, begunAt) == 0) {
+                    throw full;
+                }
+            }
+            LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(TURN_PAUSE_MAX.toNanos()));
+            if (Thread.currentThread().isInterrupted()) {
+                throw new TicketingException.Cancelled("interrupted while the broker was full");
+            }
+        }
+    }
+
+    private static long left(long nanos, long begunAt) {
+        return Math.max(0, nanos - (System.nanoTime() - begunAt));
+    }
+}
