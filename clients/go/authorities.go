@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
+	"encoding/pem"
 	"io"
 	"os"
 	"unicode"
@@ -25,14 +26,32 @@ func TrustCAFile(path string) (*tls.Config, error) {
 	if len(content) > caFileSizeBytesMax {
 		return nil, invalidf("TLS CA file %s: it is larger than %d MiB; %s", path, caFileSizeBytesMax>>20, remedy)
 	}
-	pem, roots := cleanLines(toUTF8(content)), x509.NewCertPool()
+	text := cleanLines(toUTF8(content))
+	roots, found := trustedPool(text)
 	switch {
-	case roots.AppendCertsFromPEM(pem):
+	case found:
 		return &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, nil
-	case bytes.Contains(pem, []byte("-----BEGIN CERTIFICATE-----")):
+	case bytes.Contains(text, []byte("-----BEGIN CERTIFICATE-----")):
 		return nil, invalidf("TLS CA file %s: its certificate is damaged; %s", path, remedy)
 	}
 	return nil, invalidf("TLS CA file %s: it contains no certificate; %s", path, remedy)
+}
+
+// trustedPool also reports whether the text has a certificate. It leaves out one of version 1 that is no root,
+// because Go would take it for an authority. Without a subjectAltName, it cannot be the server's own either.
+func trustedPool(text []byte) (roots *x509.CertPool, found bool) {
+	roots = x509.NewCertPool()
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		certificate, err := x509.ParseCertificate(block.Bytes)
+		if err != nil || block.Type != "CERTIFICATE" {
+			continue
+		}
+		found = true
+		if certificate.Version > 1 || bytes.Equal(certificate.RawIssuer, certificate.RawSubject) {
+			roots.AddCert(certificate)
+		}
+	}
+	return roots, found
 }
 
 // readStart works for a pipe or a device too, which has no size.

@@ -158,9 +158,17 @@ namespace Ticketing
                 return Problem(chain);
             }
 
-            return chain.ChainElements.Cast<X509ChainElement>().Any(element => IsAuthority(element.Certificate))
+            X509Certificate2? trusted = chain.ChainElements.Cast<X509ChainElement>().Select(element => element.Certificate).FirstOrDefault(IsAuthority);
+            if (trusted is null)
+            {
+                return "no authority of the CA file signed the server's certificate; trust the authority that issued it";
+            }
+
+            // The platform does not look at the dates of the last certificate of a chain without a root.
+            DateTime now = DateTime.UtcNow;
+            return trusted.NotBefore.ToUniversalTime() <= now && now <= trusted.NotAfter.ToUniversalTime()
                 ? null
-                : "no authority of the CA file signed the server's certificate; trust the authority that issued it";
+                : "the trusted certificate has expired or is not valid yet; check this machine's clock, or trust a renewed one";
         }
 
         private bool IsAuthority(X509Certificate2 certificate) =>

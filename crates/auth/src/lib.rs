@@ -29,6 +29,8 @@ mod text;
 mod token;
 mod token_list;
 mod token_set;
+#[cfg(feature = "certificates")]
+mod trust;
 mod url;
 mod visible;
 #[cfg(feature = "certificates")]
@@ -53,6 +55,9 @@ pub use text::{bare, is_blank, trimmed_lines};
 pub use token::{ClientToken, PROOF_SIZE_BYTES};
 pub use token_list::{TokenForms, TokenList};
 pub use token_set::TokenSet;
+#[cfg(feature = "certificates")]
+#[doc(hidden)]
+pub use trust::{Overreach, Trust};
 #[doc(hidden)]
 pub use url::{is_url, without_url_tokens};
 #[doc(hidden)]
@@ -60,4 +65,4 @@ pub use visible::excerpt;
 pub use visible::{path_warning, visible, visible_path};
 #[cfg(feature = "certificates")]
 #[doc(hidden)]
-pub use x509::CertificateFields;
+pub use x509::{CertificateFields, Presenter};

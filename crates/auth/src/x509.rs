@@ -1,15 +1,27 @@
-//! Where a certificate has its dates and names: RFC 5280, sections 4.1 and 4.2.1.6.
+//! Where a certificate has its dates, names and powers: RFC 5280, sections 4.1 and 4.2.1.
 
 use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
 use der::{Decode, Reader, Result, SliceReader, Tag, TagNumber, Tagged};
 use std::net::IpAddr;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
-/// Version, serial number, algorithm and issuer come before the validity.
-const VALIDITY_POSITION: usize = 4;
+/// Serial number and algorithm come before the issuer.
+const ISSUER_POSITION: usize = 2;
+const VALIDITY_POSITION: usize = 3;
+const SUBJECT_POSITION: usize = 4;
+const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
 const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
-/// The identifier 2.5.29.17 of the extension with the names.
+/// The identifiers of extensions begin with 2.5.29.
+const KEY_USAGE: [u8; 3] = [85, 29, 15];
 const SUBJECT_ALT_NAME: [u8; 3] = [85, 29, 17];
+const BASIC_CONSTRAINTS: [u8; 3] = [85, 29, 19];
+const EXTENDED_KEY_USAGE: [u8; 3] = [85, 29, 37];
+/// Bit 5 of the key usage, counted from the highest.
+const KEY_CERT_SIGN: u8 = 0x80 >> 5;
+/// The identifiers of purposes: 2.5.29.37.0, and two that begin with 1.3.6.1.5.5.7.3.
+const ANY_PURPOSE: [u8; 4] = [85, 29, 37, 0];
+const SERVER_AUTH: [u8; 8] = [43, 6, 1, 5, 5, 7, 3, 1];
+const CLIENT_AUTH: [u8; 8] = [43, 6, 1, 5, 5, 7, 3, 2];
 const DNS_NAME: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(2) };
 const URI: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(6) };
 const IP_ADDRESS: Tag = Tag::ContextSpecific { constructed: false, number: TagNumber(7) };
@@ -24,28 +36,121 @@ pub struct CertificateFields {
 }
 
 impl CertificateFields {
-    /// Reads a certificate of version 3. Its other fields are skipped, however they are encoded.
+    /// Reads a certificate. Its other fields are skipped, however they are encoded.
     ///
     /// # Errors
     /// If the dates or the names cannot be read.
     pub fn read(certificate: &[u8]) -> Result<Self> {
-        let signed = at(&parts(AnyRef::from_der(certificate)?)?, 0)?;
-        let fields = parts(signed)?;
-        let validity = parts(at(&fields, VALIDITY_POSITION)?)?;
-        let valid_unix_seconds = unix_seconds(at(&validity, 0)?)?..unix_seconds(at(&validity, 1)?)?;
-        let mut names = Vec::new();
-        if let Some(extensions) = fields.iter().find(|field| field.tag() == EXTENSIONS) {
-            for extension in parts(AnyRef::from_der(extensions.value())?)? {
-                // A flag may stand between the two.
-                if let [id, .., content] = parts(extension)?[..]
-                    && id.value() == SUBJECT_ALT_NAME
-                {
-                    names
-                        .extend(parts(AnyRef::from_der(content.value())?)?.iter().filter_map(name));
-                }
+        let signed = Signed::read(certificate)?;
+        let [start, end] = signed.validity()?;
+        let names = signed.extension(SUBJECT_ALT_NAME)?.map(parts).transpose()?;
+        Ok(Self {
+            names: names.iter().flatten().filter_map(name).collect(),
+            valid_unix_seconds: unix_seconds(start)?..unix_seconds(end)?,
+        })
+    }
+}
+
+/// The side of a connection that presents a certificate.
+#[derive(Clone, Copy, Debug)]
+pub enum Presenter {
+    /// It has dialled.
+    Client,
+    /// It has accepted the connection.
+    Server,
+}
+
+/// What a certificate allows its key to do.
+pub(crate) struct Powers {
+    /// Whether it may sign certificates.
+    pub(crate) may_sign: bool,
+    /// How many authorities may stand between it and the end of a chain.
+    pub(crate) depth_max: Option<u64>,
+    pub(crate) valid_unix_seconds: RangeInclusive<u64>,
+    /// The identifiers of its extended key usage. `None` allows all.
+    purposes: Option<Vec<Vec<u8>>>,
+}
+
+impl Powers {
+    /// Reads a certificate of any version.
+    pub(crate) fn read(certificate: &[u8]) -> Result<Self> {
+        let signed = Signed::read(certificate)?;
+        let key_usage = signed.extension(KEY_USAGE)?;
+        // The first byte of a bit string counts its unused bits.
+        let has_usage =
+            key_usage.map(|bits| bits.value().get(1).is_some_and(|byte| byte & KEY_CERT_SIGN != 0));
+        let constraints = signed.extension(BASIC_CONSTRAINTS)?.map(parts).transpose()?;
+        let constraint = |tag| constraints.iter().flatten().find(|part| part.tag() == tag);
+        let is_authority = if constraints.is_some() {
+            constraint(Tag::Boolean).is_some_and(|flag| flag.value() != [0])
+        } else {
+            // Old roots have no basic constraints. OpenSSL knows them by the same signs.
+            key_usage.is_some() || signed.is_root_of_version_1()?
+        };
+        let purposes = signed.extension(EXTENDED_KEY_USAGE)?.map(parts).transpose()?;
+        let [start, end] = signed.validity()?;
+        Ok(Self {
+            may_sign: is_authority && has_usage != Some(false),
+            depth_max: constraint(Tag::Integer).map(|depth| depth.decode_as()).transpose()?,
+            // Some tools let an authority begin before 1970, which `der` cannot express.
+            valid_unix_seconds: unix_seconds(start).unwrap_or(0)..=unix_seconds(end)?,
+            purposes: purposes.map(|all| all.iter().map(|id| id.value().to_vec()).collect()),
+        })
+    }
+
+    /// Whether its extended key usage allows this side of a connection.
+    pub(crate) fn serves(&self, presenter: Presenter) -> bool {
+        let wanted = match presenter {
+            Presenter::Client => CLIENT_AUTH,
+            Presenter::Server => SERVER_AUTH,
+        };
+        let allows = |id: &Vec<u8>| *id == wanted || *id == ANY_PURPOSE;
+        self.purposes.as_ref().is_none_or(|purposes| purposes.iter().any(allows))
+    }
+}
+
+/// The signed part of a certificate.
+struct Signed<'a> {
+    is_version_1: bool,
+    /// Those after the version, which version 1 leaves out.
+    fields: Vec<AnyRef<'a>>,
+}
+
+impl<'a> Signed<'a> {
+    fn read(certificate: &'a [u8]) -> Result<Self> {
+        let mut fields = parts(at(&parts(AnyRef::from_der(certificate)?)?, 0)?)?;
+        let is_version_1 = at(&fields, 0)?.tag() != VERSION;
+        if !is_version_1 {
+            fields.remove(0);
+        }
+        Ok(Self { is_version_1, fields })
+    }
+
+    fn is_root_of_version_1(&self) -> Result<bool> {
+        let (issuer, subject) =
+            (at(&self.fields, ISSUER_POSITION)?, at(&self.fields, SUBJECT_POSITION)?);
+        Ok(self.is_version_1 && issuer == subject)
+    }
+
+    fn validity(&self) -> Result<[AnyRef<'a>; 2]> {
+        let validity = parts(at(&self.fields, VALIDITY_POSITION)?)?;
+        Ok([at(&validity, 0)?, at(&validity, 1)?])
+    }
+
+    /// The content of the extension with this identifier.
+    fn extension(&self, wanted: [u8; 3]) -> Result<Option<AnyRef<'a>>> {
+        let Some(extensions) = self.fields.iter().find(|field| field.tag() == EXTENSIONS) else {
+            return Ok(None);
+        };
+        for extension in parts(AnyRef::from_der(extensions.value())?)? {
+            // A flag may stand between the two.
+            if let [id, .., content] = parts(extension)?[..]
+                && id.value() == wanted
+            {
+                return AnyRef::from_der(content.value()).map(Some);
             }
         }
-        Ok(Self { names, valid_unix_seconds })
+        Ok(None)
     }
 }
 

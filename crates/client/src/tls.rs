@@ -3,18 +3,16 @@
 use crate::address::Address;
 use crate::error::Error;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
-};
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_auth::{Pem, visible_path};
+use ticketing_auth::{Overreach, Pem, Presenter, Trust, visible_path};
 use tokio_rustls::TlsConnector;
 
 /// How connections use TLS. All variants but [`Tls::Off`] use TLS 1.2 or 1.3.
@@ -48,25 +46,25 @@ pub(crate) fn connector(tls: &Tls) -> Result<Option<TlsConnector>, Error> {
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
         .map_err(|error| Error::invalid(format!("TLS: {error}")))?;
-    let config = match tls {
+    let trust = match tls {
         Tls::Off => return Ok(None),
-        Tls::SystemRoots => builder.with_root_certificates(system_roots()?),
-        Tls::CaFile(path) => {
-            let trust = Some(FileTrust::read(path, &provider)?);
-            builder
-                .dangerous()
-                .with_custom_certificate_verifier(Arc::new(Verifier { provider, trust }))
-        }
-        Tls::InsecureAcceptAnyCertificate => builder
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Verifier { provider, trust: None })),
+        Tls::SystemRoots => Some(system_trust()?),
+        Tls::CaFile(path) => Some(file_trust(path)?),
+        Tls::InsecureAcceptAnyCertificate => None,
     };
+    let verifier = Arc::new(Verifier { provider, trust });
+    let config = builder.dangerous().with_custom_certificate_verifier(verifier);
     Ok(Some(TlsConnector::from(Arc::new(config.with_no_client_auth()))))
 }
 
 /// Describes a failed TLS handshake and its remedy.
 pub(crate) fn explain(error: &io::Error) -> String {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    if let Some(rustls::Error::InvalidCertificate(reason)) = tls
+        && let Some(overreach) = Overreach::of(reason)
+    {
+        return format!("TLS: the server's certificate is refused: {overreach}");
+    }
     let remedy = match tls {
         Some(rustls::Error::InvalidMessage(_)) => "; check that the server uses TLS",
         Some(rustls::Error::InvalidCertificate(reason)) => match reason {
@@ -112,11 +110,14 @@ pub(crate) fn server_name(
     })
 }
 
-fn system_roots() -> Result<RootCertStore, Error> {
+fn system_trust() -> Result<Trust, Error> {
     let found = rustls_native_certs::load_native_certs();
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(found.certs);
-    if roots.is_empty() {
+    let mut trust = Trust::empty();
+    for certificate in found.certs {
+        // A system's store often has some that cannot be parsed.
+        trust.add(certificate).ok();
+    }
+    if trust.roots().is_empty() {
         let reasons: Vec<String> = found.errors.iter().map(ToString::to_string).collect();
         return Err(Error::invalid(format!(
             "TLS: the operating system has no certificate authorities ({}); install them or use a \
@@ -124,40 +125,25 @@ fn system_roots() -> Result<RootCertStore, Error> {
             reasons.join("; ")
         )));
     }
-    Ok(roots)
+    Ok(trust)
 }
 
-/// The certificates of a CA file.
-#[derive(Debug)]
-struct FileTrust {
-    certificates: Vec<CertificateDer<'static>>,
-    /// Accepts what they have issued.
-    chains: Arc<WebPkiServerVerifier>,
-}
-
-impl FileTrust {
-    fn read(path: &Path, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
-        let invalid = |why: String| {
-            Error::invalid(format!(
-                "TLS CA file {}: {why}; use a PEM file with CA certificates",
-                visible_path(path)
-            ))
-        };
-        let damaged = |why: &str| invalid(format!("a certificate in it is damaged ({why})"));
-        let text = Pem::from_file(path).and_then(|pem| pem.certificates());
-        let text = text.map_err(|fault| invalid(fault.to_string()))?;
-        let (mut certificates, mut roots) = (Vec::new(), RootCertStore::empty());
-        for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
-            let certificate = certificate.map_err(|_| damaged("not valid Base64"))?;
-            roots.add(certificate.clone()).map_err(|_| damaged("not valid X.509"))?;
-            certificates.push(certificate);
-        }
-        let chains =
-            WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(provider));
-        // This fails only without a certificate.
-        let chains = chains.build().map_err(|_| damaged("no valid BEGIN line"))?;
-        Ok(Self { certificates, chains })
+fn file_trust(path: &Path) -> Result<Trust, Error> {
+    let invalid = |why: String| {
+        Error::invalid(format!(
+            "TLS CA file {}: {why}; use a PEM file with CA certificates",
+            visible_path(path)
+        ))
+    };
+    let damaged = |why: &str| invalid(format!("a certificate in it is damaged ({why})"));
+    let text = Pem::from_file(path).and_then(|pem| pem.certificates());
+    let text = text.map_err(|fault| invalid(fault.to_string()))?;
+    let mut trust = Trust::empty();
+    for certificate in CertificateDer::pem_slice_iter(text.as_bytes()) {
+        let certificate = certificate.map_err(|_| damaged("not valid Base64"))?;
+        trust.add(certificate).map_err(|_| damaged("not valid X.509"))?;
     }
+    if trust.roots().is_empty() { Err(damaged("no valid BEGIN line")) } else { Ok(trust) }
 }
 
 /// Checks that the server has the private key of a trusted certificate.
@@ -165,7 +151,7 @@ impl FileTrust {
 struct Verifier {
     provider: Arc<CryptoProvider>,
     /// `None` trusts any certificate.
-    trust: Option<FileTrust>,
+    trust: Option<Trust>,
 }
 
 impl ServerCertVerifier for Verifier {
@@ -174,28 +160,29 @@ impl ServerCertVerifier for Verifier {
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         let Some(trust) = &self.trust else { return Ok(ServerCertVerified::assertion()) };
-        match trust.chains.verify_server_cert(
-            end_entity,
+        let parsed = ParsedCertificate::try_from(end_entity)?;
+        let algorithms = self.provider.signature_verification_algorithms.all;
+        match verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            trust.roots(),
             intermediates,
-            server_name,
-            ocsp_response,
             now,
+            algorithms,
         ) {
-            // A certificate of the file needs no issuer, and `openssl req -x509` gives it CA:TRUE.
-            // Both faults are found after the dates, and before the name.
+            // A trusted certificate needs no issuer, and `openssl req -x509` gives it CA:TRUE.
+            // Both faults are found after the dates.
             Err(rustls::Error::InvalidCertificate(reason))
                 if (reason == CertificateError::UnknownIssuer || is_of_an_authority(&reason))
-                    && trust.certificates.contains(end_entity) =>
-            {
-                verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            verdict => verdict,
+                    && trust.contains(end_entity) => {}
+            verdict => verdict?,
         }
+        trust.check(Presenter::Server, end_entity, intermediates, now)?;
+        verify_server_name(&parsed, server_name)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(

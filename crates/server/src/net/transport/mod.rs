@@ -7,6 +7,7 @@ pub(crate) mod identity;
 pub(crate) mod linger;
 pub(crate) mod listener;
 pub(crate) mod peer_tls;
+mod peer_verifier;
 pub(crate) mod reserved;
 pub(crate) mod runtime;
 pub(crate) mod socket;

@@ -3,18 +3,19 @@
 use super::background::{Background, Offloaded};
 use super::credentials::{Facts, Made, ReadFile, TlsError};
 use super::identity::{Identity, certificates};
+use super::peer_verifier::PeerVerifier;
 use super::tls::refuses_certificate;
 use crate::clock::unix_milliseconds;
-use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::server::ParsedCertificate;
 use rustls::sign::SingleCertAndKey;
-use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
+use rustls::{CertificateError, ClientConfig, Error, ServerConfig};
 use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_auth::{Overreach, Presenter, Trust};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -39,31 +40,30 @@ impl PeerTls {
             let remedy = "give a readable PEM file with the authority's certificate";
             TlsError::new("TICKETING_PEER_TLS_CA", &authority.path, reason, remedy)
         };
-        let mut roots = RootCertStore::empty();
+        // No warning announces the end of an authority, so that end must not stop the cluster.
+        let mut trust = Trust::empty().ignoring_dates();
         for certificate in certificates(authority).map_err(|reason| bad_authority(&reason))? {
-            roots.add(certificate).map_err(|error| bad_authority(&error))?;
+            trust.add(certificate).map_err(|error| bad_authority(&error))?;
         }
-        let roots = Arc::new(roots);
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let verifier =
-            WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider))
-                .build()
-                .map_err(|error| bad_authority(&error))?;
+        let verifier = PeerVerifier::new(trust, Arc::clone(&provider));
+        let verifier = Arc::new(verifier.map_err(|error| bad_authority(&error))?);
         // The dates are judged elsewhere, and must not hide a flaw.
         let valid = Duration::from_secs(certificate.valid_near(unix_milliseconds() / 1_000));
         let valid = UnixTime::since_unix_epoch(valid);
-        certificate.flaw = flaw(&keys.cert, &roots, &*verifier, address, valid)
+        certificate.flaw = flaw(&keys.cert, &verifier, address, valid)
             .map(|flaw| format!("other nodes refuse the certificate: {flaw}"));
         let keys = Arc::new(SingleCertAndKey::from(keys));
         let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("the provider supports it")
-            .with_client_cert_verifier(verifier)
+            .with_client_cert_verifier(Arc::clone(&verifier) as _)
             .with_cert_resolver(Arc::clone(&keys) as _);
         let client = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .expect("the provider supports it")
-            .with_root_certificates(roots)
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
             .with_client_cert_resolver(keys);
         let value = Self { server: Arc::new(server), client: Arc::new(client) };
         Ok(Made::new(value, Facts::Certificate(certificate)))
@@ -99,20 +99,17 @@ fn host(address: &str) -> &str {
 /// they refuse it, and the remedy.
 fn flaw(
     chain: &[CertificateDer<'_>],
-    roots: &RootCertStore,
-    verifier: &dyn ClientCertVerifier,
+    verifier: &PeerVerifier,
     address: Option<&str>,
     time: UnixTime,
 ) -> Option<String> {
     let (own, issuers) = chain.split_first()?;
     let parsed = ParsedCertificate::try_from(own).ok()?;
-    let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms.all;
-    let as_dialer = verifier.verify_client_cert(own, issuers, time).err();
-    let as_acceptor =
-        verify_server_cert_signed_by_trust_anchor(&parsed, roots, issuers, time, algorithms).err();
-    let of_chain = [(as_dialer, "clientAuth"), (as_acceptor, "serverAuth")]
+    let of_chain = [(Presenter::Client, "clientAuth"), (Presenter::Server, "serverAuth")]
         .into_iter()
-        .find_map(|(error, usage)| chain_flaw(&error?, usage));
+        .find_map(|(presenter, usage)| {
+            chain_flaw(&verifier.check_chain(presenter, own, issuers, time).err()?, usage)
+        });
     of_chain.or_else(|| {
         let host = host(address?);
         let name = ServerName::try_from(host);
@@ -152,7 +149,8 @@ fn chain_flaw(error: &Error, usage: &str) -> Option<String> {
         Fault::Other(other) if other.to_string().contains("CaUsedAsEndEntity") => {
             "it is an authority's certificate; issue one with basicConstraints=CA:FALSE".into()
         }
-        other => format!("{other}; issue a new one"),
+        other => Overreach::of(other)
+            .map_or_else(|| format!("{other}; issue a new one"), |found| found.to_string()),
     })
 }
 
@@ -171,7 +169,9 @@ pub(crate) fn certificate_fault(error: &io::Error) -> Option<String> {
              its TICKETING_PEER_TLS_CERT)"
         ),
         Error::InvalidCertificate(fault) => {
-            format!("{peer} is refused: {fault:?} (replace its TICKETING_PEER_TLS_CERT)")
+            let why = Overreach::of(fault)
+                .map_or_else(|| format!("{fault:?}"), |found| found.to_string());
+            format!("{peer} is refused: {why} (replace its TICKETING_PEER_TLS_CERT)")
         }
         Error::NoCertificatesPresented => {
             format!("{peer} is missing (set TICKETING_PEER_TLS_CERT there too)")

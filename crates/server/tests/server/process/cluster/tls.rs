@@ -21,9 +21,15 @@ pub(super) struct Authority {
 
 impl Authority {
     pub(super) fn new(name: &str) -> Self {
+        Self::with(name, |_| {})
+    }
+
+    /// One whose certificate has been changed.
+    fn with(name: &str, change: impl FnOnce(&mut CertificateParams)) -> Self {
         let mut params = CertificateParams::new(Vec::new()).expect("no names");
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        change(&mut params);
         let key = KeyPair::generate().expect("a key");
         let issuer = CertifiedIssuer::self_signed(params, key).expect("a certificate");
         let files = tempfile::tempdir().expect("a directory");
@@ -150,6 +156,28 @@ fn a_certificate_of_another_authority_is_refused_by_both_sides() {
         cluster.wait_for_log(1, &["peer refused", "by another authority"]);
         assert!(!cluster.log(2).contains("connected to peer"), "{}", cluster.log(2));
     }
+}
+
+#[test]
+fn a_trusted_certificate_that_is_no_authority_cannot_admit_a_node() {
+    let authority = Authority::new("one");
+    let server = Authority::with("a server", |params| params.is_ca = IsCa::ExplicitNoCa);
+    fs::write(authority.path("ca.pem"), authority.pem() + &server.pem()).expect("written");
+    let settings = authority.settings(&server, HOST);
+    let cluster = with_odd_third(&settings.variables(), &authority);
+    let reason = "its issuer may not sign certificates";
+    cluster.wait_for_log(0, &["cannot connect to peer", reason]);
+    cluster.wait_for_log(1, &["peer refused", reason]);
+    cluster.wait_for_log(2, &["other nodes refuse the certificate", reason]);
+    assert!(!cluster.log(2).contains("connected to peer"), "{}", cluster.log(2));
+}
+
+#[test]
+fn the_end_of_their_authority_does_not_part_the_nodes() {
+    let authority =
+        Authority::with("one", |params| params.not_after = rcgen::date_time_ymd(2020, 1, 1));
+    let settings = authority.settings(&authority, HOST);
+    with_odd_third(&settings.variables(), &authority).ready(NODE_COUNT - 1);
 }
 
 #[test]

@@ -7,7 +7,9 @@ import java.io.OutputStream;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.StandardSocketOptions;
+import java.security.cert.Certificate;
 import java.security.cert.X509Certificate;
+import java.util.List;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import jdk.net.ExtendedSocketOptions;
@@ -128,7 +130,9 @@ final class Link {
         }
         secured.startHandshake();
         if (tls.verifiesName()) {
-            server.check((X509Certificate) secured.getSession().getPeerCertificates()[0]);
+            List<Certificate> chain = List.of(secured.getSession().getPeerCertificates());
+            server.check((X509Certificate) chain.get(0));
+            tls.trust().check(chain, server);
         }
         return secured;
     }

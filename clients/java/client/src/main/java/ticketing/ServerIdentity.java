@@ -24,6 +24,10 @@ record ServerIdentity(String name) {
         return new ServerIdentity(name.toLowerCase(Locale.ROOT).replaceFirst("\\.$", ""));
     }
 
+    boolean isAddress() {
+        return name.contains(":") || name.matches("[0-9.]+");
+    }
+
     boolean isCheckedByJava() {
         return !name.contains("_");
     }
@@ -32,15 +36,20 @@ record ServerIdentity(String name) {
     void check(X509Certificate certificate) throws SSLHandshakeException {
         try {
             certificate.checkValidity();
-            List<String> purposes = certificate.getExtendedKeyUsage();
-            if (purposes != null && !purposes.contains(FOR_SERVERS) && !purposes.contains(FOR_ANY_PURPOSE)) {
-                throw new CertificateException("its extendedKeyUsage lacks serverAuth");
-            }
+            checkPurpose(certificate);
             if (!isCheckedByJava() && !isAmong(certificate.getSubjectAlternativeNames())) {
                 throw new CertificateException("its subjectAltName lacks " + name);
             }
         } catch (CertificateException fault) {
             throw new SSLHandshakeException("the server's certificate is not valid: " + fault.getMessage());
+        }
+    }
+
+    static void checkPurpose(X509Certificate certificate) throws CertificateException {
+        List<String> purposes = certificate.getExtendedKeyUsage();
+        if (purposes != null && !purposes.contains(FOR_SERVERS) && !purposes.contains(FOR_ANY_PURPOSE)) {
+            throw new CertificateException(
+                    "the extendedKeyUsage of " + certificate.getSubjectX500Principal() + " lacks serverAuth");
         }
     }
 

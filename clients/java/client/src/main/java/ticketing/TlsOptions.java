@@ -7,24 +7,29 @@ import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.security.cert.Certificate;
 import java.security.cert.X509Certificate;
+import java.util.List;
 import java.util.Objects;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLEngine;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.TrustManagerFactory;
 import javax.net.ssl.X509ExtendedTrustManager;
+import javax.net.ssl.X509TrustManager;
 
 /**
  * How connections use TLS 1.2 or 1.3. Certificates and host names are verified, except with {@link #insecure()}.
  */
 public final class TlsOptions {
     private final SSLContext context;
+    private final Trust trust;
     private final String serverName;
     private final Target.Tls mode;
     private final Path ca;
 
-    private TlsOptions(SSLContext context, String serverName, Target.Tls mode, Path ca) {
+    private TlsOptions(SSLContext context, Trust trust, String serverName, Target.Tls mode, Path ca) {
         this.context = context;
+        this.trust = trust;
         this.serverName = serverName;
         this.mode = mode;
         this.ca = ca;
@@ -36,7 +41,11 @@ public final class TlsOptions {
      * @return the options
      */
     public static TlsOptions systemRoots() {
-        return new TlsOptions(context(null), null, Target.Tls.SYSTEM, null);
+        try {
+            return trusting(null, Target.Tls.SYSTEM, null);
+        } catch (GeneralSecurityException cause) {
+            throw unusable(cause);
+        }
     }
 
     /**
@@ -56,9 +65,7 @@ public final class TlsOptions {
             for (Certificate certificate : Authorities.read(pem)) {
                 store.setCertificateEntry("ca-" + count++, certificate);
             }
-            TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
-            factory.init(store);
-            return new TlsOptions(context(factory.getTrustManagers()), null, Target.Tls.CA, pem);
+            return trusting(store, Target.Tls.CA, pem);
         } catch (IOException | GeneralSecurityException cause) {
             throw Authorities.invalid(pem, cause.toString(), cause);
         }
@@ -70,7 +77,8 @@ public final class TlsOptions {
      * @return the options
      */
     public static TlsOptions insecure() {
-        return new TlsOptions(context(new TrustManager[] {new AcceptAnyCertificate()}), null, Target.Tls.INSECURE, null);
+        SSLContext context = context(new TrustManager[] {new AcceptAnyCertificate()});
+        return new TlsOptions(context, new Trust(List.of()), null, Target.Tls.INSECURE, null);
     }
 
     /**
@@ -80,7 +88,7 @@ public final class TlsOptions {
      * @return the changed options
      */
     public TlsOptions serverName(String name) {
-        return new TlsOptions(context, Objects.requireNonNull(name, "name"), mode, ca);
+        return new TlsOptions(context, trust, Objects.requireNonNull(name, "name"), mode, ca);
     }
 
     /** The options that a target asks for; {@code null} without TLS. */
@@ -109,12 +117,28 @@ public final class TlsOptions {
         return context;
     }
 
+    Trust trust() {
+        return trust;
+    }
+
     String nameFor(Endpoint endpoint) {
         return serverName != null ? serverName : endpoint.host();
     }
 
     boolean verifiesName() {
         return mode != Target.Tls.INSECURE;
+    }
+
+    /** Without a store, it trusts what the platform trusts. */
+    private static TlsOptions trusting(KeyStore store, Target.Tls mode, Path ca) throws GeneralSecurityException {
+        TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+        factory.init(store);
+        TrustManager[] managers = factory.getTrustManagers();
+        List<X509Certificate> trusted = Stream.of(managers)
+                .filter(X509TrustManager.class::isInstance)
+                .flatMap(manager -> Stream.of(((X509TrustManager) manager).getAcceptedIssuers()))
+                .toList();
+        return new TlsOptions(context(managers), new Trust(trusted), null, mode, ca);
     }
 
     private static Path path(String ca) {
@@ -132,9 +156,13 @@ public final class TlsOptions {
             context.init(null, trust, null);
             return context;
         } catch (GeneralSecurityException cause) {
-            throw new TicketingException.InvalidInput(
-                    "TLS: " + cause.getMessage() + "; check the Java installation", cause);
+            throw unusable(cause);
         }
+    }
+
+    private static TicketingException unusable(GeneralSecurityException cause) {
+        return new TicketingException.InvalidInput(
+                "TLS: " + cause.getMessage() + "; check the Java installation", cause);
     }
 
     /** For the simple {@code X509TrustManager}, Java would add its own checks. */
