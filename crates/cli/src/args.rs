@@ -12,7 +12,8 @@ use std::time::Duration;
 use ticketing_auth::visible;
 
 /// Commands of `ticketing-server` that people try with this program.
-const SERVER_COMMANDS: [&str; 6] = ["check", "cluster", "dev", "locks", "release", "status"];
+const SERVER_COMMANDS: [&str; 8] =
+    ["check", "cluster", "dev", "drain", "locks", "release", "status", "step-down"];
 
 /// Command line of the Ticketing lock server.
 #[derive(Debug, Parser)]
@@ -164,6 +165,11 @@ pub(crate) struct Ping {
     /// [default: a new key that begins with ticketing-ping-]
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     pub(crate) key: Option<String>,
+
+    /// Print a line for each address, and fail if one cannot be reached or refuses the token.
+    /// Without this flag, such a node of a cluster is only a warning.
+    #[arg(long)]
+    pub(crate) all: bool,
 
     /// Number of measurements.
     #[arg(

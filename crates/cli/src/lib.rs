@@ -15,6 +15,7 @@
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 #![deny(unsafe_code)]
 
+mod addresses;
 mod args;
 mod clock;
 #[cfg(unix)]

@@ -1,5 +1,6 @@
 //! `ticketing ping`: measures how long an acquire and a release take.
 
+use crate::addresses::Addresses;
 use crate::args::Ping;
 use crate::clock;
 use crate::exit::{Code, Failure, INTERNAL, NOT_ACQUIRED, SEVERAL_SERVERS, SUCCESS};
@@ -7,23 +8,59 @@ use crate::messages::Messages;
 use crate::replicas;
 use std::io::{self, ErrorKind, Write};
 use std::time::Duration;
+use ticketing_auth::visible;
 use ticketing_client::{AcquireOptions, Broker, Error, ErrorCode};
 use tokio::time::sleep;
 
 /// Short, because the release may fail.
 const LEASE: Duration = Duration::from_secs(5);
+/// How long `--all` waits for a silent address: longer than connecting and a handshake may take.
+const ALL_LIMIT: Duration = Duration::from_secs(16);
+/// The same for a warning.
+const WARNING_LIMIT: Duration = Duration::from_secs(1);
 const SEVERAL: &str = "several servers answer at this address: one key was granted twice, so locks \
                        exclude nothing; run one server behind it, or a cluster whose nodes each \
                        have an address";
 
 pub(crate) async fn run(ping: Ping, messages: &Messages) -> Result<Code, Failure> {
-    let brokers = ping.settings.builder(messages)?.build_apart(replicas::CONNECTION_COUNT);
+    let addresses = Addresses::new(&ping.settings.hosts());
+    let builder = ping.settings.builder(messages)?.listener(addresses.listener());
+    let brokers = builder.build_apart(replicas::CONNECTION_COUNT);
     let brokers = brokers.map_err(|error| ping.settings.explain(error))?;
-    let result = check_and_measure(&ping, &brokers).await;
+    let result = async {
+        check_addresses(&ping, &addresses, messages).await?;
+        check_and_measure(&ping, &brokers).await
+    };
+    let result = result.await;
     for broker in brokers {
         broker.close().await;
     }
     result.map(|()| SUCCESS)
+}
+
+async fn check_addresses(
+    ping: &Ping,
+    addresses: &Addresses,
+    messages: &Messages,
+) -> Result<(), Failure> {
+    let tried = addresses.tried(if ping.all { ALL_LIMIT } else { WARNING_LIMIT }).await;
+    // Otherwise the error of the measurement says the same.
+    let is_any_usable = tried.iter().any(|address| address.failure().is_none());
+    for address in &tried {
+        let (text, reason) = (&address.text, address.failure().map(|(reason, _)| reason));
+        if ping.all {
+            print(&visible(format!("{text}: {}", reason.unwrap_or("connected"))))?;
+        } else if let Some(reason) = reason.filter(|_| is_any_usable) {
+            messages.say(format_args!("warning: {text}: {reason}; calls fail if this node leads"));
+        }
+    }
+    match tried.iter().find_map(|address| Some((&address.text, address.failure()?.1))) {
+        Some((text, code)) if ping.all => {
+            let remedy = "check its server, the way to it, and its token and TLS settings";
+            Err(Failure::new(code, format!("{text} cannot be used; {remedy}")))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn check_and_measure(ping: &Ping, brokers: &[Broker]) -> Result<(), Failure> {

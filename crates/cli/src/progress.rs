@@ -16,7 +16,7 @@ const SILENT_WAIT: Duration = Duration::from_millis(300);
 /// A connection that has neither failed nor succeeded is not reported before this time.
 const SILENT_CONNECT: Duration = Duration::from_secs(2);
 /// The client's reason for a connection whose handshake was refused.
-const REFUSED: &str = "refused the token";
+pub(crate) const REFUSED: &str = "refused the token";
 
 /// The last news of each address: connected, or why not.
 type States = BTreeMap<String, Result<(), String>>;
