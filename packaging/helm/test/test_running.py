@@ -1,40 +1,22 @@
 """Follows the handbook, with real servers in the pods."""
 
-import base64
 import json
-import os
-import re
-import shutil
 import signal
 import time
 from pathlib import Path
 from urllib.error import HTTPError
 
 import pytest
-import yaml
 from ticketing import Broker, TicketingError
 
 import handbook
 import operators
+from clients import client_environment, url_of_notes
 from commands import CommandError, eventually, run
 
 LONGEST_LEASE_SECONDS = 250
 #: Time for Kubernetes to do what it must not do. A slow machine cannot fail a test by it.
 OBSERVATION_SECONDS = 1
-
-
-def client_environment(kubelet):
-    """The variables of the handbook's client. Its files are below the current directory."""
-    pod = yaml.safe_load(handbook.CLIENT_POD)
-    (container,), (volume,) = pod["containers"], pod["volumes"]
-    directory = Path("." + container["volumeMounts"][0]["mountPath"])
-    directory.mkdir(parents=True, exist_ok=True)
-    secret = kubelet.objects("secrets")[volume["secret"]["secretName"]]["data"]
-    for item in volume["secret"]["items"]:
-        (directory / item["path"]).write_bytes(base64.b64decode(secret[item["key"]]))
-    paths = {each["name"]: "." + each["value"] for each in container["env"]}
-    config = kubelet.objects("configmaps")[container["envFrom"][0]["configMapRef"]["name"]]
-    return {**os.environ, **config["data"], **paths}
 
 
 def connect(kubelet, **options):
@@ -48,13 +30,7 @@ def connect(kubelet, **options):
 
 
 def assert_url_of_notes_works(kubelet):
-    token_file = Path(client_environment(kubelet)["TICKETING_TOKEN_FILE"])
-    notes = run("helm get notes ticketing")
-    assert token_file.read_text().strip() not in notes
-    (url,) = re.findall(r"TICKETING_URL='(\S+)'", notes)
-    if Path("ca.crt").exists():
-        shutil.copy("ca.crt", token_file.parent)
-    with Broker.from_url(url.replace("=/run/", "=./run/")) as broker:
+    with Broker.from_url(url_of_notes(kubelet)) as broker:
         acquire(broker).release()
 
 
