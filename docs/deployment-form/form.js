@@ -12,8 +12,8 @@
     { value: 5, title: "Five", help: "They survive the loss of two machines." },
   ];
   const DURABILITIES = [
+    { value: "durable", title: "Keep all locks", help: "The server goes on at once. Each reply waits for the disk." },
     { value: "volatile", title: "Wait for old leases", help: "The fastest. No key is granted until the longest lease is over." },
-    { value: "durable", title: "Keep all locks", help: "For long leases and long holds. Each reply waits for the disk." },
   ];
   const PLACES = [
     { value: "shell", title: "Shell" },

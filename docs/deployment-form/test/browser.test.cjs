@@ -82,14 +82,15 @@ test("three shells with the page's text are a cluster that grants locks", { time
 
 test("the same holds with TLS", { timeout: TEST_MS }, (t) => tryCluster(t, true));
 
-test("a single server keeps its locks over a crash if that is chosen", { timeout: TEST_MS }, async (t) => {
+test("a single server keeps its locks over a crash unless you choose otherwise", { timeout: TEST_MS }, async (t) => {
   const page = await open(t);
   const [port] = await freePorts();
   await page.getByLabel("Address").fill(`127.0.0.1:${port}`);
-  assert.doesNotMatch(await textOf(page, "Server"), /durable/);
-  await answer(page, "Keep all locks").check();
   assert.match(await start(t, await textOf(page, "Server"), standIns(t, {}).env), /mode=single .*durable=on/);
+  await answer(page, "Wait for old leases").check();
+  assert.doesNotMatch(await textOf(page, "Server"), /durable/);
 
+  await answer(page, "Keep all locks").check();
   await answer(page, "Three").check();
   assert.equal(await answer(page, "Keep all locks").count(), 0);
   assert.doesNotMatch(await textOf(page, "Node 1"), /durable/);

@@ -123,6 +123,7 @@ def single(kubelet):
 
 def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
     assert_url_of_notes_works(kubelet)
+    assert "\ndurable true\n" in single.execute("status")
     with connect(kubelet) as broker:
         held = acquire(broker)
         run("kubectl delete pod ticketing-0 --wait=false")
@@ -137,9 +138,13 @@ def test_a_single_server_keeps_its_locks_and_gets_no_rival(kubelet, single):
     assert [each["targetRef"]["name"] for each, _ in kubelet.endpoints()] == ["ticketing-0"]
 
 
-def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kubelet, single):
+def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kubelet):
+    install = handbook.INSTALL_SINGLE.replace("durable: true\n", "")
+    handbook.follow(handbook.CREATE_TOKENS, install, handbook.WAIT)
+    single = kubelet.pods["ticketing-0"]
     with connect(kubelet) as broker:
         before = acquire(broker)
+        assert "\ndurable false\n" in single.execute("status")
         run("helm upgrade ticketing packaging/helm/ticketing --reuse-values --set durable=true")
         wait_for_new_pods(kubelet, {single.address})
         after = acquire(broker)
