@@ -27,8 +27,8 @@ _machine_numbers = itertools.count()
 
 
 def steps(page):
-    """Return the code blocks of a page, in order."""
-    text = (REPOSITORY / "docs" / "src" / page).read_text()
+    """Return the code blocks of a page in order, except for those that the chart's tests run."""
+    text = (REPOSITORY / "docs" / "src" / page).read_text().split("## With the Helm chart")[0]
     return re.findall(r"^```sh\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 

@@ -21,7 +21,8 @@ API_SERVER = f"""kube-apiserver --etcd-servers http://127.0.0.1:2379
     --service-account-issuer {URL} --service-account-key-file {KEY}
     --service-account-signing-key-file {KEY} --disable-admission-plugins ServiceAccount"""
 CONTROLLERS = f"""kube-controller-manager --kubeconfig {SCRATCH}/.kube/config --secure-port 0
-    --leader-elect=false --controllers statefulset,endpointslice,disruption"""
+    --leader-elect=false
+    --controllers statefulset,endpointslice,disruption,garbagecollector,pvc-protection"""
 
 
 class ControlPlane:

@@ -1,14 +1,24 @@
-"""The blocks of the handbook's page, so that the tests do what a reader does."""
+"""The blocks of the handbook's pages, so that the tests do what a reader does."""
 
 import re
 
 from commands import REPOSITORY, run
+from pod import ENTRANCES
 
-PAGE = (REPOSITORY / "docs/src/kubernetes.md").read_text()
+#: `kubectl exec POD -- COMMAND` would need a real kubelet.
+KUBECTL = f"""kubectl() {{
+  if [ "$1 $3" = "exec --" ]; then
+    entrance={ENTRANCES}/$2; shift 3; sh "$entrance" "$@"
+  else
+    command kubectl "$@"
+  fi
+}}
+"""
 
 
-def blocks(heading):
-    section = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
+def blocks(heading, page="kubernetes.md"):
+    text = (REPOSITORY / "docs/src" / page).read_text()
+    section = re.split(r"\n##+ ", text.split(f"# {heading}\n")[1])[0]
     return re.findall(r"^```\w+\n(.*?)^```", section, re.DOTALL | re.MULTILINE)
 
 
@@ -18,10 +28,14 @@ CREATE_TOKENS, CREATE_VALUES, INSTALL, WAIT = blocks("Install a cluster")
 (TLS,) = blocks("TLS")
 (MONITORING,) = blocks("Look inside")
 SETTINGS, UPGRADE = blocks("Upgrade")
+GROWING = blocks("With the Helm chart", "growing.md")
+MOVING = blocks("With the Helm chart", "moving.md")
+PEER_TLS = blocks("Between the pods", "securing.md")
+CLIENT_TLS = blocks("Between clients and pods", "securing.md")
 
 
 def follow(*scripts):
-    run("sh -ec", "".join(scripts))
+    run("sh -ec", KUBECTL + "".join(scripts))
 
 
 def add_values(text):

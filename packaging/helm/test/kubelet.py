@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import network
 from commands import POLL_PAUSE_SECONDS
 from control_plane import MACHINE
-from pod import Pod, secret_files
+from pod import Pod, claim_ids, secret_files
 
 
 class Kubelet:
@@ -60,15 +60,17 @@ class Kubelet:
         if "deletionTimestamp" in manifest["metadata"]:
             self._stop(name, path)
             return
+        try:
+            files = secret_files(manifest["spec"], secrets)
+            if name not in self.pods:
+                claims = claim_ids(manifest["spec"], self.objects("persistentvolumeclaims"))
+        except KeyError:
+            return
         if "nodeName" not in manifest["spec"]:
             binding = {"metadata": {"name": name}, "target": {"name": MACHINE}}
             self._api.request("POST", f"{path}/binding", binding)
-        try:
-            files = secret_files(manifest["spec"], secrets)
-        except KeyError:
-            return
         if name not in self.pods:
-            self.pods[name] = Pod(manifest, files)
+            self.pods[name] = Pod(manifest, files, claims)
         pod = self.pods[name]
         pod.project(files)
         if pod.process.poll() is not None:
@@ -84,6 +86,8 @@ class Kubelet:
         pod = self.pods.get(name)
         if pod is None or pod.process.poll() is not None:
             self.pods.pop(name, None)
+            status = {"conditions": [{"type": "Ready", "status": "False"}]}
+            self._api.request("PATCH", f"{path}/status", {"status": status})
             self._api.request("DELETE", f"{path}?gracePeriodSeconds=0")
         elif pod not in self._stopping:
             self._stopping.add(pod)
@@ -94,6 +98,9 @@ class Kubelet:
         endpoints = list(self.endpoints())
         services = self.objects("services")
         for endpoint, service in endpoints:
+            # The endpoints of a removed Service stay for a moment.
+            if service not in services:
+                continue
             name = f"{service}.{self._namespace}.svc.cluster.local"
             if services[service]["spec"]["clusterIP"] == "None":
                 name = f"{endpoint['hostname']}.{name}"

@@ -4,6 +4,7 @@ import base64
 import http.client
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
@@ -12,6 +13,9 @@ from pathlib import Path
 
 import network
 from commands import SCRATCH, run
+
+#: A script for each pod's name, which runs its arguments in the container.
+ENTRANCES = SCRATCH / "entrances"
 
 
 def secret_files(spec, secrets):
@@ -27,14 +31,30 @@ def secret_files(spec, secrets):
     }
 
 
+def claim_ids(spec, claims):
+    """The id of each volume's claim. Raises KeyError while one is missing or being deleted."""
+    usable = {
+        name: claim["metadata"]["uid"]
+        for name, claim in claims.items()
+        if "deletionTimestamp" not in claim["metadata"]
+    }
+    return {
+        volume["name"]: usable[volume["persistentVolumeClaim"]["claimName"]]
+        for volume in spec["volumes"]
+        if "persistentVolumeClaim" in volume
+    }
+
+
 class Pod:
-    def __init__(self, manifest, files):
+    def __init__(self, manifest, files, claims):
+        self.claims = claims
         self.metadata, self._spec = manifest["metadata"], manifest["spec"]
         (self._container,) = self._spec["containers"]
         self._security = self._spec["securityContext"]
         self._volumes = {volume["name"]: volume for volume in self._spec["volumes"]}
         self._directory = SCRATCH / "pods" / self.metadata["uid"]
         self._image = self._directory / "image"
+        self._entrance = ENTRANCES / self.metadata["name"]
         self._files = None
         self.address = network.add_host()
         self._bind(Path(shutil.which("ticketing-server")), "/ticketing-server")
@@ -46,6 +66,7 @@ class Pod:
         for mount in self._container["volumeMounts"]:
             source = self._volume(mount["name"]) / mount.get("subPath", "")
             self._bind(source, mount["mountPath"], "ro" if mount.get("readOnly") else "rw")
+        self._write_entrance()
         self.start()
 
     def _bind(self, source, path, access="ro"):
@@ -59,8 +80,8 @@ class Pod:
 
     def _volume(self, name):
         path = self._directory / name
-        if claim := self._volumes[name].get("persistentVolumeClaim"):
-            path = SCRATCH / "claims" / self.metadata["namespace"] / claim["claimName"]
+        if claim := self.claims.get(name):
+            path = SCRATCH / "claims" / claim
             (path / "lost+found").mkdir(parents=True, exist_ok=True)
         path.mkdir(exist_ok=True)
         os.chown(path, 0, self._security["fsGroup"])
@@ -90,21 +111,23 @@ class Pod:
         field = variable["valueFrom"]["fieldRef"]["fieldPath"]
         return self.metadata["labels"][re.fullmatch(r"metadata\.labels\['(.*)'\]", field)[1]]
 
-    def _environment(self):
+    def environment(self):
         variables = {each["name"]: self._value(each) for each in self._container["env"]}
         return {"PATH": os.environ["PATH"], **variables}
 
-    def _command(self):
+    def _write_entrance(self):
+        variables = shlex.join(f"{name}={value}" for name, value in self.environment().items())
         user = "--userspec={runAsUser}:{runAsGroup} --groups={fsGroup}".format(**self._security)
         enter = f"nsenter --net=/run/netns/{self.address} chroot {user} {self._image}"
-        return f"{enter} /ticketing-server"
+        ENTRANCES.mkdir(exist_ok=True)
+        self._entrance.write_text(f'exec env --ignore-environment {variables} {enter} "$@"')
 
     def start(self):
-        self.process = subprocess.Popen(self._command().split(), env=self._environment())
+        self.process = subprocess.Popen(["sh", self._entrance, "/ticketing-server"])
 
     def execute(self, *arguments):
         """Like `kubectl exec POD -- /ticketing-server ARGUMENTS`."""
-        return run(self._command(), *arguments, env=self._environment())
+        return run("sh", self._entrance, "/ticketing-server", *arguments)
 
     def get(self, endpoint, timeout_seconds=10):
         """Return the body from a named port and a path, or None if the request fails."""
