@@ -53,10 +53,16 @@ func (e environment) target() (target, error) {
 func (e environment) withoutURL() (t target, err error) {
 	read := func(name source, clean func(string) string) string {
 		text, isSet := e(string(name))
-		if text = clean(text); isSet && text == "" && err == nil {
+		if err == nil {
+			err = name.checkSize(text)
+		}
+		if err != nil {
+			return ""
+		}
+		if text = clean(text); isSet && text == "" {
 			err = name.fault("it is empty; give its value, or remove the variable")
 		}
-		if name != variableToken && strings.Contains(text, "://") && err == nil {
+		if name != variableToken && strings.Contains(text, "://") {
 			err = name.fault("it is a URL; set %s instead", variableURL)
 		}
 		return text

@@ -38,7 +38,8 @@ var (
 	// ErrNoLeader: no server grants locks: the cluster has no leader, or after a crash the service
 	// waits for old leases to end. The lock is not held.
 	ErrNoLeader = errors.New("ticketing: no server grants locks now: after a crash the service waits for old leases " +
-		"to end, a cluster needs a majority of its nodes; wait longer or try again")
+		"to end, a cluster needs a majority of its nodes; wait longer or try again; " +
+		"if it persists, ticketing-server status shows the cause, such as a failed disk")
 	// ErrRejected: the server refused the request's values and changed nothing. The error is a
 	// *RejectedError.
 	ErrRejected = errors.New("ticketing: the server rejected the request's values")
@@ -64,7 +65,7 @@ var (
 	// ErrHoldRefused: HoldMax was set, but the server does not allow long holds. The lock is released in
 	// the background.
 	ErrHoldRefused = errors.New("ticketing: the server does not allow long holds; " +
-		"upgrade all nodes and set TICKETING_LONG_HOLDS")
+		"start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true")
 )
 
 // retryable lists the errors after which another acquire is safe and may succeed.

@@ -18,6 +18,8 @@ const (
 	portDefault           = "5225"
 	caFileSizeBytesMax    = 4 << 20
 	tokenFileSizeBytesMax = 256 << 10
+	// Longest URL or variable. A valid one with every byte escaped is shorter.
+	settingSizeBytesMax = 64 << 10
 
 	// votersCountMax is the number of nodes of the largest cluster.
 	votersCountMax = 5

@@ -30,8 +30,19 @@ func (s source) fault(format string, args ...any) error {
 	return invalidf(string(s)+": "+format, args...)
 }
 
+// checkSize refuses a URL or a variable that is not worth parsing.
+func (s source) checkSize(text string) error {
+	if len(text) > settingSizeBytesMax {
+		return s.fault("it is longer than %d bytes; check where its value comes from", settingSizeBytesMax)
+	}
+	return nil
+}
+
 // parseURL parses a URL that variables and options may still complete.
 func (s source) parseURL(text string) (target, error) {
+	if err := s.checkSize(text); err != nil {
+		return target{}, err
+	}
 	text = cleaned(text)
 	t, err := s.parseCleanedURL(text)
 	if at := strings.IndexFunc(text, isPasted); err != nil && at >= 0 {

@@ -111,6 +111,14 @@ func TestURLTable(t *testing.T) {
 	}
 }
 
+func TestAHugeURLOrVariableIsRefusedByItsLength(t *testing.T) {
+	huge := strings.Repeat("a", 65_537)
+	_, err := resolve(&huge, nil)
+	expectInvalid(t, "URL", err, "longer than 65536 bytes")
+	_, err = resolve(nil, map[string]string{"TICKETING_ADDRESSES": huge})
+	expectInvalid(t, "variable", err, "TICKETING_ADDRESSES: it is longer than 65536 bytes")
+}
+
 func TestSettingsSurviveTheirURLAndFaultsShowNoToken(t *testing.T) {
 	const seed, roundCount = 20240607, 2000
 	t.Log("seed", seed)

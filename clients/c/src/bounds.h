@@ -28,6 +28,8 @@
 #define PORT_DEFAULT "5225"
 #define CA_FILE_SIZE_BYTES_MAX ((size_t)4 << 20)
 #define TOKEN_FILE_SIZE_BYTES_MAX ((size_t)256 << 10)
+/* Longest URL or variable. A valid one with every byte escaped is shorter. */
+#define SETTING_SIZE_BYTES_MAX ((size_t)64 << 10)
 /* Addresses of a host that are tried. */
 #define ADDRESS_COUNT_MAX 16
 /* A reason that names two addresses. */

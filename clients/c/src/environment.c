@@ -78,6 +78,9 @@ static ticketing_status read_variable(ticketing_options *options, const char *na
     if (value == NULL) {
         return TICKETING_OK;
     }
+    if (url_check_size(options, value, name) != TICKETING_OK) {
+        return TICKETING_ERROR_INVALID_INPUT;
+    }
     if (value[0] == 0) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s: it is empty; set or unset it", name);
     }

@@ -30,7 +30,8 @@ static const struct {
                                       "a colon before the @ is part of the token: write ticketing://TOKEN@HOST"},
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
                                    "no server grants locks now: after a crash the service waits for old leases to end, "
-                                   "a cluster needs a majority of its nodes; wait longer or try again"},
+                                   "a cluster needs a majority of its nodes; wait longer or try again; "
+                                   "if it persists, ticketing-server status shows the cause, such as a failed disk"},
     [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
     [TICKETING_ERROR_INSUFFICIENT_LEASE] = {"InsufficientLease",
                                             "the lock was granted with too little lease left and is being released; "
@@ -44,8 +45,9 @@ static const struct {
     [TICKETING_ERROR_LEASE_ENDED] = {"LeaseEnded",
                                      "the work took longer than the lease, so another client may have held "
                                      "the lock meanwhile; ask for a longer lease"},
-    [TICKETING_ERROR_HOLD_REFUSED] =
-        {"HoldRefused", "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS"},
+    [TICKETING_ERROR_HOLD_REFUSED] = {"HoldRefused",
+                                      "the server does not allow long holds; start it, or every node of a "
+                                      "cluster, with --long-holds or TICKETING_LONG_HOLDS=true"},
     [TICKETING_NOT_HELD] = {"NotHeld", "the token holds no lock: the lock was released before, or its lease has ended"},
 };
 

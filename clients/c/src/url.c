@@ -197,10 +197,22 @@ static ticketing_status parse_pasted(ticketing_options *url, char *text) {
     return status;
 }
 
+ticketing_status url_check_size(ticketing_options *options, const char *text, const char *name) {
+    if (strlen(text) <= SETTING_SIZE_BYTES_MAX) {
+        return TICKETING_OK;
+    }
+    return options_fail(options, TICKETING_ERROR_INVALID_INPUT,
+                        "%s: it is longer than %zu bytes; check where its value comes from", name,
+                        SETTING_SIZE_BYTES_MAX);
+}
+
 ticketing_status url_set(ticketing_options *options, const char *url, const char *name) {
     if (url == NULL) {
         return options_fail(options, TICKETING_ERROR_INVALID_INPUT, "%s is NULL; give one such as %s127.0.0.1", name,
                             PLAIN_SCHEME);
+    }
+    if (url_check_size(options, url, name) != TICKETING_OK) {
+        return TICKETING_ERROR_INVALID_INPUT;
     }
     char *text = strdup(url);
     ticketing_options *parsed = ticketing_options_new();

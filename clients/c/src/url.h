@@ -10,4 +10,7 @@
  */
 ticketing_status url_set(ticketing_options *options, const char *url, const char *name);
 
+/* Refuses a URL or a variable that is not worth parsing. */
+ticketing_status url_check_size(ticketing_options *options, const char *text, const char *name);
+
 #endif

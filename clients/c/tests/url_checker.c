@@ -10,7 +10,7 @@
 #include "text.h"
 #include "token_file.h"
 
-#define LINE_SIZE_BYTES_MAX 65536
+#define LINE_SIZE_BYTES_MAX 262144
 
 static char *unhex(char *text) {
     size_t size = strlen(text) / 2;

@@ -53,6 +53,12 @@ def check_table() -> None:
             assert all(text in result.get("problem", "") for text in case["says"]), (case, result)
 
 
+def check_length() -> None:
+    """A huge URL or variable is refused by its length."""
+    for result in outcomes([{name: "a" * 65_537} for name in ("url", "TICKETING_ADDRESSES")]):
+        assert "longer than 65536 bytes" in result["problem"], result
+
+
 def random_url(chance: random.Random) -> tuple[str, Settings]:
     """Return a URL and its settings."""
 
@@ -124,6 +130,7 @@ def check_token_files(folder: Path) -> None:
 
 
 check_table()
+check_length()
 check_properties()
 with tempfile.TemporaryDirectory() as temporary:
     check_token_files(Path(temporary))

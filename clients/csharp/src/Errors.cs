@@ -119,7 +119,8 @@ namespace Ticketing
         public HoldRefusedException()
             : base(
                 ErrorCode.HoldRefused,
-                "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS")
+                "the server does not allow long holds; "
+                + "start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true")
         {
         }
     }
@@ -185,7 +186,8 @@ namespace Ticketing
             : base(
                 ErrorCode.NoLeader,
                 "no server grants locks now: after a crash the service waits for old leases to end, "
-                + "a cluster needs a majority of its nodes; wait longer or try again")
+                + "a cluster needs a majority of its nodes; wait longer or try again; "
+                + "if it persists, ticketing-server status shows the cause, such as a failed disk")
         {
         }
     }

@@ -66,6 +66,9 @@ namespace Ticketing
 
         internal const int TokenFileSizeBytesMax = 256 << 10;
 
+        /// <summary>Longest URL or variable. A valid one with every byte escaped is shorter.</summary>
+        internal const int SettingSizeBytesMax = 64 << 10;
+
         /// <summary>The thread of a loop ends if it has had nothing to do for so long.</summary>
         internal static readonly TimeSpan LoopIdle = TimeSpan.FromSeconds(10);
 

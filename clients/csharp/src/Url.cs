@@ -24,8 +24,14 @@ namespace Ticketing
             this.source = source;
         }
 
+        /// <summary>Refuses a URL or a variable that is not worth parsing.</summary>
+        internal void CheckSize(string text) => Require(
+            text.Length <= Limits.SettingSizeBytesMax,
+            $"it is longer than {Limits.SettingSizeBytesMax} bytes; check where its value comes from");
+
         internal Target Parse(string text)
         {
+            CheckSize(text);
             string cleaned = Texts.Cleaned(text);
             try
             {

@@ -83,6 +83,7 @@ namespace Ticketing
                 return null;
             }
 
+            parser.CheckSize(text);
             if (name != UrlName && name != Name(Part.Token) && text.Contains("://"))
             {
                 throw parser.Fault($"it is a URL; set {UrlName} instead");

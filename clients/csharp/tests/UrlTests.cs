@@ -53,6 +53,16 @@ namespace Ticketing.Tests
         }
 
         [Test]
+        public void AHugeUrlOrVariableIsRefusedByItsLength()
+        {
+            string huge = new string('a', 65_537);
+            Refuses(() => new BrokerOptions().WithUrl(huge), "longer than 65536 bytes");
+            Refuses(
+                () => new BrokerOptions().WithEnvironment(name => name == "TICKETING_ADDRESSES" ? huge : null),
+                "TICKETING_ADDRESSES: it is longer than 65536 bytes");
+        }
+
+        [Test]
         public void SettingsSurviveTheirUrlAndNoMutationShowsTheToken()
         {
             var random = new Random(Seed);

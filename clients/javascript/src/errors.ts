@@ -131,7 +131,8 @@ export class NoLeaderError extends TicketingError {
   constructor() {
     super(
       "no server grants locks now: after a crash the service waits for old leases to end, " +
-        "a cluster needs a majority of its nodes; wait longer or try again",
+        "a cluster needs a majority of its nodes; wait longer or try again; " +
+        "if it persists, ticketing-server status shows the cause, such as a failed disk",
     );
   }
 }
@@ -202,7 +203,8 @@ export class HoldRefusedError extends TicketingError {
   readonly code = "HoldRefused";
 
   constructor(
-    message = "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS",
+    message = "the server does not allow long holds; " +
+      "start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true",
     options?: ErrorOptions,
   ) {
     super(message, options);

@@ -34,6 +34,8 @@ export const PORT_DEFAULT = 5225;
 export const PORT_MAX = 65_535;
 export const TOKEN_FILE_SIZE_BYTES_MAX = 256 * 2 ** 10;
 export const CA_FILE_SIZE_BYTES_MAX = 4 * 2 ** 20;
+/** Longest URL or variable. A valid one with every byte escaped is shorter. */
+export const SETTING_SIZE_BYTES_MAX = 64 * 2 ** 10;
 
 /** Time to look up a name. The resolver asks the next name server only after 5 s. */
 export const LOOKUP_MS = 30_000;

@@ -5,7 +5,7 @@ import { PORT_DEFAULT } from "./limits.js";
 import { checkUrlOptions, isLoopback, type BrokerOptions, type UrlOptions } from "./options.js";
 import { cleaned } from "./pasted.js";
 import { readToken } from "./token-file.js";
-import { invalidInput, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
+import { checkSize, invalidInput, parseFingerprint, parseHosts, parseUrl, type Target } from "./url.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -104,6 +104,7 @@ function readVariables(environment: Environment): Variables {
 
 function variable(environment: Environment, name: string, clean = (text: string): string => text): string | undefined {
   const text = environment[name];
+  checkSize(text ?? "", name);
   const value = text === undefined ? undefined : clean(text);
   if (value === "") throw invalidInput(name, "it is empty; give its value, or remove the variable");
   if (name !== URL_VARIABLE && name !== VARIABLES.token && value?.includes("://") === true) {

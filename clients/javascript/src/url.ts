@@ -3,7 +3,7 @@
 
 import { isIP } from "node:net";
 import { InvalidInputError } from "./errors.js";
-import { PORT_DEFAULT, PORT_MAX } from "./limits.js";
+import { PORT_DEFAULT, PORT_MAX, SETTING_SIZE_BYTES_MAX } from "./limits.js";
 import { cleaned, hasBlank, strayHint, withoutOuterBlanks } from "./pasted.js";
 
 /** Where the servers are and how to connect to them, as a URL or the environment says. It has the token, so it is never shown. */
@@ -21,8 +21,15 @@ export interface Target {
 
 const PARAMETERS = ["fingerprint", "token_file", "ca", "server_name"];
 
+/** Refuses a URL or a variable that is not worth parsing. */
+export function checkSize(text: string, source: string): void {
+  if (text.length <= SETTING_SIZE_BYTES_MAX) return;
+  throw invalidInput(source, `it is longer than ${SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from`);
+}
+
 /** Parses a URL that variables may still complete. `source` names it in errors. */
 export function parseUrl(given: string, source: string): Target {
+  checkSize(given, source);
   const url = cleaned(given);
   try {
     return parseCleanedUrl(url, source);

@@ -43,6 +43,12 @@ function settings({ tokenFile, serverName, ...rest }: Target): unknown {
   return JSON.parse(JSON.stringify({ ...rest, tls, token_file: tokenFile, server_name: serverName }));
 }
 
+test("a huge URL or variable is refused by its length", () => {
+  const huge = "a".repeat(65_537);
+  assertRefused(() => targetOfUrl(huge), ["longer than 65536 bytes"]);
+  assertRefused(() => targetOfEnvironment({ TICKETING_ADDRESSES: huge }), ["TICKETING_ADDRESSES: it is longer than 65536 bytes"]);
+});
+
 test("every case of the table", () => {
   assert.ok(TABLE.case_count > 0);
   assert.equal(TABLE.cases.length, TABLE.case_count);

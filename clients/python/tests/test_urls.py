@@ -62,6 +62,13 @@ def refusal(work: Callable[[], object]) -> str:
     return hidden(caught.value)
 
 
+def test_a_huge_url_or_variable_is_refused_by_its_length() -> None:
+    huge = "a" * 65_537
+    assert "longer than 65536 bytes" in refusal(lambda: parse_url(huge))
+    message = refusal(lambda: read_environment({"TICKETING_ADDRESSES": huge}))
+    assert "TICKETING_ADDRESSES: it is longer than 65536 bytes" in message
+
+
 def test_the_table_is_complete() -> None:
     assert len(TABLE["cases"]) == TABLE["case_count"] > 100
 

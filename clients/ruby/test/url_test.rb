@@ -36,6 +36,14 @@ class UrlTest < Minitest::Test
     end
   end
 
+  def test_a_huge_url_or_variable_is_refused_by_its_length
+    huge = "a" * 65_537
+    assert_includes refusal { Idle.from_url(huge) }, "longer than 65536 bytes"
+    %w[TICKETING_URL TICKETING_ADDRESSES].each do |name|
+      assert_includes refusal { Idle.from_env({ name => huge }) }, "#{name}: it is longer than 65536 bytes"
+    end
+  end
+
   def test_settings_come_back_from_their_url
     dice = Random.new(SEED)
     500.times do

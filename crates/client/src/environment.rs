@@ -4,6 +4,7 @@ use crate::address::Address;
 use crate::error::Error;
 use crate::settings::{Settings, TokenSource, VARIABLES};
 use crate::tls::Tls;
+use crate::url::check_size;
 use std::ffi::OsString;
 use ticketing_auth::{TokenSet, bare};
 
@@ -67,7 +68,9 @@ impl Environment<'_> {
 
     fn value(&self, name: &str) -> Result<Option<OsString>, Error> {
         let may_be_url = [VARIABLES.url, VARIABLES.token].contains(&name);
-        match self.0(name) {
+        let value = self.0(name);
+        check_size(value.as_ref().map_or(0, |value| value.len())).map_err(|why| fault(name, why))?;
+        match value {
             Some(value) if value.is_empty() => Err(fault(name, "it is empty; set or unset it")),
             Some(value) if !may_be_url && value.to_string_lossy().contains("://") => {
                 Err(fault(name, "it is a URL; set TICKETING_URL instead"))

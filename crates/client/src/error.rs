@@ -67,7 +67,8 @@ pub enum Error {
     /// The lock is not held, and this request will not be granted later.
     #[error(
         "no server grants locks now: after a crash the service waits for old leases to end, a \
-         cluster needs a majority of its nodes; wait longer or try again"
+         cluster needs a majority of its nodes; wait longer or try again; if it persists, \
+         ticketing-server status shows the cause, such as a failed disk"
     )]
     NoLeader,
     /// At the end of the wait, no server could be reached, the leader could not, or the connection
@@ -110,7 +111,10 @@ pub enum Error {
     /// long holds or does not allow them.
     ///
     /// The lock was granted, and is released in the background.
-    #[error("the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS")]
+    #[error(
+        "the server does not allow long holds; start it, or every node of a cluster, with \
+         --long-holds or TICKETING_LONG_HOLDS=true"
+    )]
     HoldRefused,
 }
 

@@ -7,6 +7,8 @@ use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 pub const PENDING_COUNT_DEFAULT: usize = 1024;
 /// Largest number of pending acquires that can be configured.
 pub const PENDING_COUNT_MAX: usize = 16_384;
+/// Longest URL or variable. A valid one with every byte escaped is shorter.
+pub(crate) const SETTING_SIZE_BYTES_MAX: usize = 64 << 10;
 /// Longest bound of a long hold: 30 days.
 pub const HOLD_MAX_LONGEST: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 

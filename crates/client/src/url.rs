@@ -2,6 +2,7 @@
 //! stand in the wrong place.
 
 use crate::address::Address;
+use crate::limits::SETTING_SIZE_BYTES_MAX;
 use crate::settings::{Settings, TokenSource};
 use crate::tls::Tls;
 use rustls::pki_types::ServerName;
@@ -69,8 +70,18 @@ pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
     )
 }
 
+/// Refuses a URL or a variable that is not worth parsing.
+pub(crate) fn check_size(size_bytes: usize) -> Result<(), String> {
+    if size_bytes > SETTING_SIZE_BYTES_MAX {
+        let size = SETTING_SIZE_BYTES_MAX;
+        return Err(format!("it is longer than {size} bytes; check where its value comes from"));
+    }
+    Ok(())
+}
+
 /// Returns the settings of a URL, or its fault. They always have addresses and a TLS mode.
 pub(crate) fn parse(url: &str) -> Result<Settings, String> {
+    check_size(url.len())?;
     let is_odd = |one: &char| is_blank(*one) || CURLY_QUOTES.contains(one);
     settings(url).map_err(|fault| match bare(url).chars().find(is_odd).map(u32::from) {
         Some(code) => format!(

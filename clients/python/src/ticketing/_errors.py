@@ -91,7 +91,8 @@ class NoLeaderError(TicketingError):
     retryable = True
     _message = (
         "no server grants locks now: after a crash the service waits for old leases to end, a "
-        "cluster needs a majority of its nodes; wait longer or try again"
+        "cluster needs a majority of its nodes; wait longer or try again; "
+        "if it persists, ticketing-server status shows the cause, such as a failed disk"
     )
 
 
@@ -161,7 +162,8 @@ class HoldRefusedError(TicketingError):
     """The server does not allow hold_max. The lock is released in the background."""
 
     _message = (
-        "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS"
+        "the server does not allow long holds; "
+        "start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true"
     )
 
 

@@ -38,6 +38,8 @@ RENEWALS_PER_LEASE: Final = 3
 PORT_DEFAULT: Final = 5225
 CA_FILE_SIZE_BYTES_MAX: Final = 4 << 20
 TOKEN_FILE_SIZE_BYTES_MAX: Final = 256 << 10
+#: Longest URL or variable. A valid one with every byte escaped is shorter.
+SETTING_SIZE_BYTES_MAX: Final = 64 << 10
 
 PENDING_LIMIT_DEFAULT: Final = 1024
 PENDING_LIMIT_MAX: Final = 16_384

@@ -64,7 +64,8 @@ module Ticketing
   # leases to end. The lock is not held.
   class NoLeaderError < Error
     MESSAGE = "no server grants locks now: after a crash the service waits for old leases to end, " \
-              "a cluster needs a majority of its nodes; wait longer or try again"
+              "a cluster needs a majority of its nodes; wait longer or try again; " \
+              "if it persists, ticketing-server status shows the cause, such as a failed disk"
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
@@ -134,7 +135,8 @@ module Ticketing
 
   # The server does not allow hold_max. The lock is released in the background.
   class HoldRefusedError < Error
-    MESSAGE = "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS"
+    MESSAGE = "the server does not allow long holds; " \
+              "start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true"
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super

@@ -37,6 +37,8 @@ module Ticketing
     PORT_DEFAULT = 5225
     CA_FILE_SIZE_BYTES_MAX = 4 << 20
     TOKEN_FILE_SIZE_BYTES_MAX = 256 << 10
+    # Longest URL or variable. A valid one with every byte escaped is shorter.
+    SETTING_SIZE_BYTES_MAX = 64 << 10
 
     PENDING_LIMIT_DEFAULT = 1024
     PENDING_LIMIT_MAX = 16_384

@@ -96,7 +96,7 @@ async fn refused(context: TestContext) -> Check {
     let (mut hold, first) = Hold::grant(context.single().await?, 3, options).await?;
     hold.server.reply(first.conn, &answer_byte('E', first.id(), 1)).await?;
     hold.confirm_release().await?;
-    hold.call.explains("HoldRefused", &["TICKETING_LONG_HOLDS"]).await?;
+    hold.call.explains("HoldRefused", &["--long-holds", "TICKETING_LONG_HOLDS"]).await?;
     hold.has_stopped().await?;
     hold.server.none_closed()
 }

@@ -102,7 +102,8 @@ async fn a_restarted_server_waits_for_old_leases() {
     let server = Server::start(refuse).await;
     let waiting = "69: ticketing: no server grants locks now: after a crash the service waits for \
                    old leases to end, a cluster needs a majority of its nodes; wait longer or try \
-                   again";
+                   again; if it persists, ticketing-server status shows the cause, such as a \
+                   failed disk";
     fails(server.address, &[], &[], waiting).await;
 }
 

@@ -11,7 +11,7 @@ from .._limits import PORT_DEFAULT
 from .settings import Address, check_token
 from .target import Target, Tls
 from .text import cleaned
-from .url import parse_fingerprint, parse_hosts, parse_url
+from .url import check_size, parse_fingerprint, parse_hosts, parse_url
 
 URL: Final = "TICKETING_URL"
 _ADDRESSES: Final = "TICKETING_ADDRESSES"
@@ -59,6 +59,7 @@ def _read(environment: Mapping[str, str], name: str, parse: Callable[[str], T]) 
     text = environment.get(name)
     if text is None:
         return None
+    check_size(text, name)
     if name not in (_TOKEN, _TOKEN_FILE, _CA):
         text = cleaned(text)
     if not text:

@@ -8,7 +8,7 @@ from typing import Final
 from urllib.parse import unquote_to_bytes
 
 from .._errors import InvalidInputError
-from .._limits import FINGERPRINT_SIZE_BYTES, PORT_DEFAULT
+from .._limits import FINGERPRINT_SIZE_BYTES, PORT_DEFAULT, SETTING_SIZE_BYTES_MAX
 from .settings import Address, check_token, refuse_semicolons
 from .target import Target
 from .text import BLANK, cleaned, decoded, pasting_hint, trimmed
@@ -21,11 +21,21 @@ def parse_url(url: str, source: str = "URL") -> Target:
     """Return what a URL says. Messages begin with the source."""
     if not isinstance(url, str):
         raise InvalidInputError(f"the URL must be a str, not {type(url).__name__}")
+    check_size(url, source)
     url = cleaned(url)
     try:
         return _parse(url)
     except InvalidInputError as error:
         raise InvalidInputError(f"{source}: {error}{pasting_hint(url)}") from None
+
+
+def check_size(text: str, source: str) -> None:
+    """Refuse a URL or a variable that is not worth parsing."""
+    if len(text) > SETTING_SIZE_BYTES_MAX:
+        raise InvalidInputError(
+            f"{source}: it is longer than {SETTING_SIZE_BYTES_MAX} bytes; "
+            "check where its value comes from"
+        )
 
 
 def _parse(url: str) -> Target:

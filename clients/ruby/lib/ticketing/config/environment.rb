@@ -34,11 +34,13 @@ module Ticketing
       private
 
       def url(text)
+        Url.check_size(text, URL)
         check_present(URL, Text.cleaned(text))
         Url.parse(text, URL)
       end
 
       def value(key, text)
+        Url.check_size(text, NAMES[key])
         text = Text.cleaned(text) unless VERBATIM.include?(key)
         check_present(NAMES[key], text)
         check_no_url(NAMES[key], text) unless key == :token

@@ -15,8 +15,16 @@ module Ticketing
       # @return [Target]
       def parse(url, source = "URL")
         refuse("the URL is a #{url.class}: give a String") unless url.is_a?(String)
+        check_size(url, source)
         text = Text.cleaned(url)
         naming(source, Text.pasting_hint(text)) { target(text) }
+      end
+
+      # Refuses a URL or a variable that is not worth parsing.
+      def check_size(text, source)
+        return if text.bytesize <= Limits::SETTING_SIZE_BYTES_MAX
+
+        refuse("#{source}: it is longer than #{Limits::SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from")
       end
 
       # Begins the messages of the block's errors with the name, and ends them with the hint.

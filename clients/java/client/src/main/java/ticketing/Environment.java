@@ -60,6 +60,7 @@ final class Environment {
         if (text == null) {
             return null;
         }
+        parser.checkSize(text);
         if (!name.equals(URL) && !name.equals(Part.TOKEN.variable()) && text.contains("://")) {
             throw parser.fault("it is a URL; set " + URL + " instead");
         }

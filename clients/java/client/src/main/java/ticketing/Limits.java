@@ -47,6 +47,9 @@ final class Limits {
     static final int CA_FILE_SIZE_BYTES_MAX = 4 << 20;
     static final int TOKEN_FILE_SIZE_BYTES_MAX = 256 << 10;
 
+    /** Longest URL or variable. A valid one with every byte escaped is shorter. */
+    static final int SETTING_SIZE_BYTES_MAX = 64 << 10;
+
     /** Time to look up a name. A resolver asks its next name server only after 5 s. */
     static final Duration LOOK_UP = Duration.ofSeconds(30);
 

@@ -99,7 +99,8 @@ public abstract sealed class TicketingException extends RuntimeException {
         public HoldRefused() {
             super(
                     ErrorCode.HOLD_REFUSED,
-                    "the server does not allow long holds; upgrade all nodes and set TICKETING_LONG_HOLDS",
+                    "the server does not allow long holds; "
+                            + "start it, or every node of a cluster, with --long-holds or TICKETING_LONG_HOLDS=true",
                     null);
         }
     }
@@ -181,7 +182,8 @@ public abstract sealed class TicketingException extends RuntimeException {
             super(
                     ErrorCode.NO_LEADER,
                     "no server grants locks now: after a crash the service waits for old leases to end, "
-                            + "a cluster needs a majority of its nodes; wait longer or try again",
+                            + "a cluster needs a majority of its nodes; wait longer or try again; "
+                            + "if it persists, ticketing-server status shows the cause, such as a failed disk",
                     null);
         }
     }

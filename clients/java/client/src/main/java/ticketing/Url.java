@@ -30,7 +30,16 @@ final class Url {
         this.source = source;
     }
 
+    /** Refuses a URL or a variable that is not worth parsing. */
+    void checkSize(String text) {
+        if (text.length() > Limits.SETTING_SIZE_BYTES_MAX) {
+            throw fault(
+                    "it is longer than " + Limits.SETTING_SIZE_BYTES_MAX + " bytes; check where its value comes from");
+        }
+    }
+
     Target parse(String text) {
+        checkSize(text);
         String cleaned = Texts.cleaned(text);
         try {
             return parseCleaned(cleaned);

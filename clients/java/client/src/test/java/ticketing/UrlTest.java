@@ -49,6 +49,13 @@ class UrlTest {
     }
 
     @Test
+    void aHugeUrlOrVariableIsRefusedByItsLength() {
+        String huge = "a".repeat(65_537);
+        refuses(() -> parse(huge), "longer than 65536 bytes");
+        refuses(() -> BrokerOptions.fromEnv(Map.of("TICKETING_ADDRESSES", huge)), "longer than 65536 bytes");
+    }
+
+    @Test
     void settingsSurviveTheirUrlAndNoMutationShowsTheToken() {
         Random random = new Random(SEED);
         int refused = 0;
