@@ -180,7 +180,13 @@ async fn leader_unreachable(context: TestContext, slots: &[usize], had_hello: bo
 async fn leader_refuses(context: TestContext) -> Check {
     let (mut server, broker) = context.cluster(3).await?;
     let call = broker.send("acquire", EXPLAINED);
-    redirect(&mut server, call, 1, ("NoLeader", &["no server grants locks now", "ticketing-server status"])).await
+    redirect(
+        &mut server,
+        call,
+        1,
+        ("NoLeader", &["no server grants locks now", "ticketing-server status"]),
+    )
+    .await
 }
 
 /// The other side accepts connections, and waits for the client's first byte.

@@ -31,6 +31,7 @@ mod token_list;
 mod token_set;
 #[cfg(feature = "certificates")]
 mod trust;
+mod unfilled;
 mod url;
 mod visible;
 #[cfg(feature = "certificates")]
@@ -58,6 +59,8 @@ pub use token_set::TokenSet;
 #[cfg(feature = "certificates")]
 #[doc(hidden)]
 pub use trust::{Overreach, Trust};
+#[doc(hidden)]
+pub use unfilled::has_placeholder;
 #[doc(hidden)]
 pub use url::{is_url, without_url_tokens};
 #[doc(hidden)]

@@ -86,7 +86,7 @@ fn is_path(text: &str) -> bool {
         && (has_extension || has_directory && is_no_base64)
 }
 
-fn is_words(text: &str) -> bool {
+pub(crate) fn is_words(text: &str) -> bool {
     has_only(text, is_word)
 }
 
@@ -108,7 +108,7 @@ fn has_only(text: &str, is_word: impl Fn(&str) -> bool) -> bool {
     !text.is_empty() && text.split(is_separator).all(|word| is_number(word) || is_word(word))
 }
 
-fn is_separator(character: char) -> bool {
+pub(crate) fn is_separator(character: char) -> bool {
     "-_.:/\\~".contains(character)
 }
 
@@ -116,6 +116,7 @@ fn is_separator(character: char) -> bool {
 mod tests {
     use super::*;
     use crate::ClientToken;
+    use crate::unfilled::{has_placeholder, other_file};
 
     #[test]
     fn what_people_write_in_the_place_of_a_token_is_recognised() {
@@ -175,6 +176,8 @@ mod tests {
                     (token[0], token[token.len() - 1]) = (*first, *last);
                 }
                 assert_eq!(Lookalike::of(&token), None, "{}", token.escape_ascii());
+                let text = str::from_utf8(&token).expect("ASCII");
+                assert!(!has_placeholder(text) && other_file(text).is_none(), "{text}");
             }
         }
         for token in ["{3F2504E0-4F89-11D3-9A0C-0305E82C3301}", "correct-horse-battery-staple"] {

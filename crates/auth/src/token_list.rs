@@ -8,6 +8,7 @@ use crate::limits::{TOKEN_COUNT_MAX, TOKEN_FILE_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES
 use crate::lookalike::Lookalike;
 use crate::text::{bare, from_utf16, is_blank, lines, read_bounded, trim, without_line_end};
 use crate::token::check_size;
+use crate::unfilled::{has_placeholder, other_file};
 use crate::visible::{is_invisible, visible, visible_path};
 use std::fmt;
 use std::path::Path;
@@ -108,6 +109,7 @@ impl TokenList {
                 list.push(&place(), index + 1, *line).map_err(|fault| bad_line(index, fault))?;
             }
         }
+        list.warnings.extend(other_file_warning(path, &lines));
         match lines.iter().position(|line| line.is_comment()) {
             _ if !list.tokens.is_empty() => Ok(list),
             Some(index) => Err(bad_line(index, TokenFault::Comment)),
@@ -155,10 +157,12 @@ impl TokenList {
                  meant, write only the token"
             ));
         }
-        if let Some(lookalike) = Lookalike::of(cleaned) {
+        let is_unfilled = str::from_utf8(cleaned).is_ok_and(has_placeholder);
+        let unfilled = is_unfilled.then_some(Lookalike::Placeholder);
+        if let Some(lookalike) = unfilled.or_else(|| Lookalike::of(cleaned)) {
             self.warnings.push(format!(
                 "{place}: the token looks like {}, but this very text is the token, and others \
-                 can guess it; use a random one",
+                 can guess it; write a random token itself in its place",
                 lookalike.name()
             ));
         }
@@ -166,6 +170,21 @@ impl TokenList {
         self.tokens.push(TokenForms { forms, line: number });
         Ok(())
     }
+}
+
+/// One warning is enough for a file that is of another kind.
+fn other_file_warning(path: &Path, lines: &[Line<'_>]) -> Option<String> {
+    let kind_of = |line: &Line<'_>| {
+        let text = str::from_utf8(trim(line.text)).ok()?;
+        // An oddity has a warning of its own.
+        other_file(text).filter(|_| !line.is_comment() && inner_oddity(text.as_bytes()).is_none())
+    };
+    let (number, kind) = (1..).zip(lines).find_map(|(at, line)| Some((at, kind_of(line)?)))?;
+    Some(format!(
+        "token file {}: line {number}: this looks like {kind}, but each whole line counts as a \
+         token, and others may know or guess one; name a file that has only random tokens",
+        visible_path(path)
+    ))
 }
 
 fn check(token: &[u8]) -> Result<(), TokenFault> {

@@ -1,10 +1,13 @@
 //! Shows texts whose characters a terminal would hide, reorder or obey.
 
+use crate::unfilled::has_placeholder;
 use std::fmt::Write as _;
 use std::path::Path;
 
 /// Most characters that a message quotes of a wrong value.
 const EXCERPT_CHARACTER_COUNT_MAX: usize = 80;
+/// Most characters that a message quotes of a path. Real paths are longer than other values.
+const PATH_CHARACTER_COUNT_MAX: usize = 256;
 
 /// Returns the text with its control, bidi and other invisible characters escaped, as in `\u{1b}`,
 /// and bytes that are not UTF-8 as in `\xff`. All else stays, also spaces and backslashes.
@@ -31,15 +34,24 @@ pub fn visible(text: impl AsRef<[u8]>) -> String {
 
 /// Returns the beginning of a text as [`visible`] shows it, and its size if that is not all.
 pub fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(EXCERPT_CHARACTER_COUNT_MAX) {
-        Some((end, _)) => format!("{}… ({} bytes)", visible(&text[..end]), text.len()),
-        None => visible(text),
-    }
+    beginning(text.as_bytes(), EXCERPT_CHARACTER_COUNT_MAX)
 }
 
-/// Returns a path as [`visible`] shows it, and in quotes if it has outer spaces.
+fn beginning(text: &[u8], character_count_max: usize) -> String {
+    let whole = String::from_utf8_lossy(text);
+    if whole.chars().nth(character_count_max).is_none() {
+        return visible(text);
+    }
+    // Of a URL only the scheme: without its `@`, a token could not be found and hidden later.
+    let start = whole.split_inclusive("://").next().unwrap_or_default();
+    let start: String = start.chars().take(character_count_max).collect();
+    format!("{}… ({} bytes)", visible(start), text.len())
+}
+
+/// Returns a path as [`visible`] shows it, and in quotes if it has outer spaces. Of a very long
+/// one, it returns the beginning and the size.
 pub fn visible_path(path: &Path) -> String {
-    let shown = visible(path.as_os_str().as_encoded_bytes());
+    let shown = beginning(path.as_os_str().as_encoded_bytes(), PATH_CHARACTER_COUNT_MAX);
     if shown.trim() == shown { shown } else { format!("\"{shown}\"") }
 }
 
@@ -55,6 +67,8 @@ pub fn path_warning(path: &Path) -> Option<String> {
         "has quotes, which only a shell would remove"
     } else if text == "~" || text.starts_with("~/") || text.starts_with('$') {
         "begins with ~ or $, which only a shell would expand"
+    } else if has_placeholder(&text) {
+        "has a placeholder that nothing has filled in"
     } else {
         return None;
     };
@@ -103,6 +117,13 @@ mod tests {
     }
 
     #[test]
+    fn the_beginning_of_a_long_url_has_no_part_of_its_token() {
+        let url = format!("ticketing://{}@a", "s3cr3t".repeat(100));
+        let shown = [excerpt(&url), visible_path(Path::new(&url))];
+        assert_eq!(shown, ["ticketing://… (614 bytes)"; 2]);
+    }
+
+    #[test]
     fn odd_paths_get_a_warning_that_shows_the_characters() {
         for (path, part) in [
             ("/data\r", r"/data\r has invisible"),
@@ -111,6 +132,7 @@ mod tests {
             ("'/data'", "'/data' has quotes"),
             ("~/data", "~/data begins with ~ or $"),
             ("$HOME/data", "$HOME/data begins with ~ or $"),
+            ("data/${NODE}", "data/${NODE} has a placeholder"),
         ] {
             let warning = path_warning(Path::new(path)).expect(path);
             assert!(warning.contains(part), "{warning}");

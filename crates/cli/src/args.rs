@@ -9,7 +9,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use std::ffi::OsString;
 use std::time::Duration;
-use ticketing_auth::visible;
+use ticketing_auth::excerpt;
 
 /// Commands of `ticketing-server` that people try with this program.
 const SERVER_COMMANDS: [&str; 8] =
@@ -214,13 +214,13 @@ pub(crate) fn explain(mut error: clap::Error) -> String {
             let shown = match text.split_once("://") {
                 // What follows may have a token, also in the parser's advice.
                 Some((scheme, _)) => {
-                    let shown = format!("{}://...", visible(scheme));
+                    let shown = format!("{}://...", excerpt(scheme));
                     let tip = "to give the server's URL, use TICKETING_URL or '--url URL'";
                     let tips = ContextValue::StyledStrs(vec![tip.into()]);
                     error.insert(ContextKind::Suggested, tips);
                     shown
                 }
-                None => visible(text),
+                None => excerpt(text),
             };
             error.insert(kind, ContextValue::String(shown));
         }

@@ -4,7 +4,7 @@ use crate::error::Error;
 use crate::limits::PORT_DEFAULT;
 use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
-use ticketing_auth::visible;
+use ticketing_auth::{excerpt, visible};
 
 /// A parsed address. The host is kept without brackets.
 #[derive(Clone, PartialEq, Eq)]
@@ -22,12 +22,13 @@ impl Address {
                  Broker::from_url, --url or TICKETING_URL",
             ));
         }
+        let shown = format!("\"{}\"", excerpt(text));
         let invalid = |why: &str| {
-            Error::invalid(format!("address {text:?}: {why}; write it as host:port or [ipv6]:port"))
+            Error::invalid(format!("address {shown}: {why}; write it as host:port or [ipv6]:port"))
         };
         if text.contains(';') {
             return Err(Error::invalid(format!(
-                "address {text:?} has a semicolon; give each address by itself, or with commas in \
+                "address {shown} has a semicolon; give each address by itself, or with commas in \
                  a flag or a variable"
             )));
         }

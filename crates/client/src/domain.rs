@@ -39,7 +39,10 @@ impl FromStr for Fingerprint {
     fn from_str(text: &str) -> Result<Self, Error> {
         let invalid = || {
             // A URL in the wrong place may have a token.
-            let shown = if text.contains("://") { "(a URL)".into() } else { format!("{text:?}") };
+            let shown = match text.contains("://") {
+                true => "(a URL)".into(),
+                false => format!("\"{}\"", ticketing_auth::excerpt(text)),
+            };
             Error::invalid(format!(
                 "fingerprint {shown}: it must be 64 hexadecimal digits, as the server prints it"
             ))

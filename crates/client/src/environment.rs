@@ -69,7 +69,8 @@ impl Environment<'_> {
     fn value(&self, name: &str) -> Result<Option<OsString>, Error> {
         let may_be_url = [VARIABLES.url, VARIABLES.token].contains(&name);
         let value = self.0(name);
-        check_size(value.as_ref().map_or(0, |value| value.len())).map_err(|why| fault(name, why))?;
+        check_size(value.as_ref().map_or(0, |value| value.len()))
+            .map_err(|why| fault(name, why))?;
         match value {
             Some(value) if value.is_empty() => Err(fault(name, "it is empty; set or unset it")),
             Some(value) if !may_be_url && value.to_string_lossy().contains("://") => {

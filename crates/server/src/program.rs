@@ -22,7 +22,6 @@ use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
 use std::thread;
-use ticketing_auth::without_url_tokens;
 use tracing::{info, warn};
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
@@ -88,8 +87,11 @@ pub fn definition() -> clap::Command {
 /// The whole program.
 pub fn main() -> ExitCode {
     let (parent, inherited) = (Parent::find(), Inherited::find());
-    let Reading::<Arguments> { arguments, mut faults } =
-        config::read(std::env::args_os(), std::env::vars_os());
+    let (Reading::<Arguments> { mut arguments, mut faults }, env_files) =
+        config::read_with_files(std::env::args_os(), std::env::vars_os());
+    if let Some(arguments) = &mut arguments {
+        arguments.settings.env_files = env_files;
+    }
     faults.extend(arguments.iter().flat_map(|arguments| arguments.settings.unsupported()));
     let result = match arguments {
         Some(Arguments { command: Some(Command::Check), settings }) => {
@@ -154,7 +156,7 @@ fn start(
     raise_file_limit(settings.max_connections);
     let threads = settings.thread_count();
     log_limits(settings, threads);
-    settings.warnings().iter().for_each(|warning| warn!("{}", without_url_tokens(warning)));
+    settings.warnings().iter().for_each(|warning| warn!("{warning}"));
     memory::set_limit(settings.memory_limit);
     let runtime = runtime(threads).map_err(|error| {
         format!(

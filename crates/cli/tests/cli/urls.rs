@@ -270,3 +270,13 @@ async fn beside_addresses_the_url_of_another_program_is_only_passed_on() {
         assert_eq!(code(&output(command).await), 64);
     }
 }
+
+#[tokio::test]
+async fn a_message_quotes_little_of_a_long_variable() {
+    for name in ["ADDRESSES", "FINGERPRINT", "TLS", "TLS_CA", "TOKEN_FILE"] {
+        let mut command = ticketing("127.0.0.1:1", &["ping"]);
+        command.env(format!("TICKETING_{name}"), "a:".repeat(10_000));
+        let output = output(command).await;
+        assert!(code(&output) == 64 && stderr(&output).len() < 500, "{name}: {output:?}");
+    }
+}

@@ -87,7 +87,9 @@ fn every_case_of_the_table_holds() {
 fn a_huge_url_or_variable_is_refused_by_its_length() {
     let huge = "a".repeat(65_537);
     let variable = |name: &str| (name == "TICKETING_ADDRESSES").then(|| (&huge).into());
-    for builder in [BrokerBuilder::from_url(&huge), BrokerBuilder::from_variables(&Environment(&variable))] {
+    for builder in
+        [BrokerBuilder::from_url(&huge), BrokerBuilder::from_variables(&Environment(&variable))]
+    {
         let problem = outcome(builder).expect_err("too long");
         assert!(problem.contains("longer than 65536 bytes"), "{problem}");
     }

@@ -8,7 +8,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, Command, CommandFactory};
 use std::ffi::OsString;
 use std::net::SocketAddr;
-use ticketing_auth::{bare, visible};
+use ticketing_auth::{bare, excerpt, has_placeholder, visible};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 /// The prefix of all variables.
@@ -59,7 +59,7 @@ pub enum ConfigError {
     #[error(
         "{}: no such setting; unset it, or correct its name (ticketing-server --help lists all \
          settings)",
-        visible(.0)
+        excerpt(.0)
     )]
     UnknownVariable(String),
     /// An invalid value, with the parser's explanation.
@@ -140,10 +140,14 @@ impl Settings {
 /// The parser's message, extended by the variables of the flags that it names. `place_of`
 /// tells where a file sets a variable.
 pub(super) fn explain<'a>(
-    error: &clap::Error,
+    error: &mut clap::Error,
     place_of: impl Fn(&str) -> Option<&'a str>,
 ) -> String {
-    let mut text = misplaced_url::explain(error).unwrap_or_else(|| error.render().to_string());
+    let value = error.get(ContextKind::InvalidValue).map(ToString::to_string).unwrap_or_default();
+    let mut text = misplaced_url::explain(error).unwrap_or_else(|| render_briefly(error));
+    if has_placeholder(&value) {
+        text.push_str("Nothing has filled in the placeholder; write the value itself.\n");
+    }
     if let Some(message) = text.strip_prefix("error: ") {
         text = message.to_owned();
     }
@@ -167,6 +171,20 @@ pub(super) fn explain<'a>(
         }
     }
     text.trim_end().split('\n').map(visible).collect::<Vec<_>>().join("\n")
+}
+
+/// The parser repeats wrong values whole, also in its advice.
+fn render_briefly(error: &mut clap::Error) -> String {
+    for kind in [ContextKind::InvalidArg, ContextKind::InvalidSubcommand, ContextKind::InvalidValue]
+    {
+        if let Some(ContextValue::String(text)) = error.get(kind)
+            && excerpt(text) != visible(text)
+        {
+            error.insert(kind, ContextValue::String(excerpt(text)));
+            error.insert(ContextKind::Suggested, ContextValue::None);
+        }
+    }
+    error.render().to_string()
 }
 
 /// The setting that the parser means. It writes the flag with its value: `--max-keys <COUNT>`.
@@ -197,7 +215,8 @@ pub(super) fn parse_log_filter(text: &str) -> Result<LogFilter, String> {
             (Some(target), Some(level)) => targets.with_target(target, level),
             (_, None) => {
                 return Err(format!(
-                    "{part:?} names no level; write a level such as info, or target=level pairs"
+                    "\"{}\" names no level; write a level such as info, or target=level pairs",
+                    excerpt(part)
                 ));
             }
         };

@@ -4,6 +4,7 @@ mod check;
 mod cluster;
 mod dev;
 mod env_file;
+mod env_syntax;
 mod former;
 mod host;
 mod misplaced_url;
@@ -28,10 +29,13 @@ pub use check::ConfigError;
 pub(crate) use cluster::listen_address;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
 pub(crate) use dev::ignored_by_dev;
+#[doc(hidden)]
+pub use env_file::EnvFiles;
 pub(crate) use env_file::env_file_flag;
 #[expect(deprecated, reason = "it stays for programs of the first release")]
 pub use former::hex;
 pub(crate) use host::Host;
+pub(crate) use reading::read_with_files;
 pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;
@@ -169,7 +173,7 @@ pub struct Settings {
     /// Directory for state that survives the process. A cluster node keeps its log there, so no
     /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
     /// a crash waits for old leases to end, unless it is durable.
-    #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH")]
+    #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH", value_parser = values::path())]
     #[arg(help_heading = OPERATION)]
     pub state_dir: Option<PathBuf>,
 
@@ -264,6 +268,11 @@ pub struct Settings {
     )]
     #[arg(help_heading = OPERATION)]
     pub log: LogFilter,
+
+    /// Which of these settings come from `--env-file`, and what is odd about those files.
+    #[arg(skip)]
+    #[doc(hidden)]
+    pub env_files: EnvFiles,
 }
 
 /// The log level of each part of the program.

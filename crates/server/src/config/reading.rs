@@ -28,16 +28,27 @@ pub fn read<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
 ) -> Reading<P> {
+    read_with_files(arguments, variables).0
+}
+
+/// The same, and what belongs into [`Settings::env_files`].
+pub(crate) fn read_with_files<P: Parser>(
+    arguments: impl Iterator<Item = OsString>,
+    variables: impl Iterator<Item = (OsString, OsString)>,
+) -> (Reading<P>, EnvFiles) {
     let mut arguments = with_settings_first(&P::command(), arguments);
     let is_dev = dev::is_asked_for(&arguments);
     let mut variables: Vec<_> = variables.filter(|_| !is_dev).collect();
     let mut faults = check_environment(&variables);
-    let mut files =
-        if is_dev { EnvFiles::default() } else { EnvFiles::read(&arguments, &mut faults) };
+    let mut files = if is_dev {
+        EnvFiles::default()
+    } else {
+        EnvFiles::read(&arguments, &variables, &mut faults)
+    };
     files.replace(&mut variables);
     files.add_flags(&mut arguments);
     let fault_of =
-        |error: &clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
+        |error: &mut clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
     let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
     let mut command = misplaced_url::hide_in_help(command);
     for fault in &faults {
@@ -49,7 +60,7 @@ pub fn read<P: Parser>(
         }
     }
     let mut matches = loop {
-        let error = match command.clone().try_get_matches_from(&arguments) {
+        let mut error = match command.clone().try_get_matches_from(&arguments) {
             Ok(matches) => match misplaced_url::find(&command, &matches) {
                 Some(error) => error,
                 None => break matches,
@@ -57,14 +68,14 @@ pub fn read<P: Parser>(
             Err(error) if error.exit_code() == 0 => error.exit(),
             Err(error) => error,
         };
-        let fault = fault_of(&error);
+        let fault = fault_of(&mut error);
         let is_new = !faults.contains(&fault);
         if is_new {
             faults.push(fault);
         }
         match without_fault(command, &mut arguments, &error) {
             Some(rest) if is_new => command = rest,
-            _ => return Reading { arguments: None, faults },
+            _ => return (Reading { arguments: None, faults }, files),
         }
     };
     let is_server = SERVER_COMMANDS.contains(&matches.subcommand_name());
@@ -74,13 +85,9 @@ pub fn read<P: Parser>(
     if is_dev {
         faults.extend(dev::check(&matches, &arguments));
     }
-    match P::from_arg_matches_mut(&mut matches) {
-        Ok(arguments) => Reading { arguments: Some(arguments), faults },
-        Err(error) => {
-            faults.push(fault_of(&error));
-            Reading { arguments: None, faults }
-        }
-    }
+    let arguments = P::from_arg_matches_mut(&mut matches);
+    let arguments = arguments.map_err(|mut error| faults.push(fault_of(&mut error))).ok();
+    (Reading { arguments, faults }, files)
 }
 
 /// Moves the flags of settings from after a command to before it, where the parser expects them.

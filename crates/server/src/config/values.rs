@@ -1,11 +1,15 @@
 //! Single values as people type them, and as env files leave them.
 
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 use ticketing_auth::{bare, parse_duration};
 
 /// The port for clients of an address that names none.
 pub(super) const CLIENT_PORT_DEFAULT: u16 = 5225;
+/// `PATH_MAX` of Linux. Other systems with a state directory allow less.
+const PATH_SIZE_BYTES_MAX: usize = 4096;
 
 /// Cleans one item of a list. Quotes around the whole list are split between its first and its last
 /// item.
@@ -31,6 +35,14 @@ pub(super) fn count(max: u32) -> impl Fn(&str) -> Result<u32, String> + Clone {
         let count = bare(text).parse().ok().filter(|count| (1..=max).contains(count));
         count.ok_or_else(|| format!("write a number from 1 to {max}, without a unit"))
     }
+}
+
+/// Parses a path that need not exist yet, so that nothing else would find it too long.
+pub(super) fn path() -> impl TypedValueParser<Value = PathBuf> {
+    PathBufValueParser::new().try_map(|path| match path.as_os_str().len() {
+        ..PATH_SIZE_BYTES_MAX => Ok(path),
+        _ => Err(format!("write a path of fewer than {PATH_SIZE_BYTES_MAX} bytes")),
+    })
 }
 
 pub(crate) fn parse_switch(text: &str) -> Result<bool, &'static str> {

@@ -1,10 +1,13 @@
 //! Settings that are used as they are, although they hardly say what was meant.
 
 use super::Settings;
-use ticketing_auth::{TokenList, path_warning};
+use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
+
+const MOVE_IT: &str = "; to correct it, stop the server and move that directory too, because an \
+                       empty one would grant its locks again";
 
 impl Settings {
-    /// Returns the warnings about paths and about tokens in variables.
+    /// Returns the warnings about env files, about paths and about tokens in variables.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let paths = [
             ("TICKETING_TOKEN_FILE", &self.token_file),
@@ -16,28 +19,38 @@ impl Settings {
             ("TICKETING_PEER_TLS_KEY", &self.peer_tls_key),
             ("TICKETING_PEER_TLS_CA", &self.peer_tls_ca),
             ("TICKETING_ADMIN_SOCKET", &self.admin_socket),
+            ("TICKETING_STATE_DIR", &self.state_dir),
         ];
-        let mut warnings = Vec::new();
+        let mut warnings = self.env_files.warnings().to_vec();
         for (name, path) in paths {
-            let warning = path.as_deref().and_then(path_warning);
-            warnings.extend(warning.map(|warning| format!("{name}: {warning}")));
+            let Some(path) = path else { continue };
+            let remedy = match name {
+                "TICKETING_STATE_DIR" => MOVE_IT,
+                _ => "; write the path itself",
+            };
+            let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));
+            warnings.extend(found.map(|(place, warning)| format!("{place}: {warning}{remedy}")));
         }
-        warnings.extend(self.state_dir.as_deref().and_then(path_warning).map(|warning| {
-            format!(
-                "TICKETING_STATE_DIR: {warning}; to correct it, stop the server and move that \
-                 directory too, because an empty one would grant its locks again"
-            )
-        }));
         let tokens = [("TICKETING_TOKEN", &self.token), ("TICKETING_PEER_TOKEN", &self.peer_token)];
         for (name, token) in tokens {
             // An invalid token is a fault, which is reported where the token is used.
-            if let Some(Ok(list)) =
-                token.as_ref().map(|it| TokenList::from_value(name, it.reveal()))
+            if let Some(token) = token
+                && let Some(place) = self.place(name, token.reveal())
+                && let Ok(list) = TokenList::from_value(&place, token.reveal())
             {
                 warnings.extend_from_slice(list.warnings());
             }
         }
-        warnings
+        warnings.iter().map(|warning| without_url_tokens(warning)).collect()
+    }
+
+    /// How a warning names a setting. `None` if its quotes say that the odd value is meant so.
+    fn place(&self, name: &str, value: &str) -> Option<String> {
+        match self.env_files.place_of(name) {
+            _ if self.env_files.is_literal(name) && has_placeholder(value) => None,
+            Some(place) => Some(format!("{place}: {name}")),
+            None => Some(name.to_owned()),
+        }
     }
 }
 

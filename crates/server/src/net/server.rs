@@ -100,7 +100,8 @@ impl Server {
             mode,
             fingerprint,
         });
-        let reload = Reload::start(files).map_err(StartError::Thread)?;
+        let warnings = settings.warnings().into_iter().chain(settings.slot_warnings()).collect();
+        let reload = Reload::start(files, warnings).map_err(StartError::Thread)?;
         let http = http.map(|listener| Http::start(listener, &acceptor.shared, reload.status()));
         let http = http.transpose().map_err(StartError::Thread)?;
         Ok(Self { acceptor, unauthenticated, role, admin, http, reload, listeners, addresses })

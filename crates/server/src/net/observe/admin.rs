@@ -15,6 +15,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use ticketing_auth::visible_path;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
@@ -23,7 +24,7 @@ const DIRECTORY_REMEDY: &str = "use a path in a directory that the server can wr
 
 /// The admin socket cannot be used.
 #[derive(Debug, thiserror::Error)]
-#[error("TICKETING_ADMIN_SOCKET: {path}: {error}; {remedy}")]
+#[error("TICKETING_ADMIN_SOCKET: {}: {error}; {remedy}", visible_path(path))]
 pub struct AdminError {
     path: PathBuf,
     error: io::Error,

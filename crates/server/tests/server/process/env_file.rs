@@ -1,6 +1,6 @@
 //! `--env-file`.
 
-use super::rig::{Ended, Server, command, end};
+use super::rig::{Ended, Server, command, end, run};
 use crate::support::Client;
 use std::fs;
 use tempfile::TempDir;
@@ -59,12 +59,13 @@ fn a_flag_wins_over_a_file_and_a_file_over_earlier_ones_and_the_environment() {
 #[test]
 fn a_fault_names_the_file_and_the_line_and_shows_no_token() {
     for (second, words) in [
-        (TOKEN.to_owned(), "not NAME=VALUE"),
+        (format!("TICKETING_TOKEN {TOKEN}"), "not NAME=VALUE"),
         (format!("TICKETING_TOKEN=\"{TOKEN}"), "a quote is not closed"),
         (format!("TICKETING_TOKN={TOKEN}"), "TICKETING_TOKN: no such setting"),
         (format!("TICKETING_TOKEN={TOKEN}\nTICKETING_TOKEN_FILE=f"), "Use only one"),
         (format!("TICKETING_STATE_DIR=ticketing://{TOKEN}@a"), "is a URL"),
         ("TICKETING_MAX_KEYS=many".to_owned(), "write a number"),
+        ("TICKETING_SLOT=${SLOT}".to_owned(), "Nothing has filled in the placeholder"),
         ("TICKETING_LONG_HOLDS=maybe".to_owned(), "write true or false"),
     ] {
         let text = format!("TICKETING_LISTEN=127.0.0.1:0\r\n{second}");
@@ -87,5 +88,77 @@ fn a_file_that_cannot_be_used_is_refused() {
     ] {
         let Ended { status, errors, .. } = run_with([b"", b""], line, &[]);
         assert!(status.code() == Some(78) && errors.contains(words), "{line}: {errors}");
+    }
+}
+
+#[test]
+fn a_file_that_other_programs_share_is_read() {
+    let text = "spring.profiles.active=dev\nmy-app=1\nINHERITED\nTICKETING_LISTEN\n\
+                KEY=\"-----BEGIN KEY-----\nab+/\n-----END KEY-----\"\nTICKETING_STATE_DIR=state\n";
+    let home = TempDir::new().expect("a directory");
+    let path = home.path().join(".env");
+    let state = home.path().join("state");
+    let text = text.replace("=state", &format!("='{}'", state.display()));
+    fs::write(&path, text + "export A=1 TICKETING_DURABLE=true\n").expect("written");
+    let server = Server::start(&["--env-file", path.to_str().expect("text")]);
+    assert!(server.line().contains(" durable=on"), "{}", server.line());
+}
+
+/// The log, the errors of `check` and the status of a healthy server with this file.
+fn reports(text: &str) -> [String; 3] {
+    let home = TempDir::new().expect("a directory");
+    let path = |name| home.path().join(name).display().to_string();
+    let (file, log, socket) = (path("a.env"), path("log"), path("admin"));
+    let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t0123456789+/ABC\n-----END PRIVATE KEY-----\n";
+    fs::write(path("key.pem"), pem).expect("written");
+    fs::write(&file, text.replace("HOME/", &path(""))).expect("written");
+    let arguments = ["--env-file", &file, "--admin-socket", &socket];
+    let checked = run(&[&["check", "--listen", "127.0.0.1:0"], &arguments[..]].concat(), &[]);
+    assert!(checked.status.success(), "{}", checked.errors);
+    let server = Server::start_logging(&arguments, fs::File::create(&log).expect("a log"));
+    let status = run(&["status", "--wait-healthy", "--admin-socket", &socket], &[]);
+    assert!(status.status.success(), "{}", status.output);
+    server.stop();
+    [fs::read_to_string(log).expect("a log"), checked.errors, status.output]
+}
+
+#[test]
+fn text_that_is_no_secret_is_warned_of_in_the_log_the_check_and_the_status() {
+    let token = "a.env, line 2: TICKETING_TOKEN: the token looks like a placeholder";
+    for (line, words) in [
+        ("TICKETING_TOKEN=$(openssl rand -hex 32) s3cr3t", token),
+        ("TICKETING_TOKEN=`openssl rand -hex 32`", token),
+        ("TICKETING_TOKEN=\"s3cr3t-shop-${SECRET}\"", token),
+        ("TICKETING_STATE_DIR=HOME/${NODE}", "a.env, line 2: TICKETING_STATE_DIR: the path "),
+        ("TICKETING_TOKEN_FILE=HOME/key.pem", "key.pem: line 1: this looks like a PEM file"),
+        ("TICKETING_DURABLE", "a.env, line 2: TICKETING_DURABLE has no value"),
+    ] {
+        for report in reports(&format!("OTHER=1\n{line}")) {
+            assert!(report.contains(words) && !report.contains("s3cr3t"), "{line}: {report}");
+        }
+    }
+}
+
+#[test]
+fn single_quotes_keep_a_placeholder_without_a_warning() {
+    let text = "TICKETING_TOKEN='${SECRET_OF_THE_SHOP}'\nTICKETING_STATE_DIR='HOME/${NODE}'";
+    for report in reports(text) {
+        assert!(!report.contains("a.env") && !report.contains("placeholder"), "{report}");
+    }
+}
+
+#[test]
+fn a_message_quotes_little_of_a_long_value() {
+    let long = "é".repeat(5_000);
+    let help = run(&["--help"], &[]).output;
+    let names = help.split("[env: ").skip(1).map(|rest| rest.split(['=', ']']).next());
+    let mut lines: Vec<_> = names.map(|name| format!("{}={long}", name.expect("one"))).collect();
+    assert!(lines.len() > 20, "{help}");
+    lines.push(format!("TICKETING_{}=1", "A".repeat(10_000)));
+    for line in lines {
+        let text = format!("TICKETING_LISTEN=127.0.0.1:0\n{line}");
+        let errors = run_with([text.as_bytes(), b""], "check --env-file a.env", &[]).errors;
+        let start: String = line.chars().take(40).collect();
+        assert!((1..2_000).contains(&errors.len()), "{start}: {} bytes", errors.len());
     }
 }

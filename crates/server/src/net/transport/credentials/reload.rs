@@ -46,6 +46,8 @@ struct Reader {
 pub(crate) struct CredentialStatus {
     condition: Mutex<Condition>,
     tokens: Option<ClientTokens>,
+    /// What is odd about the settings, which never change.
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Default)]
@@ -64,13 +66,13 @@ pub(crate) struct CredentialFacts {
 }
 
 impl Reload {
-    /// Logs what is in use, and starts the thread.
+    /// Logs what is in use, and starts the thread. The status also shows these `warnings`.
     ///
     /// # Errors
     /// If the system refuses another thread.
-    pub(crate) fn start(files: Files) -> io::Result<Self> {
-        let status =
-            Arc::new(CredentialStatus { tokens: files.client_tokens(), ..Default::default() });
+    pub(crate) fn start(files: Files, warnings: Vec<String>) -> io::Result<Self> {
+        let tokens = files.client_tokens();
+        let status = Arc::new(CredentialStatus { tokens, warnings, ..Default::default() });
         let reader = match files.is_empty() {
             true => None,
             false => Some(Reader::start(files, Arc::clone(&status))?),
@@ -141,6 +143,7 @@ impl CredentialStatus {
     pub(crate) fn facts(&self) -> CredentialFacts {
         let Condition { files, is_disk_hanging } = &*self.lock();
         let mut facts = files.clone();
+        facts.text.extend(self.warnings.iter().map(|warning| format!("warning {warning}\n")));
         if *is_disk_hanging {
             facts.text += "fault the disk with the token and certificate files does not answer\n";
         }
@@ -199,7 +202,7 @@ mod tests {
         fs::write(path("file"), path("one")).expect("written");
         let mut files = Files::default();
         let current = files.open("SETTING", &[path("file").as_ref()], follow).expect("a value");
-        let reload = Reload::start(files).expect("a thread");
+        let reload = Reload::start(files, Vec::new()).expect("a thread");
         let status = reload.status();
         assert_eq!(status.facts().text, "SETTING tokens=1\n");
 

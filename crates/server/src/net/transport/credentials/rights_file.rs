@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use ticketing_auth::{
     ClientToken, Lookalike, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN, bare, excerpt,
-    trimmed_lines, visible, visible_path,
+    has_placeholder, trimmed_lines, visible, visible_path,
 };
 use ticketing_wire_codec::check_key;
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
@@ -228,6 +228,7 @@ fn prefix(value: &str) -> Result<String, String> {
 fn prefix_oddity(value: &str) -> Option<String> {
     let lookalike = match value {
         _ if value.contains("{{") || value.contains("${") => Lookalike::Placeholder,
+        _ if has_placeholder(value) => Lookalike::Placeholder,
         _ if value.starts_with('#') => Lookalike::Comment,
         _ => return None,
     };
@@ -264,6 +265,11 @@ fn token_oddity(value: &str) -> Option<String> {
     if value.starts_with('#') {
         let remedy = "to remove it, delete the line, and otherwise use a token without #";
         return Some(format!("the token begins with #, which counts as a part of it; {remedy}"));
+    }
+    if has_placeholder(value) {
+        let risk = "but this very text is the token, and others can guess it";
+        let remedy = "write a random token itself in its place";
+        return Some(format!("the token looks like a placeholder, {risk}; {remedy}"));
     }
     (Lookalike::of(value.as_bytes()) == Some(Lookalike::Path)).then(|| {
         format!("the token looks like a path, but this very text is the token; {NAME_A_FILE}")

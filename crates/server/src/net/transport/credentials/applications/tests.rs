@@ -123,6 +123,8 @@ fn what_may_be_a_mistake_is_used_with_a_warning() {
     for (right, odd, expected) in [
         (SHOP, "secrets/shop.token", "line 2: the token looks like a path"),
         (SHOP, "/run/secrets/not-mounted", "line 2: the token looks like a path"),
+        (SHOP, "the-shop-${secret}", "line 2: the token looks like a placeholder"),
+        ("shop/", "$APPLICATION/", "line 3: the prefix $APPLICATION/ looks like a placeholder"),
         ("shop/", "{{prefix}}", "line 3: the prefix {{prefix}} looks like a placeholder"),
         ("shop/", "#none", "line 3: the prefix #none looks like a comment"),
     ] {

@@ -1,0 +1,340 @@
+//! The syntax of an env file, which other programs may share.
+//!
+//! Compose, systemd, shells and the dotenv libraries each have a dialect. Of another program's
+//! variable, only the end matters, so all their forms are accepted. Our own values are never
+//! expanded, and a line that the dialects read differently gets a warning. No message quotes a
+//! line, because it may be a secret.
+
+use super::check::PREFIX;
+use std::borrow::Cow;
+use ticketing_auth::{has_placeholder, trimmed_lines};
+
+const NO_ASSIGNMENT: &str = "not NAME=VALUE; write one setting a line, or begin a comment with #";
+const NOT_CLOSED: &str = "a quote is not closed; close it at the end of the value";
+
+/// One of our variables.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Assignment {
+    pub(super) line: usize,
+    pub(super) name: String,
+    /// `None` for a name alone, with which Compose passes on a variable of the environment.
+    pub(super) value: Option<Value>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Value {
+    pub(super) text: String,
+    /// Whether single quotes or escapes show that what looks like a placeholder is meant so.
+    pub(super) is_literal: bool,
+}
+
+/// What a file says. Each message comes with the number of its line.
+#[derive(Debug, Default)]
+pub(super) struct Content {
+    pub(super) assignments: Vec<Assignment>,
+    pub(super) warnings: Vec<(usize, &'static str)>,
+    /// Nothing is read after it, because the file may be of another kind.
+    pub(super) fault: Option<(usize, &'static str)>,
+}
+
+pub(super) fn parse(bytes: &[u8]) -> Content {
+    let lines = trimmed_lines(bytes);
+    let lines: Vec<_> = lines.iter().map(|line| String::from_utf8_lossy(line)).collect();
+    let mut parser = Parser { lines: &lines, number: 0, content: Content::default() };
+    while let Some(line) = parser.next_line() {
+        let number = parser.number;
+        if let Err(fault) = parser.read(line) {
+            return Content { fault: Some((number, fault)), ..parser.content };
+        }
+    }
+    // A token file has only what looks like names without values.
+    let has_value = |line: &Cow<'_, str>| statement(line).is_some_and(|it| it.value.is_some());
+    if parser.content.assignments.is_empty() && !lines.iter().any(has_value) {
+        let first = lines.iter().position(|line| !is_comment(line));
+        return Content { fault: first.map(|at| (at + 1, NO_ASSIGNMENT)), ..Content::default() };
+    }
+    parser.content
+}
+
+struct Parser<'a> {
+    /// A line is owned if it is not valid UTF-8.
+    lines: &'a [Cow<'a, str>],
+    /// The number of the last line that was taken, from 1.
+    number: usize,
+    content: Content,
+}
+
+impl<'a> Parser<'a> {
+    fn next_line(&mut self) -> Option<&'a str> {
+        let line = self.lines.get(self.number)?;
+        self.number += 1;
+        Some(line)
+    }
+
+    fn warn(&mut self, line: usize, warning: &'static str) {
+        self.content.warnings.push((line, warning));
+    }
+
+    fn read(&mut self, line: &'a str) -> Result<(), &'static str> {
+        let first = self.number;
+        if is_comment(line) {
+            return Ok(());
+        }
+        let Some(Statement { is_exported, name, value }) = statement(line) else {
+            if line.to_ascii_uppercase().contains(PREFIX) {
+                return Err(NO_ASSIGNMENT);
+            }
+            self.warn(first, "not NAME=VALUE, so it is skipped; begin a comment with #");
+            return Ok(());
+        };
+        if !is_ours(name)? {
+            value.into_iter().for_each(|value| self.skip(value, is_exported));
+            return Ok(());
+        }
+        let value = value.map(|value| self.value(value)).transpose()?;
+        if self.lines[first - 1..self.number].iter().any(|line| matches!(line, Cow::Owned(_))) {
+            return Err("not valid UTF-8; save the file in that encoding");
+        }
+        self.content.assignments.push(Assignment { line: first, name: name.into(), value });
+        Ok(())
+    }
+
+    /// Reads one of our values, and takes the further lines that it has.
+    fn value(&mut self, start: &str) -> Result<Value, &'static str> {
+        let (first, mut text) = (self.number, start.to_owned());
+        if let Some(quote) = open_quote(start).filter(|quote| *quote != '`') {
+            // In our own values, a backslash between single quotes escapes nothing.
+            if quote == '"' || start.matches(quote).count() == 1 {
+                let rest = self.rest_of_quote(quote).ok_or(NOT_CLOSED)?;
+                if rest.iter().any(|line| is_assignment(line)) {
+                    return Err(NOT_CLOSED);
+                }
+                text = format!("{text}\n{}", rest.join("\n"));
+                self.number += rest.len();
+            }
+        } else if !start.trim_start().starts_with(['"', '\'']) {
+            while let Some(line) = self.continuation(&text) {
+                text.pop();
+                // A path of Windows may end with a backslash too.
+                if !text.trim_end().ends_with(',') {
+                    return Err("it ends with \\, and the next line is not NAME=VALUE; write \
+                                the value on one line");
+                }
+                text += line;
+            }
+            let is_variable = |word: &&str| word.split_once('=').is_some_and(is_in_capitals);
+            if words(&text).iter().skip(1).any(is_variable) {
+                self.warn(
+                    first,
+                    "a second variable on this line counts as a part of the first one's value; \
+                     give each variable a line of its own",
+                );
+            }
+        }
+        unquote(&text)
+    }
+
+    /// Passes over another program's value.
+    fn skip(&mut self, start: &'a str, is_exported: bool) {
+        let first = self.number;
+        // `docker run --env-file` knows no quotes, so one that is never closed is plain text.
+        if let Some(rest) = open_quote(start).and_then(|quote| self.rest_of_quote(quote)) {
+            self.number += rest.len();
+            if let Some(at) =
+                rest.iter().position(|line| line.contains(PREFIX) && is_assignment(line))
+            {
+                self.warn(
+                    first + 1 + at,
+                    "it is inside the quotes of an earlier variable, so it sets nothing; if it is \
+                     meant as a setting, close those quotes before it",
+                );
+            }
+            return;
+        }
+        self.find_ours(start, is_exported);
+        let mut last = start;
+        while let Some(line) = self.continuation(last) {
+            last = line;
+        }
+    }
+
+    /// Looks for our variables after another one, as in `export A=1 TICKETING_DURABLE=true`.
+    fn find_ours(&mut self, value: &str, is_exported: bool) {
+        let (line, words) = (self.number, words(value));
+        let is_setting = |word: &&str| word.starts_with(PREFIX) && word.contains('=');
+        if !words.iter().any(is_setting) {
+            return;
+        }
+        // The first word is the value of the other variable, and may be empty.
+        let further = words[1..].iter().filter(|word| **word != "export");
+        let pairs: Option<Vec<_>> = further.map(|word| word.split_once('=')).collect();
+        let assignments =
+            pairs.filter(|_| is_exported && !is_setting(&words[0])).and_then(|pairs| {
+                let ours = pairs.into_iter().filter(|(name, _)| name.starts_with(PREFIX));
+                let read = |(name, value): (&str, &str)| {
+                    Some(Assignment { line, name: name.into(), value: Some(unquote(value).ok()?) })
+                };
+                ours.map(read).collect::<Option<Vec<_>>>()
+            });
+        let warning = match assignments {
+            Some(_) => {
+                "a setting follows another variable; it counts, as in a shell, but other programs \
+                 miss it; give it a line of its own"
+            }
+            None => {
+                "a setting is part of another variable's value, so it does not count; give it a \
+                 line of its own, or put that value in quotes"
+            }
+        };
+        self.warn(line, warning);
+        self.content.assignments.extend(assignments.into_iter().flatten());
+    }
+
+    /// The lines up to the one that ends with the closing quote. `None` if there is no such line.
+    fn rest_of_quote(&self, quote: char) -> Option<&'a [Cow<'a, str>]> {
+        let rest = &self.lines[self.number..];
+        let closed = |(at, line): (usize, &'a Cow<'a, str>)| Some((at, after_quote(line, quote)?));
+        let (at, after) = rest.iter().enumerate().find_map(closed)?;
+        // In `COLOR="#fff"`, the first quote closes nothing.
+        (is_end(after) && !after.starts_with('#')).then(|| &rest[..=at])
+    }
+
+    /// Takes the next line if systemd and shells would append it, and it is nothing by itself.
+    fn continuation(&mut self, before: &str) -> Option<&'a str> {
+        let next = self.lines.get(self.number).filter(|_| before.ends_with('\\'))?;
+        let is_own = is_comment(next) || is_assignment(next) || next.contains(PREFIX);
+        if is_own { None } else { self.next_line() }
+    }
+}
+
+/// The line that begins a variable.
+struct Statement<'a> {
+    is_exported: bool,
+    name: &'a str,
+    /// All that follows `=` or `:`.
+    value: Option<&'a str>,
+}
+
+fn statement(line: &str) -> Option<Statement<'_>> {
+    let exported = line.strip_prefix("export").filter(|rest| rest.starts_with(char::is_whitespace));
+    let text = exported.unwrap_or(line).trim_start();
+    let is_in_name = |each: char| each.is_alphanumeric() || "_.-[]".contains(each);
+    let (name, rest) = match text.strip_prefix('\'') {
+        Some(quoted) => quoted.split_once('\'')?,
+        None => text.split_at(text.find(|each| !is_in_name(each)).unwrap_or(text.len())),
+    };
+    let value = match rest.trim_start().strip_prefix(['=', ':']) {
+        Some(_) if rest.starts_with("://") => return None,
+        Some(value) => Some(value),
+        None if is_end(rest) => None,
+        None => return None,
+    };
+    Some(Statement { is_exported: exported.is_some(), name, value })
+}
+
+/// Whether a line is `NAME=VALUE`. With a colon, it could be `HOST:PORT`.
+fn is_assignment(line: &str) -> bool {
+    let value = statement(line).and_then(|statement| statement.value);
+    value.is_some_and(|value| line[..line.len() - value.len()].ends_with('='))
+}
+
+fn is_ours(name: &str) -> Result<bool, &'static str> {
+    if name.starts_with(PREFIX) {
+        Ok(true)
+    } else if name.to_ascii_uppercase().starts_with(PREFIX) {
+        Err("the name has small letters; write it in capitals")
+    } else if name.replace(['-', '.'], "_").starts_with(PREFIX) {
+        Err("the name has a dot or a hyphen; write it with underscores")
+    } else {
+        Ok(false)
+    }
+}
+
+fn is_in_capitals((name, _): (&str, &str)) -> bool {
+    name.starts_with(|first: char| first.is_ascii_uppercase())
+        && name.chars().all(|each| matches!(each, 'A'..='Z' | '0'..='9' | '_'))
+}
+
+fn is_comment(line: &str) -> bool {
+    line.is_empty() || line.starts_with(['#', ';'])
+}
+
+/// Whether only a comment is left of a line.
+fn is_end(rest: &str) -> bool {
+    matches!(rest.trim_start().chars().next(), None | Some('#'))
+}
+
+/// The quote with which a value begins, if its first line does not close it.
+fn open_quote(value: &str) -> Option<char> {
+    let mut rest = value.trim_start().chars();
+    let quote = rest.next().filter(|first| "\"'`".contains(*first))?;
+    after_quote(rest.as_str(), quote).is_none().then_some(quote)
+}
+
+/// What follows the closing quote in a line.
+fn after_quote(text: &str, quote: char) -> Option<&str> {
+    let mut rest = text.chars();
+    loop {
+        match rest.next()? {
+            // Compose reads `\'` as an escape and systemd does not, so it closes only a line.
+            '\\' if quote == '\'' && rest.as_str().strip_prefix(quote).is_some_and(is_end) => {}
+            '\\' => drop(rest.next()),
+            end if end == quote => return Some(rest.as_str()),
+            _ => {}
+        }
+    }
+}
+
+/// Splits a value as a shell does, up to a comment. The words keep their quotes, and only the first
+/// may be empty.
+fn words(value: &str) -> Vec<&str> {
+    let (mut quote, mut is_escaped) = (None, false);
+    let is_gap = |each: char| {
+        match (std::mem::take(&mut is_escaped), quote, each) {
+            (true, ..) => {}
+            (_, None | Some('"'), '\\') => is_escaped = true,
+            (_, Some(open), _) => quote = Some(open).filter(|open| *open != each),
+            (_, None, '"' | '\'') => quote = Some(each),
+            (_, None, _) => return each.is_whitespace() || each == ';',
+        }
+        false
+    };
+    let mut words = value.split(is_gap);
+    let first = words.next();
+    let further = words.filter(|word| !word.is_empty()).take_while(|word| !word.starts_with('#'));
+    first.into_iter().chain(further).collect()
+}
+
+/// Removes quotes, or a comment after white space. Nothing is expanded.
+fn unquote(value: &str) -> Result<Value, &'static str> {
+    let mut rest = value.trim_start().chars();
+    let Some(quote @ ('"' | '\'')) = rest.next() else {
+        let comment =
+            value.match_indices('#').find(|(at, _)| value[..*at].ends_with(char::is_whitespace));
+        let text = value[..comment.map_or(value.len(), |(at, _)| at)].trim().to_owned();
+        return Ok(Value { text, is_literal: false });
+    };
+    // The second has no escaped characters.
+    let (mut text, mut expandable) = (String::new(), String::new());
+    loop {
+        match rest.next().ok_or(NOT_CLOSED)? {
+            end if end == quote => break,
+            // Other backslashes stay, as in a path of Windows.
+            '\\' if quote == '"' && rest.as_str().starts_with(['"', '\\', '$', '`', '\n']) => {
+                text.extend(rest.next().filter(|escaped| *escaped != '\n'));
+            }
+            other => {
+                text.push(other);
+                expandable.push(other);
+            }
+        }
+    }
+    if !is_end(rest.as_str()) {
+        return Err("text follows the closing quote; put the quotes around the whole value, and \
+                    give each variable a line of its own");
+    }
+    Ok(Value { is_literal: quote == '\'' || !has_placeholder(&expandable), text })
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,127 @@
+//! Env files as Compose, systemd, shells and the dotenv libraries have them.
+
+use super::*;
+
+/// Our variables as `NAME=VALUE` without the prefix, and the lines of the warnings.
+fn read(text: impl AsRef<[u8]>) -> (Vec<String>, Vec<usize>) {
+    let Content { assignments, warnings, fault } = parse(text.as_ref());
+    assert_eq!(fault, None, "{}", text.as_ref().escape_ascii());
+    let show = |Assignment { name, value, .. }| {
+        let value = value.map(|value| format!("={}", value.text)).unwrap_or_default();
+        format!("{}{value}", &name[PREFIX.len()..])
+    };
+    (assignments.into_iter().map(show).collect(), warnings.iter().map(|it| it.0).collect())
+}
+
+fn assert_read(text: &str, variables: &[&str], warnings: &[usize]) {
+    let (found, warned) = read(text);
+    assert!(found == variables && warned == warnings, "{text}: {found:?} {warned:?}");
+}
+
+#[test]
+fn values_are_read_as_a_shell_reads_them_without_expansion() {
+    for (written, value) in [
+        ("a b", "a b"),
+        (" a\t# why B=1", "a"),
+        ("#a#b==", "#a#b=="),
+        ("'a \"#\\\\' # why", "a \"#\\\\"),
+        (r#""C:\a \"b\" \$c $d""#, r#"C:\a "b" $c $d"#),
+        (r"'C:\a\'", r"C:\a\"),
+        (r"C:\a\", r"C:\a\"),
+        ("`a", "`a"),
+        ("info, a=debug", "info, a=debug"),
+        ("", ""),
+        ("\"a:1,\n  b:1\" # why", "a:1,\nb:1"),
+        ("\"a:1,\\\nb:1\"", "a:1,b:1"),
+        ("a:1,\\\n  b:1,\\\n  c:1", "a:1,b:1,c:1"),
+    ] {
+        let text = format!("export\tTICKETING_A ={written}\nTICKETING_B: 'b'\nTICKETING_C");
+        assert_read(&text, &[&format!("A={value}"), "B=b", "C"], &[]);
+    }
+}
+
+#[test]
+fn the_variables_of_other_programs_are_skipped_in_all_their_forms() {
+    for other in [
+        "",
+        "# it's \"open",
+        "; a",
+        "spring.datasource.url=jdbc:h2:mem",
+        "ticketing.url=a",
+        "my-app[0]=1",
+        "GRÖSSE=1",
+        "'a name'=1",
+        "INHERITED",
+        "export INHERITED # why",
+        "YAML: a b",
+        "KEY=\"-----BEGIN KEY-----\nab+/\ncd==\n\n# no comment\n-----END KEY-----\"",
+        "KEY='first\nsay \"it\"\n' # why",
+        "KEY=`first\nit's \"it\"`",
+        "KEY='it\\'s\nlong text'",
+        "JSON=\"{\\\"a\\\": \\\"b\\\"\n}\"",
+        "FLAGS=-a \\\n  -b c \\\n  -d e",
+        r"FOLDER=C:\a\",
+        r"FOLDER='C:\a\'",
+        r#"FOLDER="C:\a\""#,
+        "PASSWORD=\"never closed",
+        "PASSWORD='never closed",
+        "COLOR='#fff'\nPASSWORD='never closed",
+        "URL=${TICKETING_URL:-a} # TICKETING_C=1",
+        "FLAGS=\"-e TICKETING_C=1\"",
+    ] {
+        for quote in ["", "'", "\""] {
+            let text = format!("{other}\nTICKETING_A=1\n{other}\nTICKETING_B={quote}2{quote}\n");
+            assert_read(&text, &["A=1", "B=2"], &[]);
+        }
+    }
+    assert_eq!(read(b"# \xe9\nOTHER='\xe9"), (vec![], vec![]));
+}
+
+#[test]
+fn a_line_that_programs_read_differently_gets_a_warning() {
+    for (text, variables, line) in [
+        ("export A=1 TICKETING_A=true", &["A=true"][..], 1),
+        ("export A='1 2' TICKETING_A=\"a b\" B=; export TICKETING_B=2 # why", &["A=a b", "B=2"], 1),
+        ("export A= TICKETING_A=1", &["A=1"], 1),
+        ("A=1 TICKETING_A=true", &[], 1),
+        ("A=\"1\" TICKETING_A=true", &[], 1),
+        ("export A=1; echo TICKETING_A=true", &[], 1),
+        ("Environment=TICKETING_A=true", &[], 1),
+        // An earlier server may have its files in the directory with this name.
+        ("export TICKETING_A=data TICKETING_B=true", &["A=data TICKETING_B=true"], 1),
+        ("A=\"first\nTICKETING_A=1\nlast\"", &[], 2),
+        ("set -a\nTICKETING_A=1", &["A=1"], 1),
+    ] {
+        assert_read(text, variables, &[line]);
+    }
+}
+
+#[test]
+fn a_setting_that_cannot_be_read_is_a_fault_and_so_is_a_file_without_variables() {
+    for text in [
+        &b"set TICKETING_A=1"[..],
+        b"$env:TICKETING_A=1",
+        b"TICKETING_A 1",
+        b"ticketing_a=1",
+        b"TICKETING-A=1",
+        b"TICKETING_A='1",
+        b"TICKETING_A='1\nTICKETING_B=2'",
+        b"TICKETING_A='1','2'",
+        b"TICKETING_A=half\\\nof-it",
+        b"TICKETING_A=\xe9",
+        b"0123456789abcdef\nfedcba9876543210",
+        b"ticketing://0123456789abcdef@a",
+    ] {
+        let fault = parse(&[b"# why\n", text].concat()).fault;
+        assert!(matches!(fault, Some((2, _))), "{}: {fault:?}", text.escape_ascii());
+    }
+}
+
+#[test]
+fn only_single_quotes_and_escapes_make_a_placeholder_literal() {
+    for (written, is_literal) in
+        [("a${B}", false), ("\"a${B}\"", false), ("'a${B}'", true), (r#""a\${B}""#, true)]
+    {
+        assert_eq!(unquote(written), Ok(Value { text: "a${B}".into(), is_literal }), "{written}");
+    }
+}
