@@ -49,7 +49,7 @@ pub(crate) async fn run(
         signal = signals.next() => Err(Ok(exit::of_signal(signal.number))),
         acquired = held.acquire(&broker, &lock, &mut terms, marker) => acquired.map_err(Err),
         never = progress.report(&lock, messages) => match never {},
-        never = progress.report_missing_token(&lock, messages) => match never {},
+        never = progress.report_refusal(&lock, messages) => match never {},
     };
     let started = started.and_then(|ticket| {
         let variables = variables(ticket, &terms, &lock);

@@ -1,4 +1,5 @@
-//! Tells a terminal why `ticketing lock` has no lock yet. Scripts and logs get no such line.
+//! Tells a terminal why `ticketing lock` has no lock yet. Scripts and logs are only told of a
+//! refused token.
 
 use crate::args::Lock;
 use crate::messages::Messages;
@@ -7,7 +8,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
-use ticketing_client::Event;
+use ticketing_client::{Error, Event};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -15,6 +16,8 @@ use tokio::time::{Instant, sleep};
 const SILENT_WAIT: Duration = Duration::from_millis(300);
 /// A connection that has neither failed nor succeeded is not reported before this time.
 const SILENT_CONNECT: Duration = Duration::from_secs(2);
+/// After such a wait the error comes soon enough, so no warning says the same before it.
+const SHORT_WAIT: Duration = Duration::from_secs(3);
 /// The client's reason for a connection whose handshake was refused.
 pub(crate) const REFUSED: &str = "refused the token";
 
@@ -67,17 +70,18 @@ impl Progress {
         }
     }
 
-    /// Reports a missing token at the first refusal, to scripts too. The acquire goes on, as after
-    /// any refusal.
-    pub(crate) async fn report_missing_token(
-        &self,
-        lock: &Lock,
-        messages: &Messages,
-    ) -> Infallible {
-        if let Some(problem) = lock.settings.missing_token().filter(|_| !lock.wait.time.is_zero()) {
+    /// Reports the first refusal of the token, to scripts too. The acquire goes on, because the
+    /// server may be about to read a new token.
+    pub(crate) async fn report_refusal(&self, lock: &Lock, messages: &Messages) -> Infallible {
+        if lock.wait.time > SHORT_WAIT {
             let is_refusal =
                 |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
-            let _ = self.0.subscribe().wait_for(|states| states.values().any(is_refusal)).await;
+            // While another node accepts the token, the call may well succeed.
+            let is_refused = |states: &States| {
+                states.values().any(is_refusal) && !states.values().any(Result::is_ok)
+            };
+            let _ = self.0.subscribe().wait_for(is_refused).await;
+            let problem = lock.settings.explain(Error::Unauthorized).problem;
             messages.say(format_args!("warning: {problem}; trying again until --wait ends"));
         }
         pending().await

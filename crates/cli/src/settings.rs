@@ -232,7 +232,7 @@ impl Settings {
     }
 
     /// Returns what a refusal by the server means, if no token was given.
-    pub(crate) fn missing_token(&self) -> Option<String> {
+    fn missing_token(&self) -> Option<String> {
         let url = self.url.as_deref().unwrap_or_default();
         let is_in_url = url_without_token(url).is_some() || url_paths(url).0.is_some();
         if is_in_url || self.token_file.is_some() || env::var_os(TOKEN_VARIABLE).is_some() {

@@ -193,12 +193,10 @@ async fn a_path_may_begin_with_another_scheme() {
     assert_eq!(code(&output(command).await), 0);
 }
 
-#[tokio::test]
-async fn a_missing_token_is_reported_while_the_wait_goes_on() {
-    let servers = server().await;
-    let url = format!("ticketing://{}", servers.address);
-    let mut inner = with_url(&url, &["lock", "b", "--wait", "50s", "--", "true"]);
-    let mut child = inner.env("TICKETING_FENCING_TOKEN", "1").spawn().expect("it runs");
+/// The first message of a call that is still waiting after it.
+async fn message_while_waiting(mut command: Command) -> String {
+    let mut child =
+        command.args(["lock", "b", "--wait", "50s", "--", "true"]).spawn().expect("it runs");
     let mut errors = BufReader::new(child.stderr.take().expect("piped"));
     let line = tokio::task::spawn_blocking(move || {
         let mut line = String::new();
@@ -207,7 +205,23 @@ async fn a_missing_token_is_reported_while_the_wait_goes_on() {
     let line = line.await.expect("no panic").expect("a line");
     crate::command::signal(&child, "TERM");
     assert_eq!(code(&crate::command::end(child).await), 143, "it was still waiting");
+    line
+}
+
+#[tokio::test]
+async fn a_missing_token_is_reported_while_the_wait_goes_on() {
+    let mut inner = with_url(&format!("ticketing://{}", server().await.address), &[]);
+    inner.env("TICKETING_FENCING_TOKEN", "1");
+    let line = message_while_waiting(inner).await;
     assert!(line.contains("none was given") && line.contains("--pass-token"), "{line}");
+}
+
+#[tokio::test]
+async fn a_refused_token_is_reported_while_the_wait_goes_on() {
+    let url = format!("ticketing://{TOKEN}-old@{}", server().await.address);
+    let line = message_while_waiting(with_url(&url, &[])).await;
+    assert!(line.starts_with("ticketing: warning: the server refused the token"), "{line}");
+    assert!(!line.contains(SECRET), "{line}");
 }
 
 #[tokio::test]

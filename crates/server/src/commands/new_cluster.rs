@@ -91,7 +91,9 @@ impl NewCluster {
         for slot in &arguments.slots {
             hosts.extend(Host::all_of(slot).map_err(|reason| format!("--slots: {reason}"))?);
         }
-        let slots = parse_slots(&arguments.slots)?;
+        // The message must name the flag, which is the only source here.
+        let slots = parse_slots(&arguments.slots)
+            .map_err(|fault| fault.to_string().replacen("TICKETING_CLUSTER_SLOTS", "--slots", 1))?;
         if let Some(address) = hosts.iter().find(|host| host.is_fixed_to_machine()) {
             print_warnings(&[format!(
                 "--slots: {} is an IP address, so every client needs a new URL if that node moves \

@@ -20,6 +20,16 @@ impl Host {
         if item.contains("://") {
             return Err("this is a URL; write only HOST or HOST:PORT".into());
         }
+        let is_address = |word: &&str| word.contains(char::is_alphanumeric);
+        let has_several =
+            |part: &str| part.split([' ', '\t', '\n', ';']).filter(is_address).count() > 1;
+        if item.split('/').any(has_several) && !item.contains(['@', '$', '{']) {
+            let separator = if item.contains(';') { "a semicolon" } else { "a space" };
+            return Err(format!(
+                "\"{}\" has {separator} in it; separate the addresses with commas",
+                excerpt(item)
+            ));
+        }
         for address in item.split('/').filter(|_| !item.is_empty()) {
             let host = Self::of_address(address.trim())?;
             if !hosts.contains(&host) {
@@ -124,6 +134,9 @@ mod tests {
             ("{{node}}:5225", "or a placeholder"),
             ("node a:5225", "has a space"),
             ("a;b:5225", "has a semicolon"),
+            ("a:1 b:1 c:1", "has a space in it; separate the addresses with commas"),
+            ("a:1/a:2;b:1/b:2", "has a semicolon in it; separate the addresses with commas"),
+            ("[::1]:1 [::1]:2", "separate the addresses with commas"),
             ("a:1/", "has no host"),
             ("a:65536", "has no port"),
             ("[a]:1", "has no IPv6 address"),

@@ -27,6 +27,7 @@ pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
 pub(super) fn parse_client_address(text: &str) -> Result<SocketAddr, String> {
     parse_address(text)
         .or_else(|_| parse_address(&format!("{}:{CLIENT_PORT_DEFAULT}", list_item(text))))
+        .map_err(|fault| format!("{fault}, with commas between several"))
 }
 
 /// Parses a count. Zero is refused, because it never means "no limit".

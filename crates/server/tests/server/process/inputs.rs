@@ -88,6 +88,8 @@ fn settings_may_stand_after_a_command() {
     let both_sides = ["--token", TOKEN, "check", "--token-file", "f"];
     for (arguments, words) in [
         (&both_sides[..], "Use only one of them"),
+        (&["cluster", "new", "--slots", "a:1 b:1 c:1"], "separate the addresses with commas"),
+        (&["cluster", "new", "--slots", "a,b"], "--slots: lists 2 slots"),
         (&["check", "--state-dir"], "a value is required for '--state-dir"),
         (&["release", "k", "--token", "x"], "--token <FENCING_TOKEN>"),
         (&["locks", "--", "--slot", "1"], "unexpected argument '1'"),
