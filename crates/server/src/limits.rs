@@ -239,6 +239,8 @@ pub const HELLO_WAIT_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Most connections to the admin socket. Further ones wait.
 pub const ADMIN_CONNECTION_COUNT_MAX: usize = 16;
+/// Interval at which the server checks that the file of its admin socket is still there.
+pub(crate) const ADMIN_SOCKET_CHECK_PAUSE: Duration = Duration::from_secs(1);
 /// Longest request over the admin socket: a key, a token and their names.
 pub const ADMIN_REQUEST_SIZE_BYTES_MAX: u64 = 256;
 /// Time limit for such a request. Then the answer is the status.

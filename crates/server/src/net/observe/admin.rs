@@ -6,7 +6,7 @@ mod requests;
 use super::status::Status;
 use crate::admin::place;
 use crate::config::Settings;
-use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX};
+use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX, ADMIN_SOCKET_CHECK_PAUSE};
 use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::os::admin_socket::{self, Listener};
@@ -15,7 +15,9 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::thread;
 use ticketing_auth::visible_path;
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tracing::{info, warn};
 
@@ -36,6 +38,8 @@ pub struct AdminError {
 pub(crate) struct Admin {
     listener: Listener,
     path: PathBuf,
+    /// If only this user could open its directory, that must still be so when it is made again.
+    is_private: bool,
 }
 
 impl Admin {
@@ -46,11 +50,17 @@ impl Admin {
     pub(crate) fn bind(path: &Path) -> Result<Self, AdminError> {
         let fail = |error, remedy| AdminError { path: path.to_owned(), error, remedy };
         remove_stale_socket(path).map_err(|(error, remedy)| fail(error, remedy))?;
-        let in_directory = |error| fail(error, DIRECTORY_REMEDY);
-        let listener = admin_socket::listen(path).map_err(in_directory)?;
-        let admin = Self { listener, path: path.to_owned() };
-        admin_socket::restrict(path).map_err(in_directory)?;
-        Ok(admin)
+        let listener = listen(path).map_err(|error| fail(error, DIRECTORY_REMEDY))?;
+        Ok(Self { listener, path: path.to_owned(), is_private: place::check(path).is_ok() })
+    }
+
+    /// Makes the socket again, and a private directory too, after something has removed it.
+    fn restore(&mut self) -> io::Result<()> {
+        if self.is_private {
+            place::prepare(&self.path)?;
+        }
+        self.listener = listen(&self.path)?;
+        Ok(())
     }
 
     /// Binds the socket for a server whose settings name none. Without a private place for it, the
@@ -63,14 +73,28 @@ impl Admin {
     }
 
     /// Answers every connection.
-    pub(crate) async fn serve(self, shared: Arc<Shared>, credentials: Arc<CredentialStatus>) {
-        let mut connections = JoinSet::new();
+    pub(crate) async fn serve(mut self, shared: Arc<Shared>, credentials: Arc<CredentialStatus>) {
+        let (mut connections, mut has_warned) = (JoinSet::new(), false);
+        let mut removals = watch_for_removal(self.path.clone());
         loop {
             while connections.try_join_next().is_some() {}
             if connections.len() >= ADMIN_CONNECTION_COUNT_MAX {
                 connections.join_next().await;
             }
-            match self.listener.accept().await {
+            let accepted = tokio::select! {
+                accepted = self.listener.accept() => accepted,
+                Some(()) = removals.recv() => {
+                    let restored = self.restore();
+                    match &restored {
+                        Ok(()) => info!("the admin socket was removed, and is made again"),
+                        Err(_) if has_warned => {}
+                        Err(error) => warn!(%error, "the admin socket was removed; trying again"),
+                    }
+                    has_warned = restored.is_err();
+                    continue;
+                }
+            };
+            match accepted {
                 Ok((stream, _)) => {
                     let (shared, credentials) = (Arc::clone(&shared), Arc::clone(&credentials));
                     connections.spawn(async move {
@@ -92,6 +116,31 @@ impl Drop for Admin {
     fn drop(&mut self) {
         let _ = fs::remove_file(&self.path);
     }
+}
+
+/// Fails if there is a file at the path.
+fn listen(path: &Path) -> io::Result<Listener> {
+    let listener = admin_socket::listen(path)?;
+    admin_socket::restrict(path).inspect_err(|_| drop(fs::remove_file(path)))?;
+    Ok(listener)
+}
+
+/// Sends a message each time that it finds no file at the path: cleaners of the temporary directory
+/// remove old sockets. It has a thread of its own, because the file system may hang.
+fn watch_for_removal(path: PathBuf) -> mpsc::Receiver<()> {
+    let (removed, removals) = mpsc::channel(1);
+    let watch = move || {
+        while !removed.is_closed() {
+            thread::sleep(ADMIN_SOCKET_CHECK_PAUSE);
+            if fs::symlink_metadata(&path).is_err_and(|error| error.kind() == ErrorKind::NotFound) {
+                let _ = removed.try_send(());
+            }
+        }
+    };
+    if let Err(error) = thread::Builder::new().name("admin socket".into()).spawn(watch) {
+        warn!(%error, "cannot start a thread, so the admin socket is not made again if removed");
+    }
+    removals
 }
 
 /// Removes a socket on which no process is listening. Leaves any other file.

@@ -56,3 +56,25 @@ fn status_waits_for_the_first_server_of_a_machine() {
     assert!(waited.status.success(), "{}", String::from_utf8_lossy(&waited.stderr));
     server.stop();
 }
+
+#[test]
+fn a_socket_that_a_cleaner_has_removed_is_made_again() {
+    let home = tempfile::tempdir().expect("a directory");
+    let listen = free_address(Ipv4Addr::LOCALHOST).expect("a free port");
+    let (port, listen) = (listen.port().to_string(), listen.to_string());
+    let settings = [("TMPDIR", home.path().to_str().expect("text")), ("TICKETING_LISTEN", &listen)];
+    let server = Server::start_with(&[], &settings);
+    let directory = std::fs::read_dir(&home).expect("ours").next().expect("one").expect("ours");
+    let (directory, socket) = (directory.path(), directory.path().join(port));
+    let expect_status = || {
+        let ended = end(command(&["status", "--wait-ready", "30"], &settings));
+        assert!(ended.status.success(), "{}", ended.errors);
+    };
+    std::fs::remove_file(&socket).expect("it is there");
+    expect_status();
+    std::fs::rename(&directory, home.path().join("trash")).expect("it is there");
+    expect_status();
+    assert_eq!(socket.metadata().expect("it is there").permissions().mode() & 0o777, 0o600);
+    server.stop();
+    assert!(!socket.exists());
+}
