@@ -57,7 +57,7 @@ test("programPath gives the native programs, also to an ES module, and no script
   assert.equal(scripts, undefined);
 });
 
-for (const stop of ["SIGTERM", "SIGINT", "input"]) {
+for (const stop of ["SIGTERM", "input"]) {
   test(`the real server stops gracefully on ${stop}`, LIMIT, async (t) => {
     const child = spawn("node_modules/.bin/ticketing-server", ["dev", "--stop-with-input"]);
     t.after(() => child.stdin.destroy());
@@ -68,9 +68,32 @@ for (const stop of ["SIGTERM", "SIGINT", "input"]) {
   });
 }
 
+test("the real server stops gracefully on SIGINT", LIMIT, async () => {
+  const child = spawn("node_modules/.bin/ticketing-server", ["dev"]);
+  await once(child.stdout, "data");
+  child.kill("SIGINT");
+  assert.deepEqual(await once(child, "exit"), [0, null]);
+});
+
+test("a test server survives a Ctrl-C that its owner survives", LIMIT, async (t) => {
+  const owner = spawn("sh", ["-c", "trap : INT; node_modules/.bin/ticketing-server dev --stop-with-input; true"], { detached: true });
+  t.after(() => owner.stdin.destroy());
+  const [url] = /ticketing:\S+/.exec(String(await once(owner.stdout, "data"))) ?? [""];
+  process.kill(-Number(owner.pid), "SIGINT");
+  const { status, stderr } = spawnSync("node_modules/.bin/ticketing", ["ping", "--url", url], { encoding: "utf8" });
+  assert.equal(status, 0, stderr);
+});
+
+test("the settings in a pipe are read or refused, and never lost", () => {
+  const script = "echo TICKETING_MAX_KEYS=0 | node_modules/.bin/ticketing-server check --listen 127.0.0.1:0 --env-file /dev/stdin";
+  const { status, stderr } = spawnSync("sh", ["-c", script], { encoding: "utf8" });
+  assert.notEqual(status, 0);
+  assert.match(stderr, /Node.js has already read this pipe|TICKETING_MAX_KEYS/);
+});
+
 for (const victim of ["caller", "launcher"]) {
   test(`dev ends when its ${victim} is killed`, LIMIT, async (t) => {
-    const script = `${victim === "launcher" ? "exec " : ""}node_modules/.bin/ticketing-server dev; true`;
+    const script = `${victim === "launcher" ? "exec " : ""}node_modules/.bin/ticketing-server --log off dev; true`;
     const child = spawn("sh", ["-c", script], { detached: true, stdio: ["ignore", "pipe", "ignore"] });
     let isOver = false;
     t.after(() => isOver || process.kill(-Number(child.pid), "SIGKILL"));

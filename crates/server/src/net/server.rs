@@ -112,6 +112,11 @@ impl Server {
         &self.addresses
     }
 
+    /// If the server needs no token, it also accepts clients that have one.
+    pub(crate) fn ignore_tokens_unless_required(&self) {
+        self.acceptor.credentials.ignore_tokens_unless_required();
+    }
+
     /// The address of the live page.
     pub(crate) fn http_address(&self) -> Option<SocketAddr> {
         self.http.as_ref().map(|http| http.address)

@@ -49,6 +49,15 @@ pub(crate) fn ignore_early_reloads() {
     }
 }
 
+/// Keeps the signals for the caller's job, such as Ctrl-C, from this process. Those that are sent
+/// to the process itself still stop it.
+pub(crate) fn leave_job(_stops: &mut Vec<Signal>) {
+    // Outside the foreground job, writing the log to the terminal could stop this process.
+    ignore_signal(libc::SIGTTOU);
+    // It fails only for the leader of a session, which has a group of its own.
+    let _ = rustix::process::setpgid(None, None);
+}
+
 /// Waits for any of the signals. Never completes if there are none.
 pub(crate) async fn any(signals: &mut [Signal]) {
     poll_fn(|context| {

@@ -16,7 +16,7 @@ const EXIT_CANNOT_START: u8 = 126;
 const EXIT_NOT_FOUND: u8 = 127;
 /// Interval at which the command and the signals are looked at.
 const PAUSE: Duration = Duration::from_millis(10);
-/// With these, a client would contradict the URL, or go to another server.
+/// With the caller's values of these, a client would contradict the URL, or go to another server.
 const OTHER_SERVER_VARIABLES: [&str; 7] = [
     "TICKETING_ADDRESSES",
     "TICKETING_FINGERPRINT",
@@ -30,7 +30,7 @@ const OTHER_SERVER_VARIABLES: [&str; 7] = [
 /// Starts the command when the servers are ready, and returns its exit code.
 pub(super) async fn run(
     (program, arguments): (&OsString, &[OsString]),
-    url: &str,
+    variables: &[(&str, String)],
     mut launcher: Launcher,
     ready: impl Future<Output = ()>,
 ) -> Result<ExitCode, Box<dyn Error>> {
@@ -42,10 +42,11 @@ pub(super) async fn run(
         }
     }
     let mut command = Command::new(program);
-    command.args(arguments).env("TICKETING_URL", url);
+    command.args(arguments);
     for name in OTHER_SERVER_VARIABLES {
         command.env_remove(name);
     }
+    command.envs(variables.iter().cloned());
     let name = visible_path(program.as_ref());
     let mut child = match launcher.start(command) {
         Ok(child) => child,

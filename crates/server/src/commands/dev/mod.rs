@@ -56,7 +56,8 @@ pub(crate) struct Arguments {
     /// Print the first line for a shell: export TICKETING_URL='…'.
     #[arg(long, conflicts_with = "command")]
     export: bool,
-    /// Stop at the end of standard input, and not with the process that has started it.
+    /// Stop at the end of standard input, and not with the process that has started it or with a
+    /// Ctrl-C for that process.
     #[arg(long, conflicts_with = "command")]
     stop_with_input: bool,
     /// Command to run with TICKETING_URL, and its arguments. Its exit code becomes that of `dev`:
@@ -77,10 +78,15 @@ pub(crate) async fn serve(
     if let Some(words) = arguments.command.split_first() {
         let launcher = Launcher::new(inherited).map_err(fault)?;
         let servers = Servers::start(arguments, settings)?;
-        let command = command::run(words, &servers.url, launcher, all_ready(&servers.readiness));
+        let command =
+            command::run(words, &servers.variables, launcher, all_ready(&servers.readiness));
         return beside(servers.running, command).await;
     }
     let mut stops = Signals::listen().and_then(|all| all.listen_for_stops()).map_err(fault)?;
+    // The caller may survive a Ctrl-C, as a debugger does. If it does not, the input ends.
+    if arguments.stop_with_input && !io::stdin().is_terminal() {
+        signals::leave_job(&mut stops);
+    }
     let input = arguments.stop_with_input.then(watch_input).transpose()?;
     let servers = Servers::start(arguments, settings)?;
     let announce = async {
@@ -104,6 +110,7 @@ pub(crate) async fn serve(
 /// The servers of a run.
 struct Servers {
     url: String,
+    variables: Vec<(&'static str, String)>,
     description: String,
     readiness: Vec<Box<dyn Fn() -> bool>>,
     running: JoinSet<End>,
@@ -121,6 +128,7 @@ impl Servers {
         }
         let mut servers = Self {
             url: plan.url()?,
+            variables: plan.variables()?,
             description: String::new(),
             readiness: Vec::new(),
             running: JoinSet::new(),
@@ -128,6 +136,10 @@ impl Servers {
         };
         for settings in &plan.servers {
             let server = Server::bind_reserved(settings, &mut plan.ports)?;
+            // A client refuses two sources of a token, so no variable can override them both.
+            if !arguments.command.is_empty() {
+                server.ignore_tokens_unless_required();
+            }
             servers.description += &describe(&server, settings);
             servers.readiness.push(Box::new(server.readiness()));
             servers.running.spawn(server.serve(pending()));

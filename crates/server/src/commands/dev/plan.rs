@@ -8,6 +8,7 @@ use crate::commands::random::{random, token};
 use crate::commands::url::Url;
 use crate::config::Settings;
 use crate::net::{ReservedPorts, check_admin_socket};
+use base16ct::lower::encode_string as hex;
 use std::error::Error;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -89,18 +90,37 @@ impl Plan {
     }
 
     pub(super) fn url(&self) -> Result<String, String> {
+        Ok(self.target()?.to_string())
+    }
+
+    /// The variables for a command: the URL, and all others that can say the same. If the command
+    /// loads its own env file, the loader leaves these alone, so they cannot contradict the URL.
+    pub(super) fn variables(&self) -> Result<Vec<(&'static str, String)>, String> {
+        let url = self.target()?;
+        let variables = [
+            ("TICKETING_URL", Some(url.to_string())),
+            ("TICKETING_ADDRESSES", Some(url.addresses.join(","))),
+            ("TICKETING_FINGERPRINT", url.fingerprint.map(|bytes| hex(&bytes))),
+            ("TICKETING_TOKEN", url.token.map(Into::into)),
+            ("TICKETING_TLS", url.authority.is_none().then(|| "off".into())),
+            ("TICKETING_TLS_CA", url.authority.map(Into::into)),
+            ("TICKETING_TLS_SERVER_NAME", url.authority.map(|_| Ipv4Addr::LOCALHOST.to_string())),
+        ];
+        Ok(variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect())
+    }
+
+    fn target(&self) -> Result<Url<'_>, String> {
         let authority = self.authority.as_deref().map(|path| {
             path.to_str().ok_or_else(|| {
                 let path = visible_path(path);
                 format!("{path}: a URL needs a path in UTF-8; set TMPDIR to another directory")
             })
         });
-        let url = Url {
+        Ok(Url {
             token: self.servers[0].token.as_ref().map(|token| token.reveal()),
             addresses: self.servers.iter().map(|server| server.listen[0].to_string()).collect(),
             fingerprint: self.fingerprint,
             authority: authority.transpose()?,
-        };
-        Ok(url.to_string())
+        })
     }
 }

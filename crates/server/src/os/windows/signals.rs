@@ -43,6 +43,13 @@ impl Signals {
 
 pub(crate) fn ignore_early_reloads() {}
 
+/// Keeps Ctrl-C for the caller's console from stopping this process.
+pub(crate) fn leave_job(stops: &mut Vec<Signal>) {
+    let keys = stops.extract_if(.., |signal| !matches!(signal, Signal::Close(_)));
+    // An event that has no listener would end the process.
+    keys.for_each(std::mem::forget);
+}
+
 /// Waits for any of the signals. Never completes if there are none.
 pub(crate) async fn any(signals: &mut [Signal]) {
     poll_fn(|context| {

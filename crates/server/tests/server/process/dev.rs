@@ -3,11 +3,13 @@
 use super::rig::{NOTHING, PROGRAM, Server, command, end, run};
 use super::url::Url;
 use crate::support::{Client, PATIENCE, acquire, eventually, id, renewal};
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, BufRead, BufReader, PipeReader, Write};
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
@@ -113,6 +115,23 @@ fn it_stops_at_the_end_of_its_input_and_not_before() {
     let mut dev = Dev::spawn(command);
     pipe.write_all(b"anything\n").expect("it is open");
     dev.url.take("k").0.expect_silence();
+    drop(pipe);
+    assert_eq!(dev.process.wait(PATIENCE).expect("it exits").code(), Some(0));
+    assert_eq!(file_count(&home), 0);
+}
+
+#[test]
+fn it_survives_a_ctrl_c_that_its_owner_survives() {
+    let (home, (input, pipe)) = (home(), io::pipe().expect("a pipe"));
+    let mut owner = Command::new("sh");
+    owner.args(["-c", "trap : INT; \"$0\" dev --stop-with-input; echo ended"]).arg(PROGRAM);
+    owner.env("TMPDIR", home.path()).stdin(input).process_group(0);
+    let mut dev = Dev::spawn(owner);
+    let (mut client, _) = dev.url.take("k");
+    let job = Pid::from_raw(dev.process.id() as i32).expect("an id");
+    kill_process_group(job, Signal::INT).expect("it runs");
+    client.send(&acquire(2, 1, 1, "k"));
+    assert_eq!(client.receive(), Reply::TimedOut { request_id: id(2) });
     drop(pipe);
     assert_eq!(dev.process.wait(PATIENCE).expect("it exits").code(), Some(0));
     assert_eq!(file_count(&home), 0);

@@ -5,6 +5,7 @@ use super::url::Url;
 use crate::support::PATIENCE;
 use rustix::process::{Pid, Signal, kill_process_group};
 use rustix::pty::{self, OpenptFlags};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, PipeReader, Write};
 use std::process::{Command, Stdio};
@@ -98,7 +99,36 @@ fn no_variable_leads_the_command_to_another_server() {
     }
     let output = end(dev).output;
     let ours: Vec<_> = output.lines().filter(|line| line.starts_with("TICKETING_")).collect();
-    assert!(matches!(ours[..], [url] if url.starts_with("TICKETING_URL=ticketing://")), "{ours:?}");
+    assert!(ours.len() == 3 && !ours.concat().contains("other"), "{ours:?}");
+}
+
+/// A loader of env files leaves variables alone that are set.
+#[test]
+fn the_variables_that_an_env_file_could_contradict_repeat_the_url() {
+    let variables = |flags: &[&str]| -> BTreeMap<_, _> {
+        let output = run(&[&["dev"], flags, &["--", "env"]].concat(), &[]).output;
+        let ours =
+            output.lines().filter_map(|line| line.strip_prefix("TICKETING_")?.split_once('='));
+        ours.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    };
+    let plain = variables(&[]);
+    assert_eq!(plain["URL"], format!("ticketing://{}", plain["ADDRESSES"]));
+    assert_eq!(plain["TLS"], "off");
+    let secure = variables(&["--tls", "--nodes", "3"]);
+    let [token, addresses, fingerprint, authority] =
+        ["TOKEN", "ADDRESSES", "FINGERPRINT", "TLS_CA"].map(|name| &secure[name]);
+    let url = format!("ticketings://{token}@{addresses}?fingerprint={fingerprint}&ca={authority}");
+    assert_eq!((&secure["URL"], &*secure["TLS_SERVER_NAME"]), (&url, "127.0.0.1"));
+    assert!(!secure.contains_key("TLS"), "it excludes TICKETING_TLS_CA");
+}
+
+#[test]
+fn the_command_may_use_the_token_of_its_own_env_file() {
+    let mut running = Running::start(ECHO_SIGNALS, None);
+    running.url.take("without");
+    running.url.token = Some("the-token-of-the-project".into());
+    running.url.take("with");
+    running.finish();
 }
 
 #[test]

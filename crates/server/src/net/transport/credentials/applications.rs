@@ -146,8 +146,8 @@ impl Applications {
         None
     }
 
-    /// What stays in force if `refused` is not applied. A mistake in one place must not keep a token
-    /// valid that was revoked in another.
+    /// What stays in force if `refused` is not applied. A mistake in one place must not keep a
+    /// token valid that was revoked in another.
     fn without_deleted_tokens(&self, refused: &Self) -> Self {
         let mut rest = self.clone();
         for token in &mut rest.tokens {

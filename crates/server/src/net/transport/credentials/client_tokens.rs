@@ -3,7 +3,7 @@
 use super::Current;
 use super::applications::Applications;
 use std::sync::Arc;
-use ticketing_auth::{PROOF_SIZE_BYTES, TokenSet};
+use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenSet};
 use ticketing_engine::requests::logins::{Login, TokenId};
 
 /// The tokens of the settings, and those of the rights file. One that is in both has the rights of
@@ -15,6 +15,8 @@ pub(crate) struct ClientTokens {
     /// Whether they are those of a file rather than of a variable.
     has_file: bool,
     applications: Option<Arc<Current<Applications>>>,
+    /// Whether every proof counts as one without a token. Only if none is required.
+    ignores_proofs: bool,
 }
 
 /// A token of the settings.
@@ -30,7 +32,12 @@ impl ClientTokens {
         has_file: bool,
         applications: Option<Arc<Current<Applications>>>,
     ) -> Self {
-        Self { unlimited, has_file, applications }
+        Self { unlimited, has_file, applications, ignores_proofs: false }
+    }
+
+    /// Other servers without a token refuse a client that has one, because it expects protection.
+    pub(super) fn ignoring_unless_required(&self) -> Self {
+        Self { ignores_proofs: !self.is_required(), ..self.clone() }
     }
 
     /// Whether clients must authenticate.
@@ -40,6 +47,9 @@ impl ClientTokens {
 
     /// The token that made this proof, if it is accepted.
     pub(crate) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Login> {
+        if self.ignores_proofs {
+            return Some(Login { token: ClientToken::none().id(), rights: None });
+        }
         let limited = self.applications.as_ref().and_then(|all| all.get().find(message, proof));
         let unlimited = self.unlimited().and_then(|all| Some(all.find(message, proof)?.id()));
         match self.applications {
@@ -92,7 +102,6 @@ mod tests {
     use super::super::applications::tests::parse;
     use super::*;
     use std::path::Path;
-    use ticketing_auth::ClientToken;
 
     #[test]
     fn both_forms_of_a_token_have_the_rights_of_its_application() {

@@ -25,6 +25,10 @@ impl ClientCredentials {
         let tokens = combine(settings, files, unlimited, applications);
         Ok(Self::new(Current::new(tokens), client_tls(settings, files)?))
     }
+
+    pub(crate) fn ignore_tokens_unless_required(&self) {
+        self.tokens.set(self.tokens().ignoring_unless_required());
+    }
 }
 
 impl PeerCredentials {

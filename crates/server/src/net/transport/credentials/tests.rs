@@ -103,8 +103,8 @@ fn write(home: &tempfile::TempDir, contents: &Contents) {
     }
 }
 
-/// Whether an `application` line is deleted together with further lines of that application. What is
-/// left of it is then meant for the one above.
+/// Whether an `application` line is deleted together with further lines of that application. What
+/// is left of it is then meant for the one above.
 fn hands_over_keys(before: &[&str], after: &[&str]) -> bool {
     let mut sections = before.chunk_by(|_, next| !next.starts_with("application"));
     sections.any(|section| {
