@@ -24,7 +24,8 @@ module Ticketing
       def check_size(text, source)
         return if text.bytesize <= Limits::SETTING_SIZE_BYTES_MAX
 
-        refuse("#{source}: it is longer than #{Limits::SETTING_SIZE_BYTES_MAX} bytes; check where its value comes from")
+        refuse("#{source}: it is longer than #{Limits::SETTING_SIZE_BYTES_MAX} bytes; " \
+               "check where its value comes from")
       end
 
       # Begins the messages of the block's errors with the name, and ends them with the hint.
