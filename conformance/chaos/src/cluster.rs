@@ -22,6 +22,8 @@ const AGREEMENT_TIME_MAX: Duration = Duration::from_secs(15);
 const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time limit for the cluster to serve a request.
 const SERVICE_TIME_MAX: Duration = Duration::from_secs(30);
+/// Time limit for one of the server's commands.
+const COMMAND_SECONDS_MAX: &str = "60";
 
 pub(crate) struct Cluster {
     nodes: ticketing_test_servers::Cluster,
@@ -169,7 +171,8 @@ impl Cluster {
 
     /// Runs a command of the server with the slot's settings.
     pub(crate) fn run(&self, slot: usize, arguments: &[&str]) -> Result<(), String> {
-        let mut command = Command::new(&self.nodes.server);
+        let mut command = Command::new("timeout");
+        command.arg(COMMAND_SECONDS_MAX).arg(&self.nodes.server);
         command.args(arguments).env_clear().envs(self.settings(slot));
         match command.envs(self.environment(slot)).output() {
             Ok(output) if output.status.success() => Ok(()),

@@ -125,6 +125,9 @@ impl Upgrade<'_> {
         for program in [self.current, self.previous] {
             for slot in order {
                 self.replace(&mut cluster, &workload, slot, program)?;
+                if self.release == FOURTH && program == self.current && slot == order[0] {
+                    refuse_drain(&cluster, slot)?;
+                }
                 renew(&cluster, &locks[0])?;
                 locks.push(hold(&cluster, &format!("held-{}", locks.len()))?);
             }
@@ -200,6 +203,16 @@ fn wait_healthy(cluster: &Cluster, slot: usize) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("slot {slot} is not healthy beside nodes of the other version"))
+}
+
+/// The other nodes would go on granting whenever they lead.
+fn refuse_drain(cluster: &Cluster, slot: usize) -> Result<(), String> {
+    match cluster.run(slot, &["drain"]) {
+        Err(ended) if ended.contains("the drain has not begun, because it needs an upgrade") => {
+            Ok(())
+        }
+        other => Err(format!("a drain beside nodes of the release was not refused: {other:?}")),
+    }
 }
 
 /// A process of the previous version cannot join any more. The current one can.

@@ -63,6 +63,18 @@ fn two_new_identities_share_no_secret() {
 }
 
 #[test]
+fn new_warns_of_an_address_that_cannot_move_to_another_machine() {
+    let new = |slots| run(&["cluster", "new", "--slots", slots], &[]);
+    let warned = new("a:1,192.0.2.7:1,c:1");
+    assert!(warned.status.success(), "{}", warned.errors);
+    assert!(warned.errors.contains("192.0.2.7 is an IP address"), "{}", warned.errors);
+    for slots in ["a:1,b:1,c:1", "127.0.0.1:10,127.0.0.1:20,127.0.0.1:30"] {
+        let quiet = new(slots);
+        assert!(quiet.status.success() && !quiet.errors.contains("IP address"), "{}", quiet.errors);
+    }
+}
+
+#[test]
 fn an_invalid_identity_is_refused_with_a_reason() {
     let refused = |arguments: &[&str], part: &str| {
         let ended = run(arguments, &[]);
