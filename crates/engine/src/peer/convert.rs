@@ -191,7 +191,7 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         drain: report.drain.map(|DrainReport { order: DrainOrder { number, is_on }, was_idle }| {
             wire::Drain { number, is_on, was_idle }
         }),
-        settings: report.settings.clone(),
+        settings: report.settings.to_vec(),
     };
     let report = Some(report);
     let member = status_to_wire(PeerStatus::Member { group, node, leader_slot });
@@ -246,7 +246,7 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
             order: DrainOrder { number, is_on },
             was_idle,
         }),
-        settings: report.settings,
+        settings: report.settings.into(),
     }))
 }
 

@@ -100,7 +100,7 @@ pub struct MemberReport {
     /// Every report with a question has it, except those of release 0.1.1 and earlier ones.
     pub(crate) drain: Option<DrainReport>,
     /// The numbers by which nodes compare their settings. Only in a report with a question.
-    pub(crate) settings: Vec<u32>,
+    pub(crate) settings: Box<[u32]>,
 }
 
 /// What an operator has asked for. The larger of two orders counts.

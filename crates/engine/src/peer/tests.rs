@@ -67,7 +67,7 @@ fn empty_report() -> MemberReport {
         lease_demand: None,
         lease_confirmation: None,
         drain: None,
-        settings: Vec::new(),
+        settings: Box::default(),
     }
 }
 

@@ -310,7 +310,7 @@ impl Node {
             lease_demand: None,
             lease_confirmation: None,
             drain: None,
-            settings: Vec::new(),
+            settings: Box::default(),
         })
     }
 
@@ -355,7 +355,7 @@ impl Node {
         // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
         let load = log.membership().is_voter(log.id()).then(|| self.replica.load_count() as u64);
         let is_disk_failing = self.disk_fault(now).is_some();
-        let (drain, settings) = (self.drain.report(), self.compared.own.clone());
+        let (drain, settings) = (self.drain.report(), self.compared.own[..].into());
         self.report(|report| {
             (report.drain, report.settings) = (Some(drain), settings);
             report.is_disk_failing = is_disk_failing;
