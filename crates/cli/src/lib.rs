@@ -135,4 +135,5 @@ fn run(
 #[doc = include_str!("../../../conformance/compatibility/examples/37c7201.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/672a9c0.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/8ddc834.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/c947ddb.md")]
 struct ReleasedExamples;
