@@ -5,22 +5,22 @@
 #include "lease.h"
 #include "loop.h"
 
-/* Each restart has its own attempts, so that a late answer to one is never taken for the answer to the next. */
-typedef struct restart {
+/* Each renewal has its own attempts, so that a late answer to one is never taken for the answer to the next. */
+typedef struct renewal {
     release release;
     /* NULL after the hold has stopped. */
     hold *hold;
-} restart;
+} renewal;
 
 static ticketing_broker *broker_of(const hold *hold) { return hold->ticket->release.broker; }
 
 void hold_stop(hold *hold) {
-    release *running = hold->restart;
+    release *running = hold->renewal;
     list_remove(&hold->link);
     timer_disarm(&broker_of(hold)->timers, &hold->timer);
     if (running != NULL) {
-        hold->restart = NULL;
-        ((restart *)running)->hold = NULL;
+        hold->renewal = NULL;
+        ((renewal *)running)->hold = NULL;
         release_expire(running);
     }
 }
@@ -31,7 +31,7 @@ void hold_stop_all(ticketing_broker *broker) {
     }
 }
 
-/* Counts the lease from the beginning of the confirmed restart, and plans the next unless the bound is reached. */
+/* Counts the lease from the beginning of the confirmed renewal, and plans the next unless the bound is reached. */
 static void extend(hold *hold) {
     int64_t elapsed = hold->began.at - hold->first.at;
     int64_t missed = hold->began.wall - hold->first.wall - elapsed;
@@ -47,8 +47,8 @@ static void extend(hold *hold) {
     }
 }
 
-static ticketing_status acquire_status(ticketing_status restart_status) {
-    switch (ticketing_kind(restart_status)) {
+static ticketing_status acquire_status(ticketing_status renewal_status) {
+    switch (ticketing_kind(renewal_status)) {
     case TICKETING_NOT_HELD:
         return TICKETING_ERROR_INSUFFICIENT_LEASE;
     case TICKETING_ERROR_REJECTED:
@@ -56,7 +56,7 @@ static ticketing_status acquire_status(ticketing_status restart_status) {
     case TICKETING_ERROR_RELEASE_UNCONFIRMED:
         return TICKETING_ERROR_INDETERMINATE;
     default:
-        return restart_status;
+        return renewal_status;
     }
 }
 
@@ -85,12 +85,12 @@ static void later_ended(hold *hold, ticketing_status status) {
     }
 }
 
-static void restart_ended(release *release, ticketing_status status) {
-    hold *hold = ((restart *)release)->hold;
+static void renewal_ended(release *release, ticketing_status status) {
+    hold *hold = ((renewal *)release)->hold;
     if (hold == NULL) {
         return;
     }
-    hold->restart = NULL;
+    hold->renewal = NULL;
     if (hold->confirmed != NULL) {
         first_ended(hold, status);
     } else {
@@ -100,23 +100,23 @@ static void restart_ended(release *release, ticketing_status status) {
 
 /* It is read before each attempt, because a suspension moves the end of the lease. */
 static int64_t deadline_of(const release *release) {
-    const hold *hold = ((const restart *)release)->hold;
+    const hold *hold = ((const renewal *)release)->hold;
     return hold->confirmed != NULL ? hold->first.at + RELEASE_WINDOW : ticket_valid_before(hold->ticket);
 }
 
 /* Returns 0 if out of memory. */
-static int start_restart(hold *hold, moment now) {
+static int start_renewal(hold *hold, moment now) {
     const release *grant = &hold->ticket->release;
-    restart *next = malloc(sizeof *next);
+    renewal *next = malloc(sizeof *next);
     if (next == NULL) {
         return 0;
     }
-    release_init(&next->release, grant->broker, keys_retain(grant->keys), restart_ended);
+    release_init(&next->release, grant->broker, keys_retain(grant->keys), renewal_ended);
     next->release.token = grant->token;
     next->release.restart_deadline = deadline_of;
     next->release.outlasts_refusals = hold->confirmed == NULL;
     next->hold = hold;
-    hold->restart = &next->release;
+    hold->renewal = &next->release;
     hold->began = now;
     release_run(&next->release, now.at, deadline_of(&next->release));
     loop_wake(grant->broker);
@@ -129,7 +129,7 @@ static void timer_is_due(void *owner) {
     moment now = clock_moment(clock_now());
     if (now.at >= ticket_valid_before(hold->ticket)) {
         hold_stop(hold);
-    } else if (!start_restart(hold, now)) {
+    } else if (!start_renewal(hold, now)) {
         timer_arm(&broker_of(hold)->timers, &hold->timer, now.at + RETRY_PAUSE_MAX);
     }
 }
@@ -146,7 +146,7 @@ void hold_begin(hold *hold, hold_confirmed confirmed, void *context) {
     hold->confirmed = confirmed;
     hold->context = context;
     list_append(&broker_of(hold)->holds, &hold->link);
-    if (!start_restart(hold, hold->first)) {
+    if (!start_renewal(hold, hold->first)) {
         first_ended(hold, TICKETING_ERROR_RESOURCES);
     }
 }

@@ -1,4 +1,4 @@
-/* Tests of long holds. The lease is 30 s, so a restart is due every 10 s. */
+/* Tests of long holds. The lease is 30 s, so a renewal is due every 10 s. */
 #include <unistd.h>
 
 #include "clock.h"
@@ -14,7 +14,7 @@ static void hold_ended(void *context, ticketing_status status, ticketing_ticket 
     sem_post(&((call *)context)->ended);
 }
 
-static received next_restart(pair *pair) {
+static received next_renewal(pair *pair) {
     received request = next_request(pair);
     assert_int_equal(request.op, 'G');
     assert_int_equal(request.token, TOKEN);
@@ -23,27 +23,27 @@ static received next_restart(pair *pair) {
     return request;
 }
 
-/* Grants a long hold, and returns its first restart. */
+/* Grants a long hold, and returns its first renewal. */
 static received start_hold(pair *pair, uint32_t bound_seconds, call *call, ticketing_operation **operation) {
     sem_init(&call->ended, 0, 0);
     assert_int_equal(ticketing_hold_start(pair->broker, &KEY, 1, &TIMES, bound_seconds, hold_ended, call, operation),
                      TICKETING_OK);
     received acquire = next_request(pair);
     reply_to(pair, &acquire, 'A');
-    return next_restart(pair);
+    return next_renewal(pair);
 }
 
 static ticketing_ticket *held(pair *pair, uint32_t bound_seconds) {
     call call;
-    received restart = start_hold(pair, bound_seconds, &call, NULL);
-    reply_to(pair, &restart, 'G');
+    received renewal = start_hold(pair, bound_seconds, &call, NULL);
+    reply_to(pair, &renewal, 'G');
     assert_int_equal(outcome_of(&call), TICKETING_OK);
     return call.ticket;
 }
 
-static received skip_to_restart(pair *pair) {
+static received skip_to_renewal(pair *pair) {
     skip_time(pair, MS(10000));
-    return next_restart(pair);
+    return next_renewal(pair);
 }
 
 /* Waits until the ticket has about this time left. */
@@ -81,7 +81,7 @@ static void the_bound_is_from_the_lease_to_30_days(void **state) {
     end(&pair);
 }
 
-static void a_failed_first_restart_gives_the_lock_back(void **state) {
+static void a_failed_first_renewal_gives_the_lock_back(void **state) {
     (void)state;
     const ticketing_status outcomes[] = {TICKETING_ERROR_HOLD_REFUSED, TICKETING_ERROR_INSUFFICIENT_LEASE,
                                          TICKETING_ERROR_CANCELLED};
@@ -89,14 +89,14 @@ static void a_failed_first_restart_gives_the_lock_back(void **state) {
     for (size_t index = 0; index < 3; index++) {
         call call;
         ticketing_operation *operation = NULL;
-        received restart = start_hold(&pair, BOUND_SECONDS, &call, &operation);
+        received renewal = start_hold(&pair, BOUND_SECONDS, &call, &operation);
         if (outcomes[index] == TICKETING_ERROR_HOLD_REFUSED) {
-            refuse(&pair, &restart, 1);
+            refuse(&pair, &renewal, 1);
         } else if (outcomes[index] == TICKETING_ERROR_INSUFFICIENT_LEASE) {
-            reply_to(&pair, &restart, 'N');
+            reply_to(&pair, &renewal, 'N');
         } else {
             ticketing_operation_cancel(operation);
-            reply_to(&pair, &restart, 'G');
+            reply_to(&pair, &renewal, 'G');
         }
         assert_int_equal(outcome_of(&call), outcomes[index]);
         ticketing_operation_free(operation);
@@ -105,17 +105,17 @@ static void a_failed_first_restart_gives_the_lock_back(void **state) {
     end(&pair);
 }
 
-static void restarts_outlast_a_refusal_and_end_at_the_bound(void **state) {
+static void renewals_outlast_a_refusal_and_end_at_the_bound(void **state) {
     (void)state;
     pair pair = connect_pair();
     ticketing_ticket *ticket = held(&pair, 48);
-    received restart = skip_to_restart(&pair);
-    refuse(&pair, &restart, 1);
-    restart = next_restart(&pair);
-    reply_to(&pair, &restart, 'G');
+    received renewal = skip_to_renewal(&pair);
+    refuse(&pair, &renewal, 1);
+    renewal = next_renewal(&pair);
+    reply_to(&pair, &renewal, 'G');
     await_left(ticket, 30000);
-    restart = skip_to_restart(&pair);
-    reply_to(&pair, &restart, 'G');
+    renewal = skip_to_renewal(&pair);
+    reply_to(&pair, &renewal, 'G');
     await_left(ticket, 28000);
     skip_time(&pair, MS(28000));
     assert_int_equal(ticketing_ticket_check_lease(ticket), TICKETING_ERROR_LEASE_ENDED);
@@ -127,8 +127,8 @@ static void a_suspension_counts_towards_the_bound(void **state) {
     pair pair = connect_pair();
     ticketing_ticket *ticket = held(&pair, 42);
     suspend(MS(10000));
-    received restart = skip_to_restart(&pair);
-    reply_to(&pair, &restart, 'G');
+    received renewal = skip_to_renewal(&pair);
+    reply_to(&pair, &renewal, 'G');
     await_left(ticket, 22000);
     free_and_end(&pair, ticket);
 }
@@ -140,8 +140,8 @@ static void a_lost_hold_is_reported(void **state) {
     ticketing_ticket *ticket = held(&pair, BOUND_SECONDS);
     sem_init(&ended.ended, 0, 0);
     assert_int_equal(ticketing_ticket_on_lease_end(ticket, release_ended, &ended), TICKETING_OK);
-    received restart = skip_to_restart(&pair);
-    reply_to(&pair, &restart, 'N');
+    received renewal = skip_to_renewal(&pair);
+    reply_to(&pair, &renewal, 'N');
     /* The lease would end in 20 s. */
     int64_t answered_at = clock_now();
     assert_int_equal(outcome_of(&ended), TICKETING_ERROR_LEASE_ENDED);
@@ -154,10 +154,10 @@ static void a_late_answer_revives_nothing(void **state) {
     (void)state;
     pair pair = connect_pair();
     ticketing_ticket *ticket = held(&pair, BOUND_SECONDS);
-    received restart = skip_to_restart(&pair);
+    received renewal = skip_to_renewal(&pair);
     suspend(MS(21000));
     assert_int_equal(ticketing_ticket_remaining_ms(ticket), 0);
-    reply_to(&pair, &restart, 'G');
+    reply_to(&pair, &renewal, 'G');
     /* This grant follows the answer on its connection. */
     ticketing_ticket_free(granted(&pair));
     confirm_release(&pair);
@@ -165,15 +165,15 @@ static void a_late_answer_revives_nothing(void **state) {
     free_and_end(&pair, ticket);
 }
 
-static void releasing_and_closing_do_not_wait_for_a_restart(void **state) {
+static void releasing_and_closing_do_not_wait_for_a_renewal(void **state) {
     (void)state;
     pair pair = connect_pair();
     ticketing_ticket *ticket = held(&pair, BOUND_SECONDS);
-    skip_to_restart(&pair);
+    skip_to_renewal(&pair);
     free_and_end(&pair, ticket);
     pair = connect_pair();
     ticket = held(&pair, BOUND_SECONDS);
-    skip_to_restart(&pair);
+    skip_to_renewal(&pair);
     end(&pair);
     await_left(ticket, 20000);
     ticketing_ticket_free(ticket);
@@ -182,12 +182,12 @@ static void releasing_and_closing_do_not_wait_for_a_restart(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_bound_is_from_the_lease_to_30_days),
-        cmocka_unit_test(a_failed_first_restart_gives_the_lock_back),
-        cmocka_unit_test_teardown(restarts_outlast_a_refusal_and_end_at_the_bound, reset_clocks),
+        cmocka_unit_test(a_failed_first_renewal_gives_the_lock_back),
+        cmocka_unit_test_teardown(renewals_outlast_a_refusal_and_end_at_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_suspension_counts_towards_the_bound, reset_clocks),
         cmocka_unit_test_teardown(a_lost_hold_is_reported, reset_clocks),
         cmocka_unit_test_teardown(a_late_answer_revives_nothing, reset_clocks),
-        cmocka_unit_test_teardown(releasing_and_closing_do_not_wait_for_a_restart, reset_clocks),
+        cmocka_unit_test_teardown(releasing_and_closing_do_not_wait_for_a_renewal, reset_clocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,7 @@ pub(crate) enum Operation {
     Release {
         token: Token,
     },
-    /// Begins the lease of a long hold again.
+    /// Renews the lease of a long hold.
     Renew {
         token: Token,
         /// Whether it asks for the hold. Only then is a refusal final.

@@ -70,7 +70,7 @@ impl AcquireOptions {
         self
     }
 
-    /// Makes it a *long hold*: the broker restarts the lease in the background until the lock is
+    /// Makes it a *long hold*: the broker renews the lease in the background until the lock is
     /// released, for this long at most. From the lease to 30 days, whole seconds only.
     ///
     /// The server must allow it with `TICKETING_LONG_HOLDS`; otherwise the acquire fails with

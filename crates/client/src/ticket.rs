@@ -71,7 +71,7 @@ macro_rules! ticket_methods {
             /// the time moves earlier by as much. So ask for it again instead of keeping it.
             ///
             /// In a [long hold](crate::AcquireOptions::hold_max) it moves later with each confirmed
-            /// restart, and to the present if the lock is lost. Once it has passed, it stays so.
+            /// renewal, and to the present if the lock is lost. Once it has passed, it stays so.
             ///
             /// [`lease_end`](Self::lease_end) waits for this time.
             pub fn valid_before(&self) -> Instant {
