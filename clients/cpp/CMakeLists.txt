@@ -52,6 +52,7 @@ if(TICKETING_CPP_TESTS)
   add_executable(cpp-tests tests/broker_test.cpp tests/dev_test.cpp)
   target_link_libraries(cpp-tests PRIVATE ticketing-cpp GTest::gtest_main)
   target_compile_options(cpp-tests PRIVATE ${CPP_WARNINGS})
+  target_compile_definitions(cpp-tests PRIVATE VECTORS="${CMAKE_CURRENT_SOURCE_DIR}/../../vectors")
   # The driver uses C++17. The tests use what C++20 adds to the header.
   set_target_properties(cpp-tests PROPERTIES CXX_STANDARD 20)
   enable_testing()

@@ -57,6 +57,21 @@ ticketing_status ticketing_kind(ticketing_status status) {
 
 int ticketing_rejection_code(ticketing_status status) { return (int)((unsigned)status >> 8); }
 
+int ticketing_is_retryable(ticketing_status status) {
+    switch (ticketing_kind(status)) {
+    case TICKETING_ERROR_TIMEOUT:
+    case TICKETING_ERROR_BUSY:
+    case TICKETING_ERROR_CLIENT_CAPACITY:
+    case TICKETING_ERROR_NOT_CONNECTED:
+    case TICKETING_ERROR_NO_LEADER:
+    case TICKETING_ERROR_INSUFFICIENT_LEASE:
+    case TICKETING_ERROR_INDETERMINATE:
+        return 1;
+    default:
+        return 0;
+    }
+}
+
 const char *ticketing_status_name(ticketing_status status) {
     size_t kind = ticketing_kind(status);
     return kind < sizeof STATUSES / sizeof *STATUSES ? STATUSES[kind].name : "Unknown";

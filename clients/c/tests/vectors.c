@@ -129,6 +129,15 @@ static int check_proof(void) {
     return protocol_prove(hello, &identity, token, token_size, proof) && memcmp(proof, wanted, PROOF_SIZE) == 0;
 }
 
+static int check_retryable(void) {
+    for (unsigned kind = 0; kind < TICKETING_STATUS_MASK; kind++) {
+        if (strcmp(ticketing_status_name((ticketing_status)kind), words[1]) == 0) {
+            return ticketing_is_retryable((ticketing_status)kind) == (int)number(2);
+        }
+    }
+    return 0;
+}
+
 static int check(void) {
     uint8_t bytes[BYTES_SIZE_MAX];
     const char *what = words[0];
@@ -149,6 +158,9 @@ static int check(void) {
     }
     if (strcmp(what, "hello") == 0) {
         return check_hello();
+    }
+    if (strcmp(what, "retryable") == 0) {
+        return check_retryable();
     }
     return strcmp(what, "proof") == 0 && check_proof();
 }

@@ -50,6 +50,10 @@ def main():
         assert len(topic["cases"]) == topic["case_count"], path
         lines += [text for text in map(line, topic["cases"]) if text is not None]
     assert len(lines) > 300, len(lines)
+    errors = json.loads(pathlib.Path(folder, "inputs/errors.json").read_text())
+    # Only C has these statuses.
+    errors += [{"error": name, "retryable": False} for name in ("Ok", "NotHeld", "Resources")]
+    lines += [f"retryable {case['error']} {int(case['retryable'])}" for case in errors]
     result = subprocess.run([checker, str(len(lines))], input="\n".join(lines) + "\n", text=True)
     sys.exit(result.returncode)
 

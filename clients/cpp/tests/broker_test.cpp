@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstring>
+#include <fstream>
 #include <future>
 #include <string>
 #include <thread>
@@ -431,6 +432,23 @@ TEST_F(BrokerTest, ClosedAndUnreachableBrokersThrow) {
         EXPECT_STREQ(failure.what(),
                      "no server could be reached: 127.0.0.1:1: connection refused; check that the server is running");
     }
+}
+
+TEST(Errors, AreRetryableAsTheVectorsSay) {
+    std::ifstream file(VECTORS "/inputs/errors.json");
+    const std::string cases{std::istreambuf_iterator<char>(file), {}};
+    long count = 0;
+    for (int kind = TICKETING_ERROR_INVALID_INPUT; kind <= TICKETING_ERROR_HOLD_REFUSED; ++kind) {
+        // Neither is an Error in C++.
+        if (kind != TICKETING_ERROR_RESOURCES && kind != TICKETING_NOT_HELD) {
+            const ticketing::Error error(static_cast<ticketing_status>(kind), "");
+            const std::string answer = error.retryable() ? "true" : "false";
+            const std::string fields = '"' + std::string(error.name()) + R"(","retryable":)" + answer;
+            EXPECT_NE(cases.find(fields), std::string::npos) << fields;
+            ++count;
+        }
+    }
+    EXPECT_EQ(count, std::count(cases.begin(), cases.end(), '{'));
 }
 
 } // namespace

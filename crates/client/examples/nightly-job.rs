@@ -5,7 +5,8 @@
 
 use std::time::Duration;
 use std::{env, fs, io};
-use ticketing_client::{AcquireOptions, Broker, Error};
+use ticketing_client::{AcquireOptions, Broker};
+use tokio::time::sleep;
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -21,8 +22,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let ticket = loop {
         match broker.acquire("nightly-report", options).await {
             Ok(ticket) => break ticket,
-            // Another machine runs the job. If it fails, its lock ends with the lease.
-            Err(Error::Timeout) => {}
+            // Another machine runs the job, or the server is away. If that machine fails, its lock
+            // ends with the lease.
+            Err(error) if error.is_retryable() => sleep(Duration::from_secs(1)).await,
             Err(error) => return Err(error.into()),
         }
     };

@@ -5,7 +5,7 @@ use ticketing_wire_codec::ErrorCode;
 
 /// Why a call failed, and whether the lock is held.
 ///
-/// [`Error::name`] suits metrics.
+/// [`Error::is_retryable`] says whether to try again, and [`Error::name`] suits metrics.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -140,6 +140,31 @@ impl Error {
         }
     }
 
+    /// Whether the work has not begun, and another acquire is safe and may succeed.
+    ///
+    /// This includes [`Error::Indeterminate`]: at worst, the next attempt queues behind the unknown
+    /// lock. It excludes [`Error::LeaseEnded`], because that work has run. Some of these errors
+    /// come at once, so pause between attempts.
+    pub const fn is_retryable(&self) -> bool {
+        match self {
+            Self::Busy
+            | Self::ClientCapacity
+            | Self::Indeterminate
+            | Self::InsufficientLease
+            | Self::NoLeader
+            | Self::NotConnected { .. }
+            | Self::Timeout => true,
+            Self::Cancelled
+            | Self::Closed
+            | Self::HoldRefused
+            | Self::InvalidInput { .. }
+            | Self::LeaseEnded
+            | Self::Rejected(_)
+            | Self::ReleaseUnconfirmed
+            | Self::Unauthorized => false,
+        }
+    }
+
     pub(crate) fn invalid(problem: impl Into<String>) -> Self {
         Self::InvalidInput { problem: problem.into() }
     }
@@ -159,6 +184,35 @@ fn rejection(code: &ErrorCode, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn errors_are_retryable_as_the_vectors_say() {
+        let errors = [
+            Error::Busy,
+            Error::Cancelled,
+            Error::ClientCapacity,
+            Error::Closed,
+            Error::HoldRefused,
+            Error::Indeterminate,
+            Error::InsufficientLease,
+            Error::invalid("a key"),
+            Error::LeaseEnded,
+            Error::NoLeader,
+            Error::NotConnected { reason: "refused".into() },
+            Error::Rejected(ErrorCode::BadKey),
+            Error::ReleaseUnconfirmed,
+            Error::Timeout,
+            Error::Unauthorized,
+        ];
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../vectors/inputs/errors.json");
+        let text = std::fs::read_to_string(path).expect("the vectors");
+        let cases: Vec<serde_json::Value> = serde_json::from_str(&text).expect("JSON");
+        assert_eq!(cases.len(), errors.len());
+        for error in errors {
+            let case = cases.iter().find(|case| case["error"] == error.name()).expect("a case");
+            assert_eq!(case["retryable"], error.is_retryable(), "{case}");
+        }
+    }
 
     #[test]
     fn a_refused_key_is_blamed_on_the_rights_and_other_values_on_the_version() {
