@@ -7,6 +7,7 @@
 
 #include "acquire.h"
 #include "clock.h"
+#include "entry.h"
 #include "events.h"
 #include "failure.h"
 #include "grants.h"
@@ -457,7 +458,8 @@ ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *li
     acquire->callback = callback;
     acquire->context = context;
     acquire->completion.is_wake_up = is_wake_up;
-    pthread_mutex_lock(&broker->lock);
+    entry entry;
+    entry_begin(&entry, broker);
     status = enlist(broker, acquire);
     if (status == TICKETING_OK) {
         if (operation != NULL) {
@@ -466,7 +468,7 @@ ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *li
         start_attempt(acquire, now);
         loop_send(broker, is_wake_up);
     }
-    pthread_mutex_unlock(&broker->lock);
+    entry_end(&entry);
     if (status != TICKETING_OK) {
         events_refused(broker, keys, status);
         drop(acquire);
@@ -490,9 +492,10 @@ void ticketing_operation_cancel(ticketing_operation *operation) {
     if (broker_is_inherited(operation->broker)) {
         return;
     }
-    pthread_mutex_lock(&operation->broker->lock);
+    entry entry;
+    entry_begin(&entry, operation->broker);
     give_up(operation, TICKETING_ERROR_CANCELLED, TICKETING_ERROR_CANCELLED);
-    pthread_mutex_unlock(&operation->broker->lock);
+    entry_end(&entry);
 }
 
 void ticketing_operation_free(ticketing_operation *operation) {

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "entry.h"
+
 const char *failure_of_errno(int error) {
     switch (error) {
     case ECONNREFUSED:
@@ -137,7 +139,8 @@ void ticketing_broker_failure(ticketing_broker *broker, char *text, size_t size)
         return;
     }
     text[0] = 0;
-    pthread_mutex_lock(&broker->lock);
+    entry entry;
+    entry_begin(&entry, broker);
     describe(broker, text, size);
-    pthread_mutex_unlock(&broker->lock);
+    entry_end(&entry);
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "entry.h"
 #include "loop.h"
 
 struct lease_watch {
@@ -80,7 +81,8 @@ ticketing_status ticketing_ticket_on_lease_end(ticketing_ticket *ticket, ticketi
     watch->callback = callback;
     watch->context = context;
     timer_init(&watch->timer, timer_is_due, watch);
-    pthread_mutex_lock(&broker->lock);
+    entry entry;
+    entry_begin(&entry, broker);
     if (ticket->is_over || ticket->release.is_running) {
         status = TICKETING_NOT_HELD;
     } else if (broker->is_closed) {
@@ -91,7 +93,7 @@ ticketing_status ticketing_ticket_on_lease_end(ticketing_ticket *ticket, ticketi
         look_again(watch, ticket_valid_before(ticket));
         loop_wake(broker);
     }
-    pthread_mutex_unlock(&broker->lock);
+    entry_end(&entry);
     if (status != TICKETING_OK) {
         free(watch);
     }

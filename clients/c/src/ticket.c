@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "clock.h"
+#include "entry.h"
 #include "events.h"
 #include "lease.h"
 #include "loop.h"
@@ -73,14 +74,13 @@ int64_t ticket_valid_before(const ticketing_ticket *ticket) {
 /* A long hold is read with the lock, so that no answer revives a lease whose end the program has seen. */
 static int64_t time_left(const ticketing_ticket *ticket) {
     ticketing_broker *broker = ticket->release.broker;
-    int is_guarded = ticket->hold != NULL && !broker_is_inherited(broker);
-    if (is_guarded) {
-        pthread_mutex_lock(&broker->lock);
+    if (ticket->hold == NULL || broker_is_inherited(broker)) {
+        return ticket_valid_before(ticket) - clock_now();
     }
+    entry entry;
+    entry_begin(&entry, broker);
     int64_t left = ticket_valid_before(ticket) - clock_now();
-    if (is_guarded) {
-        pthread_mutex_unlock(&broker->lock);
-    }
+    entry_end(&entry);
     return left;
 }
 
@@ -116,7 +116,8 @@ ticketing_status ticket_release(ticketing_ticket *ticket, release_call *call) {
     if (__atomic_load_n(&ticket->is_over, __ATOMIC_ACQUIRE)) {
         return TICKETING_NOT_HELD;
     }
-    pthread_mutex_lock(&broker->lock);
+    entry entry;
+    entry_begin(&entry, broker);
     if (ticket->is_over) {
         status = TICKETING_NOT_HELD;
     } else if (broker->is_closed) {
@@ -128,7 +129,7 @@ ticketing_status ticket_release(ticketing_ticket *ticket, release_call *call) {
         }
         run(ticket, call != NULL && call->completion.is_wake_up);
     }
-    pthread_mutex_unlock(&broker->lock);
+    entry_end(&entry);
     return status;
 }
 

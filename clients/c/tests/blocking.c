@@ -1,14 +1,16 @@
-/* Tests of who sends the request of a blocking call, and of when the loop is woken. */
+/* Tests of who sends the request of a blocking call, of when the loop is woken, and of callers that are held up. */
 #include <errno.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "clocks.h"
 #include "loop.h"
-#include "peers.h"
 
 /* A timer may wake the loop just before a call, which then leaves its request to the loop. */
 #define TRY_COUNT_MAX 20
 #define LOOK_COUNT_MAX 20000
+#define BOUND_SECONDS 3600
 
 /* A blocking call on a thread of its own: the release of its ticket, or an acquire if it has none. */
 typedef struct caller {
@@ -24,6 +26,16 @@ typedef struct caller {
 
 static _Thread_local caller *this_caller;
 
+/* What happens to a caller on the way back from a system call, or NULL. */
+static void (*interruption)(void);
+
+static ssize_t returning(ssize_t result) {
+    if (this_caller != NULL && interruption != NULL) {
+        interruption();
+    }
+    return result;
+}
+
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names.
 ssize_t __real_send(int fd, const void *bytes, size_t size, int flags);
 ssize_t __wrap_send(int fd, const void *bytes, size_t size, int flags);
@@ -32,7 +44,7 @@ ssize_t __wrap_send(int fd, const void *bytes, size_t size, int flags) {
         errno = this_caller->error;
         return -1;
     }
-    return __real_send(fd, bytes, size, flags);
+    return returning(__real_send(fd, bytes, size, flags));
 }
 
 ssize_t __real_write(int fd, const void *bytes, size_t size);
@@ -41,7 +53,7 @@ ssize_t __wrap_write(int fd, const void *bytes, size_t size) {
     if (this_caller != NULL) {
         this_caller->wake_count++;
     }
-    return __real_write(fd, bytes, size);
+    return returning(__real_write(fd, bytes, size));
 }
 // NOLINTEND(bugprone-reserved-identifier)
 
@@ -192,6 +204,106 @@ static void the_loop_sleeps_after_a_wake_up_that_it_has_missed(void **state) {
     end(&pair);
 }
 
+static int reset_interruption(void **state) {
+    interruption = NULL;
+    return reset_clocks(state);
+}
+
+static enum { HANDLER_IDLE, HANDLER_STOPPED, HANDLER_ENDED } handler_state;
+
+/* Stays until the test lets it go, or gives up. */
+static void stop_in_handler(int number) {
+    (void)number;
+    __atomic_store_n(&handler_state, HANDLER_STOPPED, __ATOMIC_SEQ_CST);
+    for (int look = 0; look < LOOK_COUNT_MAX && __atomic_load_n(&handler_state, __ATOMIC_SEQ_CST) == HANDLER_STOPPED;
+         look++) {
+        poll(NULL, 0, 1);
+    }
+    __atomic_store_n(&handler_state, HANDLER_ENDED, __ATOMIC_SEQ_CST);
+}
+
+static void raise_signal(void) { pthread_kill(pthread_self(), SIGUSR1); }
+
+static void *run_hold(void *context) {
+    caller *caller = context;
+    caller->status = ticketing_hold(caller->broker, "k", &TIMES, BOUND_SECONDS, &caller->ticket);
+    return NULL;
+}
+
+/* Answers the next request of this kind with a reply of the same kind, and probes before it. */
+static void confirm(pair *pair, char op) {
+    received request;
+    do {
+        request = next_request(pair);
+        reply_to(pair, &request, request.op);
+    } while (request.key[0] == 0);
+    assert_int_equal(request.op, op);
+}
+
+/* The caller releases this ticket, or acquires if there is none. Returns the ticket. */
+static ticketing_ticket *stop_caller_until_renewal(pair *pair, ticketing_ticket *ticket) {
+    caller caller;
+    handler_state = HANDLER_IDLE;
+    received request = begin(pair, &caller, ticket, 0);
+    for (int look = 0; look < LOOK_COUNT_MAX && __atomic_load_n(&handler_state, __ATOMIC_SEQ_CST) == HANDLER_IDLE;
+         look++) {
+        poll(NULL, 0, 1);
+    }
+    reply_to(pair, &request, request.op);
+    skip_time(pair, MS(1000) * TIMES.lease_seconds / 3);
+    confirm(pair, 'G');
+    assert_int_equal(__atomic_exchange_n(&handler_state, HANDLER_ENDED, __ATOMIC_SEQ_CST), HANDLER_STOPPED);
+    pthread_join(caller.thread, NULL);
+    assert_int_equal(caller.status, TICKETING_OK);
+    return caller.ticket;
+}
+
+static void a_caller_in_a_signal_handler_holds_up_no_renewal(void **state) {
+    (void)state;
+    pair pair = connect_pair();
+    caller holder = {.broker = pair.broker};
+    assert_int_equal(pthread_create(&holder.thread, NULL, run_hold, &holder), 0);
+    confirm(&pair, 'A');
+    confirm(&pair, 'G');
+    pthread_join(holder.thread, NULL);
+    assert_int_equal(holder.status, TICKETING_OK);
+
+    const struct sigaction action = {.sa_handler = stop_in_handler};
+    assert_int_equal(sigaction(SIGUSR1, &action, NULL), 0);
+    interruption = raise_signal;
+    ticketing_ticket *ticket = stop_caller_until_renewal(&pair, NULL);
+    ticketing_ticket_free(stop_caller_until_renewal(&pair, ticket));
+
+    assert_int_equal(ticketing_ticket_check_lease(holder.ticket), TICKETING_OK);
+    ticketing_ticket_free(holder.ticket);
+    confirm(&pair, 'R');
+    end(&pair);
+}
+
+/* Long enough for a second attempt of a release, and for its connection to count as silent. */
+static void deschedule_sender(void) {
+    if (this_caller->send_count > 0) {
+        poll(NULL, 0, (int)((SILENCE_MAX + 2 * SUSPICION_TIME) / MS(1)));
+    }
+}
+
+static void a_caller_that_is_descheduled_as_it_sends_gets_its_answer(void **state) {
+    (void)state;
+    pair pair = connect_pair();
+    caller caller = {0};
+    interruption = deschedule_sender;
+    for (int tries = 0; tries < TRY_COUNT_MAX && caller.send_count == 0; tries++) {
+        received request = begin(&pair, &caller, granted(&pair), 0);
+        answer(&pair, &caller, &request, 'R', TICKETING_OK);
+        ticketing_ticket_free(caller.ticket);
+    }
+    assert_int_equal(caller.send_count, 1);
+    for (size_t peer = 0; peer < PEER_COUNT; peer++) {
+        assert_int_equal(poll(&pair.peers[peer], 1, 0), 0);
+    }
+    end(&pair);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lone_caller_sends_its_requests_and_lets_the_loop_sleep),
@@ -200,6 +312,8 @@ int main(void) {
         cmocka_unit_test(the_loop_sends_what_a_full_socket_has_left),
         cmocka_unit_test(an_acquire_is_withdrawn_if_its_caller_fails_to_send_it),
         cmocka_unit_test(the_loop_sleeps_after_a_wake_up_that_it_has_missed),
+        cmocka_unit_test_teardown(a_caller_in_a_signal_handler_holds_up_no_renewal, reset_interruption),
+        cmocka_unit_test_teardown(a_caller_that_is_descheduled_as_it_sends_gets_its_answer, reset_interruption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
