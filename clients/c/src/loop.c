@@ -49,8 +49,8 @@ static int send_directly(ticketing_broker *broker) {
 void loop_send(ticketing_broker *broker, int will_block) {
     /* Several calls leave it to the loop, so that they share a write. */
     int is_alone = broker->is_waiting && broker->pending_count + broker->unfinished_count == 1;
-    /* OpenSSL would clear the queue of errors of the program's thread. */
-    if (!will_block || !is_alone || broker->tls_context != NULL || !send_directly(broker)) {
+    if (!will_block || !is_alone || (broker->tls_context != NULL && tls_thread_has_errors()) ||
+        !send_directly(broker)) {
         loop_wake(broker);
     }
 }

@@ -116,7 +116,10 @@ int tls_read(tls *tls, buffer *into) {
         if (room == NULL) {
             return -1;
         }
-        ERR_clear_error();
+        /* SSL_get_error needs an empty queue. Looking costs much less than clearing. */
+        if (tls_thread_has_errors()) {
+            ERR_clear_error();
+        }
         int count = SSL_read(tls->ssl, room, READ_SIZE);
         if (count > 0) {
             buffer_grown(into, (size_t)count);
@@ -134,10 +137,15 @@ int tls_read(tls *tls, buffer *into) {
     }
 }
 
+int tls_thread_has_errors(void) { return ERR_peek_error() != 0; }
+
 int tls_write(tls *tls, const uint8_t *bytes, size_t size) {
-    ERR_clear_error();
     /* A memory buffer accepts all bytes at once. */
-    return size == 0 || SSL_write(tls->ssl, bytes, (int)size) == (int)size;
+    if (size == 0 || SSL_write(tls->ssl, bytes, (int)size) == (int)size) {
+        return 1;
+    }
+    ERR_clear_error();
+    return 0;
 }
 
 int tls_drain(tls *tls, buffer *into) {

@@ -27,7 +27,9 @@ const char *tls_failure(const tls *tls);
 int tls_feed(tls *tls, const uint8_t *bytes, size_t size);
 /* Appends decrypted bytes. Returns 1 if the connection is open, 0 if the peer has closed it, -1 if it failed. */
 int tls_read(tls *tls, buffer *into);
-/* Encrypts bytes. Returns 0 on failure. */
+/* Whether this thread has errors in OpenSSL's queue. They are the program's, and tls_write may discard them. */
+int tls_thread_has_errors(void);
+/* Encrypts bytes. Returns 0 on failure, and leaves no error in the thread's queue. */
 int tls_write(tls *tls, const uint8_t *bytes, size_t size);
 /* Moves encrypted bytes to the buffer for the socket. Returns 0 if out of memory. */
 int tls_drain(tls *tls, buffer *into);

@@ -1,11 +1,13 @@
 /* Tests of who sends the request of a blocking call, of when the loop is woken, and of callers that are held up. */
 #include <errno.h>
+#include <openssl/err.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "clocks.h"
 #include "loop.h"
+#include "ticketing/testing.h"
 
 /* A timer may wake the loop just before a call, which then leaves its request to the loop. */
 #define TRY_COUNT_MAX 20
@@ -304,6 +306,38 @@ static void a_caller_that_is_descheduled_as_it_sends_gets_its_answer(void **stat
     end(&pair);
 }
 
+/* Takes and releases a lock on this thread. Returns whether it has sent a request itself. */
+static int sends_itself(ticketing_broker *broker) {
+    caller caller = {.broker = broker};
+    for (int step = 0; step < 2; step++) {
+        wait_until_the_loop_sleeps(broker);
+        run(&caller);
+        assert_int_equal(caller.status, TICKETING_OK);
+    }
+    ticketing_ticket_free(caller.ticket);
+    return caller.send_count > 0;
+}
+
+static void a_lone_caller_sends_over_tls_unless_its_thread_has_errors_of_openssl(void **state) {
+    (void)state;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    assert_non_null(server);
+    ticketing_broker *broker = ticketing_test_server_broker(server);
+    int is_direct = 0;
+    for (int tries = 0; tries < TRY_COUNT_MAX && !is_direct; tries++) {
+        is_direct = sends_itself(broker);
+    }
+    assert_true(is_direct);
+    assert_int_equal(ERR_peek_error(), 0);
+
+    assert_null(BIO_new_file("", "r"));
+    unsigned long error = ERR_peek_error();
+    assert_false(sends_itself(broker));
+    assert_int_equal(ERR_peek_error(), error);
+    ERR_clear_error();
+    ticketing_test_server_stop(server);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lone_caller_sends_its_requests_and_lets_the_loop_sleep),
@@ -314,6 +348,7 @@ int main(void) {
         cmocka_unit_test(the_loop_sleeps_after_a_wake_up_that_it_has_missed),
         cmocka_unit_test_teardown(a_caller_in_a_signal_handler_holds_up_no_renewal, reset_interruption),
         cmocka_unit_test_teardown(a_caller_that_is_descheduled_as_it_sends_gets_its_answer, reset_interruption),
+        cmocka_unit_test(a_lone_caller_sends_over_tls_unless_its_thread_has_errors_of_openssl),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
