@@ -276,7 +276,7 @@ impl BrokerBuilder {
         };
         let again = connect.clone();
         let stand_in = StandIn::of(&runtime, move |other| again(Listener::default(), None, other));
-        Broker::new(Anchor { shared: connect(self.listener.clone(), stand_in, runtime) })
+        Broker::new(Anchor { shared: connect(self.listener.clone(), Some(stand_in), runtime) })
     }
 
     /// Returns all settings, after the checks that need no file.

@@ -1,4 +1,4 @@
-//! Renews long holds while the program blocks its runtime's only thread.
+//! Renews long holds while the program blocks all worker threads of its runtime.
 //!
 //! A renewal takes several turns of the runtime, so work that yields every few seconds is enough
 //! to starve it. The stand-in is a thread that watches the holds of one broker. It opens
@@ -30,18 +30,15 @@ struct Spare {
 }
 
 impl StandIn {
-    /// Returns `None` for a runtime with several threads. `connect` opens the broker's connections
-    /// once more, in another runtime.
+    /// `connect` opens the broker's connections once more, in another runtime.
     pub(crate) fn of(
         runtime: &Handle,
         connect: impl Fn(Handle) -> Arc<Shared> + Send + Sync + 'static,
-    ) -> Option<Watcher> {
-        (runtime.metrics().num_workers() == 1).then(|| {
-            let (watched, connect) = (runtime.clone(), Box::new(connect));
-            let spare = Arc::new(Spare { watched, connect, connections: OnceLock::new() });
-            let stand_in = Self { spare, holds: OnceLock::new() };
-            Box::new(move |watched, stage| stand_in.watch(watched, stage)) as Watcher
-        })
+    ) -> Watcher {
+        let (watched, connect) = (runtime.clone(), Box::new(connect));
+        let spare = Arc::new(Spare { watched, connect, connections: OnceLock::new() });
+        let stand_in = Self { spare, holds: OnceLock::new() };
+        Box::new(move |watched, stage| stand_in.watch(watched, stage))
     }
 
     /// Watches a hold until it stops. If no thread can be had, only the runtime renews it.

@@ -1,9 +1,9 @@
-//! Programs whose time is odd: work that blocks the runtime's only thread, and tests that pause
+//! Programs whose time is odd: work that blocks the threads of the runtime, and tests that pause
 //! Tokio's clock.
 
 use std::net::{SocketAddr, TcpListener};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Barrier};
 use std::thread;
 use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, Error, ReleaseOutcome};
@@ -121,6 +121,42 @@ async fn blocking_work_sees_that_its_hold_is_lost() {
         thread::sleep(DELAY);
     }
     assert!(ticket.valid_before() < lease_end);
+}
+
+/// Takes a long hold, and then occupies this many worker threads of two for longer than the lease.
+/// The pool for blocking work has no free thread at any time.
+fn hold_while_threads_are_occupied(worker_count: usize) {
+    let server = Server::start();
+    let mut builder = Builder::new_multi_thread();
+    let runtime = builder.worker_threads(2).max_blocking_threads(1).enable_all().build();
+    let runtime = runtime.expect("a runtime");
+    let (_keep_pool_busy, end) = std::sync::mpsc::channel::<()>();
+    runtime.spawn_blocking(move || end.recv());
+    // The name needs a lookup, which Tokio itself would give to that pool.
+    let builder = Broker::builder().address(format!("localhost:{}", server.address.port()));
+    let ticket = runtime.block_on(async { builder.build()?.acquire("k", long()).await });
+    let ticket = ticket.expect("granted");
+    let meeting = Arc::new(Barrier::new(worker_count + 1));
+    for _ in 0..worker_count {
+        let meeting = Arc::clone(&meeting);
+        runtime.spawn(async move { (meeting.wait(), meeting.wait()) });
+    }
+    meeting.wait();
+    thread::sleep(LEASE + STEP);
+    let remaining = ticket.remaining();
+    meeting.wait();
+    assert!(!remaining.is_zero());
+    assert_eq!(runtime.block_on(ticket.release()), Ok(ReleaseOutcome::Released));
+}
+
+#[test]
+fn calls_and_renewals_need_no_thread_of_the_blocking_pool() {
+    hold_while_threads_are_occupied(0);
+}
+
+#[test]
+fn a_hold_goes_on_while_work_blocks_all_worker_threads() {
+    hold_while_threads_are_occupied(2);
 }
 
 #[test]

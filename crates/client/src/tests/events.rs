@@ -92,3 +92,20 @@ async fn work_that_outlives_its_lease_is_reported() {
     let opcodes: Vec<u8> = requests.iter().map(|request| request.kind.opcode()).collect();
     assert_eq!(opcodes, *b"ARARAR");
 }
+
+#[tokio::test(start_paused = true)]
+async fn work_in_time_succeeds_if_its_repeated_release_finds_the_key_free() {
+    let (broker, mut network) = single();
+    let mut peer = network.accept().await;
+    let call = acquiring(&broker, "k", options(5, 30));
+    let acquire = peer.request().await;
+    peer.reply(acquire.granted(1)).await;
+    let work = tokio::spawn(granted(call).await.hold_while(async { Ok::<u8, Error>(7) }));
+    // The first attempt has freed the key, and its answer is lost.
+    peer.request().await;
+    drop(peer);
+    let mut peer = network.accept().await;
+    let request_id = peer.request().await.id;
+    peer.reply(Reply::NotHeld { request_id }).await;
+    assert_eq!(ended(work).await, Ok(7));
+}
