@@ -71,6 +71,8 @@ pub(crate) struct Session {
     waiting: VecDeque<Arc<Call>>,
     /// Whether the task has yielded to collect more requests for the next write.
     has_yielded: bool,
+    /// Whether several requests were unanswered after the last one was encoded.
+    has_many_callers: bool,
     unanswered: IdMap<SentRequest>,
     /// The notes without an answer, with their offsets in the output stream.
     notes: IdMap<u64>,
@@ -105,6 +107,7 @@ impl Session {
             taken: Vec::with_capacity(TAKE_COUNT_MAX),
             waiting: VecDeque::new(),
             has_yielded: false,
+            has_many_callers: false,
             unanswered: HashMap::default(),
             notes: HashMap::default(),
             request_id_last: 0,
@@ -143,8 +146,9 @@ impl Session {
             // Read first: if the server has closed the connection, queued requests stay unsent.
             let has_read = self.read(stream, cx)?;
             let has_received = self.receive(cx)?;
-            if has_received && !self.has_yielded {
-                // Let other tasks run first, so that their requests share the write.
+            if has_received && self.has_many_callers && !self.has_yielded {
+                // Let other tasks run first, so that their requests share the write. A lone caller
+                // would only pay for it, because Tokio wakes another thread when a task yields.
                 self.has_yielded = true;
                 cx.waker().wake_by_ref();
                 break;
@@ -339,6 +343,7 @@ impl Session {
         {
             self.send(call, now);
         }
+        self.has_many_callers = self.unanswered.len() > 1;
         if !self.waiting.is_empty() {
             self.sweep_at = earlier(self.sweep_at, now.at + PROBE_PERIOD);
         }

@@ -1,4 +1,4 @@
-//! A session whose socket fails.
+//! When a session writes, and what happens if its socket fails.
 
 use crate::call::{Call, Operation, Outcome};
 use crate::clock;
@@ -12,7 +12,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use ticketing_wire_codec::ReplyRules;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -52,8 +52,7 @@ impl AsyncWrite for Failing {
     }
 }
 
-/// Returns the outcome of a call if writing fails after `size` bytes.
-async fn outcome(size: usize, is_failed_write_unsent: bool) -> Outcome {
+fn open(is_failed_write_unsent: bool) -> (Arc<Shared>, Session) {
     let (pool, listener) = (Pool::new(vec!["here".into()]), Listener::default());
     let shared = Shared::new(Domain::Single, pool, 1, listener, None, Handle::current());
     let shared = Arc::new(shared);
@@ -62,12 +61,23 @@ async fn outcome(size: usize, is_failed_write_unsent: bool) -> Outcome {
     shared.pool.connected(0, sender, nonce).expect("no slot");
     let rules = ReplyRules::Single;
     let options = SessionOptions { lane: 0, nonce, rules, is_failed_write_unsent };
-    let mut session = Session::new(options, Arc::clone(&shared), requests);
+    let session = Session::new(options, Arc::clone(&shared), requests);
+    (shared, session)
+}
+
+fn submit(shared: &Shared) -> Arc<Call> {
     let operation = Operation::Acquire { is_immediate: false, lease_seconds: 30 };
     let keys = Keys::one(b"k").expect("a key");
     let deadline = clock::now() + Duration::from_secs(5);
     let call = Arc::new(Call::new(keys, operation, deadline, None));
     assert!(shared.pool.submit_acquire(&call));
+    call
+}
+
+/// Returns the outcome of a call if writing fails after `size` bytes.
+async fn outcome(size: usize, is_failed_write_unsent: bool) -> Outcome {
+    let (shared, mut session) = open(is_failed_write_unsent);
+    let call = submit(&shared);
     let mut stream = Failing(size);
     let reason = poll_fn(|cx| session.poll_serve(&mut stream, cx)).await;
     assert!(reason.contains("connection lost"), "{reason}");
@@ -82,4 +92,22 @@ async fn a_request_is_unsent_after_a_failed_write_only_on_plain_sockets() {
     assert_eq!(outcome(0, false).await, Outcome::Unanswered);
     assert_eq!(outcome(1, true).await, Outcome::Unanswered);
     assert_eq!(outcome(1, false).await, Outcome::Unanswered);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_session_waits_for_more_requests_only_if_it_has_many_callers() {
+    let (shared, mut session) = open(true);
+    let mut stream = Failing(usize::MAX);
+    let mut writes = || {
+        let (room, mut cx) = (stream.0, Context::from_waker(Waker::noop()));
+        assert!(session.poll_serve(&mut stream, &mut cx).is_pending());
+        stream.0 < room
+    };
+    for _ in 0..2 {
+        submit(&shared);
+        assert!(writes());
+    }
+    submit(&shared);
+    assert!(!writes(), "two requests are unanswered, so more may follow");
+    assert!(writes());
 }
