@@ -5,23 +5,32 @@ set -euo pipefail
 cd "$(dirname "$0")"
 . ../../.ci/lib/install.sh
 clients="$PWD/../../clients"
-hiredis="$CI_TOOLS/hiredis"
+hiredis="$CI_TOOLS/hiredis-source"
 if [ "$*" = lint ]; then
   for folder in */; do ./peer.sh lint "${folder%/}"; done
   exit
 fi
-usage="usage: peer.sh build LANGUAGE | lint [LANGUAGE] | run LANGUAGE PORT"
+usage="usage: peer.sh build LANGUAGE | lint [LANGUAGE] | run LANGUAGE PORT [CA_FILE]"
 : "${2:?$usage}"
 cd "${2%-blocking}"
 
+# hiredis_source VERSION: unpacks hiredis from the source of its makers' Python binding. The builds of Debian 12 and conda-forge have no TLS.
+hiredis_source() {
+  is_complete "$hiredis" "$1" && return
+  rm -rf "$hiredis"
+  python3 -m pip download --quiet --disable-pip-version-check --no-deps --no-binary hiredis --dest "$hiredis" "hiredis==$1"
+  tar --extract --file "$hiredis/hiredis-$1.tar.gz" --directory "$hiredis" --strip-components 2 "hiredis-$1/vendor/hiredis"
+  (cd "$hiredis" && cc -O3 -c hiredis/{alloc,async,hiredis,net,read,sds,ssl}.c)
+  echo "$1" >"$hiredis/complete"
+}
+
 case "$1 $2" in
   "build c")
-    conda_forge hiredis libhiredis=1.3.0
-    cc -O2 -Wall -Wextra -Werror -pthread -isystem "$hiredis/include" -o peer peer.c \
-      -L"$hiredis/lib" -Wl,-rpath,"$hiredis/lib" -lhiredis
+    hiredis_source 3.5.0 # It has hiredis 1.5.0.
+    cc -O2 -Wall -Wextra -Werror -pthread -isystem "$hiredis" -o peer peer.c "$hiredis"/*.o -lssl -lcrypto
     ;;
   "lint c") clang-format --style="file:$clients/c/.clang-format" --dry-run --Werror peer.c ;;
-  "run c" | "run go") exec ./peer "$3" ;;
+  "run c" | "run go") exec ./peer "${@:3}" ;;
 
   "build go") go build -o peer . ;;
   "lint go")
@@ -38,14 +47,14 @@ case "$1 $2" in
     java -cp "$CI_TOOLS/java/checkstyle/*" com.puppycrawl.tools.checkstyle.Main \
       -c "$clients/java/linters/checkstyle.xml" Peer.java
     ;;
-  "run java") exec java -cp "target:$(cat target/class-path)" peer.Peer "$3" ;;
+  "run java") exec java -cp "target:$(cat target/class-path)" peer.Peer "${@:3}" ;;
 
   "build javascript") [ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --loglevel=error ;;
   "lint javascript")
     "$clients/javascript/scripts/prepare.sh"
     "$clients/javascript/node_modules/.bin/prettier" --print-width 120 --check peer.mjs
     ;;
-  "run javascript") exec node peer.mjs "$3" ;;
+  "run javascript") exec node peer.mjs "${@:3}" ;;
 
   "build python" | "build python-blocking") pypi redis-py redis==8.1.0 hiredis==3.5.0 ;;
   "lint python")
@@ -53,11 +62,11 @@ case "$1 $2" in
     "$CI_TOOLS/python/bin/ruff" format --no-cache --check --config "$clients/python/pyproject.toml" .
     "$CI_TOOLS/python/bin/mypy" --strict --cache-dir /dev/null --python-executable "$CI_TOOLS/redis-py/bin/python" peer.py
     ;;
-  "run python" | "run python-blocking") exec "$CI_TOOLS/redis-py/bin/python" peer.py "$3" "$2" ;;
+  "run python" | "run python-blocking") exec "$CI_TOOLS/redis-py/bin/python" peer.py "$2" "${@:3}" ;;
 
   "build ruby") debian ruby-redis ;;
   "lint ruby") rubocop --cache false --config "$clients/ruby/.rubocop.yml" peer.rb ;;
-  "run ruby") exec ruby peer.rb "$3" ;;
+  "run ruby") exec ruby peer.rb "${@:3}" ;;
 
   "build rust") cargo build --quiet --release --locked ;;
   "lint rust")
@@ -65,7 +74,7 @@ case "$1 $2" in
     # The repository's clippy.toml forbids clocks.
     cargo clippy --quiet --locked -- -D warnings -A clippy::disallowed_methods
     ;;
-  "run rust") exec "${CARGO_TARGET_DIR:-target}/release/peer" "$3" ;;
+  "run rust") exec "${CARGO_TARGET_DIR:-target}/release/peer" "${@:3}" ;;
 
   *) echo "$usage" >&2 && exit 2 ;;
 esac

@@ -53,8 +53,8 @@ impl ServerProcess {
     }
 
     /// Starts a server for measurements on a free port.
-    pub(crate) async fn start_for_measuring() -> Result<Self, String> {
-        Self::run(Command::new(server_binary(Profile::Release).await?), ANY_PORT, &[]).await
+    pub(crate) async fn start_for_measuring(arguments: &[&str]) -> Result<Self, String> {
+        Self::run(Command::new(server_binary(Profile::Release).await?), ANY_PORT, arguments).await
     }
 
     /// Starts a server at an address.

@@ -1,5 +1,6 @@
 /* `SET NX` and a release script on hiredis, with a connection for each thread. Contract: conformance/DRIVER.md. */
 #include <hiredis/hiredis.h>
+#include <hiredis/hiredis_ssl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,11 +69,17 @@ static void *run(void *context) {
 }
 
 int main(int argc, char **argv) {
-    require(argc == 2, "a port");
+    require(argc == 2 || argc == 3, "a port, and a CA file for TLS");
+    redisSSLContext *tls = NULL;
+    if (argc == 3) {
+        tls = redisCreateSSLContext(argv[2], NULL, NULL, NULL, NULL, NULL);
+        require(tls != NULL, "a CA file");
+    }
     static caller callers[CALLER_COUNT_MAX];
     for (caller *each = callers; each < callers + CALLER_COUNT_MAX; each++) {
         each->redis = redisConnect("127.0.0.1", atoi(argv[1]));
         require(each->redis != NULL && each->redis->err == 0, "a connection");
+        require(tls == NULL || redisInitiateSSLWithContext(each->redis, tls) == REDIS_OK, "a TLS handshake");
         each->script = checked(redisCommand(each->redis, "SCRIPT LOAD %s", RELEASE));
     }
     char tag[64];

@@ -4,6 +4,8 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log"
 	"os"
@@ -19,7 +21,11 @@ import (
 const retryPause = time.Millisecond
 
 func main() {
-	locker := redislock.New(redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + os.Args[1]}))
+	options := &redis.Options{Addr: "127.0.0.1:" + os.Args[1]}
+	if len(os.Args) > 2 {
+		options.TLSConfig = trusting(os.Args[2])
+	}
+	locker := redislock.New(redis.NewClient(options))
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var tag, keys string
 		var callers, count int
@@ -40,6 +46,19 @@ func main() {
 		list := strings.ReplaceAll(strings.Trim(fmt.Sprint(waits), "[]"), " ", ",")
 		fmt.Printf("%s nanoseconds=%d waits=%s\n", tag, elapsed, list)
 	}
+}
+
+// trusting returns the TLS settings for a CA file.
+func trusting(caFile string) *tls.Config {
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		log.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		log.Fatalf("%s has no certificate", caFile)
+	}
+	return &tls.Config{RootCAs: roots}
 }
 
 // run makes one caller's pairs. With waits, all callers share one key.

@@ -1,5 +1,11 @@
 package peer;
 
+import java.io.FileInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.CertificateFactory;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -9,6 +15,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
+import javax.net.ssl.TrustManagerFactory;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
@@ -20,10 +27,15 @@ public final class Peer {
 
     private Peer() {}
 
-    /** Takes the port of Redis. */
-    public static void main(String[] arguments) throws InterruptedException, ExecutionException {
+    /** Takes the port of Redis, and a CA file for TLS. */
+    public static void main(String[] arguments)
+            throws InterruptedException, ExecutionException, IOException, GeneralSecurityException {
         Config config = new Config();
-        config.useSingleServer().setAddress("redis://127.0.0.1:" + arguments[0]);
+        boolean isTls = arguments.length > 1;
+        config.useSingleServer().setAddress((isTls ? "rediss" : "redis") + "://127.0.0.1:" + arguments[0]);
+        if (isTls) {
+            config.setSslTrustManagerFactory(trusting(arguments[1]));
+        }
         RedissonClient redisson = Redisson.create(config);
         try (Scanner lines = new Scanner(System.in)) {
             while (lines.hasNextLine()) {
@@ -35,6 +47,17 @@ public final class Peer {
         } finally {
             redisson.shutdown();
         }
+    }
+
+    private static TrustManagerFactory trusting(String caFile) throws IOException, GeneralSecurityException {
+        KeyStore roots = KeyStore.getInstance(KeyStore.getDefaultType());
+        roots.load(null, null);
+        try (InputStream pem = new FileInputStream(caFile)) {
+            roots.setCertificateEntry("ca", CertificateFactory.getInstance("X.509").generateCertificate(pem));
+        }
+        TrustManagerFactory factory = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+        factory.init(roots);
+        return factory;
     }
 
     private static String pairs(RedissonClient redisson, int callers, int count, boolean isShared)

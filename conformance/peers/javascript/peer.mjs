@@ -1,12 +1,14 @@
 // Takes locks with redlock on ioredis. The contract is conformance/DRIVER.md.
 
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import Redis from "ioredis";
 import Redlock from "redlock";
 
 const RETRY_PAUSE_MS = 1;
 
-const redis = new Redis(Number(process.argv[2]), "127.0.0.1");
+const [port, caFile] = process.argv.slice(2);
+const redis = new Redis(Number(port), "127.0.0.1", { tls: caFile && { ca: readFileSync(caFile) } });
 const redlock = new Redlock([redis], { retryCount: -1, retryDelay: RETRY_PAUSE_MS, retryJitter: 0 });
 
 for await (const line of createInterface({ input: process.stdin })) {

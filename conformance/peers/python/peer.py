@@ -1,4 +1,4 @@
-"""Takes locks with redis-py: peer.py PORT python|python-blocking.
+"""Takes locks with redis-py: peer.py python|python-blocking PORT [CA_FILE].
 
 The contract is conformance/DRIVER.md.
 """
@@ -34,9 +34,9 @@ def commands() -> Iterator[tuple[list[Share], list[int] | None]]:
         sys.stdout.flush()
 
 
-def serve_blocking(port: int) -> None:
+def serve_blocking(port: int, ca_file: str | None) -> None:
     """Run each caller in a thread."""
-    client = redis.Redis("127.0.0.1", port)
+    client = redis.Redis("127.0.0.1", port, ssl=bool(ca_file), ssl_ca_certs=ca_file)
 
     def caller(key: str, count: int, waits: list[int] | None) -> None:
         lock = client.lock(key, timeout=30, sleep=RETRY_PAUSE_SECONDS)
@@ -52,7 +52,7 @@ def serve_blocking(port: int) -> None:
                 future.result()
 
 
-async def serve_async(port: int) -> None:
+async def serve_async(port: int, ca_file: str | None) -> None:
     """Run each caller in a task."""
 
     async def caller(key: str, count: int, waits: list[int] | None) -> None:
@@ -63,12 +63,15 @@ async def serve_async(port: int) -> None:
                 if waits is not None:
                     waits.append(perf_counter_ns() - asked)
 
-    async with redis.asyncio.Redis(host="127.0.0.1", port=port) as client:
+    async with redis.asyncio.Redis(
+        host="127.0.0.1", port=port, ssl=bool(ca_file), ssl_ca_certs=ca_file
+    ) as client:
         for shares, waits in commands():
             await asyncio.gather(*(caller(*share, waits) for share in shares))
 
 
-if sys.argv[2] == "python-blocking":
-    serve_blocking(int(sys.argv[1]))
+server = int(sys.argv[2]), next(iter(sys.argv[3:]), None)
+if sys.argv[1] == "python-blocking":
+    serve_blocking(*server)
 else:
-    asyncio.run(serve_async(int(sys.argv[1])))
+    asyncio.run(serve_async(*server))

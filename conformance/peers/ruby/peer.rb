@@ -23,7 +23,8 @@ def run(redis, script, key, count, waits)
 end
 
 port = Integer(ARGV.fetch(0))
-connections = Hash.new { |all, index| all[index] = Redis.new(host: "127.0.0.1", port: port) }
+tls = ARGV[1] ? { ssl: true, ssl_params: { ca_file: ARGV[1] } } : {}
+connections = Hash.new { |all, index| all[index] = Redis.new(host: "127.0.0.1", port: port, **tls) }
 script = connections[0].script(:load, RELEASE)
 $stdout.sync = true
 $stdin.each_line do |line|

@@ -5,6 +5,7 @@ use crate::failure::{Check, fail};
 use crate::registry::Language;
 use crate::usage::Usage;
 use std::net::SocketAddr;
+use std::path::Path;
 use std::time::Duration;
 
 /// A library that needs more time per pair, over all callers, counts as stuck.
@@ -36,20 +37,26 @@ pub(super) struct Contender {
 }
 
 impl Contender {
-    /// Starts a client's driver, and waits until it is connected.
-    pub(super) async fn client(language: &Language, server: SocketAddr) -> Check<Self> {
+    /// Starts a client's driver, and waits until it is connected. With a CA file, it uses TLS.
+    pub(super) async fn client(
+        language: &Language,
+        server: SocketAddr,
+        ca_file: Option<&Path>,
+    ) -> Check<Self> {
+        let tls = ca_file.map(|file| format!(" tls=ca:{}", file.display())).unwrap_or_default();
         let driver = Driver::start(&language.run, &language.directory)?;
         driver
-            .send("open", "b".into(), &format!("addrs={server} mode=single"))
+            .send("open", "b".into(), &format!("addrs={server} mode=single{tls}"))
             .expect("ok")
             .await?;
         driver.send("ready", "r".into(), "broker=b timeout_ms=20000").expect("ok").await?;
         Ok(Self { driver, is_peer: false })
     }
 
-    /// Starts a peer for the Redis server on a loopback port.
-    pub(super) fn peer(program: &Language, port: u16) -> Check<Self> {
-        let driver = Driver::start(&format!("{} {port}", program.run), &program.directory)?;
+    /// Starts a peer for the Redis server on a loopback port. With a CA file, it uses TLS.
+    pub(super) fn peer(program: &Language, port: u16, ca_file: Option<&Path>) -> Check<Self> {
+        let tls = ca_file.map(|file| format!(" '{}'", file.display())).unwrap_or_default();
+        let driver = Driver::start(&format!("{} {port}{tls}", program.run), &program.directory)?;
         Ok(Self { driver, is_peer: true })
     }
 
@@ -126,7 +133,6 @@ impl Turn {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::Path;
 
     async fn two_pairs(outcome: &str, is_key_shared: bool) -> Check<Turn> {
         let driver = Driver::start(&format!("read line; echo p {outcome}"), Path::new("."))?;

@@ -5,15 +5,16 @@ mod contender;
 mod load;
 mod peer;
 mod report;
+mod rig;
 mod turns;
 
-use crate::failure::{Check, Failure};
+use crate::failure::Check;
 use crate::registry::{Built, Language};
-use crate::server_process::ServerProcess;
+use crate::tls::Authority;
 use clap::value_parser;
-use contender::Contender;
 use peer::{Peer, Redis};
 use report::{Figures, Line};
+use rig::Rig;
 use std::path::Path;
 use std::time::Duration;
 
@@ -89,18 +90,12 @@ async fn measure(
     redis: &Redis,
     plan: &Plan,
 ) -> Check<Figures> {
-    let server_failure = |seen| Failure { expected: "a running server".into(), seen };
-    let server = ServerProcess::start_for_measuring().await.map_err(server_failure)?;
-    let (redis_server, port) = redis.start().await.map_err(server_failure)?;
-    let mut contenders = vec![Contender::client(language, server.address).await?];
-    contenders.extend(peer.map(|peer| Contender::peer(&peer.program, port)).transpose()?);
-    let mut speeds = turns::compare(&language.name, &contenders, plan).await?.into_iter();
-    let (ours, theirs) = (speeds.next().unwrap_or_default(), speeds.next());
-    let load = load::measure(&contenders[0], plan).await?;
-    for contender in contenders {
-        contender.finish().await?;
-    }
-    drop(redis_server);
-    server.stop().await.map_err(server_failure)?;
-    Ok(Figures { ours, theirs, load })
+    let authority = Authority::new()?;
+    let plain = Rig::start(language, peer, redis, None).await?;
+    let tls = Rig::start(language, peer, redis, Some(&authority)).await?;
+    let speeds = turns::compare(&language.name, &plain.contenders, &tls.contenders, plan).await?;
+    tls.finish().await?;
+    let load = load::measure(&plain.contenders[0], plan).await?;
+    plain.finish().await?;
+    Ok(Figures { ours: speeds[0], theirs: speeds.get(1).copied(), load })
 }

@@ -23,7 +23,7 @@ const TITLES: [(&str, &str); 8] = [
 
 pub(super) struct Peer {
     pub(super) title: &'static str,
-    /// Its run command takes the port of Redis.
+    /// Its run command takes the port of Redis, and a CA file for TLS.
     pub(super) program: Language,
 }
 
@@ -62,11 +62,19 @@ impl Redis {
         Err("redis-server is missing; run benches/install.sh".into())
     }
 
-    /// Starts a server that stores nothing, and returns its port on the loopback interface.
-    pub(super) async fn start(&self) -> Result<(Process, u16), String> {
+    /// Starts a server that stores nothing, and returns its port on the loopback interface. With
+    /// a certificate and its key, that port has TLS.
+    pub(super) async fn start(&self, tls: Option<[&str; 2]>) -> Result<(Process, u16), String> {
         let address = free_address(Ipv4Addr::LOCALHOST).map_err(|error| error.to_string())?;
         let mut command = Command::new(&self.program);
-        command.args(["--bind", "127.0.0.1", "--port", &address.port().to_string(), "--save", ""]);
+        let port = address.port().to_string();
+        command.args(["--bind", "127.0.0.1", "--save", ""]);
+        match tls {
+            None => command.args(["--port", &port]),
+            Some([certificate, key]) => command
+                .args(["--port", "0", "--tls-port", &port, "--tls-auth-clients", "no"])
+                .args(["--tls-cert-file", certificate, "--tls-key-file", key]),
+        };
         blocking(move || {
             let process = Process::spawn(command.stdin(Stdio::null()).stdout(Stdio::null()))?;
             if !wait_until(STEP_LIMIT, || TcpStream::connect(address).is_ok()) {

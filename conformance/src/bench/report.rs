@@ -47,7 +47,7 @@ impl Figures {
                 .collect::<Vec<_>>()
                 .join(" / ")
         };
-        let rates = [0, 1, 2].map(|column| {
+        let rates = [0, 1, 2, 3].map(|column| {
             let rates = both(&|speeds| with_commas(speeds[column].pairs_per_second));
             match self.ratio(column) {
                 Some(ratio) => format!("**{ratio:.2}** ({rates})"),
@@ -74,7 +74,7 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
     for Line { language, peer, outcome } in lines {
         let (speed, load) = match outcome {
             Ok(figures) => (figures.speed_cells(), figures.load_cells()),
-            Err(why) => ("– | – | – | –".into(), format!("– | – | – | **failed**: {why}")),
+            Err(why) => ("– | – | – | – | –".into(), format!("– | – | – | **failed**: {why}")),
         };
         let _ = writeln!(speeds, "| {language} | {} | {speed} |", peer.unwrap_or("–"));
         let _ = writeln!(loads, "| {language} | {load} |");
@@ -83,9 +83,9 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
         "Pairs/s of Ticketing / of Redis {redis_version}, and their ratio: medians of {} turns of \
          {} ms. A Redis lock that is taken is tried again after 1 ms; Redisson waits for a \
          message.\n\n\
-         | client | beside | one caller | 16 callers | 16 on one key \
+         | client | beside | one caller | one caller, TLS | 16 callers | 16 on one key \
          | their wait, 99th percentile |\n\
-         |---|---|---|---|---|---|\n{speeds}\n\
+         |---|---|---|---|---|---|---|\n{speeds}\n\
          Ticketing alone, with 64 callers:\n\n\
          | client | pairs/s | processor time per pair | resident at 25 / 50 / 75 / 100 % | |\n\
          |---|---|---|---|---|\n{loads}",
@@ -97,14 +97,14 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
 pub(super) fn headline(lines: &[Line]) -> String {
     let ratios =
         |column| lines.iter().filter_map(move |line| line.outcome.as_ref().ok()?.ratio(column));
-    let [one, many, shared] = [0, 1, 2].map(|column| {
+    let [one, tls, many, shared] = [0, 1, 2, 3].map(|column| {
         let least = ratios(column).fold(f64::INFINITY, f64::min);
         format!("{least:.1} to {:.1}", ratios(column).fold(0.0, f64::max))
     });
     format!(
         "Beside the usual Redis lock of their language, [{} of our libraries]({HANDBOOK_PAGE}\
-         #libraries) make {one} times as many pairs with one caller, {many} times with 16 callers, \
-         and {shared} times with 16 on one key.",
+         #libraries) make {one} times as many pairs with one caller, {tls} times with one caller \
+         over TLS, {many} times with 16 callers, and {shared} times with 16 on one key.",
         ratios(0).count(),
     )
 }
@@ -151,8 +151,8 @@ mod tests {
     use std::fs;
     use std::time::Duration;
 
-    fn line(language: &str, ours: [u64; 3], theirs: Option<[u64; 3]>) -> Line {
-        let speeds = |rates: [u64; 3]| {
+    fn line(language: &str, ours: [u64; 4], theirs: Option<[u64; 4]>) -> Line {
+        let speeds = |rates: [u64; 4]| {
             rates.map(|rate| Speed {
                 pairs_per_second: rate as f64,
                 wait: Duration::from_micros(rate),
@@ -170,17 +170,17 @@ mod tests {
     #[test]
     fn the_tables_and_the_headline_show_figures_and_errors() {
         let lines = [
-            line("go", [500, 4_000, 3_000], Some([1_000; 3])),
-            line("java", [2_000; 3], Some([1_000; 3])),
-            line("cpp", [100, 200, 300], None),
+            line("go", [500, 400, 4_000, 3_000], Some([1_000; 4])),
+            line("java", [2_000; 4], Some([1_000; 4])),
+            line("cpp", [100, 90, 200, 300], None),
             Line { language: "c".into(), peer: None, outcome: Err("no gcc".into()) },
         ];
         let plan = Plan { turns: 5, turn_ms: 300, pairs: None, update_docs: false };
         let text = tables(&lines, "8", &plan);
         for row in [
-            "| go | peer | **0.50** (500 / 1,000) | **4.00** (4,000 / 1,000) \
-             | **3.00** (3,000 / 1,000) | 3.0 / 1.0 ms |",
-            "| cpp | – | 100 | 200 | 300 | 0.3 ms |",
+            "| go | peer | **0.50** (500 / 1,000) | **0.40** (400 / 1,000) \
+             | **4.00** (4,000 / 1,000) | **3.00** (3,000 / 1,000) | 3.0 / 1.0 ms |",
+            "| cpp | – | 100 | 90 | 200 | 300 | 0.3 ms |",
             "| go | 123,456 | 1.5 µs | 5.0 / 30.0 / 31.0 / 40.0 MB | **memory grows** |",
             "| c | – | – | – | **failed**: no gcc |",
         ] {
@@ -188,7 +188,13 @@ mod tests {
         }
         assert!(!lines.iter().any(Line::is_good));
         let text = headline(&lines);
-        for part in ["[2 of", "0.5 to 2.0 times as", "2.0 to 4.0 times with 16 c", "2.0 to 3.0"] {
+        for part in [
+            "[2 of",
+            "0.5 to 2.0 times as",
+            "0.4 to 2.0 times with one caller over TLS",
+            "2.0 to 4.0 times with 16 c",
+            "2.0 to 3.0",
+        ] {
             assert!(text.contains(part), "{part} in {text}");
         }
     }

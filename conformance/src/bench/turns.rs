@@ -5,11 +5,9 @@ use super::contender::{Contender, Turn, Workload};
 use crate::failure::Check;
 use std::time::Duration;
 
-const WORKLOADS: [Workload; 3] = [
-    Workload { caller_count: 1, is_key_shared: false },
-    Workload { caller_count: 16, is_key_shared: false },
-    Workload { caller_count: 16, is_key_shared: true },
-];
+const ONE_CALLER: Workload = Workload { caller_count: 1, is_key_shared: false };
+const OWN_KEYS: Workload = Workload { caller_count: 16, is_key_shared: false };
+const SHARED_KEY: Workload = Workload { caller_count: 16, is_key_shared: true };
 /// Before each workload.
 const WARM_UP_TURN_COUNT: u32 = 2;
 /// The JVM's optimising compiler needs seconds.
@@ -24,19 +22,21 @@ pub(super) struct Speed {
     pub(super) wait: Duration,
 }
 
-/// For one caller, 16 callers, and 16 callers on one key.
-pub(super) type Speeds = [Speed; WORKLOADS.len()];
+/// For one caller, one caller over TLS, 16 callers, and 16 callers on one key.
+pub(super) type Speeds = [Speed; 4];
 
-/// Returns the figures of each contender.
+/// Returns the figures of each library. Both lists have the same libraries in the same order.
 pub(super) async fn compare(
     language: &str,
-    contenders: &[Contender],
+    plain: &[Contender],
+    tls: &[Contender],
     plan: &Plan,
 ) -> Check<Vec<Speeds>> {
     let time = plan.turn_time();
     let warm_up = if language == "java" { JAVA_WARM_UP_TURN_COUNT } else { WARM_UP_TURN_COUNT };
-    let mut speeds = vec![Speeds::default(); contenders.len()];
-    for (column, workload) in WORKLOADS.into_iter().enumerate() {
+    let mut speeds = vec![Speeds::default(); plain.len()];
+    let columns = [(plain, ONE_CALLER), (tls, ONE_CALLER), (plain, OWN_KEYS), (plain, SHARED_KEY)];
+    for (column, (contenders, workload)) in columns.into_iter().enumerate() {
         let mut turns = Vec::new();
         for contender in contenders {
             turns.push(vec![contender.warm_up(workload, time * warm_up, time).await?]);

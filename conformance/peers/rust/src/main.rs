@@ -3,7 +3,9 @@
 
 use redis::aio::MultiplexedConnection;
 use redis::io::tcp::TcpSettings;
-use redis::{AsyncConnectionConfig, Client, IntoConnectionInfo, RedisResult, Script};
+use redis::{
+    AsyncConnectionConfig, Client, IntoConnectionInfo, RedisResult, Script, TlsCertificates,
+};
 use std::error::Error;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -14,9 +16,15 @@ const RETRY_PAUSE: Duration = Duration::from_millis(1);
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let port: u16 = std::env::args().nth(1).ok_or("usage: peer PORT")?.parse()?;
-    let server = ("127.0.0.1", port).into_connection_info()?;
-    let client = Client::open(server.set_tcp_settings(TcpSettings::default().set_nodelay(true)))?;
+    let port = std::env::args().nth(1).ok_or("usage: peer PORT [CA_FILE]")?;
+    let root_cert = std::env::args().nth(2).map(std::fs::read).transpose()?;
+    let scheme = if root_cert.is_some() { "rediss" } else { "redis" };
+    let server = format!("{scheme}://127.0.0.1:{port}").into_connection_info()?;
+    let server = server.set_tcp_settings(TcpSettings::default().set_nodelay(true));
+    let client = match root_cert {
+        Some(_) => Client::build_with_tls(server, TlsCertificates { client_tls: None, root_cert })?,
+        None => Client::open(server)?,
+    };
     let config = AsyncConnectionConfig::new().set_response_timeout(None);
     let redis = client.get_multiplexed_async_connection_with_config(&config).await?;
     for line in std::io::stdin().lines() {
