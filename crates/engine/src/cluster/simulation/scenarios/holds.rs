@@ -188,13 +188,17 @@ fn a_follower_has_the_count_of_a_hold_from_its_log_its_snapshot_and_that_of_the_
 }
 
 #[test]
-fn a_node_with_the_setting_off_refuses_a_new_hold_at_once_whatever_its_role() {
+fn with_the_setting_off_the_leader_refuses_a_new_hold_at_once_and_followers_redirect() {
     let mut fixture = Fixture::new(Simulation::with_directories(9, 3), 60);
     fixture.allow(false);
     let (frame, last) = (renew(2, fixture.token, "k"), fixture.simulation.log_of(0).status().last);
     for slot in 0..3 {
         let session = fixture.simulation.connect_to(slot);
-        assert_eq!(fixture.turn(slot, session, &frame), [not_allowed(2)], "the setting is ignored");
+        let replies = fixture.turn(slot, session, &frame);
+        match slot {
+            0 => assert_eq!(replies, [not_allowed(2)], "the setting is ignored"),
+            _ => assert!(matches!(replies[..], [Reply::Moved { .. }]), "{replies:?}"),
+        }
     }
     fixture.simulation.run(SETTLE_MICROSECONDS);
     assert_eq!(fixture.simulation.log_of(0).status().last, last);
