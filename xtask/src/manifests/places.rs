@@ -63,7 +63,10 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("clients/go/gocron/elector.go", LAST_IMPORT),
-    ("clients/go/gocron/holds.go", LAST_IMPORT),
+    (
+        "clients/go/gocron/holds.go",
+        &["\t\"{{go_module}}\"\n\t\"{{go_module}}/internal/adapter\"\n"],
+    ),
     ("clients/go/gocron/key.go", LAST_IMPORT),
     ("clients/go/gocron/key_test.go", LAST_IMPORT),
     ("clients/go/gocron/locker.go", LAST_IMPORT),
