@@ -63,6 +63,7 @@ const PLACES: &[(&str, &[&str])] = &[
         ],
     ),
     ("clients/go/gocron/elector.go", LAST_IMPORT),
+    ("clients/go/gocron/faults_test.go", LAST_IMPORT),
     (
         "clients/go/gocron/holds.go",
         &["\t\"{{go_module}}\"\n\t\"{{go_module}}/internal/adapter\"\n"],
