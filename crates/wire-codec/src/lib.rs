@@ -23,6 +23,7 @@
 #[cfg(test)]
 extern crate std;
 
+mod client_name;
 mod error;
 mod handshake;
 mod head;
@@ -37,6 +38,7 @@ mod request;
 mod restart;
 mod withdrawal;
 
+pub use client_name::ClientName;
 pub use error::{ErrorCode, HelloFault, ReplyFault, RequestFault};
 pub use handshake::{Hello, Mode, NO_SLOT, PROOF_DOMAIN, PROOF_MESSAGE_SIZE, VERDICT_ACCEPTED};
 pub use handshake::{VERDICT_REFUSED, WIRE_VERSION, proof_message};

@@ -10,6 +10,8 @@ pub const KEY_SIZE_BYTES_MAX: usize = 128;
 pub const SET_KEY_COUNT_MIN: usize = 2;
 /// Most keys in a set.
 pub const SET_KEY_COUNT_MAX: usize = 16;
+/// Longest name of a client.
+pub const CLIENT_NAME_SIZE_BYTES_MAX: usize = 96;
 /// Longest wait.
 pub const WAIT_SECONDS_MAX: u8 = 255;
 /// Shortest lease.
