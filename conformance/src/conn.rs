@@ -2,7 +2,10 @@
 
 use crate::clock;
 use crate::failure::{Check, fail, hex, same, same_bytes};
-use crate::frame::{HEAD_SIZE_BYTES, Identity, Note, PROOF_SIZE_BYTES, Request};
+use crate::frame::{
+    HEAD_SIZE_BYTES, Identity, NAME_REQUEST_ID, NAME_SIZE_BYTES_MAX, NAME_TOKEN, Note,
+    PROOF_SIZE_BYTES, Request,
+};
 use crate::limits::{SPLIT_PAUSE, STEP_LIMIT};
 use ring::rand::{SecureRandom, SystemRandom};
 use socket2::SockRef;
@@ -30,6 +33,8 @@ pub(crate) struct Conn {
     buffer: Vec<u8>,
     /// The next expected request id.
     pub(crate) next_id: u64,
+    /// The name that the client has sent.
+    pub(crate) client_name: Option<String>,
     /// The last request, if it was a note.
     note: Option<Note>,
     /// Set while the verdict is delayed.
@@ -77,6 +82,7 @@ impl Conn {
             stream: Some(stream),
             buffer: Vec::new(),
             next_id: 1,
+            client_name: None,
             note: None,
             late_verdict: None,
         }
@@ -244,7 +250,7 @@ impl Conn {
         }
     }
 
-    /// Takes a complete request from the buffer and checks its opcode, its id and its note.
+    /// Takes a complete request from the buffer and checks its opcode, its id, and a note or name.
     fn parse(&mut self, conn: usize) -> Check<Option<Request>> {
         let Some(op) = self.buffer.first() else {
             return Ok(None);
@@ -271,7 +277,19 @@ impl Conn {
         if self.note.is_some_and(|note| !(1..=note.now).contains(&note.first)) {
             return fail("a note with 0 < first <= now", request.describe());
         }
+        if let Some(name) = request.as_client_name() {
+            self.client_name = Some(checked_name(&request, name)?);
+        }
         Ok(Some(request))
+    }
+}
+
+fn checked_name(request: &Request, name: &[u8]) -> Check<String> {
+    same("request id of a name", NAME_REQUEST_ID, request.id())?;
+    same("token of a name", NAME_TOKEN, request.token())?;
+    match str::from_utf8(name) {
+        Ok(name) if (1..=NAME_SIZE_BYTES_MAX).contains(&name.len()) => Ok(name.to_owned()),
+        _ => fail(format!("a name of 1 to {NAME_SIZE_BYTES_MAX} bytes of UTF-8"), hex(name)),
     }
 }
 

@@ -69,6 +69,7 @@ impl Driver {
         let mut child = Command::new("sh")
             .args(["-c", command])
             .current_dir(directory)
+            .env_remove("TICKETING_CLIENT_NAME")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -147,6 +148,11 @@ impl Driver {
     pub(crate) fn usage(&self) -> std::io::Result<Usage> {
         let ended = || std::io::Error::other("the driver has ended");
         usage::usage(self.child.id().ok_or_else(ended)?)
+    }
+
+    /// Whether this is one of the driver's processes. Works only on Linux.
+    pub(crate) fn has_process(&self, pid: u32) -> bool {
+        self.child.id().is_some_and(|leader| usage::group_of(pid) == Some(leader))
     }
 
     /// Returns the last lines of stderr, as the end of a sentence.

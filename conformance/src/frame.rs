@@ -13,6 +13,10 @@ pub(crate) const HELLO_SIZE_BYTES: usize = 28;
 pub(crate) const PROOF_SIZE_BYTES: usize = 32;
 /// The slot byte that means "none".
 pub(crate) const NO_SLOT: u8 = 255;
+/// A client's name is the first request of its connection.
+pub(crate) const NAME_REQUEST_ID: u64 = 1;
+pub(crate) const NAME_TOKEN: u64 = 1;
+pub(crate) const NAME_SIZE_BYTES_MAX: usize = 96;
 
 /// The server or cluster that clients authenticate with.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -156,6 +160,11 @@ impl Request {
         let key = self.bytes.get(ID_END + 8..).filter(|_| self.op() == 'R')?;
         let now = key.strip_prefix(b" ")?.try_into().ok()?;
         Some(Note { first: self.token(), now: u64::from_be_bytes(now) })
+    }
+
+    /// Returns the client's name, if this is an `R` whose key begins with a line feed.
+    pub(crate) fn as_client_name(&self) -> Option<&[u8]> {
+        self.bytes.get(ID_END + 8..).filter(|_| self.op() == 'R')?.strip_prefix(b"\n")
     }
 
     /// Whether this is a withdrawal that names itself. `nonce` is that of its connection.

@@ -6,6 +6,8 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum Group {
     Handshake,
+    /// The name that a client gives itself on each connection.
+    ClientName,
     /// The bytes of requests.
     Request,
     /// Valid replies, in any segmentation.
@@ -55,8 +57,9 @@ pub(crate) enum Group {
 
 impl Group {
     /// All groups, in the order of the report.
-    pub(crate) const ALL: [Self; 24] = [
+    pub(crate) const ALL: [Self; 25] = [
         Self::Handshake,
+        Self::ClientName,
         Self::Request,
         Self::Reply,
         Self::Correlation,
@@ -90,6 +93,7 @@ impl Group {
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Handshake => "handshake",
+            Self::ClientName => "client-name",
             Self::Request => "request",
             Self::Reply => "reply",
             Self::Correlation => "correlation",

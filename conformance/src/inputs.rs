@@ -57,7 +57,7 @@ enum Encoding {
     Utf16Be,
 }
 
-pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, String> {
+pub(crate) fn load<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
     let text = std::fs::read_to_string(path).map_err(|error| error.to_string());
     let inputs =
         text.and_then(|text| serde_json::from_str(&text).map_err(|error| error.to_string()));

@@ -4,6 +4,7 @@
 
 mod bench;
 mod certificates;
+mod client_names;
 mod clock;
 mod cluster_process;
 mod command;

@@ -33,7 +33,11 @@ pub(crate) struct MockServer {
     /// The answer to notes. `None` if they are not answered. Notes are no events: each is part of
     /// its acquire.
     pub(crate) note_answer: Option<Answer>,
-    /// If set, each request is followed by an `L` with this slot, so that no connection is silent.
+    /// The answer to a client's name. `None` if it is not answered. Names are no events: each is
+    /// kept with its connection.
+    pub(crate) name_answer: Option<Answer>,
+    /// If set, each request but a name is followed by an `L` with this slot, so that no connection
+    /// is silent.
     pub(crate) heartbeat: Option<u8>,
     /// Number of connections that the client closed during the handshake.
     given_up: usize,
@@ -111,6 +115,7 @@ impl MockServer {
             probes: Vec::new(),
             probe_answer: None,
             note_answer: Some(|id| answer_byte('E', id, 1)),
+            name_answer: Some(|id| answer_byte('E', id, 1)),
             heartbeat: None,
             given_up: 0,
             verdict_delay: Duration::ZERO,
@@ -231,7 +236,7 @@ impl MockServer {
         }
     }
 
-    /// Answers probes and notes. Returns any other request.
+    /// Answers probes, notes and names. Returns any other request.
     async fn answer_routine(&mut self, request: Request) -> Option<Request> {
         let (conn, id) = (request.conn, request.id());
         let mut bytes = self.heartbeat.map(leader).unwrap_or_default();
@@ -241,6 +246,8 @@ impl MockServer {
             self.probes.push(request);
         } else if request.as_note().is_some() {
             bytes.extend(self.note_answer.map(|answer| answer(id)).unwrap_or_default());
+        } else if request.as_client_name().is_some() {
+            bytes = self.name_answer.map(|answer| answer(id)).unwrap_or_default();
         } else {
             other = Some(request);
         }
@@ -479,6 +486,20 @@ mod tests {
             ([note(1, 5, 9), release(2, 1, b"k")], "an acquire with"),
         ] {
             let failure = result_of(None, bytes.concat()).await.expect_err("wrong");
+            assert!(failure.expected.starts_with(expected), "{failure}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_wrong_or_repeated_name_is_reported() {
+        for (bytes, expected) in [
+            ([release(1, 1, b"\na"), release(2, 1, b"\na")].concat(), "request id of a name"),
+            (release(1, 2, b"\na"), "token of a name"),
+            (release(1, 1, b"\n"), "a name of"),
+            (release(1, 1, &[b'\n'; 98]), "a name of"),
+            (release(1, 1, b"\n\xff"), "a name of"),
+        ] {
+            let failure = result_of(None, bytes).await.expect_err("wrong");
             assert!(failure.expected.starts_with(expected), "{failure}");
         }
     }

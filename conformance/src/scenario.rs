@@ -136,6 +136,10 @@ impl TestContext {
         Ok(self.driver.usage()?)
     }
 
+    pub(crate) fn has_process(&self, pid: u32) -> bool {
+        self.driver.has_process(pid)
+    }
+
     /// Sends a command with a new tag.
     pub(crate) fn send(&self, verb: &str, rest: &str) -> Pending {
         let number = self.next.fetch_add(1, Ordering::Relaxed);

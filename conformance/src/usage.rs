@@ -50,6 +50,11 @@ pub(crate) fn is_running(leader: u32) -> bool {
         .any(|stat| matches!(fields(&stat).and_then(|mut all| all.next()), Some("R" | "S")))
 }
 
+/// Returns the group of a process that exists.
+pub(crate) fn group_of(pid: u32) -> Option<u32> {
+    group(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
+}
+
 /// The process group is the third field after the program's name, which may contain spaces and
 /// parentheses.
 fn group(stat: &str) -> Option<u32> {

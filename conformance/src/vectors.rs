@@ -1,6 +1,7 @@
 //! Reads the golden vectors in `vectors/`.
 
 use crate::certificates::{self, TlsCase};
+use crate::client_names::{NameCase, NameFile};
 use crate::failure::unhex;
 use crate::inputs::{self, Input};
 use serde::Deserialize;
@@ -16,6 +17,7 @@ pub(crate) struct Vectors {
     /// In the order of the files.
     pub(crate) cases: Vec<Case>,
     pub(crate) inputs: Vec<Input>,
+    pub(crate) name_cases: Vec<NameCase>,
     pub(crate) tls_cases: Vec<TlsCase>,
 }
 
@@ -89,7 +91,9 @@ impl Vectors {
             return Err(format!("{}: no vectors", directory.display()));
         }
         let inputs = inputs::load(&directory.join("inputs/clients.json"))?;
-        Ok(Self { cases, inputs, tls_cases: certificates::load(&directory.join("inputs"))? })
+        let names: NameFile = inputs::load(&directory.join("inputs/client-names.json"))?;
+        let tls_cases = certificates::load(&directory.join("inputs"))?;
+        Ok(Self { cases, inputs, name_cases: names.cases, tls_cases })
     }
 
     /// Returns the cases of a topic that scenarios can replay.

@@ -1,6 +1,7 @@
 //! The scenarios, one file per group.
 
 mod back_off;
+mod client_name;
 mod close;
 mod correlation;
 mod cut;
@@ -36,6 +37,7 @@ use std::time::{Duration, Instant};
 pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
     [
         handshake::scenarios(vectors),
+        client_name::scenarios(vectors),
         request::scenarios(vectors),
         reply::scenarios(vectors),
         correlation::scenarios(vectors),

@@ -4,7 +4,7 @@ use super::{Moment, at_most, line, routing, timing};
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same};
-use crate::frame::{Answer, Request, answer, answer_byte, leader};
+use crate::frame::{Answer, Identity, Request, answer, answer_byte, leader};
 use crate::limits::{BACK_OFF_MS, PROBE_PAUSE, RELEASE_WINDOW, SILENCE, STEP_LIMIT, SUSPICION};
 use crate::mock_server::{Event, MockServer};
 use crate::scenario::{Broker, Group, Scenario, TestContext};
@@ -22,6 +22,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
     vec![
         Scenario::new(group, "after-release", |context| after_release(context, Before::Nothing)),
         Scenario::new(group, "after-N-to-note", |context| after_release(context, Before::Note)),
+        Scenario::new(group, "after-N-to-name", |context| after_release(context, Before::Name)),
         Scenario::new(group, "after-N-then-R", |context| after_release(context, Before::Upgrade)),
         Scenario::new(group, "after-withdrawal", after_withdrawal),
         Scenario::new(group, "all-silent-release", all_silent_release),
@@ -63,6 +64,8 @@ enum Before {
     Nothing,
     /// `N` to a note, which says nothing about withdrawals.
     Note,
+    /// `N` to the client's name, which says nothing about them either.
+    Name,
     /// `N` to a withdrawal, and `R` to the last one.
     Upgrade,
 }
@@ -81,9 +84,13 @@ async fn second_attempt(server: &mut MockServer, broker: &Broker) -> Check<(Requ
 
 /// The silent connection is closed. The one that has answered stays.
 async fn after_release(context: TestContext, before: Before) -> Check {
-    let (mut server, broker) = context.single().await?;
+    let mut server = MockServer::listen(Identity::single()).await?;
+    if matches!(before, Before::Name) {
+        server.name_answer = Some(|id| answer('N', id));
+    }
+    let broker = context.connected_to(&mut server, "").await?;
     match before {
-        Before::Nothing => {}
+        Before::Nothing | Before::Name => {}
         Before::Note => {
             server.note_answer = Some(|id| answer('N', id));
             line::noted_call(&mut server, &broker).await?;
