@@ -3,6 +3,7 @@
 //! The encoder follows the *Client protocol* page and shares no code with the codec that is tested.
 
 mod case;
+mod client_names;
 mod encode;
 mod handshake;
 mod holds;
@@ -46,7 +47,8 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
 
 /// Returns the ID and the bytes of every case of the client protocol.
 pub(crate) fn all_bytes() -> Vec<(String, Vec<u8>)> {
-    topics().iter().chain([&line::notes(), &holds::restarts()]).flat_map(Topic::bytes).collect()
+    let marked = [line::notes(), holds::restarts(), client_names::frames()];
+    topics().iter().chain(&marked).flat_map(Topic::bytes).collect()
 }
 
 /// Returns the ID and the bytes of every case of the cluster protocol.
@@ -90,6 +92,7 @@ fn files(topics: &[Topic]) -> Vec<(String, String)> {
         .into_iter()
         .chain(line::files())
         .chain(holds::files())
+        .chain(client_names::files())
         .map(|(name, content)| (name.to_owned(), content));
     topics.iter().map(|topic| (topic.file_name(), topic.to_json())).chain(others).collect()
 }

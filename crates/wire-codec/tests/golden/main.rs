@@ -1,5 +1,6 @@
 //! Runs the codec against `vectors/`, and checks that the vectors cover every limit.
 
+mod client_names;
 mod coverage;
 mod handshake;
 mod load;
