@@ -230,6 +230,10 @@ impl Driver {
         if let Ok(name) = options.take("server_name") {
             builder = builder.tls_server_name(name);
         }
+        if let Ok(name) = options.take("name") {
+            let name = String::from_utf8(unhex(name)?).map_err(|_| Refusal::InvalidInput)?;
+            builder = builder.client_name(name);
+        }
         if let Some(count) = options.optional_number("pending")? {
             builder =
                 builder.pending_limit(usize::try_from(count).map_err(|_| Refusal::InvalidInput)?);

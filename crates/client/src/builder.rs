@@ -2,6 +2,7 @@
 
 use crate::address::Address;
 use crate::broker::Broker;
+use crate::client_name::Name;
 use crate::connect::{Identity, Target};
 use crate::domain::{Domain, Fingerprint};
 use crate::environment::Environment;
@@ -15,7 +16,8 @@ use crate::stand_in::StandIn;
 use crate::tls::{self, Tls, TlsTarget};
 use crate::url;
 use crate::worker::Worker;
-use std::path::PathBuf;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT, TokenSet};
 use ticketing_wire_codec::ReplyRules;
@@ -45,6 +47,9 @@ pub struct BrokerBuilder {
     url: Option<Settings>,
     /// What methods and variables give, apart from the URL.
     given: Settings,
+    /// `None` unless a name is given. The text of an invalid name is not kept, because it may be a
+    /// URL with a token.
+    client_name: Option<Result<Option<Name>, Error>>,
     pending_count: usize,
     listener: Listener,
     #[cfg(test)]
@@ -74,6 +79,7 @@ impl Broker {
         BrokerBuilder {
             url: None,
             given: Settings::default(),
+            client_name: None,
             pending_count: PENDING_COUNT_DEFAULT,
             listener: Listener::default(),
             #[cfg(test)]
@@ -196,6 +202,26 @@ impl BrokerBuilder {
         self
     }
 
+    /// Sets the name under which operators see this client in the server's list of locks and in its
+    /// log: 1 to 96 bytes without `://`, or `off` to send no name. Outer white space and quotes are
+    /// ignored. Without this option, every broker takes its name from `TICKETING_CLIENT_NAME`, or
+    /// else calls itself `host/pid/program`.
+    pub fn client_name(mut self, name: impl AsRef<str>) -> Self {
+        self.client_name = Some(Name::parse("`client_name`", OsStr::new(name.as_ref())));
+        self
+    }
+
+    /// For the command line, whose messages name the flag, and whose default name has another
+    /// process and program.
+    #[doc(hidden)]
+    pub fn client_name_flag(mut self, name: Option<&OsStr>, pid: u32, program: &Path) -> Self {
+        self.client_name = Some(match name {
+            Some(name) => Name::parse("--client-name (TICKETING_CLIENT_NAME)", name),
+            None => Ok(Some(Name::of_process(pid, program))),
+        });
+        self
+    }
+
     /// Sets the number of acquires that may be pending: 1 to [`PENDING_COUNT_MAX`], by default
     /// [`PENDING_COUNT_DEFAULT`]. Further ones fail with [`Error::ClientCapacity`]. A cancelled
     /// acquire does not count, unless the server is too old to withdraw it: then it counts until
@@ -312,6 +338,7 @@ impl BrokerBuilder {
     fn targets(&self) -> Result<(Vec<Target>, ReplyRules), Error> {
         let settings = self.settings()?;
         let addresses = settings.valid_addresses()?;
+        let client_name = self.client_name.clone().unwrap_or_else(Name::from_environment)?;
         let tokens = token_forms(settings.token.as_ref())?;
         let connector = tls::connector(&settings.tls.unwrap_or_default())?;
         if let (Some(name), None) = (&settings.tls_server_name, &connector) {
@@ -332,6 +359,7 @@ impl BrokerBuilder {
                 address: address.clone(),
                 tls,
                 identity,
+                client_name: client_name.clone(),
                 #[cfg(test)]
                 memory: self.memory.as_ref().map(|dialer| dialer.to(address.port)),
             })

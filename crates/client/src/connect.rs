@@ -1,6 +1,7 @@
 //! Connecting: TCP, TLS and the protocol's handshake. Protocol, "Connection".
 
 use crate::address::Address;
+use crate::client_name::Name;
 use crate::clock::{self, Instant};
 use crate::dial::{Resolver, first_to_connect};
 use crate::directory::{SPEAKS_FIRST, Step};
@@ -26,6 +27,8 @@ pub(crate) struct Target {
     pub(crate) address: Address,
     pub(crate) tls: Option<TlsTarget>,
     pub(crate) identity: Identity,
+    /// What the client calls itself there. `None` if the name is turned off.
+    pub(crate) client_name: Option<Name>,
     /// Replaces TCP by an in-memory connection.
     #[cfg(test)]
     pub(crate) memory: Option<crate::tests::MemoryDialer>,

@@ -34,6 +34,7 @@ mod backoff;
 mod broker;
 mod builder;
 mod call;
+mod client_name;
 mod clock;
 mod connect;
 mod dial;

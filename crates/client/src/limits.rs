@@ -98,6 +98,8 @@ pub(crate) const TAKE_COUNT_MAX: usize = 256;
 pub(crate) const UNANSWERED_COUNT_MAX: usize = 65_536;
 /// Connections to a single server.
 pub(crate) const SINGLE_CONNECTION_COUNT: usize = 2;
+/// The host's part of the default name is cut to this size, so that the process id always fits.
+pub(crate) const HOST_NAME_SIZE_BYTES_MAX: usize = 64;
 
 const _: () = {
     assert!(OUTPUT_SIZE_BYTES_MAX > REQUEST_SIZE_BYTES_MAX);

@@ -4,6 +4,7 @@
 //! read, and reading never waits for writing.
 
 use crate::call::{Call, Outcome, Sending, following};
+use crate::client_name::Name;
 use crate::clock::{self, Instant, Moment};
 use crate::evidence::{Evidence, knows_withdrawals};
 use crate::frame::{self, Buffer};
@@ -26,7 +27,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    Reply, ReplyRules, RequestId, RequestKind, Slot, Step, Withdrawal, decode_reply,
+    ClientName, Reply, ReplyRules, RequestId, RequestKind, Slot, Step, Withdrawal, decode_reply,
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
@@ -74,8 +75,9 @@ pub(crate) struct Session {
     /// Whether several requests were unanswered after the last one was encoded.
     has_many_callers: bool,
     unanswered: IdMap<SentRequest>,
-    /// The notes without an answer, with their offsets in the output stream.
-    notes: IdMap<u64>,
+    /// The unanswered requests for which no call waits, which are notes and the client's name, with
+    /// their offsets in the output stream.
+    hints: IdMap<u64>,
     request_id_last: u64,
     evidence: Evidence,
     silence: Silence,
@@ -109,7 +111,7 @@ impl Session {
             has_yielded: false,
             has_many_callers: false,
             unanswered: HashMap::default(),
-            notes: HashMap::default(),
+            hints: HashMap::default(),
             request_id_last: 0,
             evidence: Evidence::new(),
             silence: Silence::new(clock::now()),
@@ -123,6 +125,14 @@ impl Session {
             sweep_at: None,
             is_sweep_put_off: false,
         }
+    }
+
+    /// Queues the client's name. It must be the first request.
+    pub(crate) fn send_name(&mut self, name: &Name) {
+        let request_id = self.next_request_id();
+        let frame = ClientName { request_id, name: name.as_str() }.encode(&mut self.scratch);
+        self.hints.insert(request_id, self.output.push(frame.expect("the name was checked")));
+        self.request_id_last = request_id.get();
     }
 
     /// Runs the session. Returns the reason when it ends.
@@ -260,8 +270,8 @@ impl Session {
         };
         let Entry::Occupied(entry) = self.unanswered.entry(request_id) else {
             let unknown = || broken(&"reply to an unknown or answered request id");
-            let starts_at = self.notes.remove(&request_id).ok_or_else(unknown)?;
-            // The answer to a note proves nothing: it can overtake older decisions.
+            let starts_at = self.hints.remove(&request_id).ok_or_else(unknown)?;
+            // The answer to a hint proves nothing: it can overtake older decisions.
             return check_reply(reply, RequestKind::Release, self.output.has_sent(starts_at));
         };
         check_reply(reply, entry.get().call.kind(), self.output.has_sent(entry.get().starts_at))?;
@@ -355,7 +365,7 @@ impl Session {
     }
 
     fn has_room(&self) -> bool {
-        self.output.has_room() && self.unanswered.len() + self.notes.len() < UNANSWERED_COUNT_MAX
+        self.output.has_room() && self.unanswered.len() + self.hints.len() < UNANSWERED_COUNT_MAX
     }
 
     /// Encodes a request, unless its caller has gone or its time is over.
@@ -368,7 +378,7 @@ impl Session {
             Sending::Plain => {}
             Sending::Noted(first) => {
                 let starts_at = self.output.push(&line_clock.note(request_id, first, now));
-                self.notes.insert(request_id, starts_at);
+                self.hints.insert(request_id, starts_at);
                 request_id = following(request_id);
             }
         }

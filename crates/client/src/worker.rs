@@ -104,7 +104,10 @@ impl Worker {
             return self.report(ConnectError::Failed(reason));
         }
         let options = SessionOptions { lane, nonce, rules, is_failed_write_unsent };
-        let session = Session::new(options, Arc::clone(&self.shared), orders);
+        let mut session = Session::new(options, Arc::clone(&self.shared), orders);
+        if let Some(name) = &self.target.client_name {
+            session.send_name(name);
+        }
         let shared = Arc::clone(&self.shared);
         let mut connection = Connection { shared, stream: Some(stream), session };
         let address = &*self.target.address.to_string();

@@ -18,6 +18,7 @@ const DELAY: Duration = Duration::from_millis(20);
 const LEASE: Duration = Duration::from_secs(6);
 /// As 8 s are to a lease of 30 s.
 const STEP: Duration = Duration::from_millis(1_600);
+const NAME: &str = "billing-7";
 
 /// A server with a thread and a clock of its own. The key `taken` is never granted, and the hold of
 /// `lost` ends at its second renewal.
@@ -31,6 +32,8 @@ struct Server {
 struct Counts {
     connections: AtomicUsize,
     renewals: AtomicUsize,
+    /// Requests on connections without [`NAME`].
+    unnamed: AtomicUsize,
 }
 
 impl Server {
@@ -50,7 +53,8 @@ impl Server {
     }
 
     fn broker(&self) -> Broker {
-        Broker::builder().address(self.address.to_string()).build().expect("valid settings")
+        let builder = Broker::builder().address(self.address.to_string());
+        builder.client_name(NAME).build().expect("valid settings")
     }
 }
 
@@ -66,6 +70,9 @@ async fn serve(stream: tokio::net::TcpStream, counts: Arc<Counts>) {
     let mut peer = Peer::accept(stream).await;
     while let Some(request) = peer.next().await {
         sleep(DELAY).await;
+        if peer.client_name.as_deref() != Some(NAME) {
+            counts.unnamed.fetch_add(1, Ordering::Relaxed);
+        }
         let is_again = request.is_renewal() && counts.renewals.fetch_add(1, Ordering::Relaxed) > 0;
         let reply = match (request.kind.is_acquire(), request.keys.last().map(String::as_str)) {
             (true, Some("taken")) => Reply::TimedOut { request_id: request.id },
@@ -95,6 +102,7 @@ async fn work_in_steps(step: Duration, count: usize) {
         () = work => {}
         () = ticket.lease_end() => panic!("the hold is lost"),
     }
+    assert_eq!(server.counts.unnamed.load(Ordering::Relaxed), 0, "the renewal thread has the name");
     // The runtime renews the hold again.
     sleep(LEASE / 2).await;
     assert!(!ticket.remaining().is_zero());

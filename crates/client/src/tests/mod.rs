@@ -71,10 +71,11 @@ struct Network {
 
 type MemoryPeer = Peer<DuplexStream>;
 
+/// The broker sends no name, because these tests count its bytes and request ids.
 fn network(mut builder: BrokerBuilder, buffer_size_bytes: usize) -> (Broker, Network) {
     let (sender, dialed) = mpsc::unbounded_channel();
     builder.memory = Some(MemoryDialer { port: 0, buffer_size_bytes, dialed: sender });
-    (builder.build().expect("valid settings"), Network { dialed })
+    (builder.client_name("off").build().expect("valid settings"), Network { dialed })
 }
 
 /// A broker for a single server.

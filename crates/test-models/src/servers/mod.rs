@@ -11,8 +11,9 @@ use std::time::Duration;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT};
 use ticketing_wire_codec::limits::{NONCE_SIZE_BYTES, PROOF_SIZE_BYTES};
 use ticketing_wire_codec::{
-    ErrorCode, Hello, Keys, Mode, Operation, Reply, RequestId, RequestKind, Restart, Slot, Step,
-    Token, VERDICT_ACCEPTED, VERDICT_REFUSED, Withdrawal, decode_request, proof_message,
+    ClientName, ErrorCode, Hello, Keys, Mode, Operation, Reply, RequestId, RequestKind, Restart,
+    Slot, Step, Token, VERDICT_ACCEPTED, VERDICT_REFUSED, Withdrawal, decode_request,
+    proof_message,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -80,6 +81,8 @@ pub struct Peer<S> {
     pub stream: S,
     /// The nonce of the hello. Withdrawals name the connection by it.
     pub nonce: [u8; NONCE_SIZE_BYTES],
+    /// The name that the client has sent, once [`Self::next`] has read it.
+    pub client_name: Option<String>,
     input: Vec<u8>,
     /// The note for the next request.
     note: Option<ticketing_wire_codec::Note>,
@@ -101,7 +104,14 @@ pub fn slot(slot: u8) -> Mode {
 impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
     pub fn new(stream: S) -> Self {
         let note_answer = |request_id| Reply::Refused { request_id, code: ErrorCode::BadKey };
-        Self { stream, nonce: next_nonce(), input: Vec::new(), note: None, note_answer }
+        Self {
+            stream,
+            nonce: next_nonce(),
+            client_name: None,
+            input: Vec::new(),
+            note: None,
+            note_answer,
+        }
     }
 
     /// Performs the handshake as a single server without a token.
@@ -138,12 +148,21 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Peer<S> {
         self.send(reply.encode().as_bytes()).await;
     }
 
-    /// Returns the next request, or `None` if the client has closed the connection. Notes are
-    /// answered here.
+    /// Returns the next request, or `None` if the client has closed the connection. Notes and the
+    /// client's name are answered here.
     pub async fn next(&mut self) -> Option<Request> {
         loop {
             match decode_request(&self.input).expect("clients send well-formed frames") {
                 Step::Complete { value, size } => {
+                    if let Some(ClientName { request_id, name }) =
+                        ClientName::decode(&self.input[..size])
+                    {
+                        assert_eq!(request_id.get(), 1, "the name is the first request");
+                        self.client_name = Some(name.to_owned());
+                        self.input.drain(..size);
+                        self.reply(Reply::Refused { request_id, code: ErrorCode::BadKey }).await;
+                        continue;
+                    }
                     if let Some(note) = ticketing_wire_codec::Note::decode(&self.input[..size]) {
                         self.note = Some(note);
                         self.input.drain(..size);

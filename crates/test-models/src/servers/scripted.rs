@@ -2,7 +2,7 @@
 
 use super::{Peer, Request};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use ticketing_wire_codec::Reply;
 use tokio::net::TcpListener;
 
@@ -21,6 +21,7 @@ pub enum Act {
 pub struct Server {
     pub address: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
+    client_name: Arc<OnceLock<Option<String>>>,
 }
 
 impl Server {
@@ -28,13 +29,15 @@ impl Server {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let seen = Arc::clone(&requests);
+        let client_name = Arc::new(OnceLock::new());
+        let (seen, named) = (Arc::clone(&requests), Arc::clone(&client_name));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let seen = Arc::clone(&seen);
+                let (seen, named) = (Arc::clone(&seen), Arc::clone(&named));
                 tokio::spawn(async move {
                     let mut peer = Peer::accept(stream).await;
                     while let Some(request) = peer.next().await {
+                        named.get_or_init(|| peer.client_name.clone());
                         if request.withdrawal().is_some() {
                             peer.reply(Reply::NotHeld { request_id: request.id }).await;
                             continue;
@@ -53,7 +56,12 @@ impl Server {
                 });
             }
         });
-        Self { address, requests }
+        Self { address, requests, client_name }
+    }
+
+    /// Returns the name of the client that sent the first request.
+    pub fn client_name(&self) -> Option<String> {
+        self.client_name.get().expect("a request").clone()
     }
 
     /// Returns the requests received so far.
