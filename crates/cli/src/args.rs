@@ -130,6 +130,11 @@ pub(crate) struct Lock {
     #[arg(long)]
     pub(crate) pass_token: bool,
 
+    /// Name under which operators see this client in the server's list of locks and in its log: 1
+    /// to 96 bytes, or off to send none [default: HOST/PID/COMMAND]
+    #[arg(long, env = "TICKETING_CLIENT_NAME", hide_env_values = true, value_name = "NAME")]
+    pub(crate) client_name: Option<OsString>,
+
     #[command(flatten)]
     pub(crate) settings: Settings,
 

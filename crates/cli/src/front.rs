@@ -61,6 +61,12 @@ pub(crate) fn split() -> io::Result<Role> {
     Ok(Role::Front(Front { keeper, relay, awaited, is_session_leader, terminal }))
 }
 
+impl Keeper {
+    pub(crate) fn front_pid(&self) -> u32 {
+        self.front.id.cast_unsigned()
+    }
+}
+
 impl Front {
     /// Passes signals on until the keeper ends, and returns its exit code.
     pub(crate) fn run(mut self) -> ExitCode {

@@ -11,6 +11,7 @@ use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
+use std::path::Path;
 use std::time::Duration;
 use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
 use tokio::sync::Notify;
@@ -36,12 +37,16 @@ pub(crate) async fn run(
     let mut terms = Terms::of(&lock)?;
     let marker = |time| Marker::of(&lock.keys(), time, lock.skip_exit_code.into());
     let marker = lock.hold_min.as_ref().map(marker).transpose()?;
+    // The default name has the process that the caller started, which takes an operator's signals.
+    let pid = keeper.as_ref().map_or_else(std::process::id, Keeper::front_pid);
     let (relay, front) = keeper.map(|keeper| (keeper.relay, keeper.front)).unzip();
     // From here on, signals do not end this process.
     let mut signals = Signals::listen(relay)?;
     let children = signals::listen_to_children()?;
     let progress = Progress::default();
-    let broker = lock.settings.builder(messages)?.listener(progress.listener()).build();
+    let builder = lock.settings.builder(messages)?.listener(progress.listener());
+    let program = Path::new(&lock.command[0]);
+    let broker = builder.client_name_flag(lock.client_name.as_deref(), pid, program).build();
     let broker = broker.map_err(|error| lock.settings.explain(error))?;
     let mut held = Held::default();
     let started = tokio::select! {

@@ -16,6 +16,12 @@ pub(crate) struct Keeper {
     pub(crate) front: Infallible,
 }
 
+impl Keeper {
+    pub(crate) fn front_pid(&self) -> u32 {
+        match self.front {}
+    }
+}
+
 pub(crate) enum Front {}
 
 impl Front {

@@ -2,6 +2,7 @@
 #![cfg(unix)]
 #![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "some helpers serve only Linux"))]
 
+mod client_name;
 mod command;
 mod commands;
 #[cfg(target_os = "linux")]
