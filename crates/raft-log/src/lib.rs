@@ -45,10 +45,7 @@
 #![forbid(unsafe_code)]
 
 mod check;
-mod compaction;
 mod convert;
-mod disk;
-mod drive;
 mod durability;
 mod election;
 mod error;
@@ -58,7 +55,6 @@ mod machine;
 mod membership;
 mod message;
 mod node;
-mod peers;
 mod random;
 mod saved;
 mod storage;

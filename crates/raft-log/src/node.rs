@@ -1,5 +1,10 @@
 //! One node of the replicated log: its inputs, state and outputs.
 
+mod compaction;
+mod disk;
+mod drive;
+mod peers;
+
 use crate::check::{View, check};
 use crate::convert;
 use crate::durability::Durability;
@@ -114,39 +119,39 @@ pub struct Status {
 
 /// One node of a replicated log.
 pub struct RaftLog<M: StateMachine> {
-    pub(crate) id: NodeId,
-    pub(crate) raft: RawNode<Log>,
-    pub(crate) membership: Membership,
-    pub(crate) applied: u64,
+    id: NodeId,
+    raft: RawNode<Log>,
+    membership: Membership,
+    applied: u64,
     /// This node's proposals that have not been applied, with their indices.
-    pub(crate) open_proposals: VecDeque<(u64, ProposalId)>,
+    open_proposals: VecDeque<(u64, ProposalId)>,
     /// The decoded snapshot from the message that is being handled.
-    pub(crate) image: Option<(SnapshotMeta, M::Image)>,
+    image: Option<(SnapshotMeta, M::Image)>,
     /// The snapshot in progress, and the peers that it will be sent to.
-    pub(crate) snapshot_in_progress: Option<(SnapshotMeta, Vec<u64>)>,
+    snapshot_in_progress: Option<(SnapshotMeta, Vec<u64>)>,
     /// The members in the last snapshot. raft-rs stores only part of a membership.
-    pub(crate) snapshot_membership: Membership,
+    snapshot_membership: Membership,
     /// Peers that catch up through a snapshot, from its start until they have caught up.
-    pub(crate) catching_up: BTreeSet<u64>,
-    pub(crate) tick_count: u64,
+    catching_up: BTreeSet<u64>,
+    tick_count: u64,
     /// The tick at which each peer last sent a message.
-    pub(crate) last_heard: BTreeMap<NodeId, u64>,
+    last_heard: BTreeMap<NodeId, u64>,
     /// The tick at which each peer last answered a heartbeat.
-    pub(crate) last_heartbeat_reply: BTreeMap<NodeId, u64>,
+    last_heartbeat_reply: BTreeMap<NodeId, u64>,
     /// The last index that no peer needs any more, as the leader has told.
-    pub(crate) unneeded: u64,
+    unneeded: u64,
     /// The size of the last snapshot that was sent.
-    pub(crate) snapshot_size_bytes: usize,
-    pub(crate) elections: Elections,
-    pub(crate) durability: Durability,
+    snapshot_size_bytes: usize,
+    elections: Elections,
+    durability: Durability,
     /// The index of the snapshot that the disk is about to get.
-    pub(crate) pinned: Option<u64>,
+    pinned: Option<u64>,
     /// The node that last transferred leadership to this one. It probably shuts down.
     previous_leader: Option<NodeId>,
     last_proposal: u64,
     /// The leadership that was last reported.
     reported: (u64, Option<NodeId>, Role),
-    pub(crate) removed_reported: bool,
+    removed_reported: bool,
 }
 
 impl<M: StateMachine> RaftLog<M> {
@@ -373,10 +378,7 @@ impl<M: StateMachine> RaftLog<M> {
         Ok((self.propose_change(change, machine, out)?, change))
     }
 
-    pub(crate) fn append_change(
-        &mut self,
-        change: MembershipChange,
-    ) -> Result<ProposalId, ProposeError> {
+    fn append_change(&mut self, change: MembershipChange) -> Result<ProposalId, ProposeError> {
         if self.role() != Role::Leader {
             return Err(ProposeError::NotLeader);
         }
@@ -544,13 +546,13 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     /// Whether a peer is active.
-    pub(crate) fn is_heard(&self, id: NodeId) -> bool {
+    fn is_heard(&self, id: NodeId) -> bool {
         let recently = |at: &u64| self.tick_count - at < HEARD_TICKS_MAX;
         id == self.id || self.last_heard.get(&id).is_some_and(recently)
     }
 
     /// Reports a change of leadership.
-    pub(crate) fn report_leadership(&mut self, out: &mut Output) {
+    fn report_leadership(&mut self, out: &mut Output) {
         let now = (self.term(), self.leader(), self.role());
         if now == self.reported {
             return;

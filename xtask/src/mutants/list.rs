@@ -47,7 +47,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "learner-promoted-before-it-has-caught-up",
         package: LOG,
-        file: "drive.rs",
+        file: "node/drive.rs",
         right: "let Some(new) = «ready»",
         wrong: "self.membership.learners.iter().copied().find(|id| self.is_heard(*id))",
     },
@@ -75,7 +75,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "replacement-never-ends",
         package: LOG,
-        file: "drive.rs",
+        file: "node/drive.rs",
         right: "self.leave_joint()",
         wrong: "false",
     },
@@ -139,7 +139,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "snapshot-not-installed",
         package: LOG,
-        file: "drive.rs",
+        file: "node/drive.rs",
         right: "machine.install(image)",
         wrong: "()",
     },

@@ -1,12 +1,12 @@
 //! Handling the output of raft-rs.
 
+use super::{Event, Output, RaftLog, Role};
 use crate::convert;
 use crate::durability::Position;
 use crate::id::{NodeId, ProposalId};
 use crate::machine::{Applied, StateMachine};
 use crate::membership::{Membership, MembershipChange};
 use crate::message::Body;
-use crate::node::{Event, Output, RaftLog, Role};
 use crate::storage;
 use bytes::Bytes;
 use raft::eraftpb::{Entry, HardState};
@@ -17,7 +17,7 @@ const PROMOTION_LAG_ENTRIES_MAX: u64 = 256;
 
 impl<M: StateMachine> RaftLog<M> {
     /// Handles the output of raft-rs until there is none left. Must follow every input.
-    pub(crate) fn run_until_idle(&mut self, machine: &mut M, out: &mut Output) {
+    pub(super) fn run_until_idle(&mut self, machine: &mut M, out: &mut Output) {
         loop {
             while self.raft.has_ready() {
                 self.handle_ready(machine, out);
@@ -183,7 +183,7 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     /// Continues a snapshot. Sends it to the peers that wait for it when it is complete.
-    pub(crate) fn continue_snapshot(&mut self, machine: &mut M) {
+    pub(super) fn continue_snapshot(&mut self, machine: &mut M) {
         if self.snapshot_in_progress.is_none() {
             return;
         }
@@ -216,7 +216,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// Replaces a voter by the learner of its slot once that has caught up. Compares log positions,
     /// because the progress state is not reliable: raft-rs keeps probing a peer that replied before
     /// its snapshot was reported as sent, until there is a new entry.
-    pub(crate) fn promote_learner(&mut self) {
+    pub(super) fn promote_learner(&mut self) {
         if self.role() != Role::Leader || self.membership.is_joint() {
             return;
         }

@@ -1,9 +1,9 @@
 //! What the caller and a node tell each other about its peers.
 
+use super::{Output, RaftLog};
 use crate::id::NodeId;
 use crate::limits::{ROUND_TRIP_TICKS_MAX, TICK_MILLISECONDS};
 use crate::machine::StateMachine;
-use crate::node::{Output, RaftLog};
 use std::time::Duration;
 
 impl<M: StateMachine> RaftLog<M> {
@@ -62,7 +62,7 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     /// Gives this node its place among those that may succeed the leader.
-    pub(crate) fn update_place(&mut self) {
+    pub(super) fn update_place(&mut self) {
         let leader = self.leader();
         let mut heirs = self.membership.voters.iter().filter(|id| Some(**id) != leader);
         let count = heirs.clone().count();

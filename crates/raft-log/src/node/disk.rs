@@ -1,11 +1,11 @@
 //! What the caller and a node tell each other about its disk.
 
+use super::{Output, RaftLog, Role};
 use crate::convert;
 use crate::durability::{Durability, Position, Write};
 use crate::id::NodeId;
 use crate::machine::StateMachine;
 use crate::message::SnapshotMeta;
-use crate::node::{Output, RaftLog, Role};
 use raft::{ProgressState, Storage};
 use std::time::Duration;
 
@@ -101,30 +101,30 @@ impl<M: StateMachine> RaftLog<M> {
         self.pinned = None;
     }
 
-    pub(crate) fn applied_meta(&self) -> SnapshotMeta {
+    pub(super) fn applied_meta(&self) -> SnapshotMeta {
         let term = self.raft.store().term(self.applied).expect("the term of the applied index");
         SnapshotMeta { index: self.applied, term, membership: self.membership.clone() }
     }
 
     /// Whether the disk lacks the snapshot that was installed last. raft-rs panics if it is told
     /// that the snapshot is applied, or if it starts an election.
-    pub(crate) fn is_installing(&self) -> bool {
+    pub(super) fn is_installing(&self) -> bool {
         self.raft.raft.raft_log.persisted < self.applied
     }
 
-    pub(crate) fn advance_apply(&mut self) {
+    pub(super) fn advance_apply(&mut self) {
         if !self.is_installing() {
             self.raft.advance_apply();
         }
     }
 
     /// Whether the disk allows this node to become the leader.
-    pub(crate) fn may_campaign(&self) -> bool {
+    pub(super) fn may_campaign(&self) -> bool {
         !self.is_installing() && !self.durability.is_stalled()
     }
 
     /// Counts a tick. Returns whether this node leads, and its disk keeps its clients waiting.
-    pub(crate) fn disk_lags(&mut self) -> bool {
+    pub(super) fn disk_lags(&mut self) -> bool {
         let raft = &self.raft.raft;
         let is_ahead = |id: &NodeId| {
             raft.prs().get(id.get()).is_some_and(|peer| peer.matched > raft.raft_log.persisted)

@@ -1,12 +1,12 @@
 //! Log compaction: which entries a node keeps for its peers.
 
+use super::{RaftLog, Role};
 use crate::id::NodeId;
 use crate::limits::{
     DROPPED_ENTRIES_MAX, ENTRY_SIZE_BYTES_MAX, LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX,
     LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX, LOG_SIZE_PER_SNAPSHOT_SIZE,
 };
 use crate::machine::StateMachine;
-use crate::node::{RaftLog, Role};
 use raft::{Progress, ProgressState};
 
 /// A peer has caught up after a snapshot if it lacks at most this many entries. Even the largest
@@ -17,7 +17,7 @@ const _: () =
 
 impl<M: StateMachine> RaftLog<M> {
     /// Drops applied entries that no peer is likely to need.
-    pub(crate) fn compact(&mut self) {
+    pub(super) fn compact(&mut self) {
         if self.raft.store().size_bytes() <= LOG_KEPT_SIZE_BYTES {
             return;
         }
@@ -70,7 +70,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Returns the last index that all peers have for which the log is kept. A follower keeps the
     /// same entries as its leader, because it may have to send them as the next leader.
-    pub(crate) fn needed_index(&self) -> u64 {
+    pub(super) fn needed_index(&self) -> u64 {
         if self.role() != Role::Leader {
             return if self.unneeded == 0 { u64::MAX } else { self.unneeded };
         }
