@@ -51,6 +51,8 @@ pub(crate) struct Durability {
     written: Position,
     /// The first entry that no write has contained.
     untaken_index: Option<u64>,
+    /// The index of the snapshot that the disk is about to get.
+    pinned: Option<u64>,
     /// The last change of the members that was applied.
     change_index: u64,
     /// Messages, each with the `Ready` that it waits for.
@@ -108,6 +110,20 @@ impl Durability {
     pub(crate) const fn wants_write(&self) -> bool {
         self.is_on
             && (self.needed_ready > self.taken.ready || self.change_index > self.taken.commit)
+    }
+
+    pub(crate) const fn pinned(&self) -> Option<u64> {
+        self.pinned
+    }
+
+    /// Notes that the disk is about to get a snapshot at this index, and then the entries after it.
+    pub(crate) const fn pin(&mut self, index: u64) {
+        self.pinned = Some(index);
+    }
+
+    /// Ends the pin, and returns its index.
+    pub(crate) const fn unpin(&mut self) -> Option<u64> {
+        self.pinned.take()
     }
 
     /// Begins a write. Returns the index of its first entry, if it has entries.

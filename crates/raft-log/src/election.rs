@@ -3,11 +3,13 @@
 
 use crate::limits::{
     CAMPAIGN_COUNT_MAX, CAMPAIGN_PAUSE_TICKS, CAMPAIGN_START_TICKS, CAMPAIGN_STEP_TICKS,
-    ELECTION_MARGIN_TICKS, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
+    ELECTION_MARGIN_TICKS, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN, ROUND_TRIP_TICKS_MAX,
+    TICK_MILLISECONDS,
 };
 use crate::random::Random;
 use crate::storage::Log;
 use raft::{INVALID_ID, RawNode, StateRole};
+use std::time::Duration;
 
 /// A series of elections that a node starts until there is a leader.
 #[derive(Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Elections {
     timeout_ticks: usize,
     campaign: Option<Campaign>,
     /// How long a message to the farthest peer and its answer take.
-    pub(crate) round_trip_ticks: usize,
+    round_trip_ticks: usize,
     /// Time that has passed but not for raft-rs, in units of a tick divided by
     /// [`ELECTION_TICKS_MIN`].
     time_left: usize,
@@ -110,6 +112,14 @@ impl Elections {
             let ticks_left = self.retry_pause();
             self.campaign = Some(Campaign { ticks_left, tries_left });
         }
+    }
+
+    pub(crate) fn set_round_trip(&mut self, round_trip: Duration) {
+        let ticks = round_trip.as_millis().div_ceil(u128::from(TICK_MILLISECONDS));
+        // Less than half a tick makes no difference.
+        let ticks =
+            if round_trip.as_millis() * 2 < u128::from(TICK_MILLISECONDS) { 0 } else { ticks };
+        self.round_trip_ticks = (ticks as usize).min(ROUND_TRIP_TICKS_MAX);
     }
 
     /// Sets the place of this node among those that may succeed the leader.

@@ -44,6 +44,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod activity;
 mod check;
 mod convert;
 mod durability;
@@ -55,9 +56,11 @@ mod machine;
 mod membership;
 mod message;
 mod node;
+mod proposals;
 mod random;
 mod saved;
 mod storage;
+mod transfers;
 
 pub use durability::Write;
 pub use error::{MembershipFault, ProposeError, SavedFault, SnapshotFault, StepFault};

@@ -5,6 +5,7 @@ mod disk;
 mod drive;
 mod peers;
 
+use crate::activity::PeerActivity;
 use crate::check::{View, check};
 use crate::convert;
 use crate::durability::Durability;
@@ -13,16 +14,16 @@ use crate::error::{MembershipFault, ProposeError, StepFault};
 use crate::id::{NodeId, ProposalId};
 use crate::limits::{
     APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
-    ENTRY_SIZE_BYTES_MAX, HEARD_TICKS_MAX, HEARTBEAT_TICKS, TERM_OR_INDEX_LIMIT,
-    UNCOMMITTED_SIZE_BYTES_MAX,
+    ENTRY_SIZE_BYTES_MAX, HEARTBEAT_TICKS, TERM_OR_INDEX_LIMIT, UNCOMMITTED_SIZE_BYTES_MAX,
 };
 use crate::machine::StateMachine;
 use crate::membership::{Membership, MembershipChange};
 use crate::message::{Body, Message, SnapshotMeta};
+use crate::proposals::OpenProposals;
 use crate::storage::Log;
+use crate::transfers::SnapshotTransfers;
 use bytes::Bytes;
 use raft::{RawNode, SnapshotStatus, StateRole};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A bootstrapped log starts after this index. It is not 0, so the log alone can never bring in a
 /// new node: it does not contain the first members, but a snapshot does.
@@ -93,7 +94,7 @@ pub struct MemberStatus {
     pub is_voter: bool,
     /// The last index that the member is known to have. Set if this node leads.
     pub matched: Option<u64>,
-    /// Whether it sent a message within [`HEARD_TICKS_MAX`]. Set if this node leads.
+    /// Whether it sent a message within [`crate::limits::HEARD_TICKS_MAX`]. Set if this node leads.
     pub is_heard: Option<bool>,
 }
 
@@ -123,32 +124,17 @@ pub struct RaftLog<M: StateMachine> {
     raft: RawNode<Log>,
     membership: Membership,
     applied: u64,
-    /// This node's proposals that have not been applied, with their indices.
-    open_proposals: VecDeque<(u64, ProposalId)>,
+    activity: PeerActivity,
+    durability: Durability,
+    elections: Elections,
+    proposals: OpenProposals,
+    snapshots: SnapshotTransfers,
     /// The decoded snapshot from the message that is being handled.
     image: Option<(SnapshotMeta, M::Image)>,
-    /// The snapshot in progress, and the peers that it will be sent to.
-    snapshot_in_progress: Option<(SnapshotMeta, Vec<u64>)>,
-    /// The members in the last snapshot. raft-rs stores only part of a membership.
-    snapshot_membership: Membership,
-    /// Peers that catch up through a snapshot, from its start until they have caught up.
-    catching_up: BTreeSet<u64>,
-    tick_count: u64,
-    /// The tick at which each peer last sent a message.
-    last_heard: BTreeMap<NodeId, u64>,
-    /// The tick at which each peer last answered a heartbeat.
-    last_heartbeat_reply: BTreeMap<NodeId, u64>,
     /// The last index that no peer needs any more, as the leader has told.
     unneeded: u64,
-    /// The size of the last snapshot that was sent.
-    snapshot_size_bytes: usize,
-    elections: Elections,
-    durability: Durability,
-    /// The index of the snapshot that the disk is about to get.
-    pinned: Option<u64>,
     /// The node that last transferred leadership to this one. It probably shuts down.
     previous_leader: Option<NodeId>,
-    last_proposal: u64,
     /// The leadership that was last reported.
     reported: (u64, Option<NodeId>, Role),
     removed_reported: bool,
@@ -205,21 +191,14 @@ impl<M: StateMachine> RaftLog<M> {
             raft,
             membership,
             applied,
-            open_proposals: VecDeque::new(),
-            image: None,
-            snapshot_in_progress: None,
-            snapshot_membership: Membership::default(),
-            catching_up: BTreeSet::new(),
-            tick_count: 0,
-            last_heard: BTreeMap::new(),
-            last_heartbeat_reply: BTreeMap::new(),
-            unneeded: 0,
-            snapshot_size_bytes: 0,
-            elections: Elections::new(seed ^ id.get().rotate_left(32)),
+            activity: PeerActivity::default(),
             durability: Durability::default(),
-            pinned: None,
+            elections: Elections::new(seed ^ id.get().rotate_left(32)),
+            proposals: OpenProposals::default(),
+            snapshots: SnapshotTransfers::default(),
+            image: None,
+            unneeded: 0,
             previous_leader: None,
-            last_proposal: 0,
             reported: (0, None, Role::Learner),
             removed_reported: false,
         };
@@ -230,7 +209,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Advances time by [`crate::limits::TICK_MILLISECONDS`].
     pub fn tick(&mut self, machine: &mut M, out: &mut Output) {
-        self.tick_count += 1;
+        self.activity.tick();
         // A slow disk must not use up the time of the election that waits for it.
         let does_time_pass =
             self.role() == Role::Leader || self.may_campaign() && self.durability.is_vote_written();
@@ -288,7 +267,7 @@ impl<M: StateMachine> RaftLog<M> {
             self.unneeded = unneeded;
         }
         if matches!(message.body, Body::HeartbeatReply { .. })
-            && self.is_repeated_reply(message.from)
+            && self.activity.is_repeated_reply(message.from)
         {
             return Ok(());
         }
@@ -298,13 +277,6 @@ impl<M: StateMachine> RaftLog<M> {
         self.image = None;
         self.elections.override_timeout(&mut self.raft);
         Ok(())
-    }
-
-    /// Whether the peer already answered a heartbeat in this tick. A peer that has installed a
-    /// large snapshot answers many heartbeats at once. raft-rs would send it the same entries after
-    /// each reply.
-    fn is_repeated_reply(&mut self, peer: NodeId) -> bool {
-        self.last_heartbeat_reply.insert(peer, self.tick_count) == Some(self.tick_count)
     }
 
     /// Proposes an entry. If it is committed while this node leads, it is applied with the returned
@@ -397,10 +369,7 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     fn open_proposal(&mut self) -> ProposalId {
-        self.last_proposal += 1;
-        let id = ProposalId(self.last_proposal);
-        self.open_proposals.push_back((self.raft.raft.raft_log.last_index(), id));
-        id
+        self.proposals.open(self.raft.raft.raft_log.last_index())
     }
 
     /// Starts a leadership transfer and returns its target: the active voter with the longest log,
@@ -427,7 +396,7 @@ impl<M: StateMachine> RaftLog<M> {
         let mut voters = self.membership.voters.clone();
         voters.retain(|id| *id != self.id && self.is_heard(*id));
         let stays = |id: &NodeId| Some(*id) != self.previous_leader;
-        let last = |id: &NodeId| self.last_heard.get(id).copied();
+        let last = |id: &NodeId| self.activity.last_heard(*id);
         let target = voters.into_iter().max_by_key(|id| (stays(id), matched(id), last(id)))?;
         self.raft.transfer_leader(target.get());
         Some(target)
@@ -439,7 +408,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// leader lease.
     pub fn link_closed(&mut self, peer: NodeId, machine: &mut M, out: &mut Output) {
         self.raft.report_unreachable(peer.get());
-        self.last_heard.remove(&peer);
+        self.activity.link_closed(peer);
         if self.raft.raft.lead_transferee == Some(peer.get()) {
             self.raft.raft.abort_leader_transfer();
         }
@@ -461,9 +430,7 @@ impl<M: StateMachine> RaftLog<M> {
             SnapshotOutcome::Failed => SnapshotStatus::Failure,
             SnapshotOutcome::Sent => {
                 // Receiving the snapshot also shows that the peer is active.
-                if self.membership.contains(to) {
-                    self.last_heard.insert(to, self.tick_count);
-                }
+                self.heard(to);
                 SnapshotStatus::Finish
             }
         };
@@ -508,7 +475,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Returns the number of this node's proposals that have not been applied.
     pub fn open_proposal_count(&self) -> usize {
-        self.open_proposals.len()
+        self.proposals.count()
     }
 
     /// Returns the status of this node.
@@ -547,8 +514,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Whether a peer is active.
     fn is_heard(&self, id: NodeId) -> bool {
-        let recently = |at: &u64| self.tick_count - at < HEARD_TICKS_MAX;
-        id == self.id || self.last_heard.get(&id).is_some_and(recently)
+        id == self.id || self.activity.is_heard(id)
     }
 
     /// Reports a change of leadership.
@@ -558,7 +524,7 @@ impl<M: StateMachine> RaftLog<M> {
             return;
         }
         if now.2 != Role::Leader || now.0 != self.reported.0 {
-            self.open_proposals.clear();
+            self.proposals.clear();
         }
         if now.0 > self.reported.0 && now.2 == Role::Follower {
             self.elections.wait_for_other();

@@ -178,7 +178,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "snapshot-for-a-peer-ends-that-for-the-disk",
         package: LOG,
         file: "node/drive.rs",
-        right: "self.pinned.is_some()",
+        right: "self.durability.pinned().is_some()",
         wrong: "false",
     },
     Mutant {

@@ -3,8 +3,7 @@
 use super::{RaftLog, Role};
 use crate::id::NodeId;
 use crate::limits::{
-    DROPPED_ENTRIES_MAX, ENTRY_SIZE_BYTES_MAX, LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX,
-    LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX, LOG_SIZE_PER_SNAPSHOT_SIZE,
+    DROPPED_ENTRIES_MAX, ENTRY_SIZE_BYTES_MAX, LOG_KEPT_SIZE_BYTES, LOG_SIZE_BYTES_MAX,
 };
 use crate::machine::StateMachine;
 use raft::{Progress, ProgressState};
@@ -22,18 +21,9 @@ impl<M: StateMachine> RaftLog<M> {
             return;
         }
         self.update_catching_up();
-        let size_max = if self.snapshot_in_progress.is_some() {
-            LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX
-        } else if self.catching_up.is_empty() {
-            LOG_SIZE_BYTES_MAX
-        } else {
-            let for_snapshot = LOG_SIZE_PER_SNAPSHOT_SIZE * self.snapshot_size_bytes;
-            (LOG_SIZE_BYTES_MAX + for_snapshot).min(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX)
-        };
-        let snapshot_index =
-            self.snapshot_in_progress.as_ref().map_or(u64::MAX, |(meta, _)| meta.index);
-        let needed = self.needed_index().min(snapshot_index);
-        let applied = self.applied.min(self.pinned.unwrap_or(u64::MAX));
+        let size_max = self.snapshots.log_size_bytes_max();
+        let needed = self.needed_index().min(self.snapshots.index().unwrap_or(u64::MAX));
+        let applied = self.applied.min(self.durability.pinned().unwrap_or(u64::MAX));
         let log = self.raft.mut_store();
         for _ in 0..DROPPED_ENTRIES_MAX {
             let (first, size) = (log.first(), log.size_bytes());
@@ -47,25 +37,23 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Removes the peers that have caught up or are no longer active.
     fn update_catching_up(&mut self) {
-        if self.role() != Role::Leader {
-            self.catching_up.clear();
+        if !self.snapshots.is_any_catching_up() {
             return;
         }
-        let mut catching_up = std::mem::take(&mut self.catching_up);
+        let is_leader = self.role() == Role::Leader;
         let last = self.raft.raft.raft_log.last_index();
-        catching_up.retain(|id| {
-            let is_waiting = self
-                .snapshot_in_progress
-                .as_ref()
-                .is_some_and(|(_, receivers)| receivers.contains(id));
+        let mut snapshots = std::mem::take(&mut self.snapshots);
+        snapshots.retain_catching_up(|id, is_waiting| {
             let is_behind = |progress: &Progress| {
                 is_waiting
                     || progress.state != ProgressState::Replicate
                     || progress.matched + CAUGHT_UP_LAG_ENTRIES_MAX < last
             };
-            self.keeps_log_for(*id) && self.raft.raft.prs().get(*id).is_some_and(is_behind)
+            is_leader
+                && self.keeps_log_for(id)
+                && self.raft.raft.prs().get(id).is_some_and(is_behind)
         });
-        self.catching_up = catching_up;
+        self.snapshots = snapshots;
     }
 
     /// Returns the last index that all peers have for which the log is kept. A follower keeps the

@@ -36,7 +36,7 @@ impl<M: StateMachine> RaftLog<M> {
     /// This replaces a write that has failed, and ends the pin.
     pub fn take_write_after_pin(&mut self) -> Write {
         self.durability.take();
-        let index = self.pinned.take().expect("a snapshot for the disk pins its index");
+        let index = self.durability.unpin().expect("a snapshot for the disk pins its index");
         self.write_from(index + 1)
     }
 
@@ -78,7 +78,7 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Whether a snapshot for a peer is being made. The state machine makes one at a time.
     pub const fn is_making_snapshot(&self) -> bool {
-        self.snapshot_in_progress.is_some()
+        self.snapshots.is_making()
     }
 
     /// Whether a snapshot for a peer is being made or sent, and so takes memory.
@@ -92,13 +92,13 @@ impl<M: StateMachine> RaftLog<M> {
     /// Describes the applied state, of which the caller makes a snapshot for its disk. Until the
     /// pin ends, the later entries are kept, and no snapshot for a peer begins.
     pub fn pin(&mut self) -> SnapshotMeta {
-        self.pinned = Some(self.applied);
+        self.durability.pin(self.applied);
         self.applied_meta()
     }
 
     /// Ends the pin of a snapshot that was given up.
     pub const fn unpin(&mut self) {
-        self.pinned = None;
+        self.durability.unpin();
     }
 
     pub(super) fn applied_meta(&self) -> SnapshotMeta {

@@ -77,7 +77,8 @@ impl<M: StateMachine> RaftLog<M> {
 
     fn send(&mut self, messages: Vec<raft::eraftpb::Message>, out: &mut Output) {
         for message in messages {
-            let Some(mut message) = convert::from_raft(message, &self.snapshot_membership) else {
+            let Some(mut message) = convert::from_raft(message, self.snapshots.sent_membership())
+            else {
                 continue;
             };
             if let Body::Heartbeat { unneeded, .. } = &mut message.body {
@@ -95,11 +96,11 @@ impl<M: StateMachine> RaftLog<M> {
     fn install(&mut self, data: &Bytes, machine: &mut M, out: &mut Output) {
         let (meta, image) = self.image.take().expect("raft-rs restores what was just stepped");
         machine.install(image);
-        self.snapshot_in_progress = None;
+        self.snapshots.cancel();
         self.raft.mut_store().reset(meta.index, meta.term);
         self.applied = meta.index;
         if self.durability.is_on() {
-            self.pinned = Some(meta.index);
+            self.durability.pin(meta.index);
             out.installed = Some((meta.clone(), data.clone()));
         }
         out.events.push(Event::SnapshotInstalled { index: meta.index });
@@ -109,8 +110,7 @@ impl<M: StateMachine> RaftLog<M> {
     fn set_membership(&mut self, membership: Membership, out: &mut Output) {
         self.membership = membership;
         self.update_place();
-        self.last_heard.retain(|id, _| self.membership.contains(*id));
-        self.last_heartbeat_reply.retain(|id, _| self.membership.contains(*id));
+        self.activity.retain_members(&self.membership);
         if self.membership.has_removed(self.id) && !self.removed_reported {
             self.removed_reported = true;
             out.events.push(Event::Removed);
@@ -131,11 +131,7 @@ impl<M: StateMachine> RaftLog<M> {
     }
 
     fn take_proposal(&mut self, index: u64) -> Option<ProposalId> {
-        let (at, _) = self.open_proposals.front()?;
-        if *at != index || self.role() != Role::Leader {
-            return None;
-        }
-        self.open_proposals.pop_front().map(|(_, id)| id)
+        if self.role() == Role::Leader { self.proposals.take(index) } else { None }
     }
 
     fn apply_change(
@@ -161,40 +157,31 @@ impl<M: StateMachine> RaftLog<M> {
     fn begin_snapshot(&mut self, machine: &mut M) {
         let peers = self.raft.mut_store().take_snapshot_requests();
         // raft-rs asks again after the next reply to a heartbeat.
-        if peers.is_empty() || self.role() != Role::Leader || self.pinned.is_some() {
+        if peers.is_empty() || self.role() != Role::Leader || self.durability.pinned().is_some() {
             return;
         }
-        if let Some((meta, receivers)) = &mut self.snapshot_in_progress {
-            // A node that was added after the snapshot had begun is not a member in it, so it
-            // cannot install it. raft-rs requests another one after its next heartbeat reply.
-            let is_in =
-                |id: &u64| NodeId::from_u64(*id).is_some_and(|id| meta.membership.contains(id));
-            let is_new = |id: &u64| !receivers.contains(id);
-            let more = peers.into_iter().filter(|id| is_in(id) && is_new(id)).collect::<Vec<_>>();
-            self.catching_up.extend(&more);
-            receivers.extend(more);
+        if self.snapshots.is_making() {
+            self.snapshots.add_receivers(peers);
             return;
         }
         let meta = self.applied_meta();
         machine.begin_snapshot();
-        self.catching_up.extend(&peers);
-        self.snapshot_in_progress = Some((meta, peers));
+        self.snapshots.begin(meta, peers);
         self.continue_snapshot(machine);
     }
 
     /// Continues a snapshot. Sends it to the peers that wait for it when it is complete.
     pub(super) fn continue_snapshot(&mut self, machine: &mut M) {
-        if self.snapshot_in_progress.is_none() {
+        if !self.snapshots.is_making() {
             return;
         }
         let Some(data) = machine.continue_snapshot() else { return };
-        let Some((meta, receivers)) = self.snapshot_in_progress.take() else { return };
         if self.role() != Role::Leader {
+            self.snapshots.cancel();
             return;
         }
-        self.snapshot_size_bytes = data.len();
+        let Some((meta, receivers)) = self.snapshots.finish(data.len()) else { return };
         self.raft.mut_store().set_snapshot(Some(convert::snapshot(&meta, data)));
-        self.snapshot_membership = meta.membership;
         for id in receivers {
             let is_heard = NodeId::from_u64(id).is_some_and(|id| self.is_heard(id));
             if let Some(progress) = self.raft.raft.mut_prs().get_mut(id) {

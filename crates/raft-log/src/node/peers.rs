@@ -2,7 +2,6 @@
 
 use super::{Output, RaftLog};
 use crate::id::NodeId;
-use crate::limits::{ROUND_TRIP_TICKS_MAX, TICK_MILLISECONDS};
 use crate::machine::StateMachine;
 use std::time::Duration;
 
@@ -10,17 +9,13 @@ impl<M: StateMachine> RaftLog<M> {
     /// Sets how long a message to the farthest peer and its answer take. All times follow it. So
     /// elections succeed at the first try, and a message that was lost once does not start one.
     pub fn set_round_trip(&mut self, round_trip: Duration) {
-        let ticks = round_trip.as_millis().div_ceil(u128::from(TICK_MILLISECONDS));
-        // Less than half a tick makes no difference.
-        let ticks =
-            if round_trip.as_millis() * 2 < u128::from(TICK_MILLISECONDS) { 0 } else { ticks };
-        self.elections.round_trip_ticks = (ticks as usize).min(ROUND_TRIP_TICKS_MAX);
+        self.elections.set_round_trip(round_trip);
     }
 
     /// Notes that a peer is active. Nodes that do not lead get few messages from each other.
     pub fn heard(&mut self, peer: NodeId) {
         if self.membership.contains(peer) {
-            self.last_heard.insert(peer, self.tick_count);
+            self.activity.heard(peer);
         }
     }
 

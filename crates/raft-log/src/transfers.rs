@@ -1,0 +1,89 @@
+//! Snapshots for peers whose next entries are no longer in the leader's log.
+
+use crate::id::NodeId;
+use crate::limits::{
+    LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX, LOG_SIZE_BYTES_MAX, LOG_SIZE_PER_SNAPSHOT_SIZE,
+};
+use crate::membership::Membership;
+use crate::message::SnapshotMeta;
+use std::collections::BTreeSet;
+
+/// The snapshot that a leader makes for its peers, and the peers that catch up through one. Peers
+/// have the ids of raft-rs here.
+#[derive(Debug, Default)]
+pub(crate) struct SnapshotTransfers {
+    /// The snapshot that is being made, and the peers that it will be sent to.
+    in_progress: Option<(SnapshotMeta, Vec<u64>)>,
+    /// Peers that catch up through a snapshot, from its start until they have caught up.
+    catching_up: BTreeSet<u64>,
+    sent_membership: Membership,
+    sent_size_bytes: usize,
+}
+
+impl SnapshotTransfers {
+    pub(crate) const fn is_making(&self) -> bool {
+        self.in_progress.is_some()
+    }
+
+    /// The index of the snapshot that is being made.
+    pub(crate) fn index(&self) -> Option<u64> {
+        self.in_progress.as_ref().map(|(meta, _)| meta.index)
+    }
+
+    pub(crate) fn begin(&mut self, meta: SnapshotMeta, receivers: Vec<u64>) {
+        self.catching_up.extend(&receivers);
+        self.in_progress = Some((meta, receivers));
+    }
+
+    /// Lets further peers wait for the snapshot that is being made.
+    pub(crate) fn add_receivers(&mut self, mut peers: Vec<u64>) {
+        let Some((meta, receivers)) = &mut self.in_progress else { return };
+        // A node that was added after the snapshot had begun is not a member in it, so it cannot
+        // install it. raft-rs requests another one after its next heartbeat reply.
+        let is_in = |id: u64| NodeId::from_u64(id).is_some_and(|id| meta.membership.contains(id));
+        peers.retain(|id| is_in(*id) && !receivers.contains(id));
+        self.catching_up.extend(&peers);
+        receivers.extend(peers);
+    }
+
+    /// Gives up the snapshot that is being made.
+    pub(crate) fn cancel(&mut self) {
+        self.in_progress = None;
+    }
+
+    /// Notes that the snapshot is complete and about to be sent. Returns it with its receivers.
+    pub(crate) fn finish(&mut self, size_bytes: usize) -> Option<(SnapshotMeta, Vec<u64>)> {
+        let (meta, receivers) = self.in_progress.take()?;
+        (self.sent_membership, self.sent_size_bytes) = (meta.membership.clone(), size_bytes);
+        Some((meta, receivers))
+    }
+
+    /// The members in the last snapshot that was sent. raft-rs stores only part of a membership.
+    pub(crate) const fn sent_membership(&self) -> &Membership {
+        &self.sent_membership
+    }
+
+    pub(crate) fn is_any_catching_up(&self) -> bool {
+        !self.catching_up.is_empty()
+    }
+
+    /// Keeps the peers that still catch up. `keeps` gets each peer, and whether that peer waits for
+    /// the snapshot that is being made.
+    pub(crate) fn retain_catching_up(&mut self, keeps: impl Fn(u64, bool) -> bool) {
+        let waiting = self.in_progress.as_ref().map_or(&[][..], |(_, receivers)| receivers);
+        self.catching_up.retain(|id| keeps(*id, waiting.contains(id)));
+    }
+
+    /// How large the log may grow for peers that lag. A peer that gets a snapshot also needs all
+    /// entries that are appended until it has installed that snapshot.
+    pub(crate) fn log_size_bytes_max(&self) -> usize {
+        if self.is_making() {
+            LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX
+        } else if self.catching_up.is_empty() {
+            LOG_SIZE_BYTES_MAX
+        } else {
+            let for_snapshot = LOG_SIZE_PER_SNAPSHOT_SIZE * self.sent_size_bytes;
+            (LOG_SIZE_BYTES_MAX + for_snapshot).min(LOG_FOR_SNAPSHOT_SIZE_BYTES_MAX)
+        }
+    }
+}
