@@ -12,11 +12,11 @@ use std::task::{Context, Poll};
 use ticketing_engine::requests::logins::{Login, LoginRefusal};
 use ticketing_engine::requests::{Backlog, EndReason, Outgoing, Turn};
 use ticketing_lock_core::SessionId;
-use ticketing_wire_codec::RequestId;
 use ticketing_wire_codec::limits::HEAD_SIZE_BYTES;
+use ticketing_wire_codec::{Reply, ReplyRules, RequestId, Step, decode_reply};
 
-/// The size of a reply with only a request id. A grant is longer.
-const RELEASED_SIZE_BYTES: usize = HEAD_SIZE_BYTES + size_of::<RequestId>();
+/// The encoded reply to a release.
+type ReleaseReply = [u8; HEAD_SIZE_BYTES + size_of::<RequestId>()];
 
 /// A session from the hello on. Dropping it ends the session.
 pub(crate) struct Session {
@@ -42,7 +42,7 @@ pub(crate) struct Connection {
     /// The number of delays after which the socket was read.
     delay_count: u32,
     /// The reply to a release, while the next holder's connection writes its grant.
-    held_back: Option<[u8; RELEASED_SIZE_BYTES]>,
+    held_back: Option<ReleaseReply>,
 }
 
 pub(crate) struct Ended {
@@ -86,16 +86,36 @@ impl Drop for Session {
     }
 }
 
-/// Why a connection stopped to use its thread.
-enum Stop {
-    /// It has ended.
-    End { is_flushed: bool },
-    /// There is more input than one turn takes.
-    MoreInput,
+/// The connection has more input than one poll takes, and has to let the others run first.
+struct MoreInput;
+
+/// How a connection has ended.
+#[derive(PartialEq, Eq)]
+enum Closed {
+    /// The server has ended it, and has written all replies.
+    Flushed,
+    /// The client is gone, or the server does not wait for it to take its replies.
+    Abruptly,
 }
 
-/// The connection cannot be used any more.
-struct Disconnected;
+/// How much a connection may read in one poll.
+struct ReadBudget {
+    /// The limit for each read.
+    size_bytes: usize,
+    /// The reads so far, up to [`READS_PER_POLL_MAX`].
+    read_count: usize,
+}
+
+/// Why a connection has stopped reading.
+#[derive(PartialEq, Eq)]
+enum Input {
+    /// The socket has no more.
+    Drained,
+    /// It may not read now, for example because too many replies are unwritten.
+    Paused,
+    /// It has used up its [`ReadBudget`].
+    OverBudget,
+}
 
 impl Connection {
     pub(crate) fn new(transport: Transport, session: Session) -> Self {
@@ -118,8 +138,8 @@ impl Connection {
         async move {
             loop {
                 match poll_fn(|cx| with_scratch(|scratch| self.drive(cx, scratch))).await {
-                    Stop::End { is_flushed } => return is_flushed,
-                    Stop::MoreInput => self.session.shared.turns.wait().await,
+                    Err(closed) => return closed == Closed::Flushed,
+                    Ok(MoreInput) => self.session.shared.turns.wait().await,
                 }
                 self.has_waited = true;
             }
@@ -139,99 +159,135 @@ impl Connection {
     }
 
     /// Reads, executes and writes as long as there is something to do.
-    fn drive(&mut self, cx: &mut Context<'_>, scratch: &mut Scratch) -> Poll<Stop> {
+    fn drive(
+        &mut self,
+        cx: &mut Context<'_>,
+        scratch: &mut Scratch,
+    ) -> Poll<Result<MoreInput, Closed>> {
+        self.register_waker(cx);
+        let size_bytes = limit_under_memory_pressure(self.fair_read_size(scratch));
+        let mut budget = ReadBudget { size_bytes, read_count: 0 };
+        let was_held_back = self.restore_release_reply(scratch);
+        loop {
+            let input = self.read_and_execute(cx, scratch, &mut budget)?;
+            let may_hold_back = !was_held_back && input != Input::OverBudget;
+            if may_hold_back && self.hold_back_release_reply(cx, scratch) {
+                return Poll::Pending;
+            }
+            self.write_and_close_if_done(cx, &mut scratch.out)?;
+            match input {
+                // The write has ended the pause, and nothing else would wake this task to read.
+                Input::Paused if self.may_read(&[]) => {}
+                Input::Paused | Input::Drained => return Poll::Pending,
+                Input::OverBudget => return Poll::Ready(Ok(MoreInput)),
+            }
+        }
+    }
+
+    /// Lets the engine wake this task when it has a reply for the session.
+    fn register_waker(&mut self, cx: &Context<'_>) {
         if !self.is_waker_set {
             self.is_waker_set = true;
             self.session.shared.set_waker(self.session.id, cx.waker());
         }
-        let read_size = match std::mem::take(&mut self.has_waited) {
-            true => scratch.input.len(),
-            false => self.session.shared.turns.first_read_size_bytes(),
-        };
-        let is_short = memory::excess_bytes() > 0;
-        let read_size = if is_short { read_size.min(READ_SIZE_BYTES_MIN) } else { read_size };
-        let mut had_turn = false;
-        let may_hold_back = self.resume(scratch);
-        for _ in 0..READS_PER_POLL_MAX {
-            let delay_count = self.session.shared.delay_count();
-            if delay_count != self.delay_count {
-                // The client may have disconnected during the delay, and tokio may not know yet.
-                self.transport.socket().distrust_readiness();
-                self.delay_count = delay_count;
-            }
-            let could_read = self.may_read(&scratch.out);
-            let Ok(input_size) = self.read(cx, scratch, read_size) else {
-                self.peer_closed(cx, &mut scratch.out);
-                return Poll::Ready(Stop::End { is_flushed: false });
-            };
-            self.report_part();
-            if input_size > 0 || !had_turn {
-                had_turn = true;
-                self.turn = self.session.shared.turn(self.session.id, input_size, scratch);
-                // The connections that the engine ends run after all that have input, each of which
-                // may take a record's memory first.
-                if self.has_large_part && memory::is_nearly_used_up() {
-                    self.turn = Turn::End(EndReason::Memory);
-                }
-                if matches!(self.turn, Turn::End(reason) if !reason.flushes()) {
-                    self.session.outgoing.push(&scratch.out);
-                    scratch.out.clear();
-                    return Poll::Ready(Stop::End { is_flushed: false });
-                }
-            }
-            if input_size == read_size {
-                break;
-            }
-            // Read all input before writing. A grant for a client that has disconnected has to pass
-            // to the next waiter and must not be written to the socket.
-            if input_size > 0 || self.delay_count != self.session.shared.delay_count() {
-                continue;
-            }
-            if may_hold_back && self.hold_back(scratch) {
-                cx.waker().wake_by_ref();
-                return Poll::Pending;
-            }
-            if self.write(cx, &mut scratch.out).is_err() {
-                return Poll::Ready(Stop::End { is_flushed: false });
-            }
-            if self.is_over() {
-                return Poll::Ready(Stop::End { is_flushed: true });
-            }
-            if could_read || !self.may_read(&[]) {
-                return Poll::Pending;
-            }
-        }
-        if self.write(cx, &mut scratch.out).is_err() {
-            return Poll::Ready(Stop::End { is_flushed: false });
-        }
-        if self.is_over() {
-            return Poll::Ready(Stop::End { is_flushed: true });
-        }
-        Poll::Ready(Stop::MoreInput)
     }
 
-    /// Keeps the only reply for the next poll if its request has woken another connection. That one
-    /// then writes its grant first, and the key is idle for one write less.
-    fn hold_back(&mut self, scratch: &mut Scratch) -> bool {
+    /// A connection may fill the whole buffer only after it has let the others run.
+    fn fair_read_size(&mut self, scratch: &Scratch) -> usize {
+        match std::mem::take(&mut self.has_waited) {
+            true => scratch.input.len(),
+            false => self.session.shared.turns.first_read_size_bytes(),
+        }
+    }
+
+    /// Executes all input within the budget before anything is written, because a grant for a
+    /// client that has disconnected has to pass to the next waiter instead of the socket.
+    fn read_and_execute(
+        &mut self,
+        cx: &mut Context<'_>,
+        scratch: &mut Scratch,
+        budget: &mut ReadBudget,
+    ) -> Result<Input, Closed> {
+        while budget.read_count < READS_PER_POLL_MAX {
+            self.distrust_socket_after_delay();
+            let could_read = self.may_read(&scratch.out);
+            let input_size = self
+                .read(cx, scratch, budget.size_bytes)
+                .inspect_err(|_| self.peer_closed(cx, &mut scratch.out))?;
+            self.report_part();
+            // Even without input, a poll takes one turn to fetch the replies that the engine has.
+            if input_size > 0 || budget.read_count == 0 {
+                self.take_turn(input_size, scratch)?;
+            }
+            budget.read_count += 1;
+            if input_size == budget.size_bytes {
+                break;
+            }
+            if input_size == 0 && self.delay_count == self.session.shared.delay_count() {
+                return Ok(if could_read { Input::Drained } else { Input::Paused });
+            }
+        }
+        Ok(Input::OverBudget)
+    }
+
+    /// The client may have disconnected while the server was delayed, and tokio may not know yet.
+    fn distrust_socket_after_delay(&mut self) {
+        let delay_count = self.session.shared.delay_count();
+        if delay_count != self.delay_count {
+            self.transport.socket().distrust_readiness();
+            self.delay_count = delay_count;
+        }
+    }
+
+    /// Passes the input to the engine, which adds the session's replies to `scratch.out`.
+    fn take_turn(&mut self, input_size: usize, scratch: &mut Scratch) -> Result<(), Closed> {
+        self.turn = self.session.shared.turn(self.session.id, input_size, scratch);
+        self.end_if_out_of_memory();
+        if matches!(self.turn, Turn::End(reason) if !reason.flushes()) {
+            self.session.outgoing.push(&scratch.out);
+            scratch.out.clear();
+            return Err(Closed::Abruptly);
+        }
+        Ok(())
+    }
+
+    /// A connection with a large part of a TLS record ends itself, because those that the engine
+    /// ends run after all that have input, each of which may take a record's memory first.
+    fn end_if_out_of_memory(&mut self) {
+        if self.has_large_part && memory::is_nearly_used_up() {
+            self.turn = Turn::End(EndReason::Memory);
+        }
+    }
+
+    /// Keeps the reply to a release for the next poll if a turn has woken another connection. The
+    /// next holder then gets its grant first, and the key is idle for one write less.
+    fn hold_back_release_reply(&mut self, cx: &Context<'_>, scratch: &mut Scratch) -> bool {
         if scratch.has_woken
             && self.turn == Turn::Serve
-            && let Ok(reply) = scratch.out[..].try_into()
+            && let Some(reply) = lone_release_reply(&scratch.out)
         {
             self.held_back = Some(reply);
             scratch.out.clear();
+            cx.waker().wake_by_ref();
         }
         self.held_back.is_some()
     }
 
-    /// Prepares the buffers for a poll. Returns `false` if a reply was held back for it.
-    fn resume(&mut self, scratch: &mut Scratch) -> bool {
+    /// Begins a poll with the reply that was held back for it. Returns whether there is one.
+    fn restore_release_reply(&mut self, scratch: &mut Scratch) -> bool {
         scratch.has_woken = false;
-        self.held_back.take().inspect(|reply| scratch.out.extend_from_slice(reply)).is_none()
+        self.held_back.take().inspect(|reply| scratch.out.extend_from_slice(reply)).is_some()
     }
 
-    /// Whether the server ends the connection and has written all replies.
-    fn is_over(&self) -> bool {
-        matches!(self.turn, Turn::End(_)) && self.session.outgoing.is_empty()
+    /// Writes replies. A connection that the server ends is closed after the last of them.
+    fn write_and_close_if_done(
+        &mut self,
+        cx: &mut Context<'_>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), Closed> {
+        self.write(cx, out)?;
+        let is_done = matches!(self.turn, Turn::End(_)) && self.session.outgoing.is_empty();
+        if is_done { Err(Closed::Flushed) } else { Ok(()) }
     }
 
     /// Handles the end of the client's input. The client may still read replies to its releases.
@@ -258,22 +314,22 @@ impl Connection {
         cx: &mut Context<'_>,
         scratch: &mut Scratch,
         size_max: usize,
-    ) -> Result<usize, Disconnected> {
+    ) -> Result<usize, Closed> {
         if !self.may_read(&scratch.out) {
             return match self.transport.socket().poll_hang_up(cx) {
-                Poll::Ready(()) => Err(Disconnected),
+                Poll::Ready(()) => Err(Closed::Abruptly),
                 Poll::Pending => Ok(0),
             };
         }
         match self.transport.poll_read(cx, &mut scratch.input[..size_max]) {
             Poll::Ready(Ok(size)) if size > 0 => Ok(size),
-            Poll::Ready(_) => Err(Disconnected),
+            Poll::Ready(_) => Err(Closed::Abruptly),
             Poll::Pending => Ok(0),
         }
     }
 
     /// Writes the queued and the new replies as far as the socket accepts them.
-    fn write(&mut self, cx: &mut Context<'_>, out: &mut Vec<u8>) -> Result<(), Disconnected> {
+    fn write(&mut self, cx: &mut Context<'_>, out: &mut Vec<u8>) -> Result<(), Closed> {
         let Self { transport, session, .. } = self;
         let mut has_moved = false;
         if session.outgoing.is_empty() && !out.is_empty() {
@@ -290,7 +346,7 @@ impl Connection {
                 Poll::Ready(Err(_)) => {
                     session.outgoing.push(out);
                     out.clear();
-                    return Err(Disconnected);
+                    return Err(Closed::Abruptly);
                 }
                 Poll::Pending => session.outgoing.push(out),
             }
@@ -301,7 +357,7 @@ impl Connection {
         while !session.outgoing.is_empty() {
             match transport.poll_write(cx, session.outgoing.unwritten()) {
                 Poll::Ready(Ok(size)) if size > 0 => session.outgoing.mark_written(size),
-                Poll::Ready(_) => return Err(Disconnected),
+                Poll::Ready(_) => return Err(Closed::Abruptly),
                 Poll::Pending => break,
             }
             has_moved = true;
@@ -327,6 +383,22 @@ impl Connection {
         }
         self.is_behind = is_behind;
     }
+}
+
+/// Shortens reads while memory is short, because requests and their replies take more of it.
+fn limit_under_memory_pressure(read_size: usize) -> usize {
+    if memory::excess_bytes() > 0 { read_size.min(READ_SIZE_BYTES_MIN) } else { read_size }
+}
+
+/// Returns the reply to a release, if `out` contains nothing else. Withdrawals and renewals are
+/// confirmed with the same frames.
+fn lone_release_reply(out: &[u8]) -> Option<ReleaseReply> {
+    let frame: ReleaseReply = out.try_into().ok()?;
+    // The replies to releases are the same in a cluster.
+    let Ok(Step::Complete { value, .. }) = decode_reply(&frame, ReplyRules::Single) else {
+        return None;
+    };
+    matches!(value, Reply::Released { .. } | Reply::ReleasedSet { .. }).then_some(frame)
 }
 
 #[cfg(test)]

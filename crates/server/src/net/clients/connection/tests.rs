@@ -8,7 +8,7 @@ use std::task::Waker;
 use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
 use ticketing_lock_core::TableLimits;
 use ticketing_wire_codec::limits::{REQUEST_SIZE_BYTES_MAX, TOKEN_MIN};
-use ticketing_wire_codec::{Reply, Token, encode_acquire, encode_release};
+use ticketing_wire_codec::{Token, encode_acquire, encode_release};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -32,7 +32,7 @@ impl Pair {
         Self { connection: Connection::new(transport, session), client: client.expect("connected") }
     }
 
-    fn poll(&mut self) -> Poll<Stop> {
+    fn poll(&mut self) -> Poll<Result<MoreInput, Closed>> {
         let mut cx = Context::from_waker(Waker::noop());
         with_scratch(|scratch| self.connection.drive(&mut cx, scratch))
     }
@@ -101,4 +101,16 @@ async fn a_client_that_closes_its_side_still_gets_a_reply_that_was_held_back() {
     poll_fn(|cx| holder.connection.transport.socket().poll_hang_up(cx)).await;
     assert!(holder.poll().is_ready());
     holder.expect(Reply::Released { request_id: ID }).await;
+}
+
+#[test]
+fn only_the_reply_to_a_release_is_held_back_and_only_if_it_is_alone() {
+    let is_held_back = |reply: Reply, count| {
+        lone_release_reply(&reply.encode().as_bytes().repeat(count)).is_some()
+    };
+    assert!(is_held_back(Reply::Released { request_id: ID }, 1));
+    assert!(is_held_back(Reply::ReleasedSet { request_id: ID }, 1));
+    assert!(!is_held_back(Reply::Released { request_id: ID }, 2));
+    assert!(!is_held_back(Reply::TimedOut { request_id: ID }, 1), "it has the same length");
+    assert!(!is_held_back(Reply::Granted { request_id: ID, token: token(1) }, 1));
 }
