@@ -371,7 +371,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     Mutant {
         name: "new-log-forgets-old-leases",
         package: ENGINE,
-        file: "cluster/disk/found.rs",
+        file: "cluster/disk/new_log.rs",
         right: "begin_wait(&mut table, «lease_time_left», now)",
         wrong: "Duration::ZERO",
     },

@@ -4,9 +4,9 @@
 use super::files::Files;
 use super::log_space::LogSpace;
 use super::marker::{Marker, Standing};
+use super::old_formats::Stopped;
 use super::open::Content;
 use super::recovery::{Recovered, Recovery};
-use super::released::Stopped;
 use crate::cluster::log::replica::Replica;
 use crate::peer::hello::PEER_VERSION;
 use std::time::Duration;

@@ -18,7 +18,6 @@
 
 mod files;
 pub mod foreign;
-mod found;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod fuzzing;
 mod job;
@@ -26,11 +25,12 @@ pub(crate) mod journal;
 mod log_file;
 mod log_space;
 mod marker;
+mod new_log;
+mod old_formats;
 mod open;
 mod permit;
 mod record;
 mod recovery;
-mod released;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod simulated;
 mod store;
@@ -38,9 +38,9 @@ mod store;
 mod tests;
 
 pub use files::{FileId, Files, Side};
-pub use found::{Inheritance, found};
 pub use job::{Job, Outcome};
 pub(crate) use marker::{Member, Standing};
+pub use new_log::{Inheritance, found};
 pub use open::{Finding, OpenSettings, Restart, is_newer_marker, open};
 pub use permit::{newest_token, permit};
 pub use recovery::OpenError;

@@ -5,9 +5,9 @@ use super::journal::Journal;
 use super::log_file::Writer;
 use super::log_space::LogSpace;
 use super::marker::{self, LogId, Marker, Member, Standing, checked_size};
+use super::old_formats::{self, Stopped, life_floor};
 use super::record::Record;
 use super::recovery::{Failure, INCONSISTENT, OpenError, Recovered, Recovery};
-use super::released::{self, Stopped, life_floor};
 use super::store::{Sizes, Store};
 use crate::cluster::log::replica::Replica;
 use crate::cluster::membership::past::{NEVER, Past, Permit, Promise};
@@ -114,7 +114,7 @@ impl Content {
         file.truncate(checked_size(&file).unwrap_or(0));
         let Some((format, rest)) = file.split_first_chunk() else { return Ok(Self::Damaged) };
         let content = match u32::from_be_bytes(*format) {
-            released::FORMAT => Stopped::decode(file).map(Box::new).map(Self::Stopped),
+            old_formats::FORMAT => Stopped::decode(file).map(Box::new).map(Self::Stopped),
             marker::FORMAT => Marker::decode(rest).map(Self::Marker),
             0 => None,
             _ => return Err(OpenError::Newer(FileId::Marker)),

@@ -3,10 +3,10 @@
 use super::files::Files;
 use super::log_file::Reader;
 use super::marker::{Marker, Standing};
+use super::old_formats::life_floor;
 use super::open::Content;
 use super::record::Record;
 use super::recovery::OpenError;
-use super::released::life_floor;
 use crate::cluster::membership::past::{Permit, clock_floor};
 
 /// Replaces what a stopped node's directory has by a permit. Returns the floor for its tokens. No

@@ -2,7 +2,7 @@
 
 use super::crash::grant_when_active;
 use super::http::{live, metric};
-use super::released::{COMMITS, Fixture};
+use super::old_directories::{COMMITS, Fixture};
 use super::rig::{Ended, Server, run};
 use crate::support::{Client, acquire, eventually, id, now, release, renewal};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! A single server's files in a newer format: the server does not start, and changes nothing.
 
-use super::released::{Directory, Fixture};
+use super::old_directories::{Directory, Fixture};
 use super::rig::{PROGRAM, run};
 use crate::support::PATIENCE;
 use std::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! A state directory that another server or cluster has used before.
 
 use super::rig::Cluster;
-use crate::process::released::Fixture;
+use crate::process::old_directories::Fixture;
 use crate::process::rig::{Ended, run};
 use crate::support::{Client, PATIENCE, acquire, connect, eventually, id, now, release};
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! The state directories that released clusters have written (`conformance/compatibility/state`).
 
 use super::rig::{Cluster, NODE_COUNT};
-use crate::process::released::Fixture;
+use crate::process::old_directories::Fixture;
 use crate::support::PATIENCE;
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
