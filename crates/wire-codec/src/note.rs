@@ -1,5 +1,5 @@
-//! The note before an acquire that is sent again: an `R` whose key begins with a space. Protocol,
-//! "Keep a place in line".
+//! The queue position hint before an acquire that is sent again: an `R` whose key begins with a
+//! space. Protocol, "Keep a place in line".
 
 use crate::head::Head;
 use crate::id::RequestId;
@@ -11,8 +11,9 @@ use core::num::NonZeroU64;
 /// No key may contain it, so every server answers a note with `E` 1.
 const MARK: u8 = b' ';
 
-/// Says when the acquire with the next request id was first sent. Both times are microseconds on
-/// one monotonic clock of the client, with any origin.
+/// A queue position hint, which the protocol calls a *note*. It says when the acquire with the next
+/// request id was first sent, so that a retry keeps its place in the queue. Both times are
+/// microseconds on one monotonic clock of the client, with any origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Note {
     /// The id of the note itself.

@@ -1,4 +1,4 @@
-//! The restart of a lease: a `G` whose first record is one space. Protocol, "Restart a lease".
+//! The renewal of a lease: a `G` whose first record is one space. Protocol, "Restart a lease".
 
 use crate::error::ErrorCode;
 use crate::head::Head;
@@ -13,7 +13,7 @@ use crate::request::Writer;
 /// long holds answers `E` 1.
 const MARKER: [u8; 3] = [2, 1, b' '];
 
-/// Asks that the lease of a grant begins again.
+/// A renewal, which the protocol calls a *restart*: it asks that the lease of a grant begins again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restart<'a> {
     /// The id to answer with.
@@ -25,7 +25,7 @@ pub struct Restart<'a> {
 }
 
 impl<'a> Restart<'a> {
-    /// Reads one whole request frame as a restart. `None` if it is any other request, or has an
+    /// Reads one whole request frame as a renewal. `None` if it is any other request, or has an
     /// invalid value.
     pub fn decode(frame: &'a [u8]) -> Option<Self> {
         let head = Head::decode(frame)?;
@@ -41,7 +41,7 @@ impl<'a> Restart<'a> {
         is_valid.then_some(Self { request_id, token, key })
     }
 
-    /// Encodes the restart into `buffer` and returns the frame.
+    /// Encodes the renewal into `buffer` and returns the frame.
     ///
     /// # Errors
     /// Returns the code that the server would answer with.

@@ -265,7 +265,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         name: "message-leaves-before-the-marker",
         package: ENGINE,
         file: "cluster/disk/journal.rs",
-        right: "self.is_marker_unwritten || self.is_founding",
+        right: "self.is_marker_unwritten || self.is_log_starting",
         wrong: "false",
     },
     Mutant {
@@ -276,7 +276,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         wrong: "()",
     },
     Mutant {
-        name: "promised-round-not-founded",
+        name: "promised-round-not-bootstrapped",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
         right: "&& «round == group»",

@@ -218,21 +218,21 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     },
     // Epochs
     Mutant {
-        name: "next-life-grants-at-once",
+        name: "next-epoch-grants-at-once",
         package: ENGINE,
         file: "cluster/node/clients.rs",
         right: "Role::Leader if «self.replica.has_old_leases()»",
         wrong: "false",
     },
     Mutant {
-        name: "next-life-takes-tokens-from-the-clock",
+        name: "next-epoch-takes-tokens-from-the-clock",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
         right: "floor.saturating_add(LIFE_TOKEN_COUNT_MAX)",
         wrong: "0",
     },
     Mutant {
-        name: "next-life-begins-with-a-minority-of-directories",
+        name: "next-epoch-begins-with-a-minority-of-directories",
         package: ENGINE,
         file: "cluster/membership/bootstrap.rs",
         right: "records.len() > all.len() / 2",

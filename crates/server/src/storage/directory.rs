@@ -123,19 +123,19 @@ impl std::error::Error for StateError {}
 
 /// Checks that the server can use the directory and its own files there, or create it.
 pub(crate) fn check_state_dir(path: &Path) -> Result<(), StateError> {
-    let fault = |error| StateError::Io(path.to_owned(), error);
+    let state_error = |error| StateError::Io(path.to_owned(), error);
     // A link to nothing exists too: no directory can be created in its place.
     let existing = path.ancestors().find(|part| part.symlink_metadata().is_ok());
     let existing = existing.unwrap_or(Path::new("."));
     if !existing.is_dir() {
-        return Err(fault(io::ErrorKind::NotADirectory.into()));
+        return Err(state_error(io::ErrorKind::NotADirectory.into()));
     }
-    check_writable(existing).map_err(fault)?;
+    check_writable(existing).map_err(state_error)?;
     if existing != path {
         return Ok(());
     }
-    for file in fs::read_dir(path).map_err(fault)? {
-        let file = file.map_err(fault)?;
+    for file in fs::read_dir(path).map_err(state_error)? {
+        let file = file.map_err(state_error)?;
         if is_state_file(&file.file_name().to_string_lossy()) {
             check_state_file(&file.path()).map_err(|error| StateError::Io(file.path(), error))?;
         }

@@ -1,7 +1,7 @@
 //! The files of a durable single server: those of a node's log, and `state` beside them.
 //!
-//! **Invariant:** The log counts only beside `state` of version 3, and is founded only beside an
-//! earlier version. So a crash while it is founded or given up leaves one of the two whole.
+//! **Invariant:** The log counts only beside `state` of version 3, and is created only beside an
+//! earlier version. So a crash while it is created or given up leaves one of the two whole.
 
 use super::directory::StateError;
 use super::node_files::{Names, NodeFiles};

@@ -195,7 +195,7 @@ impl StateDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => self.create(&head),
             written => written.map(drop),
         };
-        written.and_then(|()| self.mark()).map_err(|error| self.fault(error))
+        written.and_then(|()| self.mark()).map_err(|error| self.state_error(error))
     }
 
     /// Records durably that a server runs, and its limits.
@@ -214,7 +214,7 @@ impl StateDir {
     fn store(&self, sector: &Sector) -> Result<(), StateError> {
         self.keep_lock()?;
         let written = checked_file::store_sector(&self.file(), sector);
-        written.and_then(|()| self.mark()).map_err(|error| self.fault(error))
+        written.and_then(|()| self.mark()).map_err(|error| self.state_error(error))
     }
 
     /// Records which locks are held after an orderly stop. The next start does not have to wait for
@@ -227,7 +227,7 @@ impl StateDir {
         self.begin(stopped.persisted)?;
         self.write_locks(stopped)
             .and_then(|_| checked_file::overwrite(&self.file(), &Head::of(stopped).sector()))
-            .map_err(|error| self.fault(error))?;
+            .map_err(|error| self.state_error(error))?;
         self.write_clients(&stopped.clients);
         Ok(())
     }
@@ -239,7 +239,7 @@ impl StateDir {
     pub(crate) fn write_out_of_log(&self, stopped: &FinalState) -> Result<(), StateError> {
         self.keep_lock()?;
         let written = self.write_locks(stopped).and_then(|locks| locks.sync_all());
-        written.and_then(|()| self.sync_names()).map_err(|error| self.fault(error))?;
+        written.and_then(|()| self.sync_names()).map_err(|error| self.state_error(error))?;
         self.store(&Head::of(stopped).sector())?;
         self.write_clients(&stopped.clients);
         Ok(())
@@ -253,7 +253,7 @@ impl StateDir {
             file => file?.sync_all(),
         };
         let synced = sync(FILE_NAME_LOCKS).and_then(|()| self.sync_names());
-        synced.and_then(|()| sync(FILE_NAME)).map_err(|error| self.fault(error))
+        synced.and_then(|()| sync(FILE_NAME)).map_err(|error| self.state_error(error))
     }
 
     fn sync_names(&self) -> io::Result<()> {
@@ -287,7 +287,7 @@ impl StateDir {
     /// If there is not enough space.
     pub(crate) fn keep_space(&self, size_bytes: u64) -> Result<(), StateError> {
         checked_file::reserve(&self.path.join(FILE_NAME_LOCKS), size_bytes)
-            .map_err(|error| self.fault(error))
+            .map_err(|error| self.state_error(error))
     }
 
     /// Whether the file that has this space was removed from a directory that is still in use.
@@ -309,7 +309,7 @@ impl StateDir {
         if self.displacement.has_happened() {
             return Err(StateError::InUse(self.path.clone()));
         }
-        if !self.has_lock().map_err(|error| self.fault(error))? {
+        if !self.has_lock().map_err(|error| self.state_error(error))? {
             let taken = self.lock.borrow().take_again(&self.path);
             if let Err(StateError::InUse(_)) = taken {
                 self.displacement.0.store(true, Ordering::Relaxed);
@@ -333,7 +333,7 @@ impl StateDir {
         }
     }
 
-    fn fault(&self, error: io::Error) -> StateError {
+    fn state_error(&self, error: io::Error) -> StateError {
         StateError::Io(self.path.clone(), error)
     }
 

@@ -24,7 +24,8 @@ impl Side {
 /// The files of one cluster identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileId {
-    /// Written only by nodes of protocol version 4.
+    /// The file `life-*`, with a floor for the tokens of the next epoch. Written only by nodes of
+    /// protocol version 4.
     Life,
     Log(Side),
     Marker,

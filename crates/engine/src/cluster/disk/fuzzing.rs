@@ -51,7 +51,7 @@ pub(super) fn record(number: u64) -> Record {
     }
 }
 
-/// The jobs that begin a founder's log, and those of further records.
+/// The jobs that begin the log at a bootstrap, and those of further records.
 pub(super) fn sample() -> Vec<Job> {
     let voters = [0, 1, 2].map(|slot| NodeId::new(1, slot).expect("a slot"));
     let node = voters[usize::from(SETTINGS.slot)];

@@ -59,8 +59,8 @@ pub(crate) struct Journal {
     /// The marker to write before anything else.
     marker: Option<Standing>,
     is_marker_unwritten: bool,
-    /// Whether a founder or a resumed member has not written its first record yet.
-    is_founding: bool,
+    /// Whether a bootstrapping or resumed member has not written its first record yet.
+    is_log_starting: bool,
     /// Whether further records continue what the files have. Otherwise a snapshot comes first.
     is_attached: bool,
     /// Whether it is not attached because a record has found no space. That record is still due.
@@ -92,7 +92,7 @@ impl Journal {
             member: None,
             marker: None,
             is_marker_unwritten: false,
-            is_founding: false,
+            is_log_starting: false,
             is_attached: false,
             is_log_full: false,
             checkpoint: Checkpoint::None,
@@ -123,7 +123,7 @@ impl Journal {
 
     /// For a resumed member whose log file has no space for the record of its start.
     pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
-        (self.is_attached, self.is_log_full, self.is_founding) = (false, true, true);
+        (self.is_attached, self.is_log_full, self.is_log_starting) = (false, true, true);
         self.checkpoint = Checkpoint::Due(now);
     }
 
@@ -131,13 +131,13 @@ impl Journal {
     pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
         (self.marker, self.is_marker_unwritten) = (Some(standing), true);
-        (self.member, self.is_attached, self.is_founding) = (None, false, false);
+        (self.member, self.is_attached, self.is_log_starting) = (None, false, false);
         (self.checkpoint, self.is_log_full) = (Checkpoint::None, false);
     }
 
-    /// Begins the log of a founder.
-    pub(crate) fn found(&mut self, member: Member, now: Instant) {
-        (self.member, self.is_founding) = (Some(member), true);
+    /// Begins the log of a member that bootstraps the cluster.
+    pub(crate) fn bootstrap(&mut self, member: Member, now: Instant) {
+        (self.member, self.is_log_starting) = (Some(member), true);
         self.checkpoint = Checkpoint::Due(now);
     }
 
@@ -173,7 +173,7 @@ impl Journal {
 
     /// Whether no message may leave the node, because the directory does not know its role yet.
     pub(crate) fn is_silent(&self) -> bool {
-        self.is_marker_unwritten || self.is_founding
+        self.is_marker_unwritten || self.is_log_starting
     }
 
     /// Why the directory cannot be written, if it cannot.
@@ -370,7 +370,7 @@ impl Journal {
             Step::Marker(_) => self.is_marker_unwritten = self.marker.is_some(),
             Step::Piece { .. } => {}
             Step::Record { .. } => self.note_sync(since.until(now)),
-            Step::Switch { .. } => self.is_founding = false,
+            Step::Switch { .. } => self.is_log_starting = false,
         }
         matches!(job.0, Step::Record { .. } | Step::Switch { .. })
     }

@@ -1,4 +1,4 @@
-//! The marker: one sector that says what the slot is.
+//! The marker, which is a node's metadata file: one sector that says what the slot is.
 //!
 //! The bytes are `format u32 = 2 · delimited Protocol Buffers message · zeros · BLAKE3 hash`.
 //! Its format stands for the log and snapshot files too. Nodes of protocol version 4 check the same

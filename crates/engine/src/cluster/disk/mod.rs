@@ -1,6 +1,7 @@
 //! The state directory of a node: its formats, and the order in which it is written.
 //!
-//! - The *marker* says what the slot is: a member, or one of the states before and after that.
+//! - The *marker* is the metadata file. It says what the slot is: a member, or one of the states
+//!   before and after that.
 //! - Two *log files* are used in turn. Each begins with a record that names a snapshot, and has one
 //!   further record for each sync.
 //! - Two *snapshot files*, one for each log file.
@@ -40,7 +41,7 @@ mod tests;
 pub use files::{FileId, Files, Side};
 pub use job::{Job, Outcome};
 pub(crate) use marker::{Member, Standing};
-pub use new_log::{Inheritance, found};
+pub use new_log::{Inheritance, write_new_log};
 pub use open::{Finding, OpenSettings, Restart, is_newer_marker, open};
 pub use permit::{newest_token, permit};
 pub use recovery::OpenError;

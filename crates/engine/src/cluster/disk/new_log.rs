@@ -34,7 +34,7 @@ pub struct Inheritance {
 ///
 /// # Errors
 /// Returns the error of the file system. The former log may be damaged then.
-pub fn found<F: Files>(
+pub fn write_new_log<F: Files>(
     files: F,
     settings: &OpenSettings<'_>,
     inheritance: Inheritance,

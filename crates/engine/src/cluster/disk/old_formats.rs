@@ -109,7 +109,7 @@ impl Stopped {
 
 /// The other fields identified the directory and its leases.
 #[derive(Clone, PartialEq, Message)]
-struct Life {
+struct LifeFile {
     #[prost(uint32, tag = "1")]
     slot: u32,
     #[prost(fixed64, tag = "2")]
@@ -117,14 +117,14 @@ struct Life {
 }
 
 /// The floor for tokens in the life file, if that is whole and of this slot.
-pub(super) fn life_floor(files: &mut impl Files, slot: u8) -> io::Result<Option<u64>> {
+pub(super) fn life_file_floor(files: &mut impl Files, slot: u8) -> io::Result<Option<u64>> {
     let mut sector = [0; SECTOR_SIZE_BYTES];
     if files.size(FileId::Life)? < Some(SECTOR_SIZE_BYTES as u64) {
         return Ok(None);
     }
     files.read(FileId::Life, 0, &mut sector)?;
     let content = checked_size(&sector).map(|size| &sector[..size]);
-    let life = content.and_then(|content| Life::decode_length_delimited(content).ok());
+    let life = content.and_then(|content| LifeFile::decode_length_delimited(content).ok());
     let life = life.filter(|life| life.slot == u32::from(slot) && life.token_floor > 0);
     Ok(life.map(|life| life.token_floor))
 }

@@ -5,7 +5,7 @@ use super::journal::Journal;
 use super::log_file::Writer;
 use super::log_space::LogSpace;
 use super::marker::{self, LogId, Marker, Member, Standing, checked_size};
-use super::old_formats::{self, Stopped, life_floor};
+use super::old_formats::{self, Stopped, life_file_floor};
 use super::record::Record;
 use super::recovery::{Failure, INCONSISTENT, OpenError, Recovered, Recovery};
 use super::store::{Sizes, Store};
@@ -96,7 +96,7 @@ pub fn is_newer_marker(file: &[u8]) -> bool {
 /// What the marker's file contains.
 pub(super) enum Content {
     Damaged,
-    /// A node of a released version has been a member, and was not stopped gracefully.
+    /// A node of an older version has been a member, and was not stopped gracefully.
     Empty,
     Marker(Marker),
     Missing,
@@ -154,7 +154,7 @@ pub fn open<F: Files>(
     let retired = Past { was_member: true, ..Past::default() };
     if let Some(slot) = content.other_slot(settings.slot) {
         // The locks are still there, for a process with the right settings.
-        let past = Past { again_from: NEVER, ..retired };
+        let past = Past { next_epoch_from: NEVER, ..retired };
         return Ok((store, without_log(Finding::OtherSlot(slot), past, 0)));
     }
     let marker = match content {
@@ -167,7 +167,7 @@ pub fn open<F: Files>(
         Content::Damaged | Content::Empty | Content::Missing => {
             let has_log = store.files.size(FileId::Log(Side::First))?.is_some();
             let was_member = has_log || !matches!(content, Content::Missing);
-            let floor = life_floor(&mut store.files, settings.slot)?;
+            let floor = life_file_floor(&mut store.files, settings.slot)?;
             let finding = match content {
                 Content::Damaged => Finding::Damaged("the checksum of its marker is wrong"),
                 _ => Finding::NoLog,
@@ -198,10 +198,10 @@ pub fn open<F: Files>(
 
 /// Such nodes begin a further epoch by themselves, so a life file is a permit without an end. The
 /// last process may live on with the disk of another machine, until it notices that.
-fn after_crash_of_version_4(life_floor: Option<u64>, now: Instant) -> Past {
-    life_floor.map_or_else(Past::default, |token_floor| Past {
+fn after_crash_of_version_4(life_file_floor: Option<u64>, now: Instant) -> Past {
+    life_file_floor.map_or_else(Past::default, |token_floor| Past {
         permit: Some(Permit { token_floor, until_milliseconds: u64::MAX }),
-        again_from: now.after(OTHER_MACHINE_TIME),
+        next_epoch_from: now.after(OTHER_MACHINE_TIME),
         ..Past::default()
     })
 }

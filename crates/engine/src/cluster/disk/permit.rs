@@ -3,7 +3,7 @@
 use super::files::Files;
 use super::log_file::Reader;
 use super::marker::{Marker, Standing};
-use super::old_formats::life_floor;
+use super::old_formats::life_file_floor;
 use super::open::Content;
 use super::record::Record;
 use super::recovery::OpenError;
@@ -19,7 +19,7 @@ pub fn permit(files: &mut impl Files, slot: u8, unix_milliseconds: u64) -> Resul
     if let Some(other) = content.other_slot(slot) {
         return Err(OpenError::Slot(other));
     }
-    let known = token_of(content, files)?.max(life_floor(files, slot)?.unwrap_or(0));
+    let known = token_of(content, files)?.max(life_file_floor(files, slot)?.unwrap_or(0));
     let Permit { token_floor, until_milliseconds } =
         Permit::new(known.max(clock_floor(unix_milliseconds)), unix_milliseconds);
     Marker::new(slot, token_floor, Standing::Permit { until_milliseconds }).write(files)?;

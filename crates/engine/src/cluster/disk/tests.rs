@@ -230,15 +230,15 @@ fn a_spare_snapshot_file_that_was_removed_is_made_again_durably() {
 
 #[test]
 fn a_marker_without_sizes_gets_them_at_the_start() {
-    let released = |size_bytes| {
+    let without_sizes = |size_bytes| {
         let mut files = changed(LOG, |log| log.truncate(size_bytes));
         let marker = files.directory().marker().expect("whole");
         Marker { log_sizes: [0; 2], ..marker }.write(&mut files).expect("the disk works");
         files
     };
     let least = SETTINGS.sizes.log_bytes as usize;
-    assert!(matches!(finding(&released(least - 1)), Finding::Damaged(_)));
-    let files = released(least + 1);
+    assert!(matches!(finding(&without_sizes(least - 1)), Finding::Damaged(_)));
+    let files = without_sizes(least + 1);
     assert_eq!(finding(&files), WHOLE);
     files.directory().cut_log(Side::First, |_| least as u64);
     assert!(matches!(finding(&files), Finding::Damaged(_)));
@@ -373,7 +373,7 @@ fn a_permit_has_the_newest_token_or_the_clock() {
 }
 
 /// The directories that a cluster of commit 672a9c0 has left for slot 1.
-fn released(case: &str) -> SimulatedFiles {
+fn of_version_4(case: &str) -> SimulatedFiles {
     let (marker, life): (&[u8], &[u8]) = match case {
         "stopped" => (include_bytes!("testdata/stopped.member"), include_bytes!("testdata/life")),
         _ => (&[], include_bytes!("testdata/life")),
@@ -386,10 +386,10 @@ fn released(case: &str) -> SimulatedFiles {
 
 #[test]
 fn a_power_cut_at_any_write_of_an_import_loses_nothing() {
-    let whole = finding(&released("stopped"));
+    let whole = finding(&of_version_4("stopped"));
     assert!(matches!(whole, Finding::Resumed { grant_count: 1.. }));
     for (fuse, seed) in (0..40).flat_map(|fuse| (0..4).map(move |seed| (fuse, seed))) {
-        let (files, mut random) = (released("stopped"), Random::new(seed));
+        let (files, mut random) = (of_version_4("stopped"), Random::new(seed));
         files.faults().fuse = Some(fuse);
         let is_done = open(files.clone(), &SETTINGS, NOW).is_ok();
         assert!(is_done || fuse < 39, "not every write is interrupted");
@@ -422,19 +422,19 @@ fn another_identity_learns_how_long_the_leases_may_run_and_changes_nothing() {
     append(&mut store, uncommitted).expect("the disk works");
     assert_eq!(left(files), lease_time(8));
 
-    assert!((Duration::from_secs(1)..lease_time(250)).contains(&left(released("stopped"))));
+    assert!((Duration::from_secs(1)..lease_time(250)).contains(&left(of_version_4("stopped"))));
     let mut permitted = written(&sample()[..2]).0;
     permit(&mut permitted, SETTINGS.slot, 1).expect("its own");
-    for unknown in [released("crashed"), changed(LOG, Vec::clear), permitted] {
+    for unknown in [of_version_4("crashed"), changed(LOG, Vec::clear), permitted] {
         assert_eq!(left(unknown), lease_time(250));
     }
 }
 
 #[test]
 fn a_life_file_counts_after_a_delay_and_never_beside_a_marker() {
-    let crashed = released("crashed");
+    let crashed = of_version_4("crashed");
     let (_, Restart { past, .. }) = open(crashed.clone(), &SETTINGS, NOW).expect("it starts");
-    assert!(past.permit.is_some() && past.again_from > NOW);
+    assert!(past.permit.is_some() && past.next_epoch_from > NOW);
 
     let life = crashed.directory().content(FileId::Life).map(Vec::from);
     let damaged = changed(LOG, Vec::clear);

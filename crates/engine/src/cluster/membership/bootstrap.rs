@@ -11,8 +11,8 @@
 //! majority of the slots has other processes than in the first round that it promised.
 //!
 //! A state directory has each promise before it is sent, and the membership before any further
-//! message. So a process that is started with a promise has never acted as a member, and founds the
-//! promised round if a member reports that group.
+//! message. So a process that is started with a promise has never acted as a member, and bootstraps
+//! the promised round if a member reports that group.
 //!
 //! The same rounds bootstrap a further epoch of the identity, if a majority of the directories has
 //! a permit. The permits show which tokens may have been granted, and the new epoch grants nothing
@@ -42,7 +42,7 @@ const ROUND_STEP: u64 = 1 << 32;
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// Start the log as a founding member.
+    /// Start the log as one of the first members.
     Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },
     /// Start the log as a learner that the leader has admitted.
     Join { group: u64, node: NodeId, token_floor: u64 },
@@ -352,8 +352,8 @@ impl Bootstrap {
             && self.names_this_process(incarnations)
             // A coordinator of release 0.1.1 or earlier does not know of foreign leases.
             && (!is_first || beginning.foreign_lease_seconds >= self.foreign_lease_seconds(now))
-            && if is_first { self.may_bootstrap(now) } else { now >= self.past.again_from };
-        // The next life waits for all that may have happened in the meantime.
+            && if is_first { self.may_bootstrap(now) } else { now >= self.past.next_epoch_from };
+        // The next epoch waits for all that may have happened in the meantime.
         if !may || is_first && self.may_have_missed(round, incarnations) {
             return;
         }
@@ -492,7 +492,7 @@ impl Bootstrap {
     fn own_status(&self, now: Instant) -> FreshStatus {
         FreshStatus {
             may_bootstrap: self.may_bootstrap(now),
-            may_begin_again: now >= self.past.again_from,
+            may_begin_again: now >= self.past.next_epoch_from,
             record: self.record(now),
             foreign_lease_seconds: Some(self.foreign_lease_seconds(now)),
         }
@@ -536,7 +536,7 @@ impl Bootstrap {
         })
     }
 
-    /// Whether a process that is not a member may begin again, as far as it has said.
+    /// Whether a process that is not a member has said that it is ready for a further epoch.
     pub(crate) fn may_begin_again(&self, slot: u8, now: Instant) -> bool {
         self.fresh_status(slot, now).is_some_and(|status| status.may_begin_again)
     }

@@ -4,13 +4,14 @@ use super::slots::Slots;
 use std::fmt;
 
 /// What to do if no majority has a log.
-pub(super) const IDENTITY_OVER: &str = "this identity is over; create a new one with \
+pub(super) const QUORUM_LOST_REMEDY: &str = "this identity is over; create a new one with \
     `ticketing-server cluster new`, or read `ticketing-server cluster begin-again --help`";
 
 /// What is ahead of a cluster in which a majority of the nodes does not answer or has no locks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outlook {
-    /// The locks are lost, and a majority has permits to bootstrap a further epoch.
+    /// The locks are lost, and a majority has permits to bootstrap a further epoch: a forced
+    /// recovery.
     BeginsAgain,
     /// A majority has no log, and these slots have no permit either.
     Over { lost: Vec<u8> },
@@ -30,7 +31,7 @@ impl fmt::Display for Outlook {
                 f,
                 "most nodes have no log: {} have no state directory (TICKETING_STATE_DIR) of this \
                  cluster; start them with their own directories; if there are none, \
-                 {IDENTITY_OVER}",
+                 {QUORUM_LOST_REMEDY}",
                 Slots(lost)
             ),
             Self::Unknown { has_directory: true } => f.write_str(

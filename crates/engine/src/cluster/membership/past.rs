@@ -48,7 +48,7 @@ pub(crate) struct Past {
     pub(crate) was_member: bool,
     pub(crate) permit: Option<Permit>,
     /// From when on this process may take part in a further epoch.
-    pub(crate) again_from: Instant,
+    pub(crate) next_epoch_from: Instant,
     /// The round that the slot has promised last.
     pub(crate) promise: Option<Promise>,
     /// When the leases end that another server or cluster has left in the directory.

@@ -1,6 +1,6 @@
 //! Why a process is not a member yet, in words for the operator.
 
-use super::outlook::{IDENTITY_OVER, Outlook};
+use super::outlook::{Outlook, QUORUM_LOST_REMEDY};
 use super::slots::Slots;
 use crate::cluster::log::old_leases::OldLeases;
 use std::fmt;
@@ -43,6 +43,7 @@ impl WaitReason {
         self.is_identity_over() || matches!(self, Self::NoLeader(_) | Self::SavedStateUnused)
     }
 
+    /// Whether the quorum is permanently lost.
     pub const fn is_identity_over(&self) -> bool {
         matches!(
             self,
@@ -74,7 +75,7 @@ impl fmt::Display for WaitReason {
                 "no node has cluster state, and a node may not start the cluster for the first \
                  time: its bootstrap window is over (`ticketing-server cluster show` says since \
                  when), its slot was a member before, or it may have missed the bootstrap; \
-                 {IDENTITY_OVER}"
+                 {QUORUM_LOST_REMEDY}"
             ),
             Self::ForeignLeases(leases) => leases.fmt(f),
             Self::MaybeBootstrapped => write!(
@@ -82,7 +83,7 @@ impl fmt::Display for WaitReason {
                 "no node has cluster state, and the processes that this one was about to \
                  bootstrap with are gone and may have bootstrapped without it; if the cluster has \
                  never granted a lock, restart this node within the window; otherwise \
-                 {IDENTITY_OVER}"
+                 {QUORUM_LOST_REMEDY}"
             ),
             Self::NoLink(slots) => write!(
                 f,
@@ -110,7 +111,7 @@ impl fmt::Display for WaitReason {
             Self::WasMember => write!(
                 f,
                 "no node has cluster state, and TICKETING_STATE_DIR shows that this slot was a \
-                 member before; {IDENTITY_OVER}"
+                 member before; {QUORUM_LOST_REMEDY}"
             ),
         }
     }

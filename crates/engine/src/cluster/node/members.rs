@@ -163,7 +163,7 @@ impl Node {
                     let member = self.become_member(log, group, beginning, now);
                     self.liveness.expect_leader(now);
                     if let Some(journal) = &mut self.journal {
-                        journal.found(member, now);
+                        journal.bootstrap(member, now);
                         journal.tick(self.log.as_mut(), &mut self.replica, now);
                     }
                 }

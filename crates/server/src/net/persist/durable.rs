@@ -52,7 +52,7 @@ pub(crate) fn durable_server(
     };
     let node = NodeSettings { bootstrap, table, hash_seed, seed: 0 };
     let opening = Opening { path, node, log_id: random()?, now };
-    let (mut store, restart) = opening.resume_or_found()?;
+    let (mut store, restart) = opening.resume_or_create()?;
     let mut engine =
         Engine::over(Node::restart(node, restart, now), connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
@@ -72,11 +72,11 @@ struct Opening<'a> {
 }
 
 impl Opening<'_> {
-    fn resume_or_found(&self) -> Result<(Store<DurableFiles>, Restart), StartError> {
+    fn resume_or_create(&self) -> Result<(Store<DurableFiles>, Restart), StartError> {
         let (state, mut predecessor) = open_state(self.path, true, self.node.hash_seed, self.now)?;
         let mut files = DurableFiles::new(state).map_err(StartError::State)?;
         if let Some(in_log) = predecessor.as_mut().filter(|known| known.end == RunEnd::InLog) {
-            let (store, restart) = self.open(files).map_err(|error| self.fault(error))?;
+            let (store, restart) = self.open(files).map_err(|error| self.start_error(error))?;
             let reason = match restart.finding {
                 Finding::Resumed { grant_count } => {
                     info!(locks = grant_count, "locks of the predecessor taken over from its log");
@@ -90,13 +90,15 @@ impl Opening<'_> {
             let token_floor = in_log.persisted.token_ceiling;
             *in_log = without_log(files.state(), token_floor).map_err(StartError::State)?;
         }
-        let files = self.found(files, predecessor)?;
+        let files = self.write_new_log(files, predecessor)?;
         match self.open(files) {
             Ok(opened) if matches!(opened.1.finding, Finding::Resumed { .. }) => Ok(opened),
-            Ok(_) => Err(self.fault(std::io::Error::other("the new log cannot be read").into())),
+            Ok(_) => {
+                Err(self.start_error(std::io::Error::other("the new log cannot be read").into()))
+            }
             // The log does not count yet, so removing it would be no remedy.
             Err(OpenError::Memory(_)) => Err(StartError::State(StateError::locks_of(self.path))),
-            Err(error) => Err(self.fault(error)),
+            Err(error) => Err(self.start_error(error)),
         }
     }
 
@@ -105,7 +107,7 @@ impl Opening<'_> {
     }
 
     /// Writes a log with what the predecessor has left. That stays valid until the log is used.
-    fn found(
+    fn write_new_log(
         &self,
         files: DurableFiles,
         predecessor: Option<Predecessor>,
@@ -134,11 +136,11 @@ impl Opening<'_> {
             token_floor: start.token_floor,
             lease_time_left,
         };
-        disk::found(files, &open_settings(&self.node, self.log_id), inheritance, self.now)
-            .map_err(|error| self.fault(error.into()))
+        disk::write_new_log(files, &open_settings(&self.node, self.log_id), inheritance, self.now)
+            .map_err(|error| self.start_error(error.into()))
     }
 
-    fn fault(&self, error: OpenError) -> StartError {
+    fn start_error(&self, error: OpenError) -> StartError {
         StartError::State(explain(self.path, error))
     }
 }
@@ -148,15 +150,15 @@ async fn watch_disk(shared: &Shared, displacement: Displacement) {
     let mut was_failing = false;
     while !displacement.has_happened() {
         time::sleep(DISK_REPORT_PAUSE).await;
-        let fault = shared.cluster(|engine, now| engine.status(now).disk_fault).flatten();
-        match (&fault, was_failing) {
+        let failure = shared.cluster(|engine, now| engine.status(now).disk_fault).flatten();
+        match (&failure, was_failing) {
             (Some(reason), false) => {
                 error!(reason, "cannot write TICKETING_STATE_DIR; every request needs it");
             }
             (None, true) => info!("TICKETING_STATE_DIR can be written again"),
             _ => {}
         }
-        was_failing = fault.is_some();
+        was_failing = failure.is_some();
     }
 }
 

@@ -7,7 +7,7 @@ use std::fs;
 use ticketing_lock_core::{Command, Owner, SessionId, TableLimits};
 
 /// The ceiling is the last token of [`stopped`].
-const PROMISE: Persisted = Persisted { lease_seconds_max: 60, token_ceiling: 1 << 61 };
+const PERSISTED: Persisted = Persisted { lease_seconds_max: 60, token_ceiling: 1 << 61 };
 const NOW: Instant = Instant::from_nanos(1);
 
 fn reopen(path: &Path) -> (StateDir, Option<Predecessor>) {
@@ -18,7 +18,7 @@ fn reopen(path: &Path) -> (StateDir, Option<Predecessor>) {
 fn stopped(lock_count: u64) -> FinalState {
     let limits = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: 1 };
     let mut table = LockTable::new([7; 16], limits);
-    let floor = PROMISE.token_ceiling - lock_count;
+    let floor = PERSISTED.token_ceiling - lock_count;
     table.apply(Command::RaiseTokenFloor { floor }, NOW, &mut drop);
     for number in 0..lock_count {
         let owner = Owner { session: SessionId::new(0, 0), request_id: number + 1 };
@@ -29,7 +29,7 @@ fn stopped(lock_count: u64) -> FinalState {
     }
     let lease_time_left = Duration::from_nanos(7_000_000_001);
     let clients = Clients::default();
-    FinalState { persisted: PROMISE, lease_time_left, table, clients, stopped_at: NOW }
+    FinalState { persisted: PERSISTED, lease_time_left, table, clients, stopped_at: NOW }
 }
 
 #[test]
@@ -38,19 +38,19 @@ fn a_crash_costs_the_longest_lease_and_a_stop_leaves_the_locks() {
     let path = root.path().join("not/there/yet");
     let (state, predecessor) = reopen(&path);
     assert!(predecessor.is_none());
-    state.write_running(PROMISE).expect("written");
+    state.write_running(PERSISTED).expect("written");
     drop(state);
 
     let (state, predecessor) = reopen(&path);
     let crashed = predecessor.expect("a run");
-    assert_eq!((crashed.persisted, crashed.end), (PROMISE, RunEnd::Crashed));
+    assert_eq!((crashed.persisted, crashed.end), (PERSISTED, RunEnd::Crashed));
     assert_eq!(crashed.lease_time_left, lease_time(60));
     let stopped = stopped(10_000);
     state.write_stopped(&stopped).expect("written");
     drop(state);
 
     let predecessor = reopen(&path).1.expect("a run");
-    assert_eq!((predecessor.persisted, predecessor.end), (PROMISE, RunEnd::Stopped));
+    assert_eq!((predecessor.persisted, predecessor.end), (PERSISTED, RunEnd::Stopped));
     assert_eq!(predecessor.lease_time_left, Duration::from_millis(7_001));
     let table = predecessor.table.expect("locks");
     assert_eq!(table.digest(), stopped.table.digest());
@@ -87,9 +87,9 @@ fn a_running_server_restores_files_that_were_removed() {
         let root = tempfile::tempdir().expect("a directory");
         let path = root.path().join("state");
         let (state, _) = reopen(&path);
-        state.begin(PROMISE).expect("written");
+        state.begin(PERSISTED).expect("written");
         lose(&path);
-        state.write_running(PROMISE).expect("written");
+        state.write_running(PERSISTED).expect("written");
         let error = StateDir::open(&path, [7; 16], NOW).expect_err("in use");
         assert!(matches!(error, StateError::InUse(_)), "loss {number}: {error}");
         drop(state);
@@ -109,17 +109,17 @@ fn a_running_server_restores_files_that_were_removed() {
 fn a_server_whose_directory_was_taken_over_does_not_write_to_it() {
     let root = tempfile::tempdir().expect("a directory");
     let (first, _) = reopen(root.path());
-    first.begin(PROMISE).expect("written");
+    first.begin(PERSISTED).expect("written");
     fs::remove_dir_all(root.path()).expect("ours");
     let (second, _) = reopen(root.path());
-    let persisted = Persisted { lease_seconds_max: 250, ..PROMISE };
+    let persisted = Persisted { lease_seconds_max: 250, ..PERSISTED };
     second.begin(persisted).expect("written");
-    for result in [first.write_running(PROMISE), first.write_stopped(&stopped(2))] {
+    for result in [first.write_running(PERSISTED), first.write_stopped(&stopped(2))] {
         let error = result.expect_err("in use");
         assert!(matches!(error, StateError::InUse(_)), "{error}");
     }
     drop(second);
-    let error = first.write_running(PROMISE).expect_err("the other one has left locks");
+    let error = first.write_running(PERSISTED).expect_err("the other one has left locks");
     assert!(matches!(error, StateError::InUse(_)) && first.displacement().has_happened());
     assert_eq!(reopen(root.path()).1.expect("a run").persisted, persisted);
 }
@@ -129,7 +129,7 @@ fn without_a_usable_file_the_longest_possible_lease_may_have_begun() {
     let root = tempfile::tempdir().expect("a directory");
     let file = root.path().join(FILE_NAME);
     let (state, _) = reopen(root.path());
-    state.begin(PROMISE).expect("written");
+    state.begin(PERSISTED).expect("written");
     let running = fs::read(&file).expect("written");
     state.write_stopped(&stopped(2)).expect("written");
     let stopped = fs::read(&file).expect("written");
@@ -160,7 +160,7 @@ fn without_a_usable_file_the_longest_possible_lease_may_have_begun() {
 fn a_line_that_was_appended_to_the_state_file_does_no_harm() {
     let root = tempfile::tempdir().expect("a directory");
     let (state, _) = reopen(root.path());
-    state.begin(PROMISE).expect("written");
+    state.begin(PERSISTED).expect("written");
     state.write_stopped(&stopped(2)).expect("written");
     drop(state);
     let file = root.path().join(FILE_NAME);
@@ -174,7 +174,7 @@ fn locks_of_another_run_are_not_taken_over() {
     let root = tempfile::tempdir().expect("a directory");
     let locks = root.path().join(FILE_NAME_LOCKS);
     let (state, _) = reopen(root.path());
-    state.begin(PROMISE).expect("written");
+    state.begin(PERSISTED).expect("written");
     state.write_stopped(&stopped(2)).expect("written");
     let old = fs::read(&locks).expect("written");
     let mut next = stopped(3);
@@ -196,7 +196,7 @@ fn locks_of_another_run_are_not_taken_over() {
 fn tokens_grow_without_the_locks_even_if_the_clock_was_set_back() {
     let root = tempfile::tempdir().expect("a directory");
     let (state, _) = reopen(root.path());
-    state.begin(PROMISE).expect("written");
+    state.begin(PERSISTED).expect("written");
     state.write_stopped(&stopped(2)).expect("written");
     drop(state);
     fs::remove_file(root.path().join(FILE_NAME_LOCKS)).expect("there");
@@ -204,7 +204,7 @@ fn tokens_grow_without_the_locks_even_if_the_clock_was_set_back() {
     assert_eq!(predecessor.lease_time_left, lease_time(LEASE_SECONDS_MAX));
     for clock in [0, UNIX_MILLISECONDS_MIN] {
         let start = Start::after(Some(&predecessor), clock).expect("the file has the tokens");
-        assert_eq!(start.token_floor, PROMISE.token_ceiling);
+        assert_eq!(start.token_floor, PERSISTED.token_ceiling);
     }
 }
 

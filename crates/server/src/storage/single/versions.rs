@@ -38,8 +38,10 @@ pub(crate) fn check_versions(directory: &Path) -> Result<(), StateError> {
 }
 
 fn check(file: &Path, is_newer: impl Fn(&[u8]) -> bool) -> Result<(), StateError> {
-    let fault = |error| StateError::Io(file.to_owned(), error);
-    if is_newer(&beginning(file).map_err(fault)?) && has_checksum(file).map_err(fault)? {
+    let state_error = |error| StateError::Io(file.to_owned(), error);
+    if is_newer(&beginning(file).map_err(state_error)?)
+        && has_checksum(file).map_err(state_error)?
+    {
         return Err(StateError::Content(file.to_owned()));
     }
     Ok(())

@@ -59,7 +59,7 @@ impl Bootstrap {
 
     /// Whether the state directory has locks that this process cannot use.
     pub(crate) fn has_unused_locks(&self) -> bool {
-        self.past.again_from == NEVER
+        self.past.next_epoch_from == NEVER
     }
 
     /// The outlook, as far as the other nodes have told this one. An identity is over only if no

@@ -131,11 +131,11 @@ fn only_rounds_of_the_linked_coordinator_that_name_this_process_are_promised() {
 
 /// The last process with its directory may still be granting locks on another machine.
 #[test]
-fn no_further_life_begins_before_every_process_is_ready_for_it() {
+fn no_further_epoch_begins_before_every_process_is_ready_for_it() {
     let round = [10, 11, OWN];
     let mut bootstrap = bootstrap(&round);
     let ready = NOW.after(Duration::from_secs(30));
-    bootstrap.past.again_from = ready;
+    bootstrap.past.next_epoch_from = ready;
     let beginning = Beginning { token_floor: 1, old_lease_seconds: 1, ..Beginning::default() };
     let prepare = PeerMessage::Prepare { round: 1, incarnations: round.to_vec(), beginning };
     for (now, is_promised) in [(NOW, false), (ready, true)] {

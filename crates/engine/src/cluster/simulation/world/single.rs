@@ -3,7 +3,8 @@
 use super::Simulation;
 use crate::cluster::disk::simulated::SimulatedFiles;
 use crate::cluster::disk::{
-    Finding, Inheritance, OpenError, OpenSettings, Restart, Store, found, newest_token, open,
+    Finding, Inheritance, OpenError, OpenSettings, Restart, Store, newest_token, open,
+    write_new_log,
 };
 use crate::cluster::membership::past::clock_floor;
 use crate::limits::LOST_LOG_TOKEN_COUNT;
@@ -47,7 +48,7 @@ impl StateFile {
         Self::Stopped { locks, clients: clients.encode(), lease_time_left }
     }
 
-    /// Resumes the log if it counts and is whole, and founds a new one otherwise.
+    /// Resumes the log if it counts and is whole, and creates a new one otherwise.
     pub(super) fn open(
         &mut self,
         mut files: SimulatedFiles,
@@ -79,7 +80,7 @@ impl StateFile {
         };
         let token_floor = token_floor.max(clock_floor(unix_milliseconds));
         let inheritance = Inheritance { table, clients, token_floor, lease_time_left };
-        open(found(files, settings, inheritance, START)?, settings, START)
+        open(write_new_log(files, settings, inheritance, START)?, settings, START)
     }
 }
 

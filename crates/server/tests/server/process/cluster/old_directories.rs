@@ -5,12 +5,12 @@ use crate::process::old_directories::Fixture;
 use crate::support::PATIENCE;
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
-struct Released {
+struct Upgraded {
     fixture: Fixture,
     cluster: Cluster,
 }
 
-impl Released {
+impl Upgraded {
     fn new(commit: &str, name: &str) -> Self {
         let (fixture, mut cluster) = (Fixture::read(commit, name), Cluster::new());
         base16ct::lower::decode(
@@ -44,9 +44,9 @@ impl Released {
 #[test]
 fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
     for name in ["cluster-stopped", "cluster-killed", "cluster-stopped-after-restarts"] {
-        let mut released = Released::new("37c7201", name);
-        released.start_all();
-        (0..NODE_COUNT).for_each(|slot| released.cluster.waits_for(slot, &["cluster new"]));
+        let mut upgraded = Upgraded::new("37c7201", name);
+        upgraded.start_all();
+        (0..NODE_COUNT).for_each(|slot| upgraded.cluster.waits_for(slot, &["cluster new"]));
     }
 }
 
@@ -69,31 +69,31 @@ fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
 fn expect_locks(commit: &str, name: &str) {
     for stop_count in 0..2 {
         println!("{commit} {name}, after {stop_count} further stops");
-        let mut released = Released::new(commit, name);
+        let mut upgraded = Upgraded::new(commit, name);
         for _ in 0..stop_count {
-            released.start_all();
-            released.wait_ready();
-            released.cluster.stop_all();
+            upgraded.start_all();
+            upgraded.wait_ready();
+            upgraded.cluster.stop_all();
         }
-        released.start_all();
-        released.wait_ready();
+        upgraded.start_all();
+        upgraded.wait_ready();
         // A majority would hide a node that takes its files for damaged, and joins anew.
         for slot in 0..NODE_COUNT {
-            released.cluster.wait_for_log(slot, &["this member's log", "resuming"]);
+            upgraded.cluster.wait_for_log(slot, &["this member's log", "resuming"]);
         }
-        released.fixture.expect_locks(&mut released.cluster.leader().1);
+        upgraded.fixture.expect_locks(&mut upgraded.cluster.leader().1);
     }
 }
 
 /// It may first wait for processes on other machines, and then waits for the leases.
 #[test]
 fn a_killed_cluster_begins_again_and_says_that_it_waits_for_the_old_leases() {
-    let mut released = Released::new("672a9c0", "cluster-killed");
-    released.start_all();
+    let mut upgraded = Upgraded::new("672a9c0", "cluster-killed");
+    upgraded.start_all();
     for slot in 0..NODE_COUNT {
         let words = ["beginning again", "from before a crash"];
-        let cluster: &ticketing_test_servers::Cluster = &released.cluster;
+        let cluster: &ticketing_test_servers::Cluster = &upgraded.cluster;
         cluster.wait_for_log(slot, &words, 2 * PATIENCE).expect("logged");
-        released.cluster.waits_for(slot, &["the leases from before a crash"]);
+        upgraded.cluster.waits_for(slot, &["the leases from before a crash"]);
     }
 }

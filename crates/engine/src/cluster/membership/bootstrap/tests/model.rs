@@ -41,9 +41,9 @@ enum Content {
     Promise,
 }
 
-/// A life in which a majority has taken part, so that it may have granted locks.
+/// An epoch in which a majority has taken part, so that it may have granted locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Life {
+struct Epoch {
     group: u64,
     token_floor: u64,
 }
@@ -64,9 +64,9 @@ struct World {
     has_lost_directory: bool,
     in_flight: Vec<InFlight>,
     budget: Budget,
-    lives: Vec<Life>,
+    epochs: Vec<Epoch>,
     incarnations: u64,
-    /// How each group began that some process has founded.
+    /// How each group began that some process has bootstrapped.
     beginnings: Vec<(u64, Beginning)>,
 }
 
@@ -79,7 +79,7 @@ impl World {
             has_lost_directory: false,
             in_flight: Vec::new(),
             budget,
-            lives: Vec::new(),
+            epochs: Vec::new(),
             incarnations: 0,
             beginnings: Vec::new(),
         };
@@ -343,21 +343,21 @@ impl World {
     /// above theirs.
     fn check(&mut self) {
         let Some(group) = self.leading_group() else { return };
-        if self.lives.last().is_some_and(|life| life.group == group) {
+        if self.epochs.last().is_some_and(|epoch| epoch.group == group) {
             return;
         }
-        assert!(self.lives.iter().all(|life| life.group != group), "an earlier epoch goes on");
+        assert!(self.epochs.iter().all(|epoch| epoch.group != group), "an earlier epoch goes on");
         let beginning = self.beginning(group);
         let token_floor = beginning.token_floor;
-        if let Some(last) = self.lives.last() {
+        if let Some(last) = self.epochs.last() {
             assert!(!beginning.is_first(), "it does not wait for old leases");
             assert!(token_floor >= last.token_floor + LIFE_TOKEN_COUNT_MAX, "the tokens fall");
         }
-        self.lives.push(Life { group, token_floor });
+        self.epochs.push(Epoch { group, token_floor });
     }
 }
 
-/// Returns the number of states, and the most lives in one of them.
+/// Returns the number of states, and the most epochs in one of them.
 fn explore(budget: Budget) -> (usize, usize) {
     let hash = |world: &World| {
         let mut hasher = DefaultHasher::new();
@@ -365,20 +365,20 @@ fn explore(budget: Budget) -> (usize, usize) {
         hasher.finish()
     };
     let first = World::new(budget);
-    let (mut seen, mut life_count) = (HashSet::from([hash(&first)]), 0);
+    let (mut seen, mut epoch_count) = (HashSet::from([hash(&first)]), 0);
     let mut open = vec![first];
     while let Some(world) = open.pop() {
         world.check_way_on();
-        life_count = life_count.max(world.lives.len());
+        epoch_count = epoch_count.max(world.epochs.len());
         open.extend(world.successors().into_iter().filter(|next| seen.insert(hash(next))));
     }
-    (seen.len(), life_count)
+    (seen.len(), epoch_count)
 }
 
 #[test]
-fn no_order_of_events_begins_a_life_too_early() {
+fn no_order_of_events_begins_an_epoch_too_early() {
     let budget = Budget { crashes: 2, lost_directories: 1, permits: 1, pauses: 0 };
-    let (state_count, life_count) = explore(budget);
+    let (state_count, epoch_count) = explore(budget);
     println!("{state_count} states with {budget:?}");
-    assert!(state_count > 1_000 && life_count > 1, "a further life is possible");
+    assert!(state_count > 1_000 && epoch_count > 1, "a further epoch is possible");
 }
