@@ -198,7 +198,7 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     Mutant {
         name: "installed-snapshot-not-written",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/drive.rs",
         right: "journal.install(meta, data, now)",
         wrong: "()",
     },
@@ -342,21 +342,21 @@ pub(super) const OF_DISKS: &[Mutant] = &[
     Mutant {
         name: "terms-do-not-lift-tokens",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/drive.rs",
         right: "self.lift_tokens(now)",
         wrong: "()",
     },
     Mutant {
         name: "tokens-lifted-during-an-upgrade",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "if «self.replica.version() >= VERSION_DURABLE»",
         wrong: "true",
     },
     Mutant {
         name: "old-nodes-not-asked-for-leases",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "self.awaits_lease_confirmations()",
         wrong: "false",
     },

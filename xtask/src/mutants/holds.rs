@@ -34,22 +34,23 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
     Mutant {
         name: "renewal-confirmed-at-once",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "«leadership.unanswered_mut().add(owner, Kind::Release)»;\n        \
                 self.enqueue(command)",
-        wrong: "_current.reply(Reply::ReleasedSet { request_id: request_id(owner) })",
+        wrong: "_current.reply(Reply::ReleasedSet { \
+                request_id: crate::requests::replies::request_id(owner) })",
     },
     Mutant {
         name: "renewal-written-before-all-know-it",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "self.replica.version() >= VERSION_LONG_HOLDS",
         wrong: "true",
     },
     Mutant {
         name: "hold-refused-by-a-new-cluster",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "self.versions.is_known_everywhere(VERSION_LONG_HOLDS)",
         wrong: "false",
     },

@@ -14,17 +14,15 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-read-only-by-a-leader",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "«Note::decode(frame)» {",
-        wrong: "Note::decode(frame)\
-                .filter(|it| self.locks.refusal(it.request_id, now).is_none())",
+        right: "Message::Note(note) => «{»",
+        wrong: "if self.locks.refusal(request_id, now).is_some() { ErrorCode::BadKey } else {",
     },
     Mutant {
         name: "note-answered-as-a-release",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "}\n                current.reply(«Reply::Refused { request_id, code }»)",
-        wrong: "if kind.is_acquire() { Reply::Refused { request_id, code } } \
-                else { Reply::NotHeld { request_id } }",
+        right: "now);\n                «ErrorCode::BadKey»",
+        wrong: "{ current.reply(Reply::NotHeld { request_id }); return true }",
     },
     Mutant {
         name: "note-lost-while-its-acquire-waits",

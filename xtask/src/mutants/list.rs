@@ -118,7 +118,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "waiters-of-last-term-kept",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/drive.rs",
         right: "term.\n        «self.enqueue(Command::ClearWaiters)»",
         wrong: "()",
     },
@@ -132,7 +132,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "leader-reads-before-it-is-up-to-date",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "|| «!self.is_up_to_date()» {",
         wrong: "false",
     },
@@ -154,7 +154,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "undelivered-grant-kept",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "self.enqueue(Command::Reclaim { owner, token })",
         wrong: "()",
     },
@@ -220,7 +220,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "next-epoch-grants-at-once",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "Role::Leader if «self.replica.has_old_leases()»",
         wrong: "false",
     },
@@ -285,7 +285,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "memory-not-checked",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "self.capacity.fits_everywhere(operation, self.log.as_ref(), &self.replica)",
         wrong: "true",
     },
@@ -299,7 +299,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
     Mutant {
         name: "proposed-set-counts-as-one-key",
         package: ENGINE,
-        file: "cluster/node/clients.rs",
+        file: "cluster/node/propose.rs",
         right: "acquired_key_count(&operation)",
         wrong: "1",
     },

@@ -4,6 +4,7 @@
 use super::busy::BusyLimit;
 use super::command::withdrawn_by;
 use super::locks::{Admission, Locks};
+use super::message::Message;
 use super::replies::Current;
 use super::rights::Rights;
 use super::{EndReason, Engine, Turn};
@@ -11,8 +12,7 @@ use std::sync::Arc;
 use ticketing_lock_core::{Instant, Owner, SessionId};
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    ErrorCode, Keys, Note, Operation, Reply, RequestFault, RequestFrame, RequestId, Restart, Step,
-    decode_request,
+    ErrorCode, Keys, Operation, Reply, RequestFault, RequestId, Step, decode_request,
 };
 
 /// Why execution stopped.
@@ -104,14 +104,15 @@ impl<L: Locks> Engine<L> {
                 Ok(Step::Complete { value, size }) => {
                     let rights = rights.as_ref();
                     // The same call twice, so that each is compiled for its kind of request.
-                    let is_done =
-                        match value.operation {
-                            Ok(acquire @ Operation::Acquire { keys: Keys::One(_), .. }) => self
-                                .execute_request(current, value.request_id, acquire, rights, now),
-                            Ok(release @ Operation::Release { keys: Keys::One(_), .. }) => self
-                                .execute_request(current, value.request_id, release, rights, now),
-                            _ => self.execute_rare(current, &bytes[used..used + size], rights, now),
-                        };
+                    let is_done = match value.operation {
+                        Ok(acquire @ Operation::Acquire { keys: Keys::One(_), .. }) => {
+                            self.execute_request(current, value.request_id, acquire, rights, now)
+                        }
+                        Ok(release @ Operation::Release { keys: Keys::One(_), .. }) => {
+                            self.execute_request(current, value.request_id, release, rights, now)
+                        }
+                        _ => self.execute_message(current, &bytes[used..used + size], rights, now),
+                    };
                     if !is_done {
                         return (used, Stop::Stall);
                     }
@@ -125,48 +126,38 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Executes a complete frame with a set or an invalid value. Returns `false` if it has to wait.
+    /// Executes any complete frame. Returns `false` if it has to wait.
     #[inline(never)]
-    fn execute_rare(
+    fn execute_message(
         &mut self,
         current: &mut Current<'_>,
         frame: &[u8],
         rights: Option<&Arc<Rights>>,
         now: Instant,
     ) -> bool {
-        let Ok(Step::Complete { value, .. }) = decode_request(frame) else {
-            unreachable!("the caller has decoded it");
-        };
-        let RequestFrame { request_id, kind, operation } = value;
-        match operation {
-            Ok(operation) => self.execute_request(current, request_id, operation, rights, now),
-            Err(code) => {
-                if let Some(renewal) = self.read_marked(current.session, frame, now) {
-                    return self.execute_renewal(current, renewal, rights, now);
-                }
-                if kind.is_acquire() {
-                    self.sessions.get(current.session).notes.take(request_id);
-                }
-                current.reply(Reply::Refused { request_id, code });
-                true
+        let (session, (request_id, message)) = (current.session, Message::read(frame));
+        let code = match message {
+            Message::Request(operation) => {
+                return self.execute_request(current, request_id, operation, rights, now);
             }
-        }
-    }
-
-    /// Reads a frame with an invalid key, which may be a mark. Returns it if it is a renewal, and
-    /// keeps it if it is a note. A note's answer stays `E` 1, whatever the role: any other would
-    /// overtake replies that wait for the log, and clients would take it as proof of time.
-    #[cold]
-    fn read_marked<'a>(
-        &mut self,
-        session: SessionId,
-        frame: &'a [u8],
-        now: Instant,
-    ) -> Option<Restart<'a>> {
-        if let Some(note) = Note::decode(frame) {
-            self.sessions.get(session).notes.add(note, &mut self.line_clock, now);
-        }
-        Restart::decode(frame)
+            Message::Renewal(renewal) => {
+                return self.execute_renewal(current, renewal, rights, now);
+            }
+            // The answer is `E` 1, whatever the role. Any other would overtake replies that wait
+            // for the log, and clients would take it as proof of time.
+            Message::Note(note) => {
+                self.sessions.get(session).notes.add(note, &mut self.line_clock, now);
+                ErrorCode::BadKey
+            }
+            Message::Invalid(kind, code) => {
+                if kind.is_acquire() {
+                    self.sessions.get(session).notes.take(request_id);
+                }
+                code
+            }
+        };
+        current.reply(Reply::Refused { request_id, code });
+        true
     }
 
     /// Executes one request. Returns `false` if it has to wait.

@@ -16,6 +16,7 @@ mod line;
 pub(crate) mod local;
 pub(crate) mod locks;
 pub mod logins;
+mod message;
 mod operator;
 mod outgoing;
 pub(crate) mod promise;

@@ -1,15 +1,17 @@
 //! The node: events go in, effects come out. A request takes effect once a majority has it.
 //!
 //! The state is in parts, which know nothing of the node. It passes events from one part to the
-//! next: here those of time and of the disk, in `clients.rs` requests and the output of the log,
-//! and in `members.rs` the messages of peers. `operator.rs` has drains, and `single.rs` what
-//! differs without peers.
+//! next. This file has the events of time and of the disk, `propose.rs` requests, `apply.rs` their
+//! replies, `drive.rs` the other output of the log, and `members.rs` the messages of peers.
+//! `operator.rs` has drains, and `single.rs` what differs without peers.
 
-mod clients;
+mod apply;
+mod drive;
 mod engine;
 mod members;
 mod operator;
 mod outbox;
+mod propose;
 mod single;
 #[cfg(test)]
 pub(crate) mod view;

@@ -1,29 +1,28 @@
-//! The way of a request: from its session into the log, and from the applied entry to its reply.
+//! The way into the log: admits requests, and proposes their commands and those that follow from
+//! deadlines and lost connections. `apply.rs` answers them.
 
+use super::Node;
 use super::single::Service;
-use super::{Exit, Node};
 use crate::cluster::health::capacity::acquired_key_count;
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::leader::unanswered::Kind;
 use crate::cluster::log::batch::Batch;
-use crate::cluster::log::old_leases::OLD_LEASES_OWNER;
 use crate::cluster::log::orphans::had_client;
-use crate::cluster::log::replica::Answer;
 use crate::cluster::log::versions::{
     VERSION_DURABLE, VERSION_FIRST, VERSION_LONG_HOLDS, VERSION_WITHDRAWALS,
 };
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
-use crate::peer::message::{Orphan, PeerMessage};
+use crate::peer::message::Orphan;
 use crate::requests::command::{KeyList, withdrawn_by};
 use crate::requests::locks::{Admission, Inspect, Locks};
-use crate::requests::replies::{Cause, Current, refused, reply, request_id};
+use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
-use crate::requests::{BusyLimit, Clients, Counters, EndReason};
+use crate::requests::{Clients, Counters, EndReason};
 use ticketing_lock_core::limits::SESSION_INDEX_BITS;
-use ticketing_lock_core::{Command, Due, Event, Instant, Lease, LockTable, Owner, SessionId};
-use ticketing_raft_log::{Event as LogEvent, Role};
-use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Slot, Token};
+use ticketing_lock_core::{Command, Due, Instant, Lease, LockTable, Owner, SessionId};
+use ticketing_raft_log::Role;
+use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 
 impl Inspect for Node {
     fn table(&self) -> &LockTable {
@@ -230,7 +229,7 @@ impl Node {
         }
     }
 
-    fn pending_size_bytes(&self) -> usize {
+    pub(super) fn pending_size_bytes(&self) -> usize {
         self.leadership.as_ref().map_or(0, |own| own.proposals().pending_size_bytes())
     }
 
@@ -285,206 +284,16 @@ impl Node {
         }
     }
 
-    /// Handles the log's output and proposes pending operations until there is nothing left to do.
-    pub(super) fn drive(&mut self, sessions: &mut Sessions, now: Instant) {
-        self.replica.set_time(now);
-        loop {
-            self.handle_output(sessions, now);
-            self.lift_tokens(now);
-            if !self.propose(now) && !self.continue_hand_over(now) {
-                break;
-            }
-        }
-        if self.hand_over.end_step_down(now) {
-            self.hand_over.redirect_all(sessions, self.other_leader());
-            self.has_stalled = true;
-        }
-        self.has_work = false;
-        self.report_checksums(now);
-        let may_go_on = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
-            && self.is_up_to_date()
-            && matches!(self.hand_over.stage(), Stage::Inactive | Stage::Following | Stage::Done);
-        if self.has_stalled && may_go_on {
-            self.has_stalled = false;
-            sessions.wake_stalled();
-        }
-    }
-
-    /// Passes on what the log has applied and wants to send.
-    pub(super) fn handle_output(&mut self, sessions: &mut Sessions, now: Instant) {
-        // Such a connection may have an acquire that this node has not read yet.
-        for session in self.replica.take_named_sessions() {
-            self.end_session(sessions, session, EndReason::Withdrawn, now);
-        }
-        self.route_answers(sessions, now);
-        self.handle_log_events(sessions, now);
-        self.send_messages();
-    }
-
-    fn propose(&mut self, now: Instant) -> bool {
+    pub(super) fn propose(&mut self, now: Instant) -> bool {
         let (Some(log), Some(leadership)) = (&mut self.log, &mut self.leadership) else {
             return false;
         };
         leadership.proposals_mut().propose(log, &mut self.replica, &mut self.out, now)
     }
 
-    fn route_answers(&mut self, sessions: &mut Sessions, now: Instant) {
-        let mut answers = self.replica.take_answers();
-        for answer in answers.drain(..) {
-            match (answer, &mut self.leadership) {
-                // The same call three times, so that each is compiled for its kind of event.
-                (Answer::Event(Cause::Acquire, event @ Event::Granted { key_count: 1, .. }), _) => {
-                    self.route(sessions, Cause::Acquire, event);
-                }
-                (Answer::Event(Cause::Release, event @ Event::Released { .. }), _) => {
-                    self.route(sessions, Cause::Release, event);
-                }
-                (Answer::Event(cause, event), _) => self.route(sessions, cause, event),
-                (Answer::Done(proposal), Some(leadership)) => {
-                    leadership.entry_applied(proposal, &mut self.commits, now);
-                }
-                // Entries of an earlier term may still be applied after it.
-                (Answer::Done(_), None) => {}
-            }
-        }
-        self.replica.reuse_answers(answers);
-    }
-
-    #[cfg_attr(not(debug_assertions), inline(always))]
-    fn route(&mut self, sessions: &mut Sessions, cause: Cause, event: Event) {
-        let mut unanswered = self.leadership.as_mut().map(Leadership::unanswered_mut);
-        match (event, &mut unanswered) {
-            (Event::Queued { owner, .. }, Some(unanswered)) => unanswered.queue(sessions, owner),
-            (Event::Refused { owner, reason }, _) if sessions.is_open(owner.session) => {
-                if let Some(limit) = BusyLimit::of(reason) {
-                    sessions.busy.note(limit, owner.session);
-                }
-            }
-            // The first entry of a term removes waiters too, but those were answered in their own.
-            (Event::WaiterDropped { owner }, Some(unanswered)) if cause == Cause::ClearWaiters => {
-                let is_open = unanswered.take_queued(owner);
-                if is_open {
-                    sessions.end_waiting(owner.session);
-                    match self.hand_over.stage() {
-                        Stage::Clearing => {
-                            self.hand_over.add_waiter(owner.session, request_id(owner))
-                        }
-                        _ => sessions.post(owner.session, refused(owner, ErrorCode::NotActive)),
-                    }
-                }
-            }
-            _ => {}
-        }
-        let Some((owner, reply)) = reply(cause, event) else { return };
-        if owner == OLD_LEASES_OWNER {
-            return;
-        }
-        let is_release = matches!(
-            event,
-            Event::NotRenewed { .. } | Event::Renewed { .. } | Event::Withdrawn { .. }
-        ) || !matches!(event, Event::Granted { .. })
-            && matches!(cause, Cause::Release | Cause::ReleaseSet);
-        let has_waited = !is_release && cause != Cause::Acquire;
-        let kind = if is_release { Kind::Release } else { Kind::Acquire };
-        let is_open = unanswered.is_some_and(|unanswered| match has_waited {
-            true => unanswered.take_queued(owner),
-            false => unanswered.take_decided(owner, kind),
-        });
-        if is_open {
-            if !is_release {
-                sessions.end_waiting(owner.session);
-            }
-            sessions.post(owner.session, reply);
-            if has_waited && matches!(cause, Cause::Release | Cause::ReleaseSet) {
-                sessions.hasten(owner.session);
-            }
-        } else if let Event::Granted { token, .. } = event {
-            // No request waits for the grant any more.
-            self.abandon(Orphan { owner, token });
-        }
-    }
-
-    fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
-        if let Some(((meta, data), journal)) = self.out.installed.take().zip(self.journal.as_mut())
-        {
-            journal.install(meta, data, now);
-        }
-        for event in std::mem::take(&mut self.out.events) {
-            match event {
-                LogEvent::Leadership { leader, role, .. } => {
-                    let leader_slot = leader.map(|leader| leader.slot());
-                    self.leadership_changed(sessions, leader_slot, role, now);
-                }
-                LogEvent::Membership { proposal: Some(proposal), change, refused } => {
-                    self.change_decided(proposal, Some(change).filter(|_| refused.is_none()));
-                }
-                LogEvent::Membership { proposal: None, .. } => {}
-                LogEvent::Removed => self.end(Exit::Removed, now),
-                // Some entries were skipped, and a withdrawal may have named any connection.
-                LogEvent::SnapshotInstalled { .. } => {
-                    for session in sessions.ids() {
-                        self.end_session(sessions, session, EndReason::Behind, now);
-                    }
-                }
-            }
-        }
-    }
-
-    fn send_messages(&mut self) {
-        let mut messages = std::mem::take(&mut self.out.messages);
-        for message in messages.drain(..) {
-            self.send(message.to.slot(), PeerMessage::Raft { group: self.epoch.group(), message });
-        }
-        self.out.messages = messages;
-    }
-
-    /// Handles a change of the term, the leader or this node's role.
-    fn leadership_changed(
-        &mut self,
-        sessions: &mut Sessions,
-        leader_slot: Option<u8>,
-        role: Role,
-        now: Instant,
-    ) {
-        let has_changed = self.leader_slot != leader_slot;
-        self.leader_slot = leader_slot;
-        // This node may lead again already, but in a later term.
-        if let Some(leadership) = self.leadership.take() {
-            leadership.end(sessions, self.other_leader(), self.replica.orphans_mut());
-            self.has_stalled = true;
-        }
-        if role == Role::Leader {
-            self.become_leader();
-        }
-        if has_changed {
-            self.next_report = now;
-            for session in sessions.ids() {
-                sessions.post(session, self.leader_reply());
-            }
-            if leader_slot.is_some() {
-                self.leader_change_count += 1;
-                self.hand_over.redirect_all(sessions, self.other_leader());
-            }
-        }
-    }
-
-    fn become_leader(&mut self) {
-        self.leadership = Some(Leadership::default());
-        self.hand_over.note_leadership();
-        self.replica.begin_term();
-        // These come before any request of the term.
-        self.enqueue(Command::ClearWaiters);
-        self.enqueue(Command::Configure { limits: self.settings.table });
-        if self.replica.table().token_last() == 0 {
-            self.epoch.first_commands().for_each(|command| self.enqueue(command));
-        }
-        let orphans: Vec<_> = self.replica.orphans().iter().collect();
-        orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
-    }
-
     /// Raises the tokens to the clock, once in each term. So a cluster that is restored from a
     /// backup repeats none. Nodes of version 4 would begin a further epoch below them.
-    fn lift_tokens(&mut self, now: Instant) {
+    pub(super) fn lift_tokens(&mut self, now: Instant) {
         if self.replica.version() >= VERSION_DURABLE
             && self.leadership.as_mut().is_some_and(Leadership::take_token_lift)
         {
@@ -493,47 +302,8 @@ impl Node {
         }
     }
 
-    pub(super) fn begin_hand_over(&mut self, now: Instant) {
-        self.hand_over.begin(self.is_leader(), now);
-    }
-
-    pub(super) fn is_handed_over(&self, now: Instant) -> bool {
-        self.hand_over.is_finished(now)
-    }
-
-    /// Takes the next step of a hand-over, if it is due. Returns whether it did.
-    fn continue_hand_over(&mut self, now: Instant) -> bool {
-        let Some(log) = &mut self.log else { return false };
-        let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
-        match self.hand_over.advance(is_quiet, log.is_handing_over(), now) {
-            Some(Stage::Clearing) => {
-                self.enqueue(Command::ClearWaiters);
-                true
-            }
-            Some(Stage::Transferring) => {
-                log.hand_over(&mut self.replica, &mut self.out);
-                log.is_handing_over()
-            }
-            Some(_) => {
-                self.has_stalled = true;
-                false
-            }
-            None => false,
-        }
-    }
-
-    /// The leader to which requests are sent on. A leader redirects only after a hand-over.
-    fn other_leader(&self) -> Option<Slot> {
-        self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
-    }
-
-    /// An `L` reply with the current leader.
-    fn leader_reply(&self) -> Reply {
-        Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
-    }
-
     /// Ends a connection, if it is open on this node.
-    fn end_session(
+    pub(super) fn end_session(
         &mut self,
         sessions: &mut Sessions,
         session: SessionId,
@@ -547,7 +317,7 @@ impl Node {
     }
 
     /// Takes a lock back, if this node leads. Otherwise the leader is told.
-    fn abandon(&mut self, orphan: Orphan) {
+    pub(super) fn abandon(&mut self, orphan: Orphan) {
         self.replica.orphans_mut().add(orphan);
         if self.is_leader() {
             self.end_orphan(orphan);
@@ -558,7 +328,7 @@ impl Node {
 
     /// Proposes to end a request, whatever it has. Before all members know withdrawals, a grant can
     /// only be ended by its token.
-    fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
+    pub(super) fn end_orphan(&mut self, Orphan { owner, token }: Orphan) {
         if token > 0 {
             self.enqueue(Command::Reclaim { owner, token });
         } else if self.replica.version() >= VERSION_WITHDRAWALS {

@@ -1,0 +1,167 @@
+//! Runs the log until it has nothing left to do, and follows its changes of leadership.
+
+use super::{Exit, Node};
+use crate::cluster::leader::hand_over::Stage;
+use crate::cluster::leader::leadership::Leadership;
+use crate::limits::PENDING_SIZE_BYTES_MAX;
+use crate::peer::message::PeerMessage;
+use crate::requests::EndReason;
+use crate::requests::sessions::Sessions;
+use ticketing_lock_core::{Command, Instant};
+use ticketing_raft_log::{Event as LogEvent, Role};
+use ticketing_wire_codec::{Reply, Slot};
+
+impl Node {
+    /// Handles the log's output and proposes pending operations until there is nothing left to do.
+    pub(super) fn drive(&mut self, sessions: &mut Sessions, now: Instant) {
+        self.replica.set_time(now);
+        loop {
+            self.handle_output(sessions, now);
+            self.lift_tokens(now);
+            if !self.propose(now) && !self.continue_hand_over(now) {
+                break;
+            }
+        }
+        if self.hand_over.end_step_down(now) {
+            self.hand_over.redirect_all(sessions, self.other_leader());
+            self.has_stalled = true;
+        }
+        self.has_work = false;
+        self.report_checksums(now);
+        let may_go_on = self.pending_size_bytes() < PENDING_SIZE_BYTES_MAX / 2
+            && self.is_up_to_date()
+            && matches!(self.hand_over.stage(), Stage::Inactive | Stage::Following | Stage::Done);
+        if self.has_stalled && may_go_on {
+            self.has_stalled = false;
+            sessions.wake_stalled();
+        }
+    }
+
+    /// Passes on what the log has applied and wants to send.
+    pub(super) fn handle_output(&mut self, sessions: &mut Sessions, now: Instant) {
+        // Such a connection may have an acquire that this node has not read yet.
+        for session in self.replica.take_named_sessions() {
+            self.end_session(sessions, session, EndReason::Withdrawn, now);
+        }
+        self.route_answers(sessions, now);
+        self.handle_log_events(sessions, now);
+        self.send_messages();
+    }
+
+    fn handle_log_events(&mut self, sessions: &mut Sessions, now: Instant) {
+        if let Some(((meta, data), journal)) = self.out.installed.take().zip(self.journal.as_mut())
+        {
+            journal.install(meta, data, now);
+        }
+        for event in std::mem::take(&mut self.out.events) {
+            match event {
+                LogEvent::Leadership { leader, role, .. } => {
+                    let leader_slot = leader.map(|leader| leader.slot());
+                    self.leadership_changed(sessions, leader_slot, role, now);
+                }
+                LogEvent::Membership { proposal: Some(proposal), change, refused } => {
+                    self.change_decided(proposal, Some(change).filter(|_| refused.is_none()));
+                }
+                LogEvent::Membership { proposal: None, .. } => {}
+                LogEvent::Removed => self.end(Exit::Removed, now),
+                // Some entries were skipped, and a withdrawal may have named any connection.
+                LogEvent::SnapshotInstalled { .. } => {
+                    for session in sessions.ids() {
+                        self.end_session(sessions, session, EndReason::Behind, now);
+                    }
+                }
+            }
+        }
+    }
+
+    fn send_messages(&mut self) {
+        let mut messages = std::mem::take(&mut self.out.messages);
+        for message in messages.drain(..) {
+            self.send(message.to.slot(), PeerMessage::Raft { group: self.epoch.group(), message });
+        }
+        self.out.messages = messages;
+    }
+
+    /// Handles a change of the term, the leader or this node's role.
+    fn leadership_changed(
+        &mut self,
+        sessions: &mut Sessions,
+        leader_slot: Option<u8>,
+        role: Role,
+        now: Instant,
+    ) {
+        let has_changed = self.leader_slot != leader_slot;
+        self.leader_slot = leader_slot;
+        // This node may lead again already, but in a later term.
+        if let Some(leadership) = self.leadership.take() {
+            leadership.end(sessions, self.other_leader(), self.replica.orphans_mut());
+            self.has_stalled = true;
+        }
+        if role == Role::Leader {
+            self.become_leader();
+        }
+        if has_changed {
+            self.next_report = now;
+            for session in sessions.ids() {
+                sessions.post(session, self.leader_reply());
+            }
+            if leader_slot.is_some() {
+                self.leader_change_count += 1;
+                self.hand_over.redirect_all(sessions, self.other_leader());
+            }
+        }
+    }
+
+    fn become_leader(&mut self) {
+        self.leadership = Some(Leadership::default());
+        self.hand_over.note_leadership();
+        self.replica.begin_term();
+        // These come before any request of the term.
+        self.enqueue(Command::ClearWaiters);
+        self.enqueue(Command::Configure { limits: self.settings.table });
+        if self.replica.table().token_last() == 0 {
+            self.epoch.first_commands().for_each(|command| self.enqueue(command));
+        }
+        let orphans: Vec<_> = self.replica.orphans().iter().collect();
+        orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
+    }
+
+    pub(super) fn begin_hand_over(&mut self, now: Instant) {
+        self.hand_over.begin(self.is_leader(), now);
+    }
+
+    pub(super) fn is_handed_over(&self, now: Instant) -> bool {
+        self.hand_over.is_finished(now)
+    }
+
+    /// Takes the next step of a hand-over, if it is due. Returns whether it did.
+    fn continue_hand_over(&mut self, now: Instant) -> bool {
+        let Some(log) = &mut self.log else { return false };
+        let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
+        match self.hand_over.advance(is_quiet, log.is_handing_over(), now) {
+            Some(Stage::Clearing) => {
+                self.enqueue(Command::ClearWaiters);
+                true
+            }
+            Some(Stage::Transferring) => {
+                log.hand_over(&mut self.replica, &mut self.out);
+                log.is_handing_over()
+            }
+            Some(_) => {
+                self.has_stalled = true;
+                false
+            }
+            None => false,
+        }
+    }
+
+    /// The leader to which requests are sent on. A leader redirects only after a hand-over.
+    pub(super) fn other_leader(&self) -> Option<Slot> {
+        self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
+    }
+
+    /// An `L` reply with the current leader.
+    pub(super) fn leader_reply(&self) -> Reply {
+        Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
+    }
+}

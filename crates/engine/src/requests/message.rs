@@ -1,0 +1,35 @@
+//! What a well-formed frame means. The extensions of the protocol look like releases with an
+//! invalid key, so that a server without them refuses the frame and keeps the connection.
+
+use ticketing_wire_codec::{
+    ErrorCode, Note, Operation, RequestFrame, RequestId, RequestKind, Restart, Step, decode_request,
+};
+
+/// Everything that a client can say.
+pub(super) enum Message<'a> {
+    /// An acquire, a release or a withdrawal.
+    Request(Operation<'a>),
+    Renewal(Restart<'a>),
+    /// Keeps the next acquire's position in the queue.
+    Note(Note),
+    /// A request with an invalid value.
+    Invalid(RequestKind, ErrorCode),
+}
+
+impl<'a> Message<'a> {
+    /// `frame` must be exactly one frame that [`decode_request`] has accepted.
+    pub(super) fn read(frame: &'a [u8]) -> (RequestId, Self) {
+        let Ok(Step::Complete { value, .. }) = decode_request(frame) else {
+            unreachable!("the caller has decoded it");
+        };
+        let RequestFrame { request_id, kind, operation } = value;
+        let other = |code| Self::extension(frame).unwrap_or(Self::Invalid(kind, code));
+        (request_id, operation.map_or_else(other, Self::Request))
+    }
+
+    #[cold]
+    fn extension(frame: &'a [u8]) -> Option<Self> {
+        let renewal = Restart::decode(frame).map(Self::Renewal);
+        renewal.or_else(|| Note::decode(frame).map(Self::Note))
+    }
+}
