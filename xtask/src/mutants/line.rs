@@ -7,15 +7,18 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-ignored",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "self.sessions.get(session).notes.add(note, &mut self.line_clock, now)",
+        right: "self.sessions.get(session).notes.add(note, &mut self.queue_clock, now)",
         wrong: "_ = note",
     },
     Mutant {
         name: "note-read-only-by-a-leader",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "Message::Note(note) => «{»",
-        wrong: "if self.locks.refusal(request_id, now).is_some() { ErrorCode::BadKey } else {",
+        right: "«Message::read(frame)»)",
+        wrong: "match Message::read(frame) { \
+                (id, Message::Note(_)) if self.locks.refusal(id, now).is_some() => (id, \
+                Message::Invalid(ticketing_wire_codec::RequestKind::Release, ErrorCode::BadKey)), \
+                other => other }",
     },
     Mutant {
         name: "note-answered-as-a-release",
@@ -34,28 +37,28 @@ pub(super) const OF_LINE: &[Mutant] = &[
     Mutant {
         name: "note-taken-by-any-acquire",
         package: ENGINE,
-        file: "requests/line.rs",
+        file: "requests/queue_position.rs",
         right: "*noted == request_id",
         wrong: "true",
     },
     Mutant {
         name: "every-note-sets-the-offset",
         package: ENGINE,
-        file: "requests/line.rs",
+        file: "requests/queue_position.rs",
         right: "now >= self.kept_until",
         wrong: "true",
     },
     Mutant {
         name: "offset-kept-for-ever",
         package: ENGINE,
-        file: "requests/line.rs",
+        file: "requests/queue_position.rs",
         right: "now.after(NOTE_OFFSET_KEEP_TIME)",
         wrong: "Instant::from_nanos(u64::MAX)",
     },
     Mutant {
         name: "place-in-the-future",
         package: ENGINE,
-        file: "requests/line.rs",
+        file: "requests/queue_position.rs",
         right: "clock.read(now).into()",
         wrong: "i128::from(u64::MAX)",
     },

@@ -146,7 +146,7 @@ impl<L: Locks> Engine<L> {
             // The answer is `E` 1, whatever the role. Any other would overtake replies that wait
             // for the log, and clients would take it as proof of time.
             Message::Note(note) => {
-                self.sessions.get(session).notes.add(note, &mut self.line_clock, now);
+                self.sessions.get(session).notes.add(note, &mut self.queue_clock, now);
                 ErrorCode::BadKey
             }
             Message::Invalid(kind, code) => {
@@ -216,9 +216,9 @@ impl<L: Locks> Engine<L> {
         let owner = Owner { session: current.session, request_id: request_id.get() };
         let since = match (operation, first_sent) {
             (Operation::Acquire { wait_seconds: 0, .. } | Operation::Release { .. }, _) => 0,
-            (_, None) => self.line_clock.read(now),
+            (_, None) => self.queue_clock.read(now),
             (_, Some(first)) => {
-                self.sessions.get(owner.session).notes.since(first, &mut self.line_clock, now)
+                self.sessions.get(owner.session).notes.since(first, &mut self.queue_clock, now)
             }
         };
         self.locks.execute(&mut self.sessions, current, owner, operation, since, now);

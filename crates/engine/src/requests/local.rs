@@ -4,7 +4,7 @@ use super::clients::Clients;
 use super::command::{KeyList, withdrawn_by};
 use super::counters::Counting;
 use super::locks::{Admission, Inspect, Locks};
-use super::promise::{Durability, Persisted, Promise};
+use super::persisted_limits::{Durability, Persisted, PersistedLimits};
 use super::replies::{Cause, Current, Replies};
 use super::sessions::Sessions;
 use super::{Counters, EndReason, EngineSettings};
@@ -36,7 +36,7 @@ pub struct Local {
     counters: Counters,
     token_last: u64,
     active_from: Instant,
-    promise: Promise,
+    persisted: PersistedLimits,
     is_stopped: bool,
     is_draining: bool,
     has_renewed: bool,
@@ -59,7 +59,7 @@ impl Local {
             counters: Counters::default(),
             token_last: floor,
             active_from: settings.active_from,
-            promise: Promise::new(settings.persisted, settings.active_from),
+            persisted: PersistedLimits::new(settings.persisted, settings.active_from),
             is_stopped: false,
             is_draining: false,
             has_renewed: false,
@@ -68,22 +68,22 @@ impl Local {
 
     #[doc(hidden)]
     pub fn wanted(&self) -> Option<Persisted> {
-        self.promise.wanted(self.token_last)
+        self.persisted.wanted(self.token_last)
     }
 
     #[doc(hidden)]
     pub fn set_durability(&mut self, durability: Durability) {
-        self.promise.set_durability(durability);
+        self.persisted.set_durability(durability);
     }
 
     /// Whether a state directory tells a successor how long leases may run.
     pub(crate) fn records_leases(&self) -> bool {
-        self.promise.is_limited()
+        self.persisted.is_limited()
     }
 
     #[doc(hidden)]
     pub fn lease_limit(&self) -> Option<u8> {
-        self.promise.lease_limit(self.token_last)
+        self.persisted.lease_limit(self.token_last)
     }
 
     /// Takes the grants out. Nothing can be granted or released afterwards.
@@ -92,7 +92,7 @@ impl Local {
         assert!(self.is_stopped, "the table must not change any more");
         let empty = LockTable::new([0; 16], self.table.limits());
         FinalState {
-            persisted: self.promise.last(self.token_last),
+            persisted: self.persisted.last(self.token_last),
             lease_time_left: self.time_to_active(now),
             table: std::mem::replace(&mut self.table, empty),
             clients,
@@ -155,10 +155,10 @@ impl Locks for Local {
             return Admission::Never(ErrorCode::NotActive);
         }
         // Only a grant needs the disk.
-        if self.promise.covers(lease_seconds, self.token_last) || self.refuses(operation) {
+        if self.persisted.covers(lease_seconds, self.token_last) || self.refuses(operation) {
             Admission::Now
         } else {
-            self.promise.want(lease_seconds)
+            self.persisted.want(lease_seconds)
         }
     }
 
@@ -184,10 +184,10 @@ impl Locks for Local {
         let mut keys = KeyList::new();
         self.apply(sessions, Some(current), keys.command(owner, operation, since), now);
         if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
-            && self.promise.is_limited()
+            && self.persisted.is_limited()
             && before != (self.token_last, sessions.in_flight_count())
         {
-            self.promise.note_use(wait_seconds, lease_seconds, now);
+            self.persisted.note_use(wait_seconds, lease_seconds, now);
         }
     }
 
@@ -195,8 +195,8 @@ impl Locks for Local {
     /// back the saved locks of the run before, with the time that they had left then.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission {
         let Some(Lease { seconds, .. }) = lease else { return Admission::Now };
-        if !self.promise.covers(seconds, self.token_last) {
-            return self.promise.want(seconds);
+        if !self.persisted.covers(seconds, self.token_last) {
+            return self.persisted.want(seconds);
         }
         if !self.table.reserve_long_holds() {
             return Admission::Busy;
@@ -249,7 +249,7 @@ impl Locks for Local {
         let mut replies =
             Counting(counters, Replies { sessions, token_last, current: None, cause });
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut replies);
-        self.promise.review(|| self.table.longest_lease(), now);
+        self.persisted.review(|| self.table.longest_lease(), now);
     }
 
     fn next_deadline(&self) -> Option<Instant> {

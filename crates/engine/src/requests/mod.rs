@@ -12,15 +12,15 @@ mod deadlines;
 mod former;
 pub mod histogram;
 mod intake;
-mod line;
+mod load_shedding;
 pub(crate) mod local;
 pub(crate) mod locks;
 pub mod logins;
 mod message;
 mod operator;
 mod outgoing;
-pub(crate) mod promise;
-mod relief;
+pub(crate) mod persisted_limits;
+mod queue_position;
 mod renewals;
 pub(crate) mod replies;
 pub mod rights;
@@ -29,10 +29,10 @@ pub(crate) mod sessions;
 pub(crate) mod tests;
 
 use crate::limits::{DRAIN_TIME_MAX, DUE_COUNT_PER_TURN_MAX, FRAME_TIME_MAX};
-use line::LineClock;
 use local::Local;
 use locks::Locks;
 use logins::{ForeignKeys, Login, LoginRefusal, TokenId};
+use queue_position::QueueClock;
 use rights::Rights;
 use sessions::Sessions;
 use std::fmt;
@@ -45,7 +45,7 @@ pub use clients::Clients;
 pub use counters::Counters;
 pub use local::FinalState;
 pub use outgoing::Outgoing;
-pub use promise::{Durability, Persisted};
+pub use persisted_limits::{Durability, Persisted};
 
 /// The configuration of an engine.
 #[derive(Clone, Copy, Debug)]
@@ -160,11 +160,11 @@ pub struct Engine<L = Local> {
     pub(crate) locks: L,
     connection_count_max: usize,
     in_flight_count_max: u32,
-    line_clock: LineClock,
+    queue_clock: QueueClock,
     allows_long_holds: bool,
     refused_renewal_count: u64,
     /// When sessions may be ended again to free memory.
-    relieved_until: Instant,
+    next_shedding_at: Instant,
 }
 
 impl Engine {
@@ -230,10 +230,10 @@ impl<L: Locks> Engine<L> {
             locks,
             connection_count_max: connection_count_max as usize,
             in_flight_count_max,
-            line_clock: LineClock::default(),
+            queue_clock: QueueClock::default(),
             allows_long_holds: false,
             refused_renewal_count: 0,
-            relieved_until: Instant::from_nanos(0),
+            next_shedding_at: Instant::from_nanos(0),
         }
     }
 

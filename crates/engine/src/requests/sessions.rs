@@ -5,9 +5,9 @@ use super::busy::BusyCounts;
 use super::clients::Clients;
 use super::counters::Unavailable;
 use super::deadlines::{Deadlines, ListLink, ListLinks};
-use super::line::Notes;
 use super::logins::{LoginIndex, Logins};
 use super::outgoing::append;
+use super::queue_position::Notes;
 use super::rights::Rights;
 use super::{Backlog, EndReason};
 use crate::limits::{

@@ -6,7 +6,7 @@ mod endings;
 mod holds;
 mod memory;
 mod notes;
-mod promise;
+mod persisted_limits;
 mod requests;
 pub(crate) mod rights;
 mod withdrawals;

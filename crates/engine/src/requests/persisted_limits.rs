@@ -34,7 +34,7 @@ impl Persisted {
 
 /// The recorded limits, and what is known about the need for them.
 #[derive(Debug)]
-pub(crate) struct Promise {
+pub(crate) struct PersistedLimits {
     /// No grant exceeds these limits. The directory has the same or wider ones.
     persisted: Persisted,
     is_writing_failing: bool,
@@ -48,7 +48,7 @@ pub(crate) struct Promise {
     next_review: Instant,
 }
 
-impl Promise {
+impl PersistedLimits {
     /// The first review is at `active_from`, because leases of the predecessor may run until then.
     pub(crate) fn new(persisted: Persisted, active_from: Instant) -> Self {
         Self {

@@ -46,11 +46,11 @@ impl<L: Locks> Engine<L> {
     /// up for `excess_bytes`. Sessions that keep up are not affected.
     pub fn relieve(&mut self, excess_bytes: usize, now: Instant) {
         // Those that were ended last are still freeing their memory.
-        if now < self.relieved_until {
+        if now < self.next_shedding_at {
             return;
         }
         let pause = RELIEF_PAUSE.as_nanos() as u64;
-        self.relieved_until = Instant::from_nanos(now.as_nanos() + pause);
+        self.next_shedding_at = Instant::from_nanos(now.as_nanos() + pause);
         let mut behind: Vec<_> = self.sessions.unread_sizes().collect();
         behind.retain(|(size, _)| *size >= UNWRITTEN_SIZE_BYTES_MAX);
         behind.sort_unstable_by_key(|(size, session)| (Reverse(*size), *session));

@@ -11,11 +11,11 @@ const MICROSECOND_NANOSECONDS: u64 = 1_000;
 /// The engine's time in microseconds, from an origin before any wait began. It never goes back,
 /// although threads read their time before they take the engine's lock.
 #[derive(Debug, Default)]
-pub(crate) struct LineClock {
+pub(crate) struct QueueClock {
     latest: Instant,
 }
 
-impl LineClock {
+impl QueueClock {
     #[inline]
     pub(crate) fn read(&mut self, now: Instant) -> u64 {
         self.latest = self.latest.max(now);
@@ -30,8 +30,8 @@ pub(crate) struct Notes {
     request_id: Option<RequestId>,
     /// When that acquire was first sent, on the client's clock.
     first: u64,
-    /// The line clock and the client's clock at the same moment, but for the delay of a note.
-    line_time: u64,
+    /// The queue clock and the client's clock at the same moment, but for the delay of a note.
+    queue_time: u64,
     client_time: u64,
     /// Until then, notes leave those two alone. Otherwise calls of one client would swap whenever
     /// their notes had different delays.
@@ -39,11 +39,11 @@ pub(crate) struct Notes {
 }
 
 impl Notes {
-    pub(crate) fn add(&mut self, note: Note, clock: &mut LineClock, now: Instant) {
+    pub(crate) fn add(&mut self, note: Note, clock: &mut QueueClock, now: Instant) {
         self.request_id = RequestId::new(note.request_id.get().wrapping_add(1));
         self.first = note.first_microseconds.get();
         if now >= self.kept_until {
-            (self.line_time, self.client_time) = (clock.read(now), note.now_microseconds);
+            (self.queue_time, self.client_time) = (clock.read(now), note.now_microseconds);
         }
     }
 
@@ -60,9 +60,9 @@ impl Notes {
     }
 
     /// Returns the since of a noted acquire that is executed now.
-    pub(crate) fn since(&mut self, first: NonZeroU64, clock: &mut LineClock, now: Instant) -> u64 {
+    pub(crate) fn since(&mut self, first: NonZeroU64, clock: &mut QueueClock, now: Instant) -> u64 {
         self.kept_until = now.after(NOTE_OFFSET_KEEP_TIME);
-        let offset = i128::from(self.line_time) - i128::from(self.client_time);
+        let offset = i128::from(self.queue_time) - i128::from(self.client_time);
         (i128::from(first.get()) + offset).clamp(1, clock.read(now).into()) as u64
     }
 }
