@@ -129,5 +129,13 @@ pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
 /// locks. Of the others, at most two are remembered for so many requests.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
+/// The period for the two limits below.
+pub const EXPIRY_LOG_PERIOD: Duration = Duration::from_secs(60);
+/// Most expired locks of each of two kinds that are logged in a period. The rest is counted.
+pub const EXPIRY_LOG_COUNT_MAX: usize = 100;
+/// Most of them from one connection, so that a program which lets its leases expire on purpose does
+/// not hide those of others.
+pub const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
+
 /// A follower is not ready if it is further behind than this many log entries.
 pub const READY_LAG_ENTRIES_MAX: u64 = 1_000;

@@ -1,5 +1,7 @@
 //! Commands and events: the input and output of the lock table.
 
+use core::time::Duration;
+
 use crate::limits::{SESSION_COUNT_MAX, SESSION_INDEX_BITS};
 
 /// A session of the engine: a dense index in the low 20 bits, and 44 bits that distinguish the
@@ -186,6 +188,23 @@ pub enum Event {
     Withdrawn { owner: Owner },
 }
 
+/// A grant at the moment at which its lease ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiredGrant {
+    /// The request that was granted.
+    pub owner: Owner,
+    /// The fencing token.
+    pub token: u64,
+    /// Number of keys; more than 1 for a set.
+    pub key_count: u8,
+    /// Time since the grant.
+    pub held: Duration,
+    /// Whether its lease was renewed.
+    pub is_long_hold: bool,
+    /// Number of requests that wait for its first key.
+    pub waiter_count: u32,
+}
+
 /// Receives the events of a command, in order.
 pub trait EventSink {
     /// Handles one event.
@@ -200,6 +219,9 @@ pub trait EventSink {
 
     /// For statistics: [`Command::Reclaim`] has found its grant.
     fn reclaimed(&mut self) {}
+
+    /// For the log: the details of an [`Event::Expired`].
+    fn expired(&mut self, _first_key: &[u8], _grant: ExpiredGrant) {}
 }
 
 impl<F: FnMut(Event)> EventSink for F {

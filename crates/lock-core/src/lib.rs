@@ -31,7 +31,9 @@ mod store;
 mod table;
 mod time;
 
-pub use command::{Command, Event, EventSink, Owner, RefusedReason, SessionId, TableLimits};
+pub use command::{
+    Command, Event, EventSink, ExpiredGrant, Owner, RefusedReason, SessionId, TableLimits,
+};
 pub use snapshot::Stored;
 pub use snapshot::decode::SnapshotFault;
 pub use table::{Due, Holder, KeyState, Lease, Loader, LockTable, QueuePlace, Waiter};

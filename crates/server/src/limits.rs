@@ -123,6 +123,10 @@ pub const WARNING_PAUSE: Duration = Duration::from_secs(10);
 pub const REFUSAL_LOG_PAUSE: Duration = Duration::from_secs(60);
 /// Interval at which new refusals are looked for.
 pub const REFUSAL_LOOK_PAUSE: Duration = Duration::from_secs(1);
+/// Pause between two searches for the holder of most keys, while the table is full.
+pub(crate) const MOST_KEYS_PAUSE: Duration = Duration::from_secs(10);
+/// Most holders that such a search remembers at a time, because memory may be short.
+pub(crate) const MOST_KEYS_CANDIDATE_COUNT_MAX: usize = 1_024;
 
 /// Idle time before the kernel probes whether the client's host still exists.
 pub const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);

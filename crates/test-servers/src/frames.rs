@@ -2,7 +2,7 @@
 
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{
-    RequestId, Restart, Token, encode_acquire, encode_acquire_set, encode_release,
+    ClientName, RequestId, Restart, Token, encode_acquire, encode_acquire_set, encode_release,
     encode_release_set,
 };
 
@@ -27,6 +27,12 @@ pub fn release(request: u64, token: Token, key: &str) -> Vec<u8> {
 pub fn renewal(request: u64, token: Token, key: &str) -> Vec<u8> {
     let renewal = Restart { request_id: id(request), token, key: key.as_bytes() };
     renewal.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
+}
+
+/// Names the client.
+pub fn client_name(request: u64, name: &str) -> Vec<u8> {
+    let name = ClientName { request_id: id(request), name };
+    name.encode(&mut [0; REQUEST_SIZE_BYTES_MAX]).expect("valid").to_vec()
 }
 
 /// Acquires several keys. The times are seconds.

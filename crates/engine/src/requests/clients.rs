@@ -1,12 +1,15 @@
-//! The addresses of clients, until the last grant of each has ended.
+//! The addresses, names and applications of clients, until the last grant of each has ended. Only
+//! the addresses are replicated and stored.
 //!
 //! The lock table does not count the grants of a session, because every request would pay for that.
 //! Instead, each new session pays for a few steps of a search through the table. A client that has
 //! left is forgotten when a whole search has not found it.
 
+use super::rights::Rights;
 use crate::limits::CLIENT_SEARCH_STEP_COUNT;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
 use ticketing_lock_core::{LockTable, SessionId};
 
 /// A session and the address of its client, as in the log and on disk. An IPv4 address is mapped to
@@ -52,15 +55,51 @@ impl Client {
     }
 }
 
+/// What operators are told about a client. `None` for what this server does not know.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClientInfo {
+    /// Where its connection comes from.
+    pub address: Option<SocketAddr>,
+    /// What it calls itself. This is only a claim, and may contain any character.
+    pub name: Option<Arc<str>>,
+    /// The rights that its token has proved, unless it may do everything.
+    pub rights: Option<Arc<Rights>>,
+}
+
+impl ClientInfo {
+    /// The name of its application in the rights file.
+    pub fn application(&self) -> Option<&str> {
+        self.rights.as_deref().map(Rights::name)
+    }
+}
+
+/// All that is kept for a session.
+#[derive(Clone, Debug)]
+struct Entry {
+    client: Client,
+    name: Option<Arc<str>>,
+    /// Set when the session closes. Until then they may change, and its login has them.
+    rights: Option<Arc<Rights>>,
+    /// The connection that last renewed a long hold of this session, once that has been another
+    /// one. It is a copy, because that session holds nothing and is forgotten when it ends.
+    renewer: Option<Box<ClientInfo>>,
+}
+
+impl Entry {
+    const fn new(client: Client) -> Self {
+        Self { client, name: None, rights: None, renewer: None }
+    }
+}
+
 /// The clients of a lock table.
 #[derive(Clone, Debug, Default)]
 pub struct Clients {
     /// The last session with each index. Only these can get further grants.
-    last: Vec<Option<Client>>,
+    last: Vec<Option<Entry>>,
     /// Earlier sessions that the search has found, or that have ended since it began.
-    kept: BTreeMap<SessionId, Client>,
+    kept: BTreeMap<SessionId, Entry>,
     /// Earlier sessions that it has not found yet.
-    sought: BTreeMap<SessionId, Client>,
+    sought: BTreeMap<SessionId, Entry>,
     /// Where in the table the search goes on.
     place: u32,
 }
@@ -91,9 +130,45 @@ impl Clients {
     }
 
     pub(crate) fn get(&self, session: SessionId) -> Option<Client> {
-        let last = self.last.get(session.index() as usize).copied().flatten();
-        let earlier = || self.kept.get(&session).or_else(|| self.sought.get(&session)).copied();
-        last.filter(|last| last.session() == session).or_else(earlier)
+        self.entry(session).map(|entry| entry.client)
+    }
+
+    /// The rights are known only after the session has closed.
+    pub(crate) fn info(&self, session: SessionId) -> Option<ClientInfo> {
+        let Entry { client, name, rights, .. } = self.entry(session)?;
+        let address = Some(client.address());
+        Some(ClientInfo { address, name: name.clone(), rights: rights.clone() })
+    }
+
+    /// Who last renewed a long hold of a session. `None` if no other session ever has.
+    pub(crate) fn renewer(&self, session: SessionId) -> Option<&ClientInfo> {
+        self.entry(session)?.renewer.as_deref()
+    }
+
+    /// Only a session's first name counts, so further frames cannot make the server allocate.
+    pub(crate) fn set_name(&mut self, session: SessionId, name: &str) {
+        if let Some(entry) = self.entry_mut(session) {
+            entry.name.get_or_insert_with(|| name.into());
+        }
+    }
+
+    /// Keeps the rights of a session that closes.
+    pub(crate) fn keep_rights(&mut self, session: SessionId, rights: Option<Arc<Rights>>) {
+        if let Some(entry) = self.entry_mut(session) {
+            entry.rights = rights;
+        }
+    }
+
+    /// Notes who has renewed a long hold of `holder`, which may have been a client of another
+    /// node. It allocates at most once for each holder.
+    pub(crate) fn set_renewer(&mut self, holder: Client, renewer: ClientInfo) {
+        match self.entry_mut(holder.session()) {
+            Some(entry) => **entry.renewer.get_or_insert_default() = renewer,
+            None => {
+                let entry = Entry { renewer: Some(Box::new(renewer)), ..Entry::new(holder) };
+                self.kept.insert(holder.session(), entry);
+            }
+        }
     }
 
     /// Returns all clients one after another. The last ones with their indices come last.
@@ -101,7 +176,7 @@ impl Clients {
     pub fn encode(&self) -> Vec<u8> {
         let earlier = self.sought.values().chain(self.kept.values());
         let mut bytes = Vec::new();
-        earlier.chain(self.last.iter().flatten()).for_each(|client| client.encode(&mut bytes));
+        earlier.chain(self.last.iter().flatten()).for_each(|entry| entry.client.encode(&mut bytes));
         bytes
     }
 
@@ -119,9 +194,22 @@ impl Clients {
         if self.last.len() <= index {
             self.last.resize(index + 1, None);
         }
-        if let Some(before) = self.last[index].replace(client).filter(|before| *before != client) {
-            self.kept.insert(before.session(), before);
+        let before = self.last[index].replace(Entry::new(client));
+        if let Some(before) = before.filter(|before| before.client != client) {
+            self.kept.insert(before.client.session(), before);
         }
+    }
+
+    fn entry(&self, session: SessionId) -> Option<&Entry> {
+        let last = self.last.get(session.index() as usize).and_then(Option::as_ref);
+        let earlier = || self.kept.get(&session).or_else(|| self.sought.get(&session));
+        last.filter(|last| last.client.session() == session).or_else(earlier)
+    }
+
+    fn entry_mut(&mut self, session: SessionId) -> Option<&mut Entry> {
+        let last = self.last.get_mut(session.index() as usize).and_then(Option::as_mut);
+        last.filter(|last| last.client.session() == session)
+            .or_else(|| self.kept.get_mut(&session).or_else(|| self.sought.get_mut(&session)))
     }
 }
 

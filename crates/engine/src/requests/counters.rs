@@ -3,7 +3,7 @@
 
 use super::busy::BusyCounts;
 use super::histogram::Histogram;
-use ticketing_lock_core::{Event, EventSink};
+use ticketing_lock_core::{Event, EventSink, ExpiredGrant};
 use ticketing_wire_codec::Operation;
 
 /// Counters for the status, metrics, the log and tests. In a cluster, an event counts on the node
@@ -121,5 +121,9 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
 
     fn reclaimed(&mut self) {
         self.0.reclaimed += 1;
+    }
+
+    fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
+        self.1.expired(first_key, grant);
     }
 }

@@ -143,10 +143,14 @@ impl<L: Locks> Engine<L> {
             Message::Renewal(renewal) => {
                 return self.execute_renewal(current, renewal, rights, now);
             }
-            // The answer is `E` 1, whatever the role. Any other would overtake replies that wait
-            // for the log, and clients would take it as proof of time.
+            // These two get `E` 1, whatever the role. Any other answer would overtake replies that
+            // wait for the log, and clients would take it as proof of time.
             Message::Note(note) => {
                 self.sessions.get(session).notes.add(note, &mut self.queue_clock, now);
+                ErrorCode::BadKey
+            }
+            Message::Name(name) => {
+                self.sessions.clients.set_name(session, name);
                 ErrorCode::BadKey
             }
             Message::Invalid(kind, code) => {

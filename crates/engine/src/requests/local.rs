@@ -3,6 +3,8 @@
 use super::clients::Clients;
 use super::command::{KeyList, withdrawn_by};
 use super::counters::Counting;
+use super::expiries::{Expiries, ExpiryReport, Noting};
+use super::holders::Holders;
 use super::locks::{Admission, Inspect, Locks};
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
 use super::replies::{Cause, Current, Replies};
@@ -34,6 +36,7 @@ pub struct FinalState {
 pub struct Local {
     table: LockTable,
     counters: Counters,
+    expiries: Expiries,
     token_last: u64,
     active_from: Instant,
     persisted: PersistedLimits,
@@ -57,6 +60,7 @@ impl Local {
         Self {
             table,
             counters: Counters::default(),
+            expiries: Expiries::default(),
             token_last: floor,
             active_from: settings.active_from,
             persisted: PersistedLimits::new(settings.persisted, settings.active_from),
@@ -129,6 +133,10 @@ impl Local {
 impl Inspect for Local {
     fn table(&self) -> &LockTable {
         &self.table
+    }
+
+    fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
+        self.expiries.take(now)
     }
 }
 
@@ -244,11 +252,11 @@ impl Locks for Local {
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
-        let Self { table, counters, token_last, .. } = self;
-        let cause = Cause::Other;
-        let mut replies =
-            Counting(counters, Replies { sessions, token_last, current: None, cause });
-        table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut replies);
+        let Self { table, counters, expiries, token_last, .. } = self;
+        let replies = Replies { sessions, token_last, current: None, cause: Cause::Other };
+        let mut events = Counting(counters, Noting(Some(expiries), replies));
+        table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut events);
+        expiries.identify(Holders::new(sessions, None));
         self.persisted.review(|| self.table.longest_lease(), now);
     }
 

@@ -2,6 +2,7 @@
 
 use super::Counters;
 use super::clients::Clients;
+use super::expiries::ExpiryReport;
 use super::replies::Current;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
@@ -22,6 +23,9 @@ pub(crate) enum Admission {
 /// Access to the lock table for operators.
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
+
+    /// Takes the expired locks that have to be logged.
+    fn take_expiries(&mut self, now: Instant) -> ExpiryReport;
 
     /// The clients in the log of a cluster, which include those of other nodes.
     fn recorded_clients(&self) -> Option<&Clients> {

@@ -2,7 +2,8 @@
 //! invalid key, so that a server without them refuses the frame and keeps the connection.
 
 use ticketing_wire_codec::{
-    ErrorCode, Note, Operation, RequestFrame, RequestId, RequestKind, Restart, Step, decode_request,
+    ClientName, ErrorCode, Note, Operation, RequestFrame, RequestId, RequestKind, Restart, Step,
+    decode_request,
 };
 
 /// Everything that a client can say.
@@ -12,6 +13,8 @@ pub(super) enum Message<'a> {
     Renewal(Restart<'a>),
     /// Keeps the next acquire's position in the queue.
     Note(Note),
+    /// What the client calls itself.
+    Name(&'a str),
     /// A request with an invalid value.
     Invalid(RequestKind, ErrorCode),
 }
@@ -29,7 +32,9 @@ impl<'a> Message<'a> {
 
     #[cold]
     fn extension(frame: &'a [u8]) -> Option<Self> {
-        let renewal = Restart::decode(frame).map(Self::Renewal);
-        renewal.or_else(|| Note::decode(frame).map(Self::Note))
+        Restart::decode(frame)
+            .map(Self::Renewal)
+            .or_else(|| Note::decode(frame).map(Self::Note))
+            .or_else(|| Some(Self::Name(ClientName::decode(frame)?.name)))
     }
 }

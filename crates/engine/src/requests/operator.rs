@@ -1,7 +1,9 @@
 //! What an operator can see and do.
 
 use super::Engine;
-use super::clients::Client;
+use super::clients::{Client, ClientInfo};
+use super::expiries::ExpiryReport;
+use super::holders::Holders;
 use super::locks::Locks;
 use std::net::SocketAddr;
 use ticketing_lock_core::{Instant, LockTable, SessionId};
@@ -15,11 +17,17 @@ impl<L: Locks> Engine<L> {
         self.locks.table()
     }
 
-    /// The address of a session's client, if it is known.
+    /// What is known of the clients behind grants and waiters.
     #[doc(hidden)]
-    pub fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
-        let recorded = || self.locks.recorded_clients()?.get(session);
-        self.sessions.clients.get(session).or_else(recorded).map(Client::address)
+    pub fn holders(&self) -> Holders<'_> {
+        Holders::new(&self.sessions, self.locks.recorded_clients())
+    }
+
+    /// Takes the expired locks that have to be logged. In a cluster, each is reported by the leader
+    /// that has ended it. Must be called regularly.
+    #[doc(hidden)]
+    pub fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
+        self.locks.take_expiries(now)
     }
 
     /// Notes the address of a new session's client. Those of former clients count as memory of the
@@ -44,15 +52,15 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Ends the grant that holds this key with this token, as if its reply had not reached the
-    /// client. In a cluster it ends once a majority has recorded that. Returns the client's
-    /// session, or `None` if there is no such grant.
+    /// client. In a cluster it ends once a majority has recorded that. Returns its
+    /// holder, or `None` if there is no such grant.
     #[doc(hidden)]
-    pub fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {
+    pub fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<ClientInfo> {
         let holder = self.locks.table().key_state(key, now)?.holder?;
         if holder.token != token.get() {
             return None;
         }
         self.locks.reclaim(&mut self.sessions, holder.owner, Some(token), now);
-        Some(holder.owner.session)
+        Some(self.holders().of_grant(holder.owner.session, holder.is_long_hold))
     }
 }

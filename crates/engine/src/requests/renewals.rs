@@ -2,11 +2,12 @@
 //! setting, rights, and whether the renewal can be recorded.
 
 use super::Engine;
+use super::clients::Client;
 use super::locks::{Admission, Locks};
 use super::replies::Current;
 use super::rights::Rights;
 use std::sync::Arc;
-use ticketing_lock_core::{Command, Instant, Owner};
+use ticketing_lock_core::{Command, Instant, Owner, SessionId};
 use ticketing_wire_codec::{ErrorCode, Keys, Reply, Restart};
 
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
@@ -53,6 +54,9 @@ impl<L: Locks> Engine<L> {
             Admission::Later => return false,
             Admission::Never(code) => refused(code),
             Admission::Now => {
+                if let Some(lease) = lease {
+                    self.note_renewer(lease.session, current.session);
+                }
                 let owner = Owner { session: current.session, request_id: request_id.get() };
                 let command = Command::Renew { owner, token: token.get(), key };
                 self.locks.renew(&mut self.sessions, current, owner, command, now);
@@ -66,5 +70,16 @@ impl<L: Locks> Engine<L> {
         }
         current.reply(refusal);
         true
+    }
+
+    /// Names are not replicated. So a renewal is how a new leader learns who has a long hold.
+    fn note_renewer(&mut self, holder: SessionId, renewer: SessionId) {
+        if holder == renewer && self.sessions.clients.renewer(holder).is_none() {
+            return;
+        }
+        let renewer = self.holders().of_session(renewer);
+        if let Some(address) = self.holders().of_session(holder).address.or(renewer.address) {
+            self.sessions.clients.set_renewer(Client::new(holder, address), renewer);
+        }
     }
 }

@@ -204,6 +204,7 @@ impl Sessions {
         let index = session.index();
         self.frames.disarm(&mut FrameLinks(&mut self.states), index);
         self.drains.disarm(&mut DrainLinks(&mut self.states), index);
+        self.clients.keep_rights(session, self.rights(session).cloned());
         let state = self.get(session);
         assert!(state.in_flight_count == 0, "the session still has waiters");
         let state = self.states.remove(index as usize);

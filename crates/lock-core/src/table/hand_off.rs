@@ -1,9 +1,11 @@
 //! How grants are renewed, how grants and waits end, and how keys go to the next waiter.
 
+use core::time::Duration;
+
 use super::LockTable;
 use super::acquire::are_well_formed;
 use super::history::Change;
-use crate::command::{Event, EventSink, Owner, RefusedReason, SessionId};
+use crate::command::{Event, EventSink, ExpiredGrant, Owner, RefusedReason, SessionId};
 use crate::store::holds::Hold;
 use crate::store::node::{NIL, Node, State};
 use crate::time::Instant;
@@ -102,7 +104,17 @@ impl LockTable {
     }
 
     pub(super) fn expire_grant(&mut self, grant: u32, events: &mut impl EventSink) {
-        let token = self.store.nodes().get(grant).number;
+        let node @ Node { owner, number: token, key_count, .. } = *self.store.nodes().get(grant);
+        let entry = self.store.first_key(grant);
+        let expired = ExpiredGrant {
+            owner,
+            token,
+            key_count,
+            held: Duration::from_nanos(self.store.held_nanoseconds(grant, self.clock)),
+            is_long_hold: node.is_long_hold(),
+            waiter_count: self.store.keys().member_count(entry) - 1,
+        };
+        events.expired(self.store.keys().bytes(entry), expired);
         self.emit(Event::Expired { token }, events);
         self.end_grant(grant, events);
     }

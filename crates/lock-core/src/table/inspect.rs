@@ -60,6 +60,8 @@ pub struct Waiter {
 /// A grant as a renewal finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease {
+    /// The session to which it was granted.
+    pub session: SessionId,
     /// The length of the lease.
     pub seconds: u8,
     /// Whether it was renewed before.
@@ -110,7 +112,11 @@ impl LockTable {
     /// Returns the lease with which this token holds the key, if it does.
     pub fn lease(&self, token: u64, key: &[u8]) -> Option<Lease> {
         let grant = self.store.nodes().get(self.store.find_holder(token, key)?);
-        Some(Lease { seconds: grant.lease_seconds, is_long_hold: grant.is_long_hold() })
+        Some(Lease {
+            session: grant.owner.session,
+            seconds: grant.lease_seconds,
+            is_long_hold: grant.is_long_hold(),
+        })
     }
 
     /// Returns all keys of the grant that holds this key with this token.

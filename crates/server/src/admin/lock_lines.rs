@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
+use ticketing_engine::requests::clients::ClientInfo;
 
 /// A key that is held or waited for.
 #[derive(Debug, Deserialize, Serialize)]
@@ -17,11 +18,8 @@ pub(crate) struct KeyLine {
 pub(crate) struct HolderLine {
     #[serde(with = "token_text")]
     pub(crate) token: u64,
-    /// `None` if this server does not know it.
-    pub(crate) client: Option<SocketAddr>,
-    /// Its name in the rights file, while it is connected to this server.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) application: Option<String>,
+    #[serde(flatten)]
+    pub(crate) who: ClientFields,
     pub(crate) held_ms: u64,
     pub(crate) lease_left_ms: u64,
     /// Whether its lease was renewed.
@@ -34,13 +32,31 @@ pub(crate) struct HolderLine {
 /// A request that waits for a key.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct WaiterLine {
-    pub(crate) client: Option<SocketAddr>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) application: Option<String>,
+    #[serde(flatten)]
+    pub(crate) who: ClientFields,
     pub(crate) waited_ms: u64,
     pub(crate) wait_left_ms: u64,
     /// Number of keys that it waits for.
     pub(crate) keys: u8,
+}
+
+/// The client of a holder or a waiter. `None` for what this server does not know.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct ClientFields {
+    pub(crate) client: Option<SocketAddr>,
+    /// The application in the rights file whose token it has proved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) application: Option<String>,
+    /// What it calls itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+}
+
+impl From<ClientInfo> for ClientFields {
+    fn from(info: ClientInfo) -> Self {
+        let application = info.application().map(str::to_owned);
+        Self { client: info.address, application, name: info.name.as_deref().map(str::to_owned) }
+    }
 }
 
 /// Many programs read a number in JSON as a floating-point one, which is too short for a token.

@@ -1,14 +1,14 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
-use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
+use crate::admin::lock_lines::{ClientFields, HolderLine, KeyLine, WaiterLine};
 use crate::commands::admin_client::AdminSocket;
 use crate::commands::output::{print, print_list};
+use crate::commands::table::table;
 use crate::config::Settings;
 use clap::ValueEnum;
 use serde::Serialize;
 use std::cmp::{Ordering, Reverse};
 use std::io::{IsTerminal, Write, stderr, stdout};
-use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const KEPT_COUNT_MIN: usize = 4_096;
 /// Moves to the top left corner of a terminal and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub(crate) struct Arguments {
     /// A key, to see who waits for it, or the beginning of several keys.
     #[arg(value_parser = parse_key)]
@@ -41,14 +41,18 @@ pub(crate) struct Arguments {
     /// Show a new list every second, with 20 lines unless --limit says otherwise.
     #[arg(long, conflicts_with = "json")]
     watch: bool,
+    /// Also show the name that each client has given itself, by default host/pid/program.
+    #[arg(long)]
+    wide: bool,
     /// Print a line of JSON for each key. With a single key, one for each of its waiters follows.
     #[arg(long)]
     json: bool,
 }
 
-#[derive(Clone, Copy, ValueEnum)]
+#[derive(Clone, Copy, Default, ValueEnum)]
 enum Order {
     /// By name.
+    #[default]
     Key,
     /// The longest line first.
     Waiters,
@@ -80,13 +84,13 @@ pub(crate) fn run(
     loop {
         let locks = arguments.read(&socket)?;
         if !arguments.watch {
-            print_list(&if arguments.json { locks.json()? } else { locks.table() })?;
-            warn_unless_ready(&socket);
+            print_list(&if arguments.json { locks.json()? } else { locks.table(arguments.wide) })?;
+            warn_of_gaps(&socket, arguments.wide);
             return Ok(ExitCode::SUCCESS);
         }
         let clear = if stdout().is_terminal() { CLEAR } else { "" };
-        print(&format!("{clear}{}", locks.table()))?;
-        warn_unless_ready(&socket);
+        print(&format!("{clear}{}", locks.table(arguments.wide)))?;
+        warn_of_gaps(&socket, arguments.wide);
         sleep(WATCH_PAUSE);
     }
 }
@@ -94,21 +98,23 @@ pub(crate) fn run(
 /// A table of the keys that have been held longest. It fits on a screen.
 pub(crate) fn oldest_holders(socket: &AdminSocket) -> Result<String, String> {
     let limit = Some(WATCH_LIMIT);
-    let list =
-        Arguments { key: None, prefix: false, sort: Order::Age, limit, watch: false, json: false };
+    let list = Arguments { sort: Order::Age, limit, ..Arguments::default() };
     Ok(match list.read(socket)? {
         Locks::Keys(keys) if keys.is_empty() => String::new(),
-        locks => locks.table(),
+        locks => locks.table(true),
     })
 }
 
 /// After a crash, clients may hold keys that the server does not know. A node without a leader does
-/// not learn of changes.
-fn warn_unless_ready(socket: &AdminSocket) {
+/// not learn of changes, and a follower does not learn names.
+fn warn_of_gaps(socket: &AdminSocket, shows_names: bool) {
     let status = socket.status().unwrap_or_default();
     if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {
         let warning = "this list may be out of date or incomplete, because the server is not ready";
         let _ = writeln!(stderr(), "ticketing-server: {warning}: {reason}");
+    } else if shows_names && status.contains("\nrole follower\n") {
+        let warning = "this node is a follower, so it lacks names; ask the leader, or use --url";
+        let _ = writeln!(stderr(), "ticketing-server: {warning}");
     }
 }
 
@@ -177,13 +183,14 @@ impl Locks {
         }
     }
 
-    fn table(&self) -> String {
+    fn table(&self, is_wide: bool) -> String {
+        let one = |key| key_table(std::slice::from_ref(key), is_wide);
         match self {
             Self::Keys(keys) if keys.is_empty() => "no such key is held or waited for\n".into(),
-            Self::Keys(keys) => key_table(keys),
-            Self::Queue(key, waiters) if waiters.is_empty() => key_table(std::slice::from_ref(key)),
+            Self::Keys(keys) => key_table(keys, is_wide),
+            Self::Queue(key, waiters) if waiters.is_empty() => one(key),
             Self::Queue(key, waiters) => {
-                format!("{}\n{}", key_table(std::slice::from_ref(key)), waiter_table(waiters))
+                format!("{}\n{}", one(key), waiter_table(waiters, is_wide))
             }
         }
     }
@@ -211,63 +218,44 @@ fn push_escaped(text: &mut String, json: &str) {
     }
 }
 
-fn key_table(lines: &[KeyLine]) -> String {
-    let header = ["KEY", "TOKEN", "CLIENT", "HELD", "LEFT", "KEYS", "WAITERS"];
-    table(header, lines, |KeyLine { key, holder, waiters }| {
+/// The last column is the name, which may contain spaces. Scripts parse the others.
+fn columns<'a>(header: &'a [&'a str], is_wide: bool) -> &'a [&'a str] {
+    if is_wide { header } else { &header[..header.len() - 1] }
+}
+
+fn key_table(lines: &[KeyLine], is_wide: bool) -> String {
+    let header = ["KEY", "TOKEN", "CLIENT", "HELD", "LEFT", "KEYS", "WAITERS", "NAME"];
+    table(columns(&header, is_wide), lines, |KeyLine { key, holder, waiters }| {
         let key = visible(key);
         let waiters = waiters.to_string();
         let Some(holder) = holder else {
             let none = || "-".to_owned();
-            return [key, none(), none(), none(), none(), none(), waiters];
+            return [key, none(), none(), none(), none(), none(), waiters, none()];
         };
-        let HolderLine { token, client, application, held_ms, lease_left_ms, long_hold, keys } =
-            holder;
-        let client = client_text(*client, application.as_deref());
-        let held = seconds(*held_ms);
+        let HolderLine { token, who, held_ms, lease_left_ms, long_hold, keys } = holder;
+        let ((client, name), held) = (client_cells(who), seconds(*held_ms));
         let left = seconds(*lease_left_ms) + if *long_hold { "+" } else { "" };
-        [key, token.to_string(), client, held, left, keys.to_string(), waiters]
+        [key, token.to_string(), client, held, left, keys.to_string(), waiters, name]
     })
 }
 
-fn waiter_table(lines: &[WaiterLine]) -> String {
-    table(["WAITING CLIENT", "WAITED", "LEFT", "KEYS"], lines, |line| {
-        let (waited, left) = (seconds(line.waited_ms), seconds(line.wait_left_ms));
-        [client_text(line.client, line.application.as_deref()), waited, left, line.keys.to_string()]
+fn waiter_table(lines: &[WaiterLine], is_wide: bool) -> String {
+    let header = ["WAITING CLIENT", "WAITED", "LEFT", "KEYS", "NAME"];
+    table(columns(&header, is_wide), lines, |line| {
+        let (client, name) = client_cells(&line.who);
+        [client, seconds(line.waited_ms), seconds(line.wait_left_ms), line.keys.to_string(), name]
     })
 }
 
-fn client_text(address: Option<SocketAddr>, application: Option<&str>) -> String {
-    let address = address.map_or("-".into(), |address| address.to_string());
-    application.map_or(address.clone(), |name| format!("{name}@{address}"))
+/// The application with the address, and the name.
+fn client_cells(ClientFields { client, application, name }: &ClientFields) -> (String, String) {
+    let address = client.map_or("-".into(), |address| address.to_string());
+    let client = application.as_ref().map_or(address.clone(), |it| format!("{it}@{address}"));
+    (client, name.as_ref().map_or("-".into(), visible))
 }
 
 fn seconds(milliseconds: u64) -> String {
     format!("{}.{}s", milliseconds / 1_000, milliseconds % 1_000 / 100)
-}
-
-/// Aligns the cells of all lines. They are made twice, because a list may have a million lines.
-fn table<const COUNT: usize, T>(
-    header: [&str; COUNT],
-    lines: &[T],
-    cells: impl Fn(&T) -> [String; COUNT],
-) -> String {
-    let mut widths = header.map(str::len);
-    for line in lines {
-        for (width, cell) in widths.iter_mut().zip(cells(line)) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    let mut text = String::new();
-    let mut add = |cells: [String; COUNT]| {
-        for (cell, width) in cells.iter().zip(widths) {
-            text += &format!("{cell:width$}  ");
-        }
-        text.truncate(text.trim_end_matches(' ').len());
-        text.push('\n');
-    };
-    add(header.map(str::to_owned));
-    lines.iter().for_each(|line| add(cells(line)));
-    text
 }
 
 #[cfg(test)]
@@ -275,18 +263,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_their_longest_cell() {
-        let lines = [("a", 10_000), ("longer", 5)];
-        let cells = |(name, number): &(&str, u32)| [(*name).to_owned(), number.to_string()];
-        let text = "X       Y\na       10000\nlonger  5\n";
-        assert_eq!(table(["X", "Y"], &lines, cells), text);
-    }
-
-    #[test]
     fn control_characters_of_a_key_do_not_reach_the_terminal() {
         let key = "é\x1b[2J\0\x7f\u{9b}\u{202e}\u{e0041}";
         let locks = Locks::Keys(vec![KeyLine { key: key.into(), holder: None, waiters: 1 }]);
-        let (table, json) = (locks.table(), locks.json().expect("JSON"));
+        let (table, json) = (locks.table(false), locks.json().expect("JSON"));
         assert!(table.contains(r"é\u{1b}[2J\u{0}\u{7f}\u{9b}\u{202e}\u{e0041}  "), "{table}");
         assert!(json.contains(r"é\u001b[2J\u0000\u007f\u009b\u202e\udb40\udc41"), "{json}");
         assert_eq!(serde_json::from_str::<KeyLine>(&json).expect("JSON").key, key);

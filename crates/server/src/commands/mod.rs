@@ -16,4 +16,5 @@ pub(crate) mod release;
 pub(crate) mod status;
 mod status_json;
 pub(crate) mod step_down;
+mod table;
 mod url;

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value, json};
 
 /// Their values may look like numbers.
-const TEXTS: [&str; 2] = ["checksum", "version"];
+const TEXTS: [&str; 4] = ["checksum", "most_keys_application", "most_keys_name", "version"];
 
 /// One object with a field for each line. Lines that may be repeated are gathered.
 pub(crate) fn status_json(text: &str) -> Value {

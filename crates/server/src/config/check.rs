@@ -15,8 +15,9 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 pub(super) const PREFIX: &str = "TICKETING_";
 /// Variables of the command line client `ticketing`. One environment may configure both programs,
 /// and the client sets some of them for the command that it runs.
-const CLIENT_VARIABLES: [&str; 4] = [
+const CLIENT_VARIABLES: [&str; 5] = [
     "TICKETING_ADDRESSES",
+    "TICKETING_CLIENT_NAME",
     "TICKETING_FENCING_TOKEN",
     "TICKETING_FINGERPRINT",
     "TICKETING_VALID_BEFORE",

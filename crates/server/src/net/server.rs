@@ -5,12 +5,13 @@ use super::clients::handshake::{ClientAcceptor, Refusal};
 use super::clients::logins;
 use super::clients::lost::LostConnections;
 use super::observe::admin::Admin;
+use super::observe::expiries;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
 use super::persist::single::report_active;
 use super::role::{End, Role};
-use super::shared::Shared;
 use super::shared::outcomes::{self, Outcome};
+use super::shared::{Shared, most_keys};
 use super::start_error::StartError;
 use super::transport::background::Background;
 use super::transport::credentials::{ClientCredentials, Files, PACE, Reload};
@@ -174,6 +175,7 @@ impl Server {
             workers.spawn(listener::accept(listener, take, move || unauthenticated.displace_one()));
         }
         workers.spawn(outcomes::log_refusals(Arc::clone(&shared)));
+        workers.spawn(most_keys::watch(Arc::clone(&shared)));
         workers.spawn(logins::review(Arc::clone(&acceptor)));
         let searcher = Arc::clone(&acceptor);
         workers.spawn(async move { searcher.lost.search(&searcher.shared).await });
@@ -292,10 +294,11 @@ async fn end_connection(client: ServedClient, is_flushed: bool) {
     }
 }
 
-/// Handles deadlines that no connection's turn has handled.
+/// Handles deadlines that no connection's turn has handled, and logs the locks that have expired.
 async fn run_timers(shared: Arc<Shared>) {
     loop {
         let sleep = shared.handle_timeouts();
+        expiries::log(&shared);
         if sleep.is_zero() {
             tokio::task::yield_now().await;
         } else {

@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use ticketing_test_servers::Login;
 pub(crate) use ticketing_test_servers::frames::*;
-use ticketing_wire_codec::{Hello, HelloFault, Reply, ReplyFault, ReplyRules, Token};
+use ticketing_wire_codec::{ErrorCode, Hello, HelloFault, Reply, ReplyFault, ReplyRules, Token};
 
 /// Longer than any reply takes on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
@@ -129,6 +129,13 @@ impl Client {
     /// A client on a stream that is authenticated already.
     pub(crate) fn authenticated(stream: impl Stream + 'static, rules: ReplyRules) -> Self {
         Self(ticketing_test_servers::Client::new(Box::new(stream), rules))
+    }
+
+    /// Tells the server this name.
+    pub(crate) fn named(mut self, name: &str) -> Self {
+        self.send(&client_name(1, name));
+        assert_eq!(self.receive(), Reply::Refused { request_id: id(1), code: ErrorCode::BadKey });
+        self
     }
 
     pub(crate) fn send(&mut self, bytes: &[u8]) {

@@ -8,7 +8,10 @@ use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
 use crate::peer::message::Checksum;
 use crate::requests::Clients;
 use crate::requests::counters::{Counters, Counting};
+use crate::requests::expiries::{Expiries, ExpiryReport, Noting};
+use crate::requests::holders::Holders;
 use crate::requests::replies::Cause;
+use crate::requests::sessions::Sessions;
 use bytes::Bytes;
 use ticketing_lock_core::SnapshotFault as TableFault;
 use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId, Stored, TableLimits};
@@ -53,6 +56,8 @@ pub(crate) struct Replica {
     /// The events of entries that this node has proposed, and of all others.
     led: Counters,
     followed: Counters,
+    /// The expiries that this node has proposed.
+    expiries: Expiries,
     /// Whether leases of the identity's last epoch may still run.
     has_old_leases: bool,
     /// The version of the protocol that all members know.
@@ -81,6 +86,7 @@ impl Replica {
             checksums: Vec::new(),
             led: Counters::default(),
             followed: Counters::default(),
+            expiries: Expiries::default(),
             has_old_leases: false,
             version: VERSION_FIRST,
             named_sessions: Vec::new(),
@@ -182,6 +188,15 @@ impl Replica {
         }
     }
 
+    /// See [`Expiries::identify`].
+    pub(crate) fn identify_expiries(&mut self, sessions: &Sessions) {
+        self.expiries.identify(Holders::new(sessions, Some(&self.clients)));
+    }
+
+    pub(crate) fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
+        self.expiries.take(now)
+    }
+
     pub(crate) fn take_checksums(&mut self) -> Vec<Checksum> {
         std::mem::take(&mut self.checksums)
     }
@@ -214,7 +229,7 @@ impl Replica {
         let may_begin = matches!(command, Command::Acquire { owner: OLD_LEASES_OWNER, .. });
         let cause = Cause::of(&command);
         let is_own = entry.proposal.is_some();
-        let Self { table, answers, led, followed, .. } = self;
+        let Self { table, answers, led, followed, expiries, .. } = self;
         let mut answer = |event| {
             #[cfg(test)]
             if let Event::Granted { owner, .. } = event {
@@ -230,7 +245,8 @@ impl Replica {
             self.note_old_leases();
         } else {
             let counters = if is_own { led } else { followed };
-            table.apply(command, self.now, &mut Counting(counters, answer));
+            let events = Noting(is_own.then_some(expiries), answer);
+            table.apply(command, self.now, &mut Counting(counters, events));
         }
     }
 

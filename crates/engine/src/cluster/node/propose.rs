@@ -15,6 +15,7 @@ use crate::cluster::log::versions::{
 use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::Orphan;
 use crate::requests::command::{KeyList, withdrawn_by};
+use crate::requests::expiries::ExpiryReport;
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
@@ -27,6 +28,10 @@ use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 impl Inspect for Node {
     fn table(&self) -> &LockTable {
         self.replica.table()
+    }
+
+    fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
+        self.replica.take_expiries(now)
     }
 
     fn recorded_clients(&self) -> Option<&Clients> {

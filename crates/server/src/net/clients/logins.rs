@@ -13,13 +13,14 @@ pub(crate) async fn review(acceptor: Arc<ClientAcceptor>) {
         time::sleep(LOGIN_REVIEW_PAUSE).await;
         let accepted = acceptor.credentials.tokens().accepted();
         let ClientAcceptor { shared, removed_token_grace, .. } = &*acceptor;
-        for (peer, application) in shared.review_logins(&accepted, *removed_token_grace) {
+        for client in shared.review_logins(&accepted, *removed_token_grace) {
+            let application = client.application();
             let whose = application.map(|name| format!("application {name}: ")).unwrap_or_default();
             let reason = format_args!(
                 "{whose}its token was removed, and TICKETING_REMOVED_TOKEN_GRACE is over; give the \
                  client a current token"
             );
-            shared.outcomes.refuse(Outcome::EndedTokenRemoved, peer, &reason);
+            shared.outcomes.refuse(Outcome::EndedTokenRemoved, client.address, &reason);
         }
     }
 }

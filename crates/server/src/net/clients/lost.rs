@@ -119,7 +119,7 @@ async fn long_holds(shared: &Shared) -> Vec<Hold> {
                 let hold = Hold {
                     key: key.to_vec(),
                     owner: holder.owner.session,
-                    host: clients.address(holder.owner.session).map(|address| address.ip()),
+                    host: clients.of_session(holder.owner.session).address.map(|at| at.ip()),
                     renewed_at,
                     due_at: renewed_at.after(period),
                     is_overdue: age >= period + LATENESS_MAX,

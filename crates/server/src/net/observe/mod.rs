@@ -1,5 +1,6 @@
 //! What operators see: the status, the admin socket and HTTP.
 
 pub(crate) mod admin;
+pub(crate) mod expiries;
 pub(crate) mod http;
 pub(crate) mod status;

@@ -45,6 +45,8 @@ pub(crate) struct Status {
     is_unsynced: bool,
     /// Lines about links to other nodes and about disk space.
     fault_lines: String,
+    /// Lines about the holder of most keys, if the table has been full lately.
+    most_keys_lines: String,
     credentials: CredentialFacts,
 }
 
@@ -95,6 +97,7 @@ impl Status {
             disk_fault,
             is_unsynced,
             fault_lines,
+            most_keys_lines: shared.most_keys.text(),
             credentials: credentials.facts(),
         }
     }
@@ -178,7 +181,7 @@ impl fmt::Display for Status {
         writeln!(f, "durable {}", self.is_durable())?;
         writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
         writeln!(f, "draining {}", self.is_draining)?;
-        write!(f, "{}{}", self.differences, self.fault_lines)?;
+        write!(f, "{}{}{}", self.differences, self.fault_lines, self.most_keys_lines)?;
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
             writeln!(f, "{} {count}", outcome.name())?;
         }

@@ -3,9 +3,11 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::expiries::ExpiryReport;
+use ticketing_engine::requests::holders::Holders;
 use ticketing_engine::requests::logins::open::OpenSessions;
 use ticketing_engine::requests::logins::{ForeignKeys, Login, LoginRefusal, TokenId};
-use ticketing_engine::requests::rights::Rights;
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
 };
@@ -59,10 +61,6 @@ impl Engines {
 
     pub(crate) fn end_lost(&mut self, session: SessionId, now: Instant) -> bool {
         either!(self, engine => OpenSessions::of(engine).end_lost(session, now))
-    }
-
-    pub(crate) fn rights(&self, session: SessionId) -> Option<&Rights> {
-        either!(self, engine => engine.rights(session))
     }
 
     pub(crate) fn foreign_keys(&self) -> &ForeignKeys {
@@ -141,15 +139,19 @@ impl Engines {
         either!(self, engine => engine.table())
     }
 
-    pub(crate) fn client_address(&self, session: SessionId) -> Option<SocketAddr> {
-        either!(self, engine => engine.client_address(session))
+    pub(crate) fn holders(&self) -> Holders<'_> {
+        either!(self, engine => engine.holders())
+    }
+
+    pub(crate) fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
+        either!(self, engine => engine.take_expiries(now))
     }
 
     pub(crate) fn note_client(&mut self, session: SessionId, address: SocketAddr, is_short: bool) {
         either!(self, engine => engine.note_client(session, address, is_short));
     }
 
-    pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<SessionId> {
+    pub(crate) fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<ClientInfo> {
         either!(self, engine => engine.free(key, token, now))
     }
 

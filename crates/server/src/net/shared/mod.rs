@@ -2,12 +2,14 @@
 
 pub(crate) mod engines;
 pub(crate) mod link_faults;
+pub(crate) mod most_keys;
 pub(crate) mod outcomes;
 pub(crate) mod silence;
 pub(crate) mod turns;
 
 use super::shared::engines::Engines;
 use super::shared::link_faults::LinkFaults;
+use super::shared::most_keys::MostKeys;
 use super::shared::outcomes::Outcomes;
 use super::shared::turns::Turns;
 use crate::clock::{Clock, unix_milliseconds};
@@ -23,6 +25,9 @@ use std::task::Waker;
 use std::thread::Thread;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::clients::ClientInfo;
+use ticketing_engine::requests::expiries::ExpiryReport;
+use ticketing_engine::requests::holders::Holders;
 use ticketing_engine::requests::logins::{Login, LoginRefusal, TokenId};
 use ticketing_engine::requests::{
     Backlog, Counters, Durability, Engine, FinalState, Outgoing, Persisted, Turn,
@@ -45,6 +50,7 @@ pub(crate) struct Shared {
     pub(crate) turns: Turns,
     pub(crate) outcomes: Outcomes,
     pub(crate) link_faults: LinkFaults,
+    pub(crate) most_keys: MostKeys,
     /// Notified when the engine needs other limits in the state directory.
     pub(crate) disk: tokio::sync::Notify,
     /// Woken when a cluster node has a job for its state directory.
@@ -73,21 +79,6 @@ struct State {
     due_at: Instant,
     /// When expired deadlines were last handled.
     timeouts_handled_at: Instant,
-}
-
-/// What this server knows of the clients behind sessions.
-#[derive(Clone, Copy)]
-pub(crate) struct Clients<'a>(&'a Engines);
-
-impl Clients<'_> {
-    pub(crate) fn address(self, session: SessionId) -> Option<SocketAddr> {
-        self.0.client_address(session)
-    }
-
-    /// Known only while the session is open here.
-    pub(crate) fn application(self, session: SessionId) -> Option<String> {
-        self.0.rights(session).map(|rights| rights.name().to_owned())
-    }
 }
 
 /// The buffers of an I/O thread. A task uses them within one poll only.
@@ -131,6 +122,7 @@ impl Shared {
             turns: Turns::new(),
             outcomes: Outcomes::default(),
             link_faults: LinkFaults::default(),
+            most_keys: MostKeys::default(),
             disk: tokio::sync::Notify::new(),
             disk_thread: OnceLock::new(),
             is_disk_full: AtomicBool::new(false),
@@ -186,16 +178,15 @@ impl Shared {
     }
 
     /// Gives open sessions the present rights of their tokens, and ends those of removed ones.
-    /// Returns the address and the application of each that it has ended.
+    /// Returns the client of each that it has ended.
     pub(crate) fn review_logins(
         &self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
         grace: Option<Duration>,
-    ) -> Vec<(Option<SocketAddr>, Option<String>)> {
+    ) -> Vec<ClientInfo> {
         self.change(|state, now| {
             let ended = state.engine.review_logins(accepted, grace, now).into_iter();
-            let clients = Clients(&state.engine);
-            ended.map(|session| (clients.address(session), clients.application(session))).collect()
+            ended.map(|session| state.engine.holders().of_session(session)).collect()
         })
     }
 
@@ -206,26 +197,31 @@ impl Shared {
 
     /// The name of an open session's application, if it has one.
     pub(crate) fn application(&self, session: SessionId) -> Option<String> {
-        Clients(&self.lock().engine).application(session)
+        self.lock().engine.holders().of_session(session).application().map(str::to_owned)
     }
 
     /// The address of a session's client, if it is still known.
     pub(crate) fn peer(&self, session: SessionId) -> Option<SocketAddr> {
-        self.lock().engine.client_address(session)
+        self.lock().engine.holders().of_session(session).address
     }
 
     /// Reads the locks, and what is known of their clients. All requests wait until it is done.
     pub(crate) fn read_locks<T>(
         &self,
-        read: impl FnOnce(&LockTable, Clients<'_>, Instant) -> T,
+        read: impl FnOnce(&LockTable, Holders<'_>, Instant) -> T,
     ) -> T {
         let state = self.lock();
-        read(state.engine.table(), Clients(&state.engine), self.clock.now())
+        read(state.engine.table(), state.engine.holders(), self.clock.now())
     }
 
-    /// Ends the grant that holds this key with this token. Returns its session, if there is one.
-    pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<SessionId> {
+    /// Ends the grant that holds this key with this token. Returns its holder, if there is one.
+    pub(crate) fn free(&self, key: &[u8], token: Token) -> Option<ClientInfo> {
         self.change(|state, now| state.engine.free(key, token, now))
+    }
+
+    /// Takes the expired locks that have to be logged.
+    pub(crate) fn take_expiries(&self) -> ExpiryReport {
+        self.lock().engine.take_expiries(self.clock.now())
     }
 
     /// Begins or cancels a drain.

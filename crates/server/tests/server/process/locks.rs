@@ -14,17 +14,21 @@ use tempfile::TempDir;
 use ticketing_wire_codec::Reply;
 
 /// A server with an admin socket.
-struct Rig {
-    server: Server,
+pub(super) struct Rig {
+    pub(super) server: Server,
     home: TempDir,
 }
 
 impl Rig {
     fn new() -> Self {
+        Self::with(&[])
+    }
+
+    pub(super) fn with(more: &[&str]) -> Self {
         let home = tempfile::tempdir().expect("a directory");
         let socket = home.path().join("admin");
         let log = File::create(home.path().join("log")).expect("the directory is ours");
-        let arguments = ["--admin-socket", socket.to_str().expect("text")];
+        let arguments = [&["--admin-socket", socket.to_str().expect("text")], more].concat();
         Self { server: Server::start_logging(&arguments, log), home }
     }
 
@@ -32,15 +36,26 @@ impl Rig {
         self.home.path().join("admin")
     }
 
-    fn client(&self) -> Client {
+    /// Waits for a line of the log with these words.
+    pub(super) fn logged(&self, words: &str) -> String {
+        let find = || {
+            let log = std::fs::read_to_string(self.home.path().join("log")).expect("text");
+            let mut lines = log.split_inclusive('\n');
+            lines.find(|line| line.contains(words) && line.ends_with('\n')).map(str::to_owned)
+        };
+        eventually(words, || find().is_some());
+        find().expect("the log only grows")
+    }
+
+    pub(super) fn client(&self) -> Client {
         Client::open(self.server.address())
     }
 
-    fn run(&self, arguments: &[&str]) -> Ended {
+    pub(super) fn run(&self, arguments: &[&str]) -> Ended {
         run(arguments, &[("TICKETING_ADMIN_SOCKET", self.socket().display().to_string())])
     }
 
-    fn lines(&self, arguments: &[&str]) -> Vec<Value> {
+    pub(super) fn lines(&self, arguments: &[&str]) -> Vec<Value> {
         let ended = self.run(&[&["locks", "--json"], arguments].concat());
         assert!(ended.status.success(), "{}", ended.errors);
         ended.output.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
@@ -52,7 +67,7 @@ impl Rig {
     }
 }
 
-fn address(client: &Client) -> String {
+pub(super) fn address(client: &Client) -> String {
     client.socket().local_addr().expect("connected").to_string()
 }
 

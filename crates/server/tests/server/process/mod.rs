@@ -12,6 +12,7 @@ mod drain;
 mod durable;
 mod env_file;
 mod help;
+mod holders;
 mod holds;
 mod http;
 mod inputs;

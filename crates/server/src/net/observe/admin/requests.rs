@@ -9,12 +9,13 @@ use crate::limits::{
     ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX,
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, ADMIN_WRITE_TIME_MAX,
 };
-use crate::net::shared::{Clients, Shared};
+use crate::net::shared::Shared;
 use crate::os::admin_socket::{self, Stream};
 use serde::Serialize;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_of_clients;
+use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;
 use ticketing_wire_codec::Token;
@@ -163,23 +164,21 @@ async fn send_queue(stream: &mut Stream, shared: &Shared, key: &str) -> io::Resu
     Ok(())
 }
 
-fn key_line(state: &KeyState<'_>, clients: Clients<'_>) -> KeyLine {
+fn key_line(state: &KeyState<'_>, clients: Holders<'_>) -> KeyLine {
     let holder =
         state.holder.map(|Holder { owner, token, key_count, held, lease_left, is_long_hold }| {
-            let client = clients.address(owner.session);
-            let application = clients.application(owner.session);
+            let who = clients.of_grant(owner.session, is_long_hold).into();
             let (held_ms, lease_left_ms) = (milliseconds(held), milliseconds(lease_left));
             let (long_hold, keys) = (is_long_hold, key_count);
-            HolderLine { token, client, application, held_ms, lease_left_ms, long_hold, keys }
+            HolderLine { token, who, held_ms, lease_left_ms, long_hold, keys }
         });
     let key = String::from_utf8_lossy(state.key).into_owned();
     KeyLine { key, holder, waiters: state.waiter_count }
 }
 
-fn waiter_line(waiter: &Waiter, clients: Clients<'_>) -> WaiterLine {
+fn waiter_line(waiter: &Waiter, clients: Holders<'_>) -> WaiterLine {
     WaiterLine {
-        client: clients.address(waiter.owner.session),
-        application: clients.application(waiter.owner.session),
+        who: clients.of_session(waiter.owner.session).into(),
         waited_ms: milliseconds(waiter.waited),
         wait_left_ms: milliseconds(waiter.wait_left),
         keys: waiter.key_count,
@@ -206,16 +205,25 @@ async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> R
         None => {}
     }
     let number = token.get();
-    let Some(session) = shared.free(key.as_bytes(), token) else {
+    let Some(holder) = shared.free(key.as_bytes(), token) else {
         return Err(format!(
             "the key {key} is not held with token {number}, so nothing was released; \
              `ticketing-server locks {key}` shows who holds it now"
         ));
     };
-    let client = shared.peer(session).map(tracing::field::display);
-    let application = shared.application(session);
+    let client = holder.address.map(tracing::field::display);
+    let (application, name) = (holder.application(), holder.name.as_deref());
     let (uid, pid) = admin_socket::peer(stream);
-    info!(key, token = number, client, application, uid, pid, "an operator has released a lock");
+    info!(
+        key,
+        token = number,
+        client,
+        application,
+        uid,
+        pid,
+        name,
+        "an operator has released a lock"
+    );
     let is_held = || {
         shared.read_locks(|table, _, now| {
             let holder = table.key_state(key.as_bytes(), now).and_then(|state| state.holder);

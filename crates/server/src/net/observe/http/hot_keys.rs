@@ -1,15 +1,16 @@
 //! The longest lines and the oldest holders. They are looked for only while a page asks for them.
 
 use super::observer::OnRequest;
+use crate::admin::lock_lines::ClientFields;
 use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
     PAGE_SEARCH_PAUSE, PAGE_WAITING_COUNT_MAX,
 };
-use crate::net::shared::{Clients, Shared};
+use crate::net::shared::Shared;
 use serde::Serialize;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use ticketing_engine::cluster::log::old_leases::is_of_clients;
+use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::KeyState;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{sleep, timeout};
@@ -28,7 +29,8 @@ pub(super) struct HotKeys {
 #[derive(Clone, Debug, Serialize)]
 struct HotKey {
     key: Option<String>,
-    client: Option<SocketAddr>,
+    #[serde(flatten)]
+    who: ClientFields,
     waiters: u32,
     held_ms: Option<u64>,
     lease_left_ms: Option<u64>,
@@ -85,7 +87,7 @@ impl HotKeys {
         found
     }
 
-    fn add_line(&mut self, state: &KeyState<'_>, clients: Clients<'_>) {
+    fn add_line(&mut self, state: &KeyState<'_>, clients: Holders<'_>) {
         let rank = self.longest_lines.partition_point(|line| line.waiters >= state.waiter_count);
         if rank < PAGE_KEY_COUNT_MAX {
             self.longest_lines.insert(rank, HotKey::new(state, clients));
@@ -95,16 +97,17 @@ impl HotKeys {
 
     pub(super) fn remove_names(&mut self) {
         for hot in self.longest_lines.iter_mut().chain(&mut self.oldest_holders) {
-            (hot.key, hot.client) = (None, None);
+            (hot.key, hot.who) = (None, ClientFields::default());
         }
     }
 }
 
 impl HotKey {
-    fn new(state: &KeyState<'_>, clients: Clients<'_>) -> Self {
+    fn new(state: &KeyState<'_>, clients: Holders<'_>) -> Self {
+        let who = state.holder.map(|it| clients.of_grant(it.owner.session, it.is_long_hold));
         Self {
             key: Some(String::from_utf8_lossy(state.key).into_owned()),
-            client: state.holder.and_then(|holder| clients.address(holder.owner.session)),
+            who: who.unwrap_or_default().into(),
             waiters: state.waiter_count,
             held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
             lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),

@@ -1,0 +1,33 @@
+//! Logs the locks that have expired. Operators filter these lines by the path of this module.
+
+use crate::net::shared::Shared;
+use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
+use ticketing_engine::requests::expiries::{Expiry, ExpiryReport};
+use tracing::field::display;
+use tracing::info;
+
+/// Logs what is new. The log escapes texts, and puts them in quotes.
+pub(crate) fn log(shared: &Shared) {
+    let ExpiryReport { expiries, omitted_count } = shared.take_expiries();
+    for expiry @ Expiry { grant, client, .. } in &expiries {
+        info!(
+            key = &*String::from_utf8_lossy(expiry.key()),
+            token = grant.token,
+            name = client.name.as_deref(),
+            application = client.application(),
+            client = client.address.map(display),
+            held = %format_args!("{:.1}s", grant.held.as_secs_f64()),
+            long_hold = grant.is_long_hold,
+            keys = grant.key_count,
+            waiters = grant.waiter_count,
+            "a lock has expired without a release"
+        );
+    }
+    if omitted_count > 0 {
+        let seconds = EXPIRY_LOG_PERIOD.as_secs();
+        info!(
+            count = omitted_count,
+            "more locks have expired in the last {seconds} s, too many to log"
+        );
+    }
+}

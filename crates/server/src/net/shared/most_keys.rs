@@ -1,0 +1,147 @@
+//! Finds out who has filled the lock table. The clients that are refused are usually others.
+//!
+//! The table does not count the keys of a client, because every request would pay for that. So they
+//! are counted here, in pieces, and only while acquires are refused.
+
+use super::Shared;
+use crate::limits::{
+    ADMIN_STEP_COUNT_PER_TURN, MOST_KEYS_CANDIDATE_COUNT_MAX, MOST_KEYS_PAUSE, REFUSAL_LOG_PAUSE,
+    REFUSAL_LOOK_PAUSE,
+};
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use ticketing_auth::visible;
+use ticketing_engine::requests::BusyLimit;
+use ticketing_engine::requests::clients::ClientInfo;
+use tokio::time::sleep;
+use tracing::warn;
+
+/// The result of the last count, while the table has been full lately.
+#[derive(Default)]
+pub(crate) struct MostKeys(Mutex<Option<(Party, usize)>>);
+
+/// Those whose keys count together.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Party {
+    Application(String),
+    Name(Arc<str>),
+    Address(SocketAddr),
+}
+
+impl Party {
+    fn of(client: ClientInfo) -> Option<Self> {
+        let application = client.application().map(|name| Self::Application(name.into()));
+        application.or(client.name.map(Self::Name)).or(client.address.map(Self::Address))
+    }
+
+    fn log(&self, keys: usize) {
+        const TEXT: &str = "the lock table is full, and this holder has most keys";
+        match self {
+            Self::Application(application) => warn!(keys, application, "{TEXT}"),
+            Self::Name(name) => warn!(keys, name = &**name, "{TEXT}"),
+            Self::Address(client) => warn!(keys, %client, "{TEXT}"),
+        }
+    }
+}
+
+impl MostKeys {
+    /// The lines of the status.
+    pub(crate) fn text(&self) -> String {
+        let Some((party, count)) = &*self.lock() else { return String::new() };
+        let (kind, value) = match party {
+            Party::Application(name) => ("application", name.clone()),
+            Party::Name(name) => ("name", visible(&**name)),
+            Party::Address(address) => ("client", address.to_string()),
+        };
+        format!("most_keys {count}\nmost_keys_{kind} {value}\n")
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<(Party, usize)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Runs for ever.
+pub(crate) async fn watch(shared: Arc<Shared>) {
+    let (mut refusal_count, mut valid_until, mut next_log) = (0, shared.now(), shared.now());
+    loop {
+        sleep(REFUSAL_LOOK_PAUSE).await;
+        let (busy, now) = (shared.counters().busy, shared.now());
+        let total = busy.get(BusyLimit::Keys).count + busy.get(BusyLimit::Memory).count;
+        if std::mem::replace(&mut refusal_count, total) == total {
+            shared.most_keys.lock().take_if(|_| now >= valid_until);
+            continue;
+        }
+        let found = count(&shared).await.largest();
+        valid_until = now.after(REFUSAL_LOG_PAUSE);
+        if let Some((party, keys)) = found.as_ref().filter(|_| now >= next_log) {
+            party.log(*keys);
+            next_log = valid_until;
+        }
+        *shared.most_keys.lock() = found;
+        sleep(MOST_KEYS_PAUSE).await;
+    }
+}
+
+/// The table may shrink meanwhile, which must not wait while memory is short. Then some keys are
+/// missed or counted twice.
+async fn count(shared: &Shared) -> Tally {
+    let (mut tally, mut place) = (Tally::default(), Some(0));
+    while let Some(from) = place {
+        let piece = shared.read_locks(|table, holders, now| {
+            let mut counts = BTreeMap::<_, usize>::new();
+            place = table.visit_keys(&[], from, ADMIN_STEP_COUNT_PER_TURN, now, |state| {
+                if let Some(holder) = state.holder {
+                    *counts.entry((holder.owner.session, holder.is_long_hold)).or_default() += 1;
+                }
+            });
+            let named = |((session, is_long), count)| (holders.of_grant(session, is_long), count);
+            counts.into_iter().map(named).collect::<Vec<_>>()
+        });
+        for (client, count) in piece {
+            Party::of(client).into_iter().for_each(|party| tally.add(party, count));
+        }
+        shared.turns.wait().await;
+    }
+    tally
+}
+
+/// Counts keys in bounded memory, by the method of Misra and Gries: if there are too many parties,
+/// all counts fall by the smallest. So a party with a notable share stays, slightly undercounted.
+#[derive(Default)]
+struct Tally(BTreeMap<Party, usize>);
+
+impl Tally {
+    fn add(&mut self, party: Party, count: usize) {
+        *self.0.entry(party).or_default() += count;
+        if self.0.len() > MOST_KEYS_CANDIDATE_COUNT_MAX {
+            let least = self.0.values().copied().min().unwrap_or_default();
+            self.0.values_mut().for_each(|count| *count -= least);
+            self.0.retain(|_, count| *count > 0);
+        }
+    }
+
+    fn largest(self) -> Option<(Party, usize)> {
+        self.0.into_iter().max_by_key(|(_, count)| *count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_largest_holder_is_found_among_more_than_can_be_remembered() {
+        let (mut tally, large) = (Tally::default(), Party::Name("large".into()));
+        for port in 0..20_000 {
+            tally.add(Party::Address(([192, 0, 2, 1], port).into()), 1);
+            if port >= 10_000 && port % 10 == 0 {
+                tally.add(large.clone(), 1);
+            }
+            assert!(tally.0.len() <= MOST_KEYS_CANDIDATE_COUNT_MAX);
+        }
+        let (party, count) = tally.largest().expect("there are some");
+        assert!(party == large && (980..=1_000).contains(&count), "{party:?} {count}");
+    }
+}

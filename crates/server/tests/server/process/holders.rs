@@ -1,0 +1,105 @@
+//! Who holds a key, who held one that expired, and who has filled the table.
+
+use super::locks::{Rig, address};
+use super::rig::run;
+use crate::support::{Client, acquire, connect, eventually, id};
+use serde_json::Value;
+use ticketing_wire_codec::Reply;
+
+/// It would clear a terminal, forge a line of the log or the status, and reverse what follows.
+const ODD_NAME: &str = "a \"b\"\x1b[2J\nfault\u{202e}";
+const ON_A_TERMINAL: &str = r#"a "b"\u{1b}[2J\nfault\u{202e}"#;
+const IN_THE_LOG: &str = r#"name="a \"b\"\u{1b}[2J\nfault\u{202e}""#;
+
+#[test]
+fn names_are_shown_escaped_and_leave_the_default_columns_alone() {
+    let rig = Rig::with(&[]);
+    let mut holder = rig.client().named(ODD_NAME);
+    let token = holder.take(2, "k", 200).get().to_string();
+    let mut waiters = [rig.client().named("web-1/7/shop"), rig.client()];
+    for (waiter, count) in waiters.iter_mut().zip(2..) {
+        waiter.send(&acquire(2, 200, 9, "k"));
+        eventually("it waits", || rig.lines(&["k"]).len() == count);
+    }
+    let lines = rig.lines(&["k"]);
+    assert_eq!([&lines[0]["holder"]["name"], &lines[1]["name"]], [ODD_NAME, "web-1/7/shop"]);
+    assert_eq!(lines[2].get("name"), None);
+    assert!(rig.run(&["locks", "--json"]).output.is_ascii());
+
+    let last_column = |arguments: &[&str]| {
+        let table = rig.run(arguments).output;
+        table.lines().flat_map(|line| line.rsplit("  ").next()).collect::<Vec<_>>().join("|")
+    };
+    let names = format!("NAME|{ON_A_TERMINAL}||NAME|web-1/7/shop|-");
+    assert_eq!(last_column(&["locks", "k", "--wide"]), names);
+    assert_eq!(last_column(&["locks", "k"]), "WAITERS|2||KEYS|1|1");
+
+    assert!(rig.run(&["release", "k", "--token", &token]).status.success());
+    assert!(rig.logged("an operator has released").contains(IN_THE_LOG));
+}
+
+#[test]
+fn the_log_names_the_holder_of_an_expired_lock() {
+    let state = tempfile::tempdir().expect("a directory");
+    let durable = ["--durable", "--state-dir", state.path().to_str().expect("text")];
+    for rig in [Rig::with(&[]), Rig::with(&durable)] {
+        assert!(rig.run(&["status", "--wait-ready"]).status.success());
+        let mut holder = rig.client().named(ODD_NAME);
+        holder.take(2, "k#min", 1);
+        let (token, client) = (holder.take(3, "k", 1).get(), address(&holder));
+        holder.reset();
+        let line = rig.logged("a lock has expired");
+        let fields = format!(r#"key="k" token={token} {IN_THE_LOG} client={client} held="#);
+        let held = line.split_once(&fields).and_then(|(_, rest)| rest.split_once("s "));
+        assert!(held.expect(&line).0.parse::<f64>().expect(&line) >= 1.1, "{line}");
+    }
+}
+
+/// Fills a table of five keys, of which a victim has two. Returns the log's line and the status.
+fn fill(rig: &Rig, culprits: &mut [Client], mut victim: Client) -> (String, Value) {
+    for number in 0..3 {
+        culprits[number % culprits.len()].take(2, &format!("shop/{number}"), 200);
+    }
+    victim.take(2, "bank/1", 200);
+    victim.take(3, "bank/2", 200);
+    assert!(!rig.run(&["status"]).output.contains("most_keys"));
+    victim.send(&acquire(4, 0, 9, "bank/3"));
+    assert_eq!(victim.receive(), Reply::Busy { request_id: id(4) });
+    eventually("a count", || rig.run(&["status"]).output.contains("\nmost_keys 3\n"));
+    let status = serde_json::from_str(&rig.run(&["status", "--json"]).output).expect("JSON");
+    (rig.logged("has most keys"), status)
+}
+
+#[test]
+fn a_full_table_is_blamed_on_the_client_with_most_keys() {
+    let rig = Rig::with(&["--max-keys", "5"]);
+    let mut connections = [(); 3].map(|()| rig.client().named(ODD_NAME));
+    let (line, status) = fill(&rig, &mut connections, rig.client().named("victim"));
+    assert!(line.contains(&format!("keys=3 {IN_THE_LOG}")), "{line}");
+    assert_eq!(status["most_keys_name"], ON_A_TERMINAL);
+
+    let rig = Rig::with(&["--max-keys", "5"]);
+    let mut nameless = [rig.client()];
+    let (_, status) = fill(&rig, &mut nameless, rig.client());
+    assert_eq!(status["most_keys_client"], address(&nameless[0]));
+}
+
+#[test]
+fn the_clients_of_an_application_count_together() {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let rights = |name| format!("application {name}\ntoken secret-of-the-{name}\nprefix {name}/\n");
+    std::fs::write(&file, ["shop", "bank"].map(rights).concat()).expect("written");
+    let rig = Rig::with(&["--max-keys", "5", "--rights-file", file.path().to_str().expect("text")]);
+    let client = |token| Client::over(connect(rig.server.address()), Some(token));
+    let mut shops = ["a", "b", "c"].map(|name| client("secret-of-the-shop").named(name));
+    let (line, status) = fill(&rig, &mut shops, client("secret-of-the-bank"));
+    assert!(line.contains(r#"keys=3 application="shop""#), "{line}");
+    assert_eq!(status["most_keys_application"], "shop");
+}
+
+#[test]
+fn a_server_may_share_its_environment_with_a_named_client() {
+    let ended =
+        run(&["check", "--listen", "127.0.0.1:0"], &[("TICKETING_CLIENT_NAME", "a".into())]);
+    assert!(ended.status.success(), "{}", ended.errors);
+}
