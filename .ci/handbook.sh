@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs every command and code block of the README and the handbook, and its steps for a rotation, a lost node and each change.
+# Runs every command and code block of the README and the handbook, and its steps for a rotation, a lost node, a stuck key and each change.
 # Those of the tutorial are in ticket-shop.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -10,4 +10,5 @@ cd "$(dirname "$0")/.."
 "${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python" conformance/documents/fencing.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/changing.py
+PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B conformance/documents/inspecting.py
 .ci/lib/xtask docs --run

@@ -3,5 +3,5 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-debian curl iproute2 mariadb-server openssl postgresql
+debian curl haproxy iproute2 mariadb-server openssl postgresql
 pypi handbook 'moto[dynamodb]==5.2.7' 'psycopg[binary]==3.3.10' pymysql==1.2.4
