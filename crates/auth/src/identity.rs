@@ -1,4 +1,6 @@
-//! The identity fingerprint in single mode. Protocol, "Connection".
+//! The identity fingerprints that proofs cover. Protocol, "Connection".
+
+use ring::digest::{SHA256, digest};
 
 /// The fingerprint of every single server: the SHA-256 hash of `ticketing/single/v3`.
 pub const SINGLE_FINGERPRINT: [u8; 32] = [
@@ -6,10 +8,17 @@ pub const SINGLE_FINGERPRINT: [u8; 32] = [
     0x3d, 0x2d, 0x12, 0x4d, 0xed, 0x96, 0x7b, 0x33, 0x69, 0x08, 0xd0, 0x03, 0x99, 0xc8, 0x7b, 0x97,
 ];
 
+/// For the server's commands: what an operator's proof covers in place of this fingerprint. So no
+/// client's proof passes as an operator's, and an operator's token is refused in a client.
+#[doc(hidden)]
+pub fn operator_fingerprint(fingerprint: &[u8; 32]) -> [u8; 32] {
+    let hash = digest(&SHA256, &[&b"ticketing/operator/v1"[..], fingerprint].concat());
+    hash.as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ring::digest::{SHA256, digest};
 
     #[test]
     fn the_fingerprint_in_single_mode_is_the_hash_of_its_name() {

@@ -44,6 +44,8 @@ pub use duration::parse_duration;
 pub use error::{TokenError, TokenFault};
 pub use identity::SINGLE_FINGERPRINT;
 #[doc(hidden)]
+pub use identity::operator_fingerprint;
+#[doc(hidden)]
 pub use limits::TOKEN_FILE_SIZE_BYTES_MAX;
 pub use limits::{
     PEM_FILE_SIZE_BYTES_MAX, TOKEN_COUNT_MAX, TOKEN_SIZE_BYTES_MAX, TOKEN_SIZE_BYTES_MIN,

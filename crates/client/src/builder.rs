@@ -305,6 +305,10 @@ impl BrokerBuilder {
         Broker::new(Anchor { shared: connect(self.listener.clone(), Some(stand_in), runtime) })
     }
 
+    pub(crate) fn has_token(&self) -> bool {
+        self.url.iter().chain([&self.given]).any(|settings| settings.token.is_some())
+    }
+
     /// Returns all settings, after the checks that need no file.
     pub(crate) fn settings(&self) -> Result<Settings, Error> {
         let settings = match &self.url {
@@ -335,7 +339,7 @@ impl BrokerBuilder {
     }
 
     /// Returns the target of each connection.
-    fn targets(&self) -> Result<(Vec<Target>, ReplyRules), Error> {
+    pub(crate) fn targets(&self) -> Result<(Vec<Target>, ReplyRules), Error> {
         let settings = self.settings()?;
         let addresses = settings.valid_addresses()?;
         let client_name = self.client_name.clone().unwrap_or_else(Name::from_environment)?;

@@ -51,6 +51,8 @@ mod keys;
 mod lease;
 mod limits;
 mod note;
+#[doc(hidden)]
+pub mod operator;
 mod options;
 mod output;
 mod pace;

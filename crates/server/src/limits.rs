@@ -59,7 +59,7 @@ pub const BACKGROUND_THREAD_COUNT_MAX: usize = 8;
 /// their share of a processor, and interrupts them at once.
 pub const BACKGROUND_NICENESS: i32 = 10;
 /// File descriptors reserved for everything except client connections: listeners, epoll, standard
-/// streams, state files, the peer port of a cluster node, and HTTP connections.
+/// streams, state files, the peer port of a cluster node, operators, and HTTP connections.
 pub const DESCRIPTOR_RESERVE_COUNT: u64 = 160 + HTTP_CONNECTION_COUNT_MAX as u64;
 
 /// How long the server waits for a client during its whole handshake, TLS included. Protocol,
@@ -261,6 +261,14 @@ pub const ADMIN_RELEASE_TIME_MAX: Duration = Duration::from_secs(3);
 pub(crate) const STEP_DOWN_TIME_MAX: Duration = Duration::from_secs(4);
 /// Interval at which these requests look whether they are done.
 pub const ADMIN_POLL_PAUSE: Duration = Duration::from_millis(5);
+/// Most operators that are answered on the client port at once. As many more wait, and further ones
+/// are closed.
+pub(crate) const OPERATOR_CONNECTION_COUNT_MAX: usize = 8;
+/// Time limit for the request of such an operator, and for each part of the answer. It allows for
+/// lost packets.
+pub(crate) const OPERATOR_STEP_TIME_MAX: Duration = Duration::from_secs(5);
+/// Time limit for the whole answer, because the lock table does not shrink while it is listed.
+pub(crate) const OPERATOR_ANSWER_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// A server is not alive if its I/O threads take longer to say how it is.
 pub const LIVENESS_TIME_MAX: Duration = Duration::from_secs(3);

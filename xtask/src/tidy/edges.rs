@@ -21,7 +21,7 @@ const NORMAL: &[(&str, &[&str])] = &[
     ("lock-core", &[]),
     ("protobuf-build", &[]),
     ("raft-log", &[]),
-    ("server", &["auth", "engine", "lock-core", "raft-log", "version", "wire-codec"]),
+    ("server", &["auth", "client", "engine", "lock-core", "raft-log", "version", "wire-codec"]),
     ("table-bench", &[]),
     ("test-models", &["auth", "lock-core", "wire-codec"]),
     ("test-servers", &["auth", "wire-codec"]),

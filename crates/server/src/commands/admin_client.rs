@@ -1,84 +1,53 @@
-//! Asks a running server over its admin socket.
+//! Asks one running server, over its admin socket or its client port.
 
-use crate::admin::place::{self, SERVICE_SOCKET};
-use crate::commands::output::print_warnings;
+use crate::commands::admin_socket::AdminSocket;
+use crate::commands::remote;
 use crate::config::Settings;
-use crate::os::admin_socket::{self, BlockingStream};
 use serde::de::DeserializeOwned;
-use std::env;
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::Shutdown;
-use std::path::{Path, PathBuf};
-use std::time::Duration;
-use ticketing_auth::{bare, is_url, visible, visible_path};
+use std::io::{self, BufRead, BufReader, Read};
+use ticketing_auth::visible;
+use ticketing_client::operator::Endpoint;
 
-/// Time limit for each part of the answer.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 /// Larger than any status, which has lines for each application and token.
 const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
+const INCOMPLETE: &str = "the server has ended before its answer was complete; try again";
 
-/// The admin socket of a server.
-pub(crate) enum AdminSocket {
-    /// The path that a setting names.
-    Named(PathBuf),
-    /// This user's default path. The server may start after the command, so each request looks for
-    /// the socket and checks its directory.
-    Default(PathBuf),
+/// The way to a server. Each request has a connection of its own.
+#[derive(Clone)]
+pub(crate) enum AdminClient {
+    Local(AdminSocket),
+    Remote(Endpoint),
 }
 
-impl AdminSocket {
-    /// The socket of the server with these settings. Warns if the user may mean another server.
+impl AdminClient {
+    /// The server on this machine that has these settings.
     ///
     /// # Errors
-    /// If the settings name none.
-    pub(crate) fn of(settings: &Settings) -> Result<Self, String> {
-        if let Some(refusal) = admin_socket::REFUSAL {
-            return Err(refusal.into());
-        }
-        if let Some(path) = &settings.admin_socket {
-            return Ok(Self::Named(path.clone()));
-        }
-        let Some(path) = place::default_path(settings) else {
-            return Err("TICKETING_ADMIN_SOCKET: not set; use the path that is set for the \
-                        server, or the server's TICKETING_LISTEN"
-                .into());
-        };
-        warn_of_other_url(settings);
-        Ok(Self::Default(path))
+    /// If the settings name no socket.
+    pub(crate) fn local(settings: &Settings) -> Result<Self, String> {
+        AdminSocket::of(settings).map(Self::Local)
     }
 
-    fn path(&self) -> PathBuf {
-        match self {
-            Self::Named(path) => path.clone(),
-            Self::Default(own) => place::find(own.clone(), Path::new(SERVICE_SOCKET)),
-        }
-    }
-
-    /// Sends a request, which is a line or nothing, and returns the answer.
-    ///
-    /// # Errors
-    /// If no server listens on the socket, or if another user could have made it.
-    fn ask(&self, request: &str) -> io::Result<BlockingStream> {
-        let path = self.path();
-        if matches!(self, Self::Default(own) if *own == path) {
-            place::check(&path)?;
-        }
-        let mut stream = admin_socket::connect(&path)?;
-        stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
-        stream.write_all(request.as_bytes())?;
-        // Tells the server that nothing follows. It may have answered and closed already.
-        let _ = stream.shutdown(Shutdown::Write);
-        Ok(stream)
+    fn ask(&self, request: &str) -> io::Result<Box<dyn Read>> {
+        Ok(match self {
+            Self::Local(socket) => Box::new(socket.ask(request)?),
+            Self::Remote(endpoint) => Box::new(remote::ask(endpoint, request)?),
+        })
     }
 
     /// Returns the lines of the status.
     ///
     /// # Errors
     /// If no server answers.
-    pub(crate) fn status(&self) -> io::Result<String> {
-        let mut text = String::new();
-        self.ask("")?.take(STATUS_SIZE_BYTES_MAX).read_to_string(&mut text)?;
-        Ok(text)
+    pub(crate) fn status(&self) -> Result<String, String> {
+        // An empty request is the one that servers of every version know.
+        let request = if let Self::Local(_) = self { "" } else { "status\n" };
+        let read = |answer: Box<dyn Read>| io::read_to_string(answer.take(STATUS_SIZE_BYTES_MAX));
+        match self.ask(request).and_then(read) {
+            Ok(text) if text.starts_with("mode ") => Ok(text),
+            Ok(_) => Err(self.explain(&io::Error::other(INCOMPLETE))),
+            Err(error) => Err(self.explain(&error)),
+        }
     }
 
     /// Sends a request and passes each line of the answer to `take`.
@@ -106,7 +75,7 @@ impl AdminSocket {
                 refusal => return Err(visible(refusal)),
             }
         }
-        Err("the server has ended before its answer was complete; try again".into())
+        Err(INCOMPLETE.into())
     }
 
     /// Sends a request whose answer is one line.
@@ -119,48 +88,10 @@ impl AdminSocket {
         answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
     }
 
-    /// Adds what to do about an error of [`Self::status`].
-    pub(crate) fn explain(&self, error: &io::Error) -> String {
-        let path = visible_path(&self.path());
-        if error.kind() == io::ErrorKind::WouldBlock {
-            return format!(
-                "TICKETING_ADMIN_SOCKET: {path}: the server does not answer; its log says whether \
-                 it waits for a disk"
-            );
+    fn explain(&self, error: &io::Error) -> String {
+        match self {
+            Self::Local(socket) => socket.explain(error),
+            Self::Remote(endpoint) => format!("{}: {error}", endpoint.address()),
         }
-        format!(
-            "TICKETING_ADMIN_SOCKET: {path}: {error}; check that the server runs, and use its user \
-             and its settings for this command: TICKETING_LISTEN and TMPDIR, or \
-             TICKETING_ADMIN_SOCKET if it has one"
-        )
     }
-}
-
-/// Says which server is asked, if no setting names one and `TICKETING_URL` names another.
-fn warn_of_other_url(settings: &Settings) {
-    let mut arguments = env::args_os().take_while(|argument| argument != "--");
-    let is_named = env::var_os("TICKETING_LISTEN").is_some()
-        || arguments.any(|it| {
-            matches!(it.to_string_lossy().split('=').next(), Some("--listen" | "--env-file"))
-        });
-    let url = env::var("TICKETING_URL").unwrap_or_default();
-    let Some(address) = settings.listen.first() else { return };
-    if !is_named && is_url(&url) && !has_default_address(&url, address.port()) {
-        print_warnings(&[format!(
-            "asking the server at {address}, not that of TICKETING_URL; name another with --listen \
-             IP:PORT, or with the --admin-socket that `ticketing-server dev` prints"
-        )]);
-    }
-}
-
-/// Whether one host of a URL is this machine's loopback address with the default port.
-fn has_default_address(url: &str, default_port: u16) -> bool {
-    let rest = bare(url).split_once("://").map_or("", |(_, rest)| rest);
-    let authority = rest.split(['/', '?']).next().unwrap_or_default();
-    authority.rsplit('@').next().unwrap_or_default().split(',').any(|address| {
-        let (host, port) = address.split_once(':').unzip();
-        let host = host.unwrap_or(address);
-        (host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost"))
-            && port.is_none_or(|port| port.parse() == Ok(default_port))
-    })
 }

@@ -2,7 +2,7 @@
 
 use crate::admin::change_lines::DrainLine;
 use crate::clock::Clock;
-use crate::commands::admin_client::AdminSocket;
+use crate::commands::admin_client::AdminClient;
 use crate::commands::locks::oldest_holders;
 use crate::commands::output::print;
 use crate::config::Settings;
@@ -33,25 +33,25 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let socket = AdminSocket::of(settings)?;
+    let server = AdminClient::local(settings)?;
     if arguments.cancel {
-        socket.ask_for_lines("drain cancel\n", |_| Ok(()))?;
+        server.ask_for_lines("drain cancel\n", |_| Ok(()))?;
         print("cancelled: locks are granted again\n")?;
         return Ok(ExitCode::SUCCESS);
     }
-    socket.ask_for_lines("drain begin\n", |_| Ok(()))?;
+    server.ask_for_lines("drain begin\n", |_| Ok(()))?;
     print(BEGUN)?;
     let clock = Clock::start();
     let (mut reported, mut next_report) = (String::new(), clock.now());
     loop {
         sleep(POLL);
-        let DrainLine { is_draining, waiting_for, locks } = socket.ask_for("drain progress\n")?;
+        let DrainLine { is_draining, waiting_for, locks } = server.ask_for("drain progress\n")?;
         if !is_draining {
             return Err(ENDED.into());
         }
         let Some(reason) = waiting_for else { break };
         if reason != reported && clock.now() >= next_report {
-            let holders = if locks > 0 { oldest_holders(&socket)? } else { String::new() };
+            let holders = if locks > 0 { oldest_holders(&server)? } else { String::new() };
             print(&format!("waiting for {reason}\n{holders}"))?;
             (reported, next_report) = (reason, clock.now().after(REPORT_PAUSE));
         }

@@ -1,9 +1,10 @@
 //! `ticketing-server locks`: shows who holds which keys, and who waits.
 
 use crate::admin::lock_lines::{ClientFields, HolderLine, KeyLine, WaiterLine};
-use crate::commands::admin_client::AdminSocket;
+use crate::commands::admin_client::AdminClient;
 use crate::commands::output::{print, print_list};
 use crate::commands::table::table;
+use crate::commands::target::UrlFlag;
 use crate::config::Settings;
 use clap::ValueEnum;
 use serde::Serialize;
@@ -47,6 +48,8 @@ pub(crate) struct Arguments {
     /// Print a line of JSON for each key. With a single key, one for each of its waiters follows.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    url: UrlFlag,
 }
 
 #[derive(Clone, Copy, Default, ValueEnum)]
@@ -80,26 +83,27 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let socket = AdminSocket::of(settings)?;
+    let target = arguments.url.target(settings)?;
     loop {
-        let locks = arguments.read(&socket)?;
+        let server = target.choose()?;
+        let locks = arguments.read(&server)?;
         if !arguments.watch {
             print_list(&if arguments.json { locks.json()? } else { locks.table(arguments.wide) })?;
-            warn_of_gaps(&socket, arguments.wide);
+            warn_of_gaps(&server, arguments.wide);
             return Ok(ExitCode::SUCCESS);
         }
         let clear = if stdout().is_terminal() { CLEAR } else { "" };
         print(&format!("{clear}{}", locks.table(arguments.wide)))?;
-        warn_of_gaps(&socket, arguments.wide);
+        warn_of_gaps(&server, arguments.wide);
         sleep(WATCH_PAUSE);
     }
 }
 
 /// A table of the keys that have been held longest. It fits on a screen.
-pub(crate) fn oldest_holders(socket: &AdminSocket) -> Result<String, String> {
+pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
     let limit = Some(WATCH_LIMIT);
     let list = Arguments { sort: Order::Age, limit, ..Arguments::default() };
-    Ok(match list.read(socket)? {
+    Ok(match list.read(server)? {
         Locks::Keys(keys) if keys.is_empty() => String::new(),
         locks => locks.table(true),
     })
@@ -107,13 +111,13 @@ pub(crate) fn oldest_holders(socket: &AdminSocket) -> Result<String, String> {
 
 /// After a crash, clients may hold keys that the server does not know. A node without a leader does
 /// not learn of changes, and a follower does not learn names.
-fn warn_of_gaps(socket: &AdminSocket, shows_names: bool) {
-    let status = socket.status().unwrap_or_default();
+fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
+    let status = server.status().unwrap_or_default();
     if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {
         let warning = "this list may be out of date or incomplete, because the server is not ready";
         let _ = writeln!(stderr(), "ticketing-server: {warning}: {reason}");
     } else if shows_names && status.contains("\nrole follower\n") {
-        let warning = "this node is a follower, so it lacks names; ask the leader, or use --url";
+        let warning = "this node is a follower, so it lacks names; ask the leader";
         let _ = writeln!(stderr(), "ticketing-server: {warning}");
     }
 }
@@ -123,15 +127,15 @@ impl Arguments {
         self.limit.unwrap_or(if self.watch { WATCH_LIMIT } else { usize::MAX })
     }
 
-    fn read(&self, socket: &AdminSocket) -> Result<Locks, String> {
+    fn read(&self, server: &AdminClient) -> Result<Locks, String> {
         if let Some(key) = self.key.as_ref().filter(|_| !self.prefix)
-            && let Some(locks) = self.read_queue(socket, key)?
+            && let Some(locks) = self.read_queue(server, key)?
         {
             return Ok(locks);
         }
         let mut keys = Vec::new();
         let request = format!("keys {}\n", self.key.as_deref().unwrap_or_default());
-        socket.ask_for_lines(&request, |line| {
+        server.ask_for_lines(&request, |line| {
             keys.push(serde_json::from_str(line)?);
             if keys.len() / 2 >= self.limit().max(KEPT_COUNT_MIN) {
                 self.sort(&mut keys);
@@ -143,9 +147,9 @@ impl Arguments {
     }
 
     /// Returns `None` if the key is free.
-    fn read_queue(&self, socket: &AdminSocket, key: &str) -> Result<Option<Locks>, String> {
+    fn read_queue(&self, server: &AdminClient, key: &str) -> Result<Option<Locks>, String> {
         let (mut state, mut waiters) = (None, Vec::new());
-        socket.ask_for_lines(&format!("queue {key}\n"), |line| {
+        server.ask_for_lines(&format!("queue {key}\n"), |line| {
             if state.is_none() {
                 state = Some(serde_json::from_str(line)?);
             } else if waiters.len() < self.limit() {

@@ -23,6 +23,8 @@ const TOKENLESS_URL_FILE: &str = "url-without-token";
 const SETTINGS_FILE: &str = "node.env";
 const TOKEN_FILE: &str = "token";
 const PEER_TOKEN_FILE: &str = "peer-token";
+/// Also beside the URL, for the operator.
+const OPERATOR_TOKEN_FILE: &str = "operator-token";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -41,6 +43,10 @@ pub(crate) struct Arguments {
     /// Directory for the files of --tls. It must not exist.
     #[arg(long, value_name = "PATH", default_value = "ticketing-cluster", requires = "tls")]
     out: PathBuf,
+    /// Also make a token with which `status`, `locks` and `release` work from other machines. All
+    /// nodes then need version 0.1.2 or newer.
+    #[arg(long, requires = "tls")]
+    operator_token: bool,
 }
 
 /// Returns the settings that all nodes share, as an environment file.
@@ -83,6 +89,7 @@ struct NewCluster {
     slot_texts: Vec<String>,
     token: String,
     peer_token: String,
+    operator_token: Option<String>,
 }
 
 impl NewCluster {
@@ -112,6 +119,7 @@ impl NewCluster {
             slots,
             token: token()?,
             peer_token: token()?,
+            operator_token: arguments.operator_token.then(token).transpose()?,
         })
     }
 
@@ -142,6 +150,8 @@ impl NewCluster {
 
     /// The paths are relative to a node's directory.
     fn settings_with_files(&self) -> String {
+        let setting = |_| format!("TICKETING_OPERATOR_TOKEN_FILE={OPERATOR_TOKEN_FILE}\n");
+        let for_operators = self.operator_token.as_ref().map(setting).unwrap_or_default();
         format!(
             "{}\
              TICKETING_TOKEN_FILE={TOKEN_FILE}\n\
@@ -150,7 +160,7 @@ impl NewCluster {
              TICKETING_PEER_TOKEN_FILE={PEER_TOKEN_FILE}\n\
              TICKETING_PEER_TLS_CERT={CERTIFICATE_FILE}\n\
              TICKETING_PEER_TLS_KEY={KEY_FILE}\n\
-             TICKETING_PEER_TLS_CA={AUTHORITY_FILE}\n",
+             TICKETING_PEER_TLS_CA={AUTHORITY_FILE}\n{for_operators}",
             self.identity()
         )
     }
@@ -170,6 +180,11 @@ impl NewCluster {
             directory.write(own.join(SETTINGS_FILE), &settings)?;
             directory.write_secret(own.join(TOKEN_FILE), &format!("{}\n", self.token))?;
             directory.write_secret(own.join(PEER_TOKEN_FILE), &format!("{}\n", self.peer_token))?;
+        }
+        if let Some(token) = &self.operator_token {
+            for folder in (0..self.slots.len()).map(slot_directory).chain([PathBuf::new()]) {
+                directory.write_secret(folder.join(OPERATOR_TOKEN_FILE), &format!("{token}\n"))?;
+            }
         }
         directory.keep();
         Ok(())

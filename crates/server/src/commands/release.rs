@@ -1,8 +1,8 @@
 //! `ticketing-server release`: frees a key whose holder does not.
 
-use crate::commands::admin_client::AdminSocket;
 use crate::commands::locks::parse_key;
 use crate::commands::output::print;
+use crate::commands::target::UrlFlag;
 use crate::config::Settings;
 use std::num::NonZeroU64;
 use std::process::ExitCode;
@@ -16,14 +16,16 @@ pub(crate) struct Arguments {
     /// now, nothing changes.
     #[arg(long, value_name = "FENCING_TOKEN")]
     token: NonZeroU64,
+    #[command(flatten)]
+    url: UrlFlag,
 }
 
 pub(crate) fn run(
-    Arguments { key, token }: &Arguments,
+    Arguments { key, token, url }: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     let request = format!("release {key} {token}\n");
-    AdminSocket::of(settings)?.ask_for_lines(&request, |_| Ok(()))?;
+    url.target(settings)?.choose()?.ask_for_lines(&request, |_| Ok(()))?;
     print(&format!("{} released\n", key.escape_debug()))?;
     Ok(ExitCode::SUCCESS)
 }

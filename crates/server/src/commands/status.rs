@@ -1,9 +1,11 @@
 //! `ticketing-server status`: shows the state of a running server.
 
 use crate::clock::Clock;
-use crate::commands::admin_client::AdminSocket;
+use crate::commands::admin_client::AdminClient;
+use crate::commands::cluster_status::ClusterStatus;
 use crate::commands::output::print;
 use crate::commands::status_json::status_json;
+use crate::commands::target::{Target, UrlFlag};
 use crate::config::{Settings, seconds};
 use std::process::ExitCode;
 use std::thread::sleep;
@@ -11,6 +13,8 @@ use std::time::Duration;
 
 /// Interval between two requests while waiting for readiness.
 const POLL: Duration = Duration::from_millis(50);
+/// The same with `--url`, where each request costs the server a handshake.
+const REMOTE_POLL: Duration = Duration::from_millis(500);
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
@@ -31,6 +35,8 @@ pub(crate) struct Arguments {
     /// Print one JSON object instead of lines.
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    url: UrlFlag,
 }
 
 /// Prints the status. The exit code is 0 if the server is ready for clients, or healthy if that
@@ -39,22 +45,38 @@ pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let socket = AdminSocket::of(settings)?;
+    let target = arguments.url.target(settings)?;
+    let pause = if let Target::One(AdminClient::Local(_)) = target { POLL } else { REMOTE_POLL };
     let clock = Clock::start();
-    let (wanted, seconds) = match arguments.wait_healthy {
-        Some(seconds) => ("\nhealthy true\n", seconds),
-        None => ("\nready true\n", arguments.wait_ready.unwrap_or(0)),
-    };
+    let seconds = arguments.wait_healthy.or(arguments.wait_ready).unwrap_or(0);
     loop {
-        let status = socket.status();
-        let is_reached = status.as_ref().is_ok_and(|text| text.contains(wanted));
-        let is_over = clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000;
-        if !is_reached && !is_over {
-            sleep(POLL);
-            continue;
+        let status = arguments.read(&target);
+        let is_reached = matches!(status, Ok((_, true)));
+        if is_reached || clock.now().as_nanos() >= u64::from(seconds) * 1_000_000_000 {
+            print(&status?.0)?;
+            return Ok(if is_reached { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
-        let text = status.map_err(|error| socket.explain(&error))?;
-        print(&if arguments.json { format!("{}\n", status_json(&text)) } else { text })?;
-        return Ok(if is_reached { ExitCode::SUCCESS } else { ExitCode::FAILURE });
+        sleep(pause);
+    }
+}
+
+impl Arguments {
+    /// Returns the text to print, and whether the state is the one that was asked for.
+    fn read(&self, target: &Target) -> Result<(String, bool), String> {
+        let wants_health = self.wait_healthy.is_some();
+        match target {
+            Target::One(server) => {
+                let lines = server.status()?;
+                let wanted = if wants_health { "\nhealthy true\n" } else { "\nready true\n" };
+                let is_reached = lines.contains(wanted);
+                let text = if self.json { format!("{}\n", status_json(&lines)) } else { lines };
+                Ok((text, is_reached))
+            }
+            Target::Cluster(nodes) => {
+                let status = ClusterStatus(nodes.statuses()?);
+                let text = if self.json { format!("{}\n", status.json()) } else { status.table() };
+                Ok((text, if wants_health { status.is_healthy() } else { status.is_ready() }))
+            }
+        }
     }
 }

@@ -1,13 +1,14 @@
 //! `ticketing-server step-down`: lets another node lead.
 
 use crate::admin::change_lines::LeaderLine;
-use crate::commands::admin_client::AdminSocket;
+use crate::commands::admin_client::AdminClient;
 use crate::commands::output::print;
 use crate::config::Settings;
 use std::process::ExitCode;
 
 pub(crate) fn run(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let LeaderLine { leader_slot, has_led } = AdminSocket::of(settings)?.ask_for("step-down\n")?;
+    let LeaderLine { leader_slot, has_led } =
+        AdminClient::local(settings)?.ask_for("step-down\n")?;
     print(&match has_led {
         true => format!("slot {leader_slot} leads now\n"),
         false => format!("slot {leader_slot} leads already\n"),

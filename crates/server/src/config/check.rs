@@ -124,15 +124,23 @@ impl Settings {
         refusals.into_iter().filter_map(fault).map(ConfigError::Value)
     }
 
-    /// Checks that only processes of this host can connect if there is no token.
+    /// Checks that only processes of this host can connect if there is no token, or if operators
+    /// have no TLS.
     ///
     /// # Errors
-    /// If other hosts could acquire locks.
+    /// If other hosts could acquire locks, or read the fencing tokens that release them.
     pub(crate) fn check_openness(&self) -> Result<(), ConfigError> {
         let has_token =
             self.token.is_some() || self.token_file.is_some() || self.rights_file.is_some();
         match self.listen.iter().find(|address| !is_loopback(**address)) {
             Some(address) if !has_token => Err(ConfigError::OpenWithoutToken(*address)),
+            Some(address) if self.operator_token_file.is_some() && self.tls_cert.is_none() => {
+                Err(ConfigError::Value(format!(
+                    "TICKETING_OPERATOR_TOKEN_FILE: {address} is not a loopback address, and \
+                     without TLS others could read and change an operator's requests; set \
+                     TICKETING_TLS_CERT and TICKETING_TLS_KEY, or unset it"
+                )))
+            }
             _ => Ok(()),
         }
     }

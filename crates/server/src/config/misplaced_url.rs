@@ -5,7 +5,7 @@ use clap::{ArgMatches, Command};
 use ticketing_auth::is_url;
 
 /// Names of the values that may be any text.
-const FREE_TEXTS: [&str; 3] = ["COMMAND", "KEY", "TOKEN"];
+const FREE_TEXTS: [&str; 4] = ["COMMAND", "KEY", "TOKEN", "URL"];
 
 /// Returns an error like the parser's for the first URL that it has accepted, such as a path.
 pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Error> {
@@ -37,8 +37,9 @@ pub(super) fn explain(error: &clap::Error) -> Option<String> {
         return None;
     };
     Some(format!(
-        "{place} is a URL, which only clients take, in TICKETING_URL; name a server with --listen \
-         IP:PORT or --admin-socket PATH, and see --help for the form of other values\n"
+        "{place} is a URL, which belongs in a client's TICKETING_URL, or after --url for `status`, \
+         `locks` and `release`; otherwise name a server with --listen IP:PORT or --admin-socket \
+         PATH, and see --help for the form of other values\n"
     ))
 }
 

@@ -194,6 +194,13 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,
 
+    /// File with the tokens of operators, one per line, newest first. With it, a server answers
+    /// `status`, `locks` and `release` on its client port, and their --url proves the first token.
+    /// Beyond loopback it requires TLS.
+    #[arg(long, env = "TICKETING_OPERATOR_TOKEN_FILE", value_name = "PATH", global = true)]
+    #[arg(help_heading = OPERATION)]
+    pub operator_token_file: Option<PathBuf>,
+
     /// Address for metrics, probes and the live page over HTTP, as IP:PORT. They need no token and
     /// change nothing. Names of keys are shown only on loopback.
     #[arg(

@@ -18,6 +18,7 @@ impl Settings {
             ("TICKETING_PEER_TLS_CERT", &self.peer_tls_cert),
             ("TICKETING_PEER_TLS_KEY", &self.peer_tls_key),
             ("TICKETING_PEER_TLS_CA", &self.peer_tls_ca),
+            ("TICKETING_OPERATOR_TOKEN_FILE", &self.operator_token_file),
             ("TICKETING_ADMIN_SOCKET", &self.admin_socket),
             ("TICKETING_STATE_DIR", &self.state_dir),
         ];

@@ -3,7 +3,7 @@
 use super::observe::admin;
 use super::observe::http;
 use super::transport::credentials::{
-    Files, applications, client_tls, client_tokens, combine, peer_tls, peer_tokens,
+    Files, applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
 };
 use super::transport::listener;
 use crate::clock::unix_milliseconds;
@@ -132,6 +132,7 @@ impl Findings {
         {
             combine(settings, &mut files, unlimited, limited);
         }
+        self.check(operator_tokens(settings, &mut files));
         self.check(client_tls(settings, &mut files));
         if settings.peer_token.is_some() || settings.peer_token_file.is_some() {
             self.check(peer_tokens(settings, &mut files));

@@ -1,10 +1,11 @@
 //! The server from start to stop.
 
 use super::clients::connection::{Connection, Ended};
-use super::clients::handshake::{ClientAcceptor, Refusal};
+use super::clients::handshake::{Accepted, ClientAcceptor, Refusal};
 use super::clients::logins;
 use super::clients::lost::LostConnections;
 use super::observe::admin::Admin;
+use super::observe::admin::remote::{self, Operators};
 use super::observe::expiries;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
@@ -14,7 +15,7 @@ use super::shared::outcomes::{self, Outcome};
 use super::shared::{Shared, most_keys};
 use super::start_error::StartError;
 use super::transport::background::Background;
-use super::transport::credentials::{ClientCredentials, Files, PACE, Reload};
+use super::transport::credentials::{ClientCredentials, Files, PACE, Reload, operator_tokens};
 use super::transport::linger::{self, Lingering};
 use super::transport::listener;
 use super::transport::reserved::ReservedPorts;
@@ -68,6 +69,8 @@ impl Server {
         let mut files = Files::default();
         let credentials =
             ClientCredentials::read(settings, &mut files).map_err(StartError::Credentials)?;
+        let operator_tokens =
+            operator_tokens(settings, &mut files).map_err(StartError::Credentials)?;
         let listeners = settings
             .listen
             .iter()
@@ -94,6 +97,7 @@ impl Server {
         let acceptor = Arc::new(ClientAcceptor {
             shared,
             credentials,
+            operator_tokens,
             removed_token_grace: settings.removed_token_grace,
             lost: LostConnections::default(),
             threads,
@@ -153,10 +157,12 @@ impl Server {
         // Every session holds a sender, so the channel closes when all sessions have ended.
         let (open, all_ended) = mpsc::channel::<()>(1);
         let mut workers = JoinSet::new();
+        let (operators, answering) = remote::start(Arc::clone(&shared), reload.status());
+        workers.spawn(answering);
         for listener in listeners {
             let (acceptor, unauthenticated, open) =
                 (Arc::clone(&acceptor), Arc::clone(&unauthenticated), open.clone());
-            let connections = Arc::clone(&unauthenticated);
+            let (connections, operators) = (Arc::clone(&unauthenticated), operators.clone());
             let take = move |stream, peer: SocketAddr| {
                 let place = connections.enter_if(peer.into(), memory::admits_connection);
                 let Some(place) = place else {
@@ -170,6 +176,7 @@ impl Server {
                     peer,
                     place,
                     open.clone(),
+                    operators.clone(),
                 ));
             };
             workers.spawn(listener::accept(listener, take, move || unauthenticated.displace_one()));
@@ -231,13 +238,17 @@ async fn accept_client(
     peer: SocketAddr,
     (mut place, mut displaced): (Place, Displaced),
     open: mpsc::Sender<()>,
+    operators: Operators,
 ) {
     let accepted = tokio::select! {
         accepted = acceptor.accept(stream, peer, &mut place) => accepted,
         _ = &mut displaced => Err(Refusal::Displaced),
     };
     match accepted {
-        Ok((transport, session)) => {
+        Ok((transport, Accepted::Operator { token_line })) => {
+            operators.add(transport, peer, token_line)
+        }
+        Ok((transport, Accepted::Client(session))) => {
             // A new task frees the memory of the handshake. With the boxes it has the smallest size
             // of a task, 256 bytes. Without them it would keep room for its end all the time.
             let connection = Connection::new(transport, session);

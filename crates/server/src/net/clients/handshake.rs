@@ -6,7 +6,7 @@ use crate::limits::TLS_PLACE_COUNT;
 use crate::net::shared::Shared;
 use crate::net::shared::outcomes::Outcome;
 use crate::net::transport::background::Background;
-use crate::net::transport::credentials::ClientCredentials;
+use crate::net::transport::credentials::{ClientCredentials, OperatorTokens};
 use crate::net::transport::linger::Lingering;
 use crate::net::transport::socket::Socket;
 use crate::net::transport::stream::Transport;
@@ -19,6 +19,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
+use ticketing_auth::operator_fingerprint;
 use ticketing_engine::requests::command::nonce;
 use ticketing_engine::requests::logins::LoginRefusal;
 use ticketing_engine::requests::rights::Rights;
@@ -32,6 +33,8 @@ use tracing::debug;
 pub(crate) struct ClientAcceptor {
     pub(crate) shared: Arc<Shared>,
     pub(crate) credentials: ClientCredentials,
+    /// `None` unless operators may use the client port.
+    pub(crate) operator_tokens: Option<OperatorTokens>,
     /// When the connections of a removed token end.
     pub(crate) removed_token_grace: Option<Duration>,
     pub(crate) lost: LostConnections,
@@ -42,6 +45,15 @@ pub(crate) struct ClientAcceptor {
     pub(crate) mode: Mode,
     /// The fingerprint that proofs have to cover.
     pub(crate) fingerprint: [u8; 32],
+}
+
+/// Who has authenticated.
+pub(crate) enum Accepted {
+    Client(Session),
+    /// An operator has no session, and so gets in when clients have used up their limit.
+    Operator {
+        token_line: usize,
+    },
 }
 
 /// Why a handshake failed.
@@ -127,13 +139,13 @@ impl From<io::Error> for Refusal {
 }
 
 impl ClientAcceptor {
-    /// Authenticates a connection within the time limit and opens its session.
+    /// Authenticates a connection within the time limit and opens a client's session.
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
         peer: SocketAddr,
         place: &mut Place,
-    ) -> Result<(Transport, Session), Refusal> {
+    ) -> Result<(Transport, Accepted), Refusal> {
         let socket = Socket::new(stream)?;
         let mut transport = match self.credentials.tls() {
             None => Transport::Plain(socket),
@@ -146,10 +158,10 @@ impl ClientAcceptor {
         transport.socket().renew_allowance();
         let authenticated = place.wait(self.authenticate(&mut transport.stream(), peer)).await??;
         transport.socket().lift_allowance();
-        let Some(session) = authenticated else { return Err(Refusal::Proof(transport)) };
+        let Some(accepted) = authenticated else { return Err(Refusal::Proof(transport)) };
         transport.socket().watch_host()?;
         self.shared.outcomes.count(Outcome::HandshakeAccepted);
-        Ok((transport, session))
+        Ok((transport, accepted))
     }
 
     /// Returns `None` if the proof is wrong.
@@ -157,7 +169,7 @@ impl ClientAcceptor {
         &self,
         stream: &mut S,
         peer: SocketAddr,
-    ) -> Result<Option<Session>, Refusal>
+    ) -> Result<Option<Accepted>, Refusal>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
@@ -170,8 +182,11 @@ impl ClientAcceptor {
         stream.read_exact(&mut proof).await?;
         let message = proof_message(&hello, &self.fingerprint);
         let Some(login) = self.credentials.tokens().find(&message, &proof) else {
-            stream.write_all(&[VERDICT_REFUSED]).await?;
-            return Ok(None);
+            let Some(token_line) = self.find_operator(&hello, &proof) else {
+                stream.write_all(&[VERDICT_REFUSED]).await?;
+                return Ok(None);
+            };
+            return welcome(stream, Accepted::Operator { token_line }).await;
         };
         // At the limit the connection closes without a verdict: a refusal would mean a wrong token.
         if let Err(refusal) = session.open(peer, login) {
@@ -182,9 +197,12 @@ impl ClientAcceptor {
             self.lost.note_refusal(application.clone(), self.shared.now());
             return Err(application.map_or(Refusal::TooMany, Refusal::Application));
         }
-        stream.write_all(&[VERDICT_ACCEPTED]).await?;
-        stream.flush().await?;
-        Ok(Some(session))
+        welcome(stream, Accepted::Client(session)).await
+    }
+
+    fn find_operator(&self, hello: &Hello, proof: &[u8; PROOF_SIZE_BYTES]) -> Option<usize> {
+        let tokens = self.operator_tokens.as_ref()?;
+        tokens.find(&proof_message(hello, &operator_fingerprint(&self.fingerprint)), proof)
     }
 
     /// Counts a failed handshake.
@@ -204,6 +222,15 @@ impl ClientAcceptor {
         };
         self.shared.outcomes.refuse(outcome, Some(peer), refusal);
     }
+}
+
+async fn welcome(
+    stream: &mut (impl AsyncWrite + Unpin),
+    accepted: Accepted,
+) -> Result<Option<Accepted>, Refusal> {
+    stream.write_all(&[VERDICT_ACCEPTED]).await?;
+    stream.flush().await?;
+    Ok(Some(accepted))
 }
 
 fn random() -> io::Result<[u64; 2]> {

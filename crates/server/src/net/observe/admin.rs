@@ -1,9 +1,10 @@
-//! The admin socket.
+//! The admin socket. `remote.rs` brings the same requests from the client port.
 
 mod changes;
+mod operator;
+pub(crate) mod remote;
 mod requests;
 
-use super::status::Status;
 use crate::admin::place;
 use crate::config::Settings;
 use crate::limits::{ACCEPT_PAUSE, ADMIN_CONNECTION_COUNT_MAX, ADMIN_SOCKET_CHECK_PAUSE};
@@ -11,6 +12,7 @@ use crate::net::shared::Shared;
 use crate::net::transport::credentials::CredentialStatus;
 use crate::os::admin_socket::{self, Listener};
 use crate::os::system::check_writable;
+use operator::{Operator, Origin};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -95,12 +97,13 @@ impl Admin {
                 }
             };
             match accepted {
-                Ok((stream, _)) => {
+                Ok((mut stream, _)) => {
                     let (shared, credentials) = (Arc::clone(&shared), Arc::clone(&credentials));
                     connections.spawn(async move {
-                        let status = || Status::read(&shared, &credentials).to_string();
+                        let (uid, pid) = admin_socket::peer(&stream);
+                        let operator = Operator::new(&mut stream, Origin::Local { uid, pid });
                         // If the answer is not read in time, the rest is dropped.
-                        let _ = requests::answer(stream, &shared, status).await;
+                        let _ = requests::answer(operator, &shared, &credentials).await;
                     });
                 }
                 Err(error) => {

@@ -3,7 +3,6 @@
 use crate::net::shared::Shared;
 use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
 use ticketing_engine::requests::expiries::{Expiry, ExpiryReport};
-use tracing::field::display;
 use tracing::info;
 
 /// Logs what is new. The log escapes texts, and puts them in quotes.

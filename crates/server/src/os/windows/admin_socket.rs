@@ -11,8 +11,8 @@ pub(crate) use tokio::net::{TcpListener as Listener, TcpStream as Stream};
 /// Why there can be no admin socket.
 pub(crate) const REFUSAL: Option<&str> = Some(
     "on Windows the server has no admin socket, which the commands `status`, `locks` and `release` \
-     need; do without it and look at the live page (TICKETING_HTTP_LISTEN), or run the server on \
-     Linux",
+     need without --url; use that flag, look at the live page (TICKETING_HTTP_LISTEN), or run the \
+     server on Linux",
 );
 
 pub(crate) fn check_path(_: &Path) -> io::Result<()> {

@@ -29,7 +29,7 @@ impl Rig {
         let socket = home.path().join("admin");
         let log = File::create(home.path().join("log")).expect("the directory is ours");
         let arguments = [&["--admin-socket", socket.to_str().expect("text")], more].concat();
-        Self { server: Server::start_logging(&arguments, log), home }
+        Self { server: Server::start_service(&arguments, log), home }
     }
 
     fn socket(&self) -> PathBuf {

@@ -22,6 +22,7 @@ mod log;
 mod memory;
 mod misplaced_url;
 mod old_directories;
+mod operators;
 mod output;
 mod reload;
 mod restart;

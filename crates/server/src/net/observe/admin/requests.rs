@@ -1,17 +1,17 @@
-//! Requests of operators. Each connection to the admin socket carries one line, such as
+//! Requests of operators. Each connection carries one line, such as
 //! `keys order-`. The answer has a line of JSON for each key or waiter, and then `end` or a reason
 //! why nothing was done, which never begins with a key. An empty line says that the server is still
 //! looking. Without a request, the answer is the status.
 
 use super::changes;
+use super::operator::Operator;
 use crate::admin::lock_lines::{HolderLine, KeyLine, WaiterLine};
 use crate::limits::{
-    ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_REQUEST_SIZE_BYTES_MAX, ADMIN_REQUEST_TIME_MAX,
-    ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, ADMIN_WRITE_TIME_MAX,
+    ADMIN_POLL_PAUSE, ADMIN_RELEASE_TIME_MAX, ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE,
 };
+use crate::net::observe::status::Status;
 use crate::net::shared::Shared;
-use crate::os::admin_socket::{self, Stream};
-use serde::Serialize;
+use crate::net::transport::credentials::CredentialStatus;
 use std::io;
 use std::time::Duration;
 use ticketing_engine::cluster::log::old_leases::is_of_clients;
@@ -19,9 +19,7 @@ use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::{Holder, KeyState, QueuePlace, Waiter};
 use ticketing_raft_log::Role;
 use ticketing_wire_codec::Token;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::{sleep, timeout};
-use tracing::info;
 
 #[derive(Debug, PartialEq, Eq)]
 enum Request<'a> {
@@ -49,6 +47,7 @@ impl<'a> Request<'a> {
             ["drain", "begin"] => Some(Self::Drain(true)),
             ["drain", "cancel"] => Some(Self::Drain(false)),
             ["drain", "progress"] => Some(Self::DrainProgress),
+            ["status"] => Some(Self::Status),
             ["step-down"] => Some(Self::StepDown),
             ["keys", prefix] => Some(Self::Keys(prefix)),
             ["queue", key] => Some(Self::Queue(key)),
@@ -62,59 +61,39 @@ impl<'a> Request<'a> {
 
 /// Reads one request and answers it.
 pub(super) async fn answer(
-    mut stream: Stream,
+    mut operator: Operator<'_>,
     shared: &Shared,
-    status: impl FnOnce() -> String,
+    credentials: &CredentialStatus,
 ) -> io::Result<()> {
-    let line = read_line(&mut stream).await?;
+    let line = operator.read_request().await?;
     let end = match Request::parse(&line) {
-        Some(Request::Status) => return write(&mut stream, status().as_bytes()).await,
+        Some(Request::Status) => {
+            return operator.write(Status::read(shared, credentials).to_string().as_bytes()).await;
+        }
+        Some(Request::Drain(_) | Request::DrainProgress | Request::StepDown)
+            if !operator.is_local() =>
+        {
+            Err("this request needs the admin socket; run it on the server's machine".into())
+        }
         Some(Request::Keys(_) | Request::Queue(_)) if !knows_locks(shared) => {
             Err("this node has not joined the cluster yet, so it does not know who holds which \
                  locks; ask another one"
                 .into())
         }
-        Some(Request::Keys(prefix)) => send_keys(&mut stream, shared, prefix).await.map(Ok)?,
-        Some(Request::Queue(key)) => send_queue(&mut stream, shared, key).await.map(Ok)?,
-        Some(Request::Release(key, token)) => release(&stream, shared, key, token).await,
+        Some(Request::Keys(prefix)) => send_keys(&mut operator, shared, prefix).await.map(Ok)?,
+        Some(Request::Queue(key)) => send_queue(&mut operator, shared, key).await.map(Ok)?,
+        Some(Request::Release(key, token)) => release(&mut operator, shared, key, token).await,
         Some(Request::Drain(is_on)) => changes::set_draining(shared, is_on),
         Some(Request::DrainProgress) => {
-            send(&mut stream, &[changes::drain_progress(shared)]).await.map(Ok)?
+            operator.send(&[changes::drain_progress(shared)]).await.map(Ok)?
         }
         Some(Request::StepDown) => match changes::step_down(shared).await {
-            Ok(leader) => send(&mut stream, &[leader]).await.map(Ok)?,
+            Ok(leader) => operator.send(&[leader]).await.map(Ok)?,
             Err(reason) => Err(reason),
         },
         None => Err("the server does not know this request; use a program of its version".into()),
     };
-    write(&mut stream, format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
-}
-
-/// Programs of earlier versions send nothing, and do not close their side either.
-async fn read_line(stream: &mut Stream) -> io::Result<String> {
-    let mut line = Vec::new();
-    let mut reader = BufReader::new(stream.take(ADMIN_REQUEST_SIZE_BYTES_MAX));
-    if let Ok(result) = timeout(ADMIN_REQUEST_TIME_MAX, reader.read_until(b'\n', &mut line)).await {
-        result?;
-    }
-    String::from_utf8(line).map_err(io::Error::other)
-}
-
-async fn write(stream: &mut Stream, bytes: &[u8]) -> io::Result<()> {
-    timeout(ADMIN_WRITE_TIME_MAX, stream.write_all(bytes)).await?
-}
-
-/// Sends these lines.
-async fn send(stream: &mut Stream, lines: &[impl Serialize]) -> io::Result<()> {
-    let mut text = Vec::new();
-    for line in lines {
-        serde_json::to_writer(&mut text, line)?;
-        text.push(b'\n');
-    }
-    if lines.is_empty() {
-        text.push(b'\n');
-    }
-    write(stream, &text).await
+    operator.write(format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
 }
 
 /// Without a majority, a member still knows what was recorded before.
@@ -124,7 +103,7 @@ fn knows_locks(shared: &Shared) -> bool {
     log.is_none_or(|log| log.is_some_and(|log| log.role != Role::Learner))
 }
 
-async fn send_keys(stream: &mut Stream, shared: &Shared, prefix: &str) -> io::Result<()> {
+async fn send_keys(operator: &mut Operator<'_>, shared: &Shared, prefix: &str) -> io::Result<()> {
     let _places = shared.places.read().await;
     let mut place = Some(0);
     while let Some(from) = place {
@@ -137,19 +116,19 @@ async fn send_keys(stream: &mut Stream, shared: &Shared, prefix: &str) -> io::Re
             };
             table.visit_keys(prefix.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
-        send(stream, &lines).await?;
+        operator.send(&lines).await?;
         sleep(ADMIN_TURN_PAUSE).await;
     }
     Ok(())
 }
 
-async fn send_queue(stream: &mut Stream, shared: &Shared, key: &str) -> io::Result<()> {
+async fn send_queue(operator: &mut Operator<'_>, shared: &Shared, key: &str) -> io::Result<()> {
     let first = shared.read_locks(|table, clients, now| {
         table.key_state(key.as_bytes(), now).map(|state| key_line(&state, clients))
     });
     // Waiters that have come since then would lack the line of their key.
     let Some(first) = first else { return Ok(()) };
-    send(stream, &[first]).await?;
+    operator.send(&[first]).await?;
     let _places = shared.places.read().await;
     let mut place = Some(QueuePlace::default());
     while let Some(from) = place {
@@ -158,7 +137,7 @@ async fn send_queue(stream: &mut Stream, shared: &Shared, key: &str) -> io::Resu
             let visit = |waiter: Waiter| lines.push(waiter_line(&waiter, clients));
             table.visit_waiters(key.as_bytes(), from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
         });
-        send(stream, &lines).await?;
+        operator.send(&lines).await?;
         sleep(ADMIN_TURN_PAUSE).await;
     }
     Ok(())
@@ -190,7 +169,12 @@ fn milliseconds(time: Duration) -> u64 {
 }
 
 /// Ends a grant and waits until the key is free or has its next holder.
-async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> Result<(), String> {
+async fn release(
+    operator: &mut Operator<'_>,
+    shared: &Shared,
+    key: &str,
+    token: Token,
+) -> Result<(), String> {
     let is_single = shared.cluster(|engine, _| engine.is_single()) != Some(false);
     let waiting_for = shared.cluster(|engine, now| engine.status(now).waiting_for()).flatten();
     match waiting_for {
@@ -211,19 +195,7 @@ async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> R
              `ticketing-server locks {key}` shows who holds it now"
         ));
     };
-    let client = holder.address.map(tracing::field::display);
-    let (application, name) = (holder.application(), holder.name.as_deref());
-    let (uid, pid) = admin_socket::peer(stream);
-    info!(
-        key,
-        token = number,
-        client,
-        application,
-        uid,
-        pid,
-        name,
-        "an operator has released a lock"
-    );
+    operator.log_release(key, number, &holder);
     let is_held = || {
         shared.read_locks(|table, _, now| {
             let holder = table.key_state(key.as_bytes(), now).and_then(|state| state.holder);
@@ -246,8 +218,10 @@ async fn release(stream: &Stream, shared: &Shared, key: &str, token: Token) -> R
 
 #[cfg(test)]
 mod tests {
+    use super::super::operator::Origin;
     use super::*;
     use crate::clock::Clock;
+    use crate::limits::ADMIN_WRITE_TIME_MAX;
     use crate::net::shared::engines::Engines;
     use ticketing_engine::requests::{Engine, EngineSettings, Persisted};
     use ticketing_lock_core::TableLimits;
@@ -266,9 +240,10 @@ mod tests {
             active_from: clock.now(),
         });
         let shared = Shared::new(Engines::Single(Box::new(engine)), clock);
-        let (mut stream, _operator) = Stream::pair().expect("a pair of sockets");
+        let mut sink = tokio::io::empty();
+        let mut operator = Operator::new(&mut sink, Origin::Local { uid: None, pid: None });
         let _no_reading = shared.places.write().await;
-        let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut stream, &shared, "k")).await;
+        let sent = timeout(ADMIN_WRITE_TIME_MAX, send_queue(&mut operator, &shared, "k")).await;
         assert!(matches!(sent, Ok(Ok(()))));
     }
 

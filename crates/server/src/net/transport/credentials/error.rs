@@ -17,6 +17,9 @@ pub enum CredentialError {
     /// A token or its file.
     #[error(transparent)]
     Token(#[from] TokenError),
+    /// A token of operators is also one of clients.
+    #[error("{0}")]
+    SharedToken(String),
 }
 
 /// The rights file cannot be used.

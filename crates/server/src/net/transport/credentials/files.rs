@@ -3,6 +3,7 @@
 
 use super::client_tokens::ClientTokens;
 use super::made::{Facts, Made, ReadFile};
+use super::operator_tokens::OperatorTokens;
 use super::overlap::Overlap;
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
@@ -82,6 +83,13 @@ impl Files {
     /// Compares the sources of these tokens, now and after each check.
     pub(super) fn compare(&mut self, tokens: ClientTokens) {
         self.overlap = Some(Overlap::new(tokens));
+    }
+
+    /// Compares these with the tokens of clients too, after each check.
+    pub(super) fn compare_operators(&mut self, tokens: OperatorTokens) {
+        if let Some(overlap) = &mut self.overlap {
+            overlap.add_operators(tokens);
+        }
     }
 
     pub(crate) fn client_tokens(&self) -> Option<ClientTokens> {

@@ -8,6 +8,7 @@ pub(crate) mod comparison;
 mod error;
 mod files;
 mod made;
+mod operator_tokens;
 mod overlap;
 mod reload;
 mod rights_file;
@@ -26,8 +27,11 @@ pub(crate) use certificate::Certificate;
 pub use error::{CredentialError, RightsError, TlsError};
 pub(crate) use files::Files;
 pub(crate) use made::{Facts, Made, ReadFile};
+pub(crate) use operator_tokens::OperatorTokens;
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
-pub(crate) use sources::{applications, client_tls, client_tokens, combine, peer_tls, peer_tokens};
+pub(crate) use sources::{
+    applications, client_tls, client_tokens, combine, operator_tokens, peer_tls, peer_tokens,
+};
 pub(crate) use usage::Usage;
 
 /// For the connections of clients.

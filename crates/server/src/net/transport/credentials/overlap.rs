@@ -1,7 +1,9 @@
 //! Tokens that are both in the settings and in the rights file. If one is deleted from the rights
-//! file alone, it is not locked out, but may use every key.
+//! file alone, it is not locked out, but may use every key. Also those that both operators and
+//! clients have.
 
 use super::client_tokens::{ClientTokens, Unlimited};
+use super::operator_tokens::OperatorTokens;
 use std::collections::BTreeMap;
 use std::mem;
 use ticketing_engine::requests::logins::TokenId;
@@ -9,6 +11,7 @@ use ticketing_engine::requests::logins::TokenId;
 /// Warns of such tokens.
 pub(super) struct Overlap {
     tokens: ClientTokens,
+    operators: Option<OperatorTokens>,
     /// The application that each token had last. A token is forgotten when it is not accepted.
     applications: BTreeMap<TokenId, String>,
     warnings: Vec<String>,
@@ -16,9 +19,14 @@ pub(super) struct Overlap {
 
 impl Overlap {
     pub(super) fn new(tokens: ClientTokens) -> Self {
-        let mut overlap = Self { tokens, applications: BTreeMap::new(), warnings: Vec::new() };
+        let mut overlap =
+            Self { tokens, operators: None, applications: BTreeMap::new(), warnings: Vec::new() };
         overlap.update();
         overlap
+    }
+
+    pub(super) fn add_operators(&mut self, tokens: OperatorTokens) {
+        self.operators = Some(tokens);
     }
 
     pub(super) const fn tokens(&self) -> &ClientTokens {
@@ -63,6 +71,7 @@ impl Overlap {
                  not, and delete its other lines"
             ));
         }
+        self.warnings.extend(self.operators.iter().flat_map(OperatorTokens::conflicts));
         self.warnings.iter().filter(|warning| !before.contains(warning)).cloned().collect()
     }
 }

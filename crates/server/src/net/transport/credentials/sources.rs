@@ -2,6 +2,7 @@
 
 use super::applications::Applications;
 use super::client_tokens::ClientTokens;
+use super::operator_tokens::OperatorTokens;
 use super::rights_file::RightsFile;
 use super::{
     ClientCredentials, CredentialError, Current, Facts, Files, Made, PeerCredentials, ReadFile,
@@ -49,13 +50,31 @@ pub(crate) fn client_tokens(
         (Some(token), _) => {
             Ok(Current::new(TokenSet::from_value("TICKETING_TOKEN", token.reveal())?))
         }
-        (None, Some(path)) => files.open("TICKETING_TOKEN_FILE", &[path], |files| {
-            let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
-            let (warnings, facts) = (value.warnings().to_vec(), Facts::Tokens(value.count()));
-            Ok(Made { warnings, ..Made::new(value, facts) })
-        }),
+        (None, Some(path)) => files.open("TICKETING_TOKEN_FILE", &[path], token_set),
         (None, None) => Ok(Current::new(TokenSet::none())),
     }
+}
+
+/// Must follow [`combine`]. Without that, it only checks the file, and accepts no operator.
+pub(crate) fn operator_tokens(
+    settings: &Settings,
+    files: &mut Files,
+) -> Result<Option<OperatorTokens>, CredentialError> {
+    let Some(path) = &settings.operator_token_file else { return Ok(None) };
+    let listed = files.open("TICKETING_OPERATOR_TOKEN_FILE", &[path], token_set)?;
+    let Some(clients) = files.client_tokens() else { return Ok(None) };
+    let tokens = OperatorTokens::new(listed, clients);
+    if let Some(conflict) = tokens.conflicts().next() {
+        return Err(CredentialError::SharedToken(conflict));
+    }
+    files.compare_operators(tokens.clone());
+    Ok(Some(tokens))
+}
+
+fn token_set(files: &[ReadFile]) -> Result<Made<TokenSet>, CredentialError> {
+    let value = TokenSet::from_content(&files[0].path, lines(&files[0])?)?;
+    let (warnings, facts) = (value.warnings().to_vec(), Facts::Tokens(value.count()));
+    Ok(Made { warnings, ..Made::new(value, facts) })
 }
 
 pub(crate) fn applications(

@@ -11,6 +11,7 @@ mod locks;
 mod lost_majority;
 mod missing;
 mod old_directories;
+mod operators;
 mod peer_port;
 mod reload;
 mod rig;

@@ -1,0 +1,78 @@
+//! For the commands of `ticketing-server`: connections that prove an operator's token. They share
+//! the URL, TLS and the handshake with brokers, and leave all that follows to the caller.
+
+use crate::builder::BrokerBuilder;
+use crate::client_name::Name;
+use crate::connect::{ConnectError, Target, Transport, connect};
+use crate::dial::Resolver;
+use crate::error::Error;
+use crate::pool::Pool;
+use ticketing_auth::operator_fingerprint;
+use ticketing_wire_codec::ReplyRules;
+use ticketing_wire_codec::limits::SLOT_MAX;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+const NO_TOKEN: &str = "--url needs an operator's token; name its file with --operator-token-file";
+const NO_TLS: &str = "--url needs TLS beyond loopback, because whoever reads a list of locks can \
+                      release them; use ticketings://, or run the command on the server's machine";
+const REFUSED: &str = "the server refused the operator's token; give --operator-token-file a token \
+                       from the server's TICKETING_OPERATOR_TOKEN_FILE, not a client's, and for a \
+                       cluster check the fingerprint";
+
+/// A connection, with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Unpin {}
+impl<T: AsyncRead + AsyncWrite + Unpin> Stream for T {}
+
+/// A single server, or one node of a cluster.
+#[derive(Clone)]
+pub struct Endpoint(Target);
+
+impl Endpoint {
+    /// Returns one for each address of these settings.
+    ///
+    /// # Errors
+    /// If a setting is invalid, there is no token, or a connection would not be private.
+    pub fn all(builder: &BrokerBuilder) -> Result<Vec<Self>, Error> {
+        if !builder.has_token() {
+            return Err(Error::invalid(NO_TOKEN));
+        }
+        let (mut targets, rules) = builder.targets()?;
+        if rules == ReplyRules::Single {
+            targets.truncate(1);
+        }
+        for Target { address, tls, identity, .. } in &mut targets {
+            if tls.is_none() && !address.is_loopback() {
+                return Err(Error::invalid(NO_TLS));
+            }
+            identity.fingerprint = operator_fingerprint(&identity.fingerprint);
+        }
+        Ok(targets.into_iter().map(Self).collect())
+    }
+
+    /// The address as `host:port`.
+    pub fn address(&self) -> String {
+        self.0.address.to_string()
+    }
+
+    /// What this process calls itself, unless its name is turned off.
+    pub fn client_name(&self) -> Option<&str> {
+        self.0.client_name.as_ref().map(Name::as_str)
+    }
+
+    /// Connects and authenticates, once.
+    ///
+    /// # Errors
+    /// The reason and the remedy.
+    pub async fn connect(&self) -> Result<Box<dyn Stream>, String> {
+        // The handshake reports its progress and the node's slot to a pool.
+        let pool = Pool::new(vec![self.address(); usize::from(SLOT_MAX) + 1]);
+        match connect(&self.0, &mut Resolver::new(), &pool, 0).await {
+            #[cfg(test)]
+            Ok((Transport::Memory(stream), _)) => Ok(Box::new(stream)),
+            Ok((Transport::Plain(stream), _)) => Ok(Box::new(stream)),
+            Ok((Transport::Tls(stream), _)) => Ok(stream),
+            Err(ConnectError::Failed(reason)) => Err(reason),
+            Err(ConnectError::Refused) => Err(REFUSED.into()),
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Finds the admin socket of a server on this machine.
+
+use crate::admin::place::{self, SERVICE_SOCKET};
+use crate::commands::output::print_warnings;
+use crate::config::Settings;
+use crate::os::admin_socket::{self, BlockingStream};
+use std::env;
+use std::io::{self, Write};
+use std::net::Shutdown;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use ticketing_auth::{bare, is_url, visible_path};
+
+/// Time limit for each part of the answer.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The admin socket of a server.
+#[derive(Clone)]
+pub(crate) enum AdminSocket {
+    /// The path that a setting names.
+    Named(PathBuf),
+    /// This user's default path. The server may start after the command, so each request looks for
+    /// the socket and checks its directory.
+    Default(PathBuf),
+}
+
+impl AdminSocket {
+    /// The socket of the server with these settings. Warns if the user may mean another server.
+    ///
+    /// # Errors
+    /// If the settings name none.
+    pub(crate) fn of(settings: &Settings) -> Result<Self, String> {
+        if let Some(refusal) = admin_socket::REFUSAL {
+            return Err(refusal.into());
+        }
+        if let Some(path) = &settings.admin_socket {
+            return Ok(Self::Named(path.clone()));
+        }
+        let Some(path) = place::default_path(settings) else {
+            return Err("TICKETING_ADMIN_SOCKET: not set; use the path that is set for the \
+                        server, or the server's TICKETING_LISTEN"
+                .into());
+        };
+        warn_of_other_url(settings);
+        Ok(Self::Default(path))
+    }
+
+    fn path(&self) -> PathBuf {
+        match self {
+            Self::Named(path) => path.clone(),
+            Self::Default(own) => place::find(own.clone(), Path::new(SERVICE_SOCKET)),
+        }
+    }
+
+    /// Sends a request, which is a line or nothing, and returns the answer.
+    ///
+    /// # Errors
+    /// If no server listens on the socket, or if another user could have made it.
+    pub(crate) fn ask(&self, request: &str) -> io::Result<BlockingStream> {
+        let path = self.path();
+        if matches!(self, Self::Default(own) if *own == path) {
+            place::check(&path)?;
+        }
+        let mut stream = admin_socket::connect(&path)?;
+        stream.set_read_timeout(Some(ANSWER_TIME_MAX))?;
+        stream.write_all(request.as_bytes())?;
+        // Tells the server that nothing follows. It may have answered and closed already.
+        let _ = stream.shutdown(Shutdown::Write);
+        Ok(stream)
+    }
+
+    /// Adds what to do about an error of [`Self::ask`].
+    pub(crate) fn explain(&self, error: &io::Error) -> String {
+        let path = visible_path(&self.path());
+        if error.kind() == io::ErrorKind::WouldBlock {
+            return format!(
+                "TICKETING_ADMIN_SOCKET: {path}: the server does not answer; its log says whether \
+                 it waits for a disk"
+            );
+        }
+        format!(
+            "TICKETING_ADMIN_SOCKET: {path}: {error}; check that the server runs, and use its user \
+             and its settings for this command: TICKETING_LISTEN and TMPDIR, or \
+             TICKETING_ADMIN_SOCKET if it has one"
+        )
+    }
+}
+
+/// Says which server is asked, if no setting names one and `TICKETING_URL` names another.
+fn warn_of_other_url(settings: &Settings) {
+    let mut arguments = env::args_os().take_while(|argument| argument != "--");
+    let is_named = env::var_os("TICKETING_LISTEN").is_some()
+        || arguments.any(|it| {
+            matches!(it.to_string_lossy().split('=').next(), Some("--listen" | "--env-file"))
+        });
+    let url = env::var("TICKETING_URL").unwrap_or_default();
+    let Some(address) = settings.listen.first() else { return };
+    if !is_named && is_url(&url) && !has_default_address(&url, address.port()) {
+        print_warnings(&[format!(
+            "asking the server at {address}, not that of TICKETING_URL; name another with --listen \
+             IP:PORT, with --url, or with the --admin-socket that `ticketing-server dev` prints"
+        )]);
+    }
+}
+
+/// Whether one host of a URL is this machine's loopback address with the default port.
+fn has_default_address(url: &str, default_port: u16) -> bool {
+    let rest = bare(url).split_once("://").map_or("", |(_, rest)| rest);
+    let authority = rest.split(['/', '?']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default().split(',').any(|address| {
+        let (host, port) = address.split_once(':').unzip();
+        let host = host.unwrap_or(address);
+        (host == "127.0.0.1" || host.eq_ignore_ascii_case("localhost"))
+            && port.is_none_or(|port| port.parse() == Ok(default_port))
+    })
+}

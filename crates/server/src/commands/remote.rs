@@ -1,0 +1,49 @@
+//! Sends an operator's request to a client port. Protocol, "Operators".
+
+use std::io::{self, Read};
+use std::time::Duration;
+use ticketing_client::operator::{Endpoint, Stream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+
+/// Time limit for the request and for each part of the answer, which may wait for other operators.
+const STEP_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// An answer that is read like a file.
+pub(crate) struct Answer {
+    stream: Box<dyn Stream>,
+    runtime: Runtime,
+}
+
+/// Connects, and sends a line with the name of this process, and then the request.
+///
+/// # Errors
+/// Each says what to do.
+pub(crate) fn ask(endpoint: &Endpoint, request: &str) -> io::Result<Answer> {
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let mut stream = runtime.block_on(endpoint.connect()).map_err(io::Error::other)?;
+    let name = endpoint.client_name().unwrap_or_default().replace('\n', " ");
+    runtime.block_on(step(async {
+        stream.write_all(format!("{name}\n{request}").as_bytes()).await?;
+        stream.flush().await
+    }))?;
+    Ok(Answer { stream, runtime })
+}
+
+impl Read for Answer {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.runtime.block_on(step(self.stream.read(buffer)))
+    }
+}
+
+async fn step<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+    let result = timeout(STEP_TIME_MAX, work).await.unwrap_or_else(|late| Err(late.into()));
+    result.map_err(|error| {
+        io::Error::other(format!(
+            "no complete answer: {}; try again, because the server may be stopping, or busy with \
+             other operators",
+            error.kind()
+        ))
+    })
+}

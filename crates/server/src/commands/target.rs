@@ -1,0 +1,54 @@
+//! Which server `status`, `locks` and `release` ask: the one on this machine, or those of `--url`.
+
+use crate::commands::admin_client::AdminClient;
+use crate::commands::nodes::Nodes;
+use crate::commands::output::print_warnings;
+use crate::config::Settings;
+use std::error::Error;
+use ticketing_auth::TokenSet;
+use ticketing_client::Broker;
+use ticketing_client::operator::Endpoint;
+
+#[derive(clap::Args, Default)]
+pub(crate) struct UrlFlag {
+    /// Ask the server or cluster of this URL over its client port, from any machine. It needs an
+    /// operator's token: that of --operator-token-file, or else that of the URL.
+    #[arg(long, value_name = "URL")]
+    url: Option<String>,
+}
+
+pub(crate) enum Target {
+    One(AdminClient),
+    Cluster(Nodes),
+}
+
+impl UrlFlag {
+    /// # Errors
+    /// If the URL, a file that it needs, or the settings cannot be used.
+    pub(crate) fn target(&self, settings: &Settings) -> Result<Target, Box<dyn Error>> {
+        let Some(url) = &self.url else { return Ok(Target::One(AdminClient::local(settings)?)) };
+        let mut builder = Broker::builder().url_flag(url)?;
+        if let Some(path) = &settings.operator_token_file {
+            let tokens = TokenSet::from_file(path)?;
+            print_warnings(tokens.warnings());
+            builder = builder.token_set(tokens);
+        }
+        Ok(match <[Endpoint; 1]>::try_from(Endpoint::all(&builder)?) {
+            Ok([single]) => Target::One(AdminClient::Remote(single)),
+            Err(several) => Target::Cluster(Nodes::new(several)),
+        })
+    }
+}
+
+impl Target {
+    /// The server that knows most about the locks at present.
+    ///
+    /// # Errors
+    /// If no node of a cluster answers.
+    pub(crate) fn choose(&self) -> Result<AdminClient, String> {
+        match self {
+            Self::One(server) => Ok(server.clone()),
+            Self::Cluster(nodes) => nodes.choose(),
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Answers the operators that have authenticated on the client port. They have limits of their own,
+//! so they take no place from clients or from the admin socket.
+
+use super::operator::{Operator, Origin};
+use super::requests;
+use crate::limits::{LINGER_TIME_MAX, OPERATOR_ANSWER_TIME_MAX, OPERATOR_CONNECTION_COUNT_MAX};
+use crate::net::shared::Shared;
+use crate::net::transport::credentials::CredentialStatus;
+use crate::net::transport::linger;
+use crate::net::transport::stream::Transport;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tracing::debug;
+
+/// The queue of the operators that wait for an answer.
+#[derive(Clone)]
+pub(crate) struct Operators(mpsc::Sender<(Transport, Origin)>);
+
+impl Operators {
+    /// Closes the connection if too many wait.
+    pub(crate) fn add(&self, transport: Transport, address: SocketAddr, token_line: usize) {
+        if self.0.try_send((transport, Origin::Remote { address, token_line })).is_err() {
+            debug!(peer = %address, "connection closed: too many operators at once");
+        }
+    }
+}
+
+/// Returns the queue, and the task that answers it. Dropping the task closes all its connections.
+pub(crate) fn start(
+    shared: Arc<Shared>,
+    credentials: Arc<CredentialStatus>,
+) -> (Operators, impl Future<Output = ()>) {
+    let (queue, mut waiting) = mpsc::channel(OPERATOR_CONNECTION_COUNT_MAX);
+    let answering = async move {
+        let mut answers = JoinSet::new();
+        while let Some((transport, origin)) = waiting.recv().await {
+            answers.spawn(answer(transport, origin, Arc::clone(&shared), Arc::clone(&credentials)));
+            if answers.len() >= OPERATOR_CONNECTION_COUNT_MAX {
+                answers.join_next().await;
+            }
+        }
+    };
+    (Operators(queue), answering)
+}
+
+async fn answer(
+    mut transport: Transport,
+    origin: Origin,
+    shared: Arc<Shared>,
+    credentials: Arc<CredentialStatus>,
+) {
+    let operator = Operator::new(transport.stream().get_mut(), origin);
+    let answer = requests::answer(operator, &shared, &credentials);
+    if let Ok(Ok(())) = timeout(OPERATOR_ANSWER_TIME_MAX, answer).await {
+        let _ = timeout(LINGER_TIME_MAX, linger::close(transport.stream())).await;
+    }
+}

@@ -1,0 +1,45 @@
+//! The tokens with which operators inspect and free locks over the client port.
+
+use super::Current;
+use super::client_tokens::ClientTokens;
+use std::sync::Arc;
+use ticketing_auth::{PROOF_SIZE_BYTES, TokenSet};
+
+/// The tokens of `TICKETING_OPERATOR_TOKEN_FILE`. One that clients have too does not count. Either
+/// file may change at any time, so they are compared at each use.
+#[derive(Clone)]
+pub(crate) struct OperatorTokens {
+    listed: Arc<Current<TokenSet>>,
+    clients: ClientTokens,
+}
+
+impl OperatorTokens {
+    pub(super) const fn new(listed: Arc<Current<TokenSet>>, clients: ClientTokens) -> Self {
+        Self { listed, clients }
+    }
+
+    /// The line of the token that made this proof, if it is accepted.
+    pub(crate) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<usize> {
+        let listed = self.listed.get();
+        let proved = listed.find(message, proof)?.id();
+        let line = listed.lines()[listed.ids().iter().position(|forms| forms.contains(&proved))?];
+        (!self.lines_of_clients(&listed).contains(&line)).then_some(line)
+    }
+
+    /// A message for each token that clients have too.
+    pub(super) fn conflicts(&self) -> impl Iterator<Item = String> {
+        self.lines_of_clients(&self.listed.get()).into_iter().map(|line| {
+            format!(
+                "TICKETING_OPERATOR_TOKEN_FILE:{line}: clients have this token too, so it cannot \
+                 be an operator's; replace it in this file, for example with `openssl rand -hex 32`"
+            )
+        })
+    }
+
+    fn lines_of_clients(&self, listed: &TokenSet) -> Vec<usize> {
+        let accepted = self.clients.accepted();
+        let tokens = listed.lines().iter().zip(listed.ids());
+        let shared = tokens.filter(|(_, forms)| forms.iter().any(|form| accepted(form).is_some()));
+        shared.map(|(line, _)| *line).collect()
+    }
+}

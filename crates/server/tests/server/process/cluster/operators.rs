@@ -1,0 +1,64 @@
+//! `status`, `locks` and `release` with the URL of a cluster.
+
+use super::rig::{Cluster, NODE_COUNT};
+use crate::process::locks::address;
+use crate::process::operators::{OPERATOR, file, path};
+use crate::process::rig::run;
+use crate::support::{eventually, id, renewal};
+use serde_json::Value;
+use ticketing_wire_codec::Reply;
+
+#[test]
+fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
+    let (mut cluster, tokens) = (Cluster::new(), file(OPERATOR));
+    let more = [("TICKETING_OPERATOR_TOKEN_FILE", path(&tokens)), ("TICKETING_LONG_HOLDS", "true")];
+    (0..NODE_COUNT).for_each(|slot| drop(cluster.start(slot, &more)));
+    let hosts: Vec<_> = cluster.identity.slots.iter().map(|it| it.clients.to_string()).collect();
+    let fingerprint = base16ct::lower::encode_string(&cluster.identity.fingerprint);
+    let url = format!("ticketing://{OPERATOR}@{}?fingerprint={fingerprint}", hosts.join(","));
+    let ask = |arguments: &[&str]| run(&[arguments, &["--url", &url]].concat(), &[]);
+    let json = |arguments: &[&str]| -> Value {
+        let ended = ask(&[arguments, &["--json"]].concat());
+        serde_json::from_str(&ended.output).expect(&ended.errors)
+    };
+    let holder = |key| {
+        let line = json(&["locks", key]);
+        ["name", "client"].map(|it| line["holder"][it].as_str().unwrap_or("-").to_owned())
+    };
+    let table = ask(&["status", "--wait-healthy"]).output;
+    assert_eq!(
+        [" leader ", " follower "].map(|role| table.matches(role).count()),
+        [1, 2],
+        "{table}"
+    );
+
+    let (old, client) = cluster.leader();
+    let mut before = client.named("job");
+    let (held, renewed) = (before.take(2, "long", 250), Reply::ReleasedSet { request_id: id(3) });
+    eventually("the nodes agree on their version", || {
+        before.send(&renewal(3, held, "long"));
+        before.receive() == renewed
+    });
+    let (plain, first) = (before.take(4, "plain", 250).get().to_string(), address(&before));
+    assert_eq!(holder("plain"), ["job", &first]);
+    let follower = run(&["locks", "--wide"], &cluster.settings((old + 1) % NODE_COUNT));
+    assert!(follower.errors.contains("ask the leader"), "{}", follower.errors);
+
+    drop(cluster.take(old));
+    let (new, client) = cluster.leader();
+    let mut after = client.named("job");
+    after.send(&renewal(3, held, "long"));
+    assert_eq!(after.receive(), renewed);
+    assert_eq!([holder("long"), holder("plain")], [["job", &address(&after)], ["-", &first]]);
+    let status = json(&["status"]);
+    assert_eq!([&status["ready"], &status["healthy"]], [true, false]);
+    assert!(status["nodes"][old]["error"].is_string() && status["nodes"][new]["role"] == "leader");
+    assert_eq!(ask(&["release", "plain", "--token", &plain]).output, "plain released\n");
+    after.take(4, "short", 1);
+    cluster.wait_for_log(new, &["a lock has expired", r#"key="short""#, r#"name="job""#]);
+    assert!(!cluster.log(NODE_COUNT - old - new).contains("a lock has expired"));
+
+    drop(cluster.take(new));
+    assert!(!ask(&["status"]).status.success());
+    assert_eq!(holder("long"), ["-", &first], "the last node still has the locks");
+}
