@@ -99,7 +99,7 @@ module Ticketing
       def check_key(key)
         raise InvalidInputError, "a key is a #{key.class}: give a String" unless key.is_a?(String)
 
-        text = utf8(key)
+        text = Text.transcoded(key)
         size_max = Limits::KEY_SIZE_BYTES_MAX
         return text.b.freeze if text&.valid_encoding? && !text.match?(/[ \n\r]/) &&
                                 text.bytesize.between?(Limits::KEY_SIZE_BYTES_MIN, size_max)
@@ -148,15 +148,6 @@ module Ticketing
 
       def real?(value)
         value.is_a?(Numeric) && value.real?
-      end
-
-      def utf8(key)
-        return key if key.encoding == Encoding::UTF_8
-        return key.dup.force_encoding(Encoding::UTF_8) if key.encoding == Encoding::BINARY
-
-        key.encode(Encoding::UTF_8)
-      rescue EncodingError
-        nil
       end
 
       def check_wait(wait)

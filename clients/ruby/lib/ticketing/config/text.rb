@@ -50,6 +50,16 @@ module Ticketing
       text.dup.force_encoding(Encoding::UTF_8).chars
     end
 
+    # @return [String, nil] a program's String as UTF-8, which may be invalid. nil if it cannot be converted
+    def transcoded(text)
+      return text if text.encoding == Encoding::UTF_8
+      return text.dup.force_encoding(Encoding::UTF_8) if text.encoding == Encoding::BINARY
+
+      text.encode(Encoding::UTF_8)
+    rescue EncodingError
+      nil
+    end
+
     # @return [String, nil] nil unless the bytes are UTF-8 without a zero
     def utf8(bytes)
       text = bytes.dup.force_encoding(Encoding::UTF_8)
