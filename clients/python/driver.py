@@ -93,7 +93,7 @@ def write(text: str) -> None:
 
 
 def text(digits: str) -> str:
-    """Decode a key. Bytes that are not UTF-8 cannot be passed as a str."""
+    """Decode a key or a name. Bytes that are not UTF-8 cannot be passed as a str."""
     try:
         return bytes.fromhex("" if digits == "-" else digits).decode()
     except UnicodeDecodeError as error:
@@ -150,6 +150,8 @@ def settings(options: Options) -> dict[str, Any]:
     }
     if "token" in options:
         given["token"] = bytes.fromhex(options["token"].replace("-", ""))
+    if "name" in options:
+        given["client_name"] = text(options["name"])
     if "pending" in options:
         given["pending_limit"] = int(options["pending"])
     if options.get("events") == "yes":

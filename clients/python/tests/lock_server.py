@@ -74,7 +74,7 @@ class LockServer:
     def _handle(self, request: Request, peer: asyncio.StreamWriter, withdrawal: bytes) -> None:
         (key,) = request.keys
         request_id = request.request_id
-        if request.is_hint:
+        if request.is_hint or request.is_client_name:
             peer.write(reply_frame("E", request_id, 1))
         elif request.op == "A":
             token = next(self._numbers)

@@ -135,10 +135,12 @@ class Server:
 
 @contextlib.contextmanager
 def serve(context: ssl.SSLContext | None = None) -> Iterator[Server]:
-    """Run a server for a test."""
+    """Run a server for a test. Meanwhile, new brokers send no name unless they are given one."""
     server = Server(context)
     try:
-        yield server
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("TICKETING_CLIENT_NAME", "off")
+            yield server
     finally:
         server.close()
 

@@ -50,6 +50,11 @@ class Request:
         """Whether this says when the next acquire was first sent."""
         return self.op == "R" and self.keys[0].startswith(b" ")
 
+    @property
+    def is_client_name(self) -> bool:
+        """Whether this names the client."""
+        return self.op == "R" and self.keys[0].startswith(b"\n")
+
     def withdraws(self, acquire: Request, nonce: bytes) -> bool:
         """Whether this withdraws an acquire of the connection with this nonce."""
         expected = ("R", acquire.request_id, (withdrawal_key(nonce),))
@@ -134,6 +139,7 @@ def settings(addresses: Any = "127.0.0.1:5225", **changes: Any) -> Settings:
         "server_hostname": None,
         "pending_limit": 1024,
         "listener": None,
+        "client_name": lambda: b"",
     }
     return Settings.check(addresses, **{**defaults, **changes})
 

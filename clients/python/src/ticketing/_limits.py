@@ -34,6 +34,11 @@ HOLD_SECONDS_MAX: Final = 30 * 86_400
 #: Renewals of a long hold in the time of one lease.
 RENEWALS_PER_LEASE: Final = 3
 
+#: Longest name of a client, in bytes of UTF-8.
+CLIENT_NAME_SIZE_BYTES_MAX: Final = 96
+#: Longest host in the default name, so that the process id always fits.
+CLIENT_NAME_HOST_SIZE_BYTES_MAX: Final = 64
+
 #: The port of an address that has none.
 PORT_DEFAULT: Final = 5225
 CA_FILE_SIZE_BYTES_MAX: Final = 4 << 20

@@ -139,6 +139,11 @@ def position_hint_frame(request_id: int, first: int, now: int) -> bytes:
     return _HINT.pack(RELEASE, _HINT.size - _HEAD_SIZE_BYTES, request_id, first, b" ", now)
 
 
+def client_name_frame(request_id: int, name: bytes) -> bytes:
+    """Encode a checked name. Protocol, "Name the client"."""
+    return release_frame(request_id, 1, (b"\n" + name,))
+
+
 def hello_slot(hello: bytes) -> int | None:
     """Return the slot in a checked hello, or None for a single server."""
     return None if hello[11] == NO_SLOT else hello[11]

@@ -142,6 +142,7 @@ class Broker(BaseBroker):
             server_hostname=target.server_name,
             pending_limit=self._settings.pending_limit,
             listener=self._settings.listener,
+            client_name=self._settings.client_name,
         )
         self._start()
 

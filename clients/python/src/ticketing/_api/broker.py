@@ -6,9 +6,10 @@ import os
 import ssl as _ssl
 import warnings
 from collections.abc import Mapping, Sequence
-from typing import ClassVar, NoReturn, TypeVar
+from typing import Any, ClassVar, NoReturn, TypeVar
 
 from .. import _limits as limits
+from .._config.client_name import CLIENT_NAME, check_client_name, choose_client_name
 from .._config.environment import read_environment
 from .._config.settings import Domain, Settings
 from .._config.target import Target
@@ -33,6 +34,7 @@ class BaseBroker:
         server_hostname: str | None = None,
         pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
         listener: Listener | None = None,
+        client_name: str | None = None,
         release_queue_limit: int | None = None,
     ) -> None:
         """Check the settings and connect in the background.
@@ -50,6 +52,8 @@ class BaseBroker:
                 the host of the address.
             pending_limit: number of acquires that may be pending: 1 to 16,384.
             listener: gets the events of connections, acquires and releases.
+            client_name: the name that operators see for this client: 1 to 96 bytes, or "off" to
+                send none. The default is TICKETING_CLIENT_NAME, or else host/pid/program.
             release_queue_limit: deprecated, and without effect: releases have no limit.
 
         Raises:
@@ -71,6 +75,7 @@ class BaseBroker:
             server_hostname=server_hostname,
             pending_limit=pending_limit,
             listener=listener,
+            client_name=choose_client_name(client_name),
         )
         self._start()
 
@@ -86,6 +91,7 @@ class BaseBroker:
         ssl: _ssl.SSLContext | None = None,
         pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
         listener: Listener | None = None,
+        client_name: str | None = None,
     ) -> B:
         """Create a broker for a URL, and connect in the background.
 
@@ -96,12 +102,13 @@ class BaseBroker:
             ssl: replaces the system's authorities, for a URL with TLS and without ca.
             pending_limit: number of acquires that may be pending: 1 to 16,384.
             listener: gets the events of connections, acquires and releases.
+            client_name: the name that operators see, as for the constructor.
 
         Raises:
             InvalidInputError: the URL or a file is invalid, or an argument contradicts the URL.
 
         """
-        return cls._of(parse_url(url).beside(token, ssl), pending_limit, listener)
+        return cls._of(parse_url(url).beside(token, ssl), pending_limit, listener, client_name)
 
     @classmethod
     def from_env(
@@ -110,22 +117,28 @@ class BaseBroker:
         *,
         pending_limit: int = limits.PENDING_LIMIT_DEFAULT,
         listener: Listener | None = None,
+        client_name: str | None = None,
     ) -> B:
         """Create a broker for TICKETING_URL or the other variables of the command line.
 
         Without any of them, the address is 127.0.0.1:5225.
 
         Args:
-            environment: the variables. The default is os.environ.
+            environment: the variables. The default is os.environ, whose TICKETING_CLIENT_NAME also
+                applies if the mapping has none.
             pending_limit: number of acquires that may be pending: 1 to 16,384.
             listener: gets the events of connections, acquires and releases.
+            client_name: the name that operators see, as for the constructor.
 
         Raises:
             InvalidInputError: a variable or a file is invalid, or variables contradict each other.
 
         """
         target = read_environment(os.environ if environment is None else environment)
-        broker = cls._of(target, pending_limit, listener)
+        if client_name is None and environment is not None and CLIENT_NAME in environment:
+            client_name = environment[CLIENT_NAME]
+            check_client_name(client_name, CLIENT_NAME)  # So that an error names the variable.
+        broker = cls._of(target, pending_limit, listener, client_name)
         broker._made_from_env(target)
         return broker
 
@@ -133,8 +146,16 @@ class BaseBroker:
         """The fixture ticketing_server replaces this, to learn of the brokers of a test."""
 
     @classmethod
-    def _of(cls: type[B], target: Target, pending_limit: int, listener: Listener | None) -> B:
+    def _of(
+        cls: type[B],
+        target: Target,
+        pending_limit: int,
+        listener: Listener | None,
+        client_name: str | None,
+    ) -> B:
         target.check()
+        # The constructor of a subclass that was written for an earlier release lacks this argument.
+        named: dict[str, Any] = {} if client_name is None else {"client_name": client_name}
         return cls(
             [str(address) for address in target.addresses],
             fingerprint=target.fingerprint,
@@ -143,6 +164,7 @@ class BaseBroker:
             server_hostname=target.server_name,
             pending_limit=pending_limit,
             listener=listener,
+            **named,
         )
 
     def _start(self) -> None:

@@ -21,7 +21,7 @@ _TOKEN_FILE: Final = "TICKETING_TOKEN_FILE"
 _TLS: Final = "TICKETING_TLS"
 _CA: Final = "TICKETING_TLS_CA"
 _SERVER_NAME: Final = "TICKETING_TLS_SERVER_NAME"
-#: All that a broker reads.
+#: All that say how to reach the servers.
 VARIABLES: Final = (URL, _ADDRESSES, _FINGERPRINT, _TOKEN, _TOKEN_FILE, _TLS, _CA, _SERVER_NAME)
 
 _MODES: Final[tuple[Tls, ...]] = ("off", "system", "insecure")

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from .. import _limits as limits
 from .._errors import InvalidInputError
 from .._listener import Listener
+from .client_name import ClientName
 from .tls import lenient, trusting
 
 
@@ -55,6 +56,7 @@ class Settings:
     server_hostname: str | None
     pending_limit: int
     listener: Listener | None
+    client_name: ClientName
 
     @property
     def voters(self) -> int:
@@ -76,6 +78,7 @@ class Settings:
         server_hostname: str | None,
         pending_limit: int,
         listener: Listener | None,
+        client_name: ClientName,
     ) -> Settings:
         """Check the arguments of a broker."""
         listed = _listed(addresses)
@@ -109,6 +112,7 @@ class Settings:
             server_hostname,
             pending_limit,
             listener,
+            client_name,
         )
 
 

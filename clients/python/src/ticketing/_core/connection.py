@@ -277,7 +277,7 @@ class Connection:
     def doubt(self, now: float) -> None:
         """Ask for a sign of life if requests are unanswered, because another node says it leads."""
         session = self.session
-        if session is not None and session.outstanding and session.may_be_suspected:
+        if session is not None and session.awaits_answer and session.may_be_suspected:
             self._liveness.suspect(now)
             self._prober.ask(now)
 
@@ -303,8 +303,8 @@ class Connection:
         if epoch != self.epoch or session is None:
             return b""
         if self._handshake_output:
-            proof, self._handshake_output = self._handshake_output, b""
-            return proof
+            data, self._handshake_output = self._handshake_output, b""
+            return data
         if session.outstanding >= OUTSTANDING_MAX:
             self.close_if_silent(now - self._timers.timing.answer_grace, now)
             return b""
@@ -357,6 +357,9 @@ class Connection:
             self._outbox.add_writable(self)
         if not session.accepted:
             return False
+        if name := self._settings.client_name():
+            self._handshake_output += session.client_name(name)
+            self._outbox.add_writable(self)
         self.phase = Phase.USABLE
         self.failure = ""
         self._opened_at = now

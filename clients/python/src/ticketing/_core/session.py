@@ -40,7 +40,7 @@ class Session(Generic[T]):
         self._voters = identity.voters
         self._input = b""
         #: The opcode, the owner and the time of sending of each unanswered request, by its id.
-        #: A position hint has no owner, because its answer is ignored.
+        #: A position hint and the client's name have no owner, because their answers are ignored.
         self._outstanding: dict[int, tuple[int, T | None, Moment]] = {}
         #: The latest time of sending of an answered request. Not all answers count.
         self._proven: Moment = (0.0, 0.0)
@@ -69,6 +69,11 @@ class Session(Generic[T]):
     def outstanding(self) -> int:
         """Number of unanswered requests."""
         return len(self._outstanding)
+
+    @property
+    def awaits_answer(self) -> bool:
+        """Whether a request is unanswered, apart from those whose answers are ignored."""
+        return any(owner is not None for _, owner, _ in self._outstanding.values())
 
     @property
     def awaits_first_byte(self) -> bool:
@@ -123,6 +128,12 @@ class Session(Generic[T]):
         self._outstanding[request_id] = (wire.RELEASE, None, self.moment)
         return wire.position_hint_frame(request_id, first, now)
 
+    def client_name(self, name: bytes) -> bytes:
+        """Register the client's name and return its frame."""
+        self.last_id = request_id = self.last_id + 1
+        self._outstanding[request_id] = (wire.RELEASE, None, self.moment)
+        return wire.client_name_frame(request_id, name)
+
     def withdraw(self, owner: T, request_id: int) -> bytes:
         """Register the withdrawal of an acquire of this session and return its frame."""
         return self.release(owner, request_id, (self.withdrawal_key,))
@@ -162,7 +173,7 @@ class Session(Generic[T]):
                 wire.check_answer(op, value, kind)
             del self._outstanding[request_id]
             if owner is None:
-                continue  # The answer to a hint can overtake a grant, so it proves nothing.
+                continue  # Such an answer can overtake a grant, so it proves nothing.
             if sent[0] > self._proven[0] and op in wire.PROOFS:
                 self._proven = sent
             yield owner, op, value, self._proven if self.keeps_order else sent
