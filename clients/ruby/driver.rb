@@ -147,6 +147,14 @@ class Driver
       hold_max: options["hold_max"]&.then { |seconds| Integer(seconds, 10) } }
   end
 
+  def fingerprint(options)
+    case options.fetch("mode")
+    when "single" then options["fingerprint"]
+    when "cluster" then options.fetch("fingerprint", "")
+    else raise BadCommand
+    end
+  end
+
   def granted(tag, ticket)
     @tickets[tag] = ticket
     "granted token=#{ticket.token} remaining_ms=#{(ticket.remaining * 1000).floor}"
@@ -158,12 +166,9 @@ class Driver
     settings = { server_name: options["server_name"], tls: tls(options.fetch("tls", "off")) }
     settings[:token] = bytes(options["token"]) if options["token"]
     settings[:pending_limit] = Integer(options["pending"], 10) if options["pending"]
+    settings[:client_name] = text(options["name"]) if options["name"]
     settings[:listener] = @counters[tag] = Counter.new if options["events"] == "yes"
-    case options.fetch("mode")
-    when "single" then settings[:fingerprint] = options["fingerprint"]
-    when "cluster" then settings[:fingerprint] = options.fetch("fingerprint", "")
-    else raise BadCommand
-    end
+    settings[:fingerprint] = fingerprint(options)
     @brokers[tag] = Ticketing.open(addresses(options), **settings)
     "ok"
   end

@@ -6,6 +6,9 @@ require "support"
 require "timeout"
 require "tmpdir"
 
+# The scripts expect no name, unless their test gives one.
+ENV["TICKETING_CLIENT_NAME"] = "off"
+
 # A test server on a real socket. Each test accepts connections and sends replies itself.
 class Script
   # The default timing with a short back-off.

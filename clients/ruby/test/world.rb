@@ -25,7 +25,7 @@ class World
 
   def self.settings(addresses = "127.0.0.1:5225", **changes)
     defaults = { fingerprint: nil, token: nil, tls: false, server_name: nil, pending_limit: 1024,
-                 listener: nil }
+                 listener: nil, client_name: "off" }
     Ticketing::Settings.new(addresses, **defaults, **changes)
   end
 

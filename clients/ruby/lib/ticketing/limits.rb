@@ -33,6 +33,11 @@ module Ticketing
     # Renewals of a long hold in the time of one lease.
     RENEWALS_PER_LEASE = 3
 
+    # Longest name of a client, in bytes of UTF-8.
+    CLIENT_NAME_SIZE_BYTES_MAX = 96
+    # Longest host in the default name, so that the process id always fits.
+    CLIENT_NAME_HOST_SIZE_BYTES_MAX = 64
+
     # The port of an address that has none.
     PORT_DEFAULT = 5225
     CA_FILE_SIZE_BYTES_MAX = 4 << 20

@@ -119,6 +119,11 @@ module Ticketing
       release_frame(request_id, first, [[" ", now].pack("aQ>")])
     end
 
+    # @return [String] the frame with the bytes of a valid name. "Name the client"
+    def client_name_frame(request_id, name)
+      release_frame(request_id, 1, ["\n".b << name])
+    end
+
     # The key of the release that withdraws an acquire, given the nonce of the acquire's connection.
     # The token of that release is the acquire's request id.
     def withdrawal_key(nonce)

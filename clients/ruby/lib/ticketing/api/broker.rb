@@ -34,20 +34,30 @@ module Ticketing
     #   without `ca`
     # @raise [InvalidInputError] the URL or a file is invalid, or an argument contradicts the URL
     def self.from_url(url, token: nil, tls: nil, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil,
-                      &block)
+                      client_name: nil, &block)
       target = Url.parse(url).beside(token, tls)
-      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
+      open_target(target, client_name, pending_limit: pending_limit, listener: listener, &block)
     end
 
     # Like {.open}, with the settings of TICKETING_URL or the other variables of the command line. Without
     # any of them, the address is 127.0.0.1:5225.
     #
-    # @param environment [ENV, Hash{String => String}]
+    # @param environment [ENV, Hash{String => String}] if a Hash has no TICKETING_CLIENT_NAME, that of ENV
+    #   applies
     # @raise [InvalidInputError] a variable or a file is invalid, or variables contradict each other
-    def self.from_env(environment = ENV, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, &block)
+    def self.from_env(environment = ENV, pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil,
+                      client_name: nil, &block)
       target = Environment.read(environment)
-      self.open(target.addresses, **target.settings, pending_limit: pending_limit, listener: listener, &block)
+      client_name = ClientName.variable(environment) if client_name.nil? && !ENV.equal?(environment)
+      open_target(target, client_name, pending_limit: pending_limit, listener: listener, &block)
     end
+
+    # The constructor of a subclass that was written for an earlier release does not take client_name.
+    def self.open_target(target, client_name, **settings, &block)
+      settings[:client_name] = client_name unless client_name.nil?
+      self.open(target.addresses, **target.settings, **settings, &block)
+    end
+    private_class_method :open_target
 
     # Checks the settings and starts to connect in the background.
     #
@@ -65,18 +75,20 @@ module Ticketing
     # @param pending_limit [Integer] how many acquires may be pending, 1-16,384. Interrupted ones do
     #   not count, unless the server is too old to withdraw them
     # @param listener [Listener, nil] gets the events of connections, calls and releases
+    # @param client_name [String, nil] the name that operators see for this client: 1-96 bytes, or "off" to
+    #   send none. The default is TICKETING_CLIENT_NAME, or else host/pid/program
     # @param release_queue_limit [Integer, nil] deprecated, and without effect: releases have no limit
     # @raise [InvalidInputError] a setting is invalid
     def initialize(addresses, fingerprint: nil, token: nil, tls: false, server_name: nil,
-                   pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, release_queue_limit: nil,
-                   timing: TIMING)
+                   pending_limit: Limits::PENDING_LIMIT_DEFAULT, listener: nil, client_name: nil,
+                   release_queue_limit: nil, timing: TIMING)
       if release_queue_limit
         warn "ticketing: release_queue_limit: is deprecated, because releases have no limit; remove it",
              category: :deprecated
       end
       @settings = Settings.new(
         addresses, fingerprint: fingerprint, token: token, tls: tls, server_name: server_name,
-                   pending_limit: pending_limit, listener: listener
+                   pending_limit: pending_limit, listener: listener, client_name: client_name
       )
       @backends = BackendPerProcess.new { ThreadBackend.new(@settings, timing) }
     end

@@ -36,7 +36,8 @@ module Ticketing
 
     attr_reader :addresses, :domain, :token, :tls, :server_name, :pending_limit, :listener
 
-    def initialize(addresses, fingerprint:, token:, tls:, server_name:, pending_limit:, listener:)
+    def initialize(addresses, fingerprint:, token:, tls:, server_name:, pending_limit:, listener:,
+                   client_name: nil)
       @token = Settings.check_token(token)
       refuse_urls(Array(addresses))
       @addresses = Array(addresses).map { |text| address(text) }
@@ -46,7 +47,13 @@ module Ticketing
       @server_name = check_server_name(server_name)
       @pending_limit = check_pending_limit(pending_limit)
       @listener = listener
+      @client_name = ClientName.choose(client_name)
       freeze
+    end
+
+    # @return [String, nil] the bytes of the name in the present process, or nil if the name is off
+    def client_name
+      @client_name.call
     end
 
     # The number of slots, 0 in single mode.

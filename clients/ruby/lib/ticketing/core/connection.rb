@@ -154,7 +154,7 @@ module Ticketing
 
     # Asks for a sign of life if requests are unanswered, because another node says that it leads.
     def doubt(now)
-      return unless usable? && @session.outstanding.positive? && @session.may_be_suspected?
+      return unless usable? && @session.awaits_answer? && @session.may_be_suspected?
 
       @liveness.suspect(now)
       @prober.challenge(now)
@@ -212,9 +212,12 @@ module Ticketing
     end
 
     def take_handshake_output
-      proof = @handshake_output
-      @handshake_output = ""
-      proof
+      @handshake_output.tap { @handshake_output = "" }
+    end
+
+    def add_handshake_output(bytes)
+      @handshake_output += bytes
+      @outbox.write(self)
     end
 
     # Returns whether the handshake is complete.
@@ -224,12 +227,10 @@ module Ticketing
         @had_hello = true
         @owner.claim(self, session.slot)
       end
-      unless proof.empty?
-        @handshake_output = proof
-        @outbox.write(self)
-      end
+      add_handshake_output(proof) unless proof.empty?
       return false unless session.accepted?
 
+      @settings.client_name&.then { |name| add_handshake_output(session.client_name(name)) }
       @phase = :usable
       @prober = Prober.new(self, @timers, @timing)
       @liveness = LivenessCheck.new(self, @timers, @timing)

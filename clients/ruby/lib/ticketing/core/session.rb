@@ -4,9 +4,9 @@ module Ticketing
   # A connection without its I/O: the handshake, then requests and their replies.
   # @api private
   class Session
-    # Stands for a hint among the requests. Its answer can overtake a grant, so it is ignored.
-    HINT = Request.new(nil, nil).tap { |hint| hint.op = Wire::RELEASE }.tap(&:discard).freeze
-    private_constant :HINT
+    # Stands for a hint or the client's name. Its answer can overtake a grant, so it is ignored.
+    IGNORED = Request.new(nil, nil).tap { |request| request.op = Wire::RELEASE }.tap(&:discard).freeze
+    private_constant :IGNORED
 
     # The server's nonce for this connection, and the latest request id.
     attr_reader :nonce, :last_id
@@ -33,7 +33,7 @@ module Ticketing
       @is_older = false # The last withdrawal or probe was answered with NOT_HELD.
       @confirms_withdrawals = true
       @keeps_order = false # A server that has confirmed a withdrawal does.
-      @lease_start = HINT # The latest request that has an answer of Wire::ORDERED.
+      @lease_start = IGNORED # The latest request that has an answer of Wire::ORDERED.
     end
 
     # Whether the handshake is complete and requests may be sent.
@@ -57,6 +57,11 @@ module Ticketing
 
     def outstanding
       @outstanding.size
+    end
+
+    # Whether a request is unanswered, apart from those whose answers are ignored.
+    def awaits_answer?
+      @outstanding.any? { |_, request| !IGNORED.equal?(request) }
     end
 
     # Whether so many requests are unanswered that the next one must wait.
@@ -93,8 +98,14 @@ module Ticketing
 
     # Returns the frame of a hint about the next acquire.
     def hint(first, now)
-      @outstanding[@last_id += 1] = HINT
+      @outstanding[@last_id += 1] = IGNORED
       Wire.hint_frame(@last_id, first, now)
+    end
+
+    # Returns the frame of the client's name.
+    def client_name(name)
+      @outstanding[@last_id += 1] = IGNORED
+      Wire.client_name_frame(@last_id, name)
     end
 
     # Decodes bytes, which may be split anywhere. Yields replies with their requests, nil for unsolicited
@@ -106,7 +117,7 @@ module Ticketing
       while (reply = Wire.decode_reply(data, offset, @voters))
         offset += reply.frame_size
         request = request_of(reply)
-        yield request, reply unless HINT.equal?(request)
+        yield request, reply unless IGNORED.equal?(request)
       end
       @input = data.byteslice(offset, data.bytesize - offset)
     end

@@ -1,0 +1,82 @@
+# frozen_string_literal: true
+
+require "socket"
+
+module Ticketing
+  # The name under which operators see a broker. BEHAVIOUR.md, "Client name".
+  # @api private
+  module ClientName
+    VARIABLE = "TICKETING_CLIENT_NAME"
+
+    class << self
+      # Takes the name from the option, or else from the variable, or else uses the default.
+      # @param option [String, nil]
+      # @return [Proc] returns the bytes for a new connection, or nil if the name is off. It is a Proc because
+      #   the default has the process id, which changes in a fork
+      def choose(option)
+        given = option.nil? ? variable(ENV) : option
+        return default if given.nil?
+
+        name = check(given, "client_name")
+        -> { name }
+      end
+
+      # @param environment [ENV, Hash{String => String}]
+      # @return [String, nil] the variable, checked but not cleaned, so that it can be passed as the option
+      def variable(environment)
+        environment[VARIABLE]&.b&.tap { |bytes| check(bytes, VARIABLE) }
+      end
+
+      private
+
+      # @return [String, nil] the bytes of the name, or nil for "off"
+      def check(value, source)
+        refuse("#{source} is a #{value.class}, not a String") unless value.is_a?(String)
+        text = Text.transcoded(value)
+        refuse("#{source} is not valid Unicode") unless text&.valid_encoding?
+        if text.include?("://")
+          refuse("#{source} looks like a URL, which may have a token, and names are logged")
+        end
+
+        name = Text.cleaned(text).freeze
+        size = name.bytesize
+        refuse("#{source} has #{size} bytes") unless size.between?(1, Limits::CLIENT_NAME_SIZE_BYTES_MAX)
+        name unless name.casecmp?("off")
+      end
+
+      def refuse(problem)
+        raise InvalidInputError, "#{problem}; give a name of 1 to #{Limits::CLIENT_NAME_SIZE_BYTES_MAX} " \
+                                 'bytes of UTF-8, or "off" to send no name'
+      end
+
+      # @return [Proc]
+      def default
+        host = cut(part { Socket.gethostname }, Limits::CLIENT_NAME_HOST_SIZE_BYTES_MAX)
+        program = part { File.basename(program_path) }
+        -> { cut("#{host}/#{Process.pid}/#{program}", Limits::CLIENT_NAME_SIZE_BYTES_MAX).b }
+      end
+
+      # `bundle exec` puts the script that it loads into $PROGRAM_NAME. Other programs put a title there,
+      # which may have their arguments, so it counts only if it names a file.
+      # @return [String] the script, or the interpreter if there is none
+      def program_path
+        path = $PROGRAM_NAME
+        path = Process.argv0 unless File.file?(path)
+        %w[-e -].include?(path) ? RUBY_ENGINE : path.to_s
+      end
+
+      # @return [String] the block's value as valid UTF-8, or "-" if the system has none
+      def part
+        text = yield.dup.force_encoding(Encoding::UTF_8).scrub("?")
+        text.empty? ? "-" : text
+      rescue SystemCallError
+        "-"
+      end
+
+      # @return [String] the text, cut between two characters
+      def cut(text, size_bytes)
+        text.byteslice(0, size_bytes).scrub("")
+      end
+    end
+  end
+end

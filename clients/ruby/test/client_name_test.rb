@@ -1,0 +1,163 @@
+# frozen_string_literal: true
+
+require "minitest/mock"
+require "rbconfig"
+require "scripted"
+require "world"
+
+# The name that a broker sends first on every connection.
+class ClientNameTest < Minitest::Test
+  VARIABLE = "TICKETING_CLIENT_NAME"
+  URL = "ticketing://localhost"
+  NAME = Server::Request.new("R", 1, ["\nshöp".b], 0, 0, 1).freeze
+  RUBY = [RbConfig.ruby, "-I", File.expand_path("../lib", __dir__), "-rticketing"].freeze
+  PRINT_PROGRAM = 'puts Ticketing::ClientName.choose(nil).call.split("/", 3).last'
+  CONSTRUCTORS = [[:open, "localhost"], [:from_url, URL], [:from_env], [:from_env, {}]].freeze
+  MORE_CASES = [
+    { "id" => "not Unicode", "value" => "shop\xFF", "expect" => "invalid" },
+    { "id" => "cleaned once", "value" => "\"'off'\"", "expect" => "ok", "name" => "'off'" }
+  ].freeze
+
+  def setup
+    @saved = ENV.delete(VARIABLE)
+  end
+
+  def teardown
+    ENV[VARIABLE] = @saved
+  end
+
+  def test_vectors
+    (Server.vectors("inputs/client-names") + MORE_CASES).each do |one|
+      value = one["value"]
+      ENV.delete(VARIABLE)
+      CONSTRUCTORS.each { |call| assert_case(one, "client_name") { name_of(call, client_name: value) } }
+      assert_case(one, VARIABLE) { name_of([:from_env, { VARIABLE => value }]) }
+      ENV[VARIABLE] = value
+      CONSTRUCTORS.each { |call| assert_case(one, VARIABLE) { name_of(call) } }
+    end
+  end
+
+  def test_the_option_wins
+    ["other", "off", ""].each do |variable|
+      ENV[VARIABLE] = variable
+      CONSTRUCTORS.each { |call| assert_equal "shop", name_of(call, client_name: "shop") }
+      assert_equal "shop", name_of([:from_env, { VARIABLE => variable }], client_name: "shop")
+      assert_equal "shop", name_of([:from_env, { VARIABLE => "shop" }])
+    end
+  end
+
+  def test_other_encodings_are_converted_and_other_types_refused
+    CONSTRUCTORS.each do |call|
+      assert_equal "shöp".b, name_of(call, client_name: "shöp".encode("UTF-16LE"))
+      assert_raises(Ticketing::InvalidInputError) { name_of(call, client_name: false) }
+    end
+  end
+
+  def test_a_subclass_need_not_know_the_option
+    older = Class.new(Ticketing::Broker) { def self.new(_addresses, **settings) = settings }
+    ENV[VARIABLE] = "shop"
+    [older.from_url(URL), older.from_env].each { |settings| refute_includes settings, :client_name }
+  end
+
+  def test_the_default
+    assert_equal "web-1/42/shop.rb", default_name("web-1", "/srv/shop.rb")
+    assert_equal "#{"€" * 21}/42/#{"ö" * 14}".b, default_name("€".b * 30, "ö" * 30)
+    assert_equal "#{"h" * 64}/42/#{"p" * 28}", default_name("h" * 70, "p" * 70)
+    assert_equal "a?/42/b?", default_name("a\xFF", "b\xFF")
+    assert_equal "-/42/-", default_name(-> { raise Errno::EPERM }, "")
+  end
+
+  def test_the_program_is_the_script_and_never_a_title
+    Dir.mktmpdir do |directory|
+      script = File.join(directory, "job.rb")
+      File.write(script, "#{PRINT_PROGRAM}; $0 = [$0, *ARGV].join(' '); #{PRINT_PROGRAM}")
+      assert_equal "job.rb\njob.rb\n", IO.popen([*RUBY, script, "a/secret"], &:read)
+      like_bundler = "#{PRINT_PROGRAM}; load($0 = ARGV.shift)"
+      assert_equal "ruby\njob.rb\nruby\n", IO.popen([*RUBY, "-e", like_bundler, script, "a/secret"], &:read)
+    end
+  end
+
+  def test_the_name_comes_first_on_every_connection
+    world = World.new(World.settings(client_name: "shöp"))
+    connection = world.connections[0]
+    world.release
+    2.times do
+      name, release = world.up(connection).sent.map(&:last)
+      assert_equal [NAME, 2, ["k"]], [name, release.request_id, release.keys]
+      world.cut(connection)
+      world.pass(0.5)
+    end
+  end
+
+  def test_the_answer_is_ignored
+    [["E", 1], ["E", 4], ["N", 0], ["I", 0], ["M", 2]].each do |op, value|
+      world = named_cluster
+      leader = world.connections[1]
+      world.reply(leader, "L", 0, 1)
+      world.reply(leader, op, 1, value)
+      call = world.acquire("k")
+      connection, request = world.one
+      assert_same leader, connection
+      world.reply(leader, "A", request.request_id, 7)
+      assert_equal 7, call.outcome.token
+    end
+  end
+
+  def test_nothing_waits_for_the_answer
+    world = named_cluster
+    world.reply(world.connections[1], "L", 0, 1)
+    world.pass(60)
+    assert_empty world.disconnects
+    world.engine.close(world.now)
+    assert_predicate world.engine, :closed?
+  end
+
+  def test_a_fork_sends_its_own_process_id
+    server = Script.new
+    code = "broker = Ticketing.open(ARGV.shift); gets; print Process.wait(fork { broker.ready(20); gets })"
+    IO.popen([*RUBY, "-e", code, server.address], "r+") do |parent|
+      assert_equal [parent.pid] * 2, process_ids(server)
+      parent.puts
+      in_child = process_ids(server)
+      parent.close_write
+      assert_equal [Integer(parent.read)] * 2, in_child
+    end
+  ensure
+    server.close
+  end
+
+  private
+
+  # Calls a constructor without connecting.
+  def name_of(call, **options)
+    broker = Ticketing::ThreadBackend.stub(:new, nil) { Ticketing.public_send(*call, **options) }
+    broker.instance_variable_get(:@settings).client_name
+  end
+
+  def assert_case(one, source, &name)
+    return assert_equal(one["name"].b, yield, one["id"]) if one["expect"] == "ok"
+    return assert_nil(yield, one["id"]) if one["expect"] == "off"
+
+    message = assert_raises(Ticketing::InvalidInputError, one["id"], &name).message
+    assert_match(/\A#{source} .*"off"/, message)
+    refute_includes message.b, one["value"].b unless one["value"].empty?
+  end
+
+  def default_name(host, script)
+    name = Socket.stub(:gethostname, host) do
+      Ticketing::ClientName.stub(:program_path, script) { Ticketing::ClientName.choose(nil) }
+    end
+    Process.stub(:pid, 42) { name.call }
+  end
+
+  def named_cluster
+    addresses = (1..3).map { |port| "127.0.0.1:#{port}" }
+    world = World.new(World.settings(addresses, fingerprint: World::FINGERPRINT, client_name: "shöp")).up
+    assert_equal world.connections.product([NAME]), world.sent
+    world
+  end
+
+  def process_ids(server)
+    Array.new(2) { Integer(server.accept.next.keys[0].split("/")[1]) }
+  end
+end
