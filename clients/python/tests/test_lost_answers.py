@@ -55,7 +55,9 @@ class Proxy:
 
 
 @pytest.fixture
-def proxy(ticketing_server: DevServer) -> Iterator[Proxy]:
+def proxy(ticketing_server: DevServer, monkeypatch: pytest.MonkeyPatch) -> Iterator[Proxy]:
+    # The proxy looks only at the first answer of each read, which could be the one to the name.
+    monkeypatch.setenv("TICKETING_CLIENT_NAME", "off")
     with socket.create_server(("127.0.0.1", 0)) as listener:
         started = Proxy(ticketing_server, listener)
         thread = threading.Thread(target=started.serve)
