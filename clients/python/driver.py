@@ -27,6 +27,7 @@ KNOWN = {
         "token",
         "tls",
         "server_name",
+        "name",
         "pending",
         "events",
     },

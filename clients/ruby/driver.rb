@@ -9,7 +9,7 @@ require_relative "lib/ticketing"
 class Driver
   BadCommand = Class.new(StandardError)
   KNOWN = {
-    "open" => %w[addrs mode fingerprint token tls server_name pending events explain],
+    "open" => %w[addrs mode fingerprint token tls server_name name pending events explain],
     "ready" => %w[broker timeout_ms explain],
     "acquire" => %w[broker key wait_ms lease budget_ms hold_max explain],
     "acquire-set" => %w[broker keys wait_ms lease budget_ms hold_max explain],
