@@ -45,7 +45,8 @@ public final class Broker implements LockBroker, AutoCloseable {
      *
      * @param options the settings
      * @return the broker
-     * @throws TicketingException.InvalidInput if there is no token and an address is not a loopback address
+     * @throws TicketingException.InvalidInput if there is no token and an address is not a loopback address, or if
+     *     {@code TICKETING_CLIENT_NAME} is invalid
      */
     public static Broker connect(BrokerOptions options) {
         return new Broker(Objects.requireNonNull(options, "options").checked(), WallClock.SYSTEM);

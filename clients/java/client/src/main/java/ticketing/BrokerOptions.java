@@ -19,6 +19,7 @@ public final class BrokerOptions {
     private final int pendingCountMax;
     private final Executor callbackExecutor;
     private final BrokerListener listener;
+    private final ClientName clientName;
 
     private BrokerOptions(
             Target origin,
@@ -28,7 +29,8 @@ public final class BrokerOptions {
             TlsOptions tls,
             int pendingCountMax,
             Executor callbackExecutor,
-            BrokerListener listener) {
+            BrokerListener listener,
+            ClientName clientName) {
         this.origin = origin;
         this.endpoints = endpoints;
         this.fingerprint = fingerprint;
@@ -37,6 +39,7 @@ public final class BrokerOptions {
         this.pendingCountMax = pendingCountMax;
         this.callbackExecutor = callbackExecutor;
         this.listener = listener;
+        this.clientName = clientName;
     }
 
     /**
@@ -85,7 +88,7 @@ public final class BrokerOptions {
      * @throws TicketingException.InvalidInput if the URL, or a file that it names, is invalid
      */
     public static BrokerOptions fromUrl(String url) {
-        return of(new Url("the URL").parse(Objects.requireNonNull(url, "url")).checked());
+        return of(new Url("the URL").parse(Objects.requireNonNull(url, "url")).checked(), System.getenv());
     }
 
     /**
@@ -107,10 +110,10 @@ public final class BrokerOptions {
      * @throws TicketingException.InvalidInput if a variable or a file is invalid, or two variables contradict
      */
     public static BrokerOptions fromEnv(Map<String, String> variables) {
-        return of(Environment.read(Objects.requireNonNull(variables, "variables")));
+        return of(Environment.read(Objects.requireNonNull(variables, "variables")), variables);
     }
 
-    private static BrokerOptions of(Target origin) {
+    private static BrokerOptions of(Target origin, Map<String, String> variables) {
         byte[] token = origin.tokenFile != null
                 ? Tokens.read(origin.tokenFile)
                 : origin.token != null ? Tokens.checked(origin.token) : new byte[0];
@@ -122,12 +125,14 @@ public final class BrokerOptions {
                 TlsOptions.of(origin),
                 Limits.PENDING_COUNT_DEFAULT,
                 null,
-                null);
+                null,
+                ClientName.ofVariables(variables));
     }
 
     private static BrokerOptions of(List<Endpoint> endpoints, byte[] fingerprint) {
+        ClientName clientName = ClientName.ofVariables(System.getenv());
         return new BrokerOptions(
-                null, endpoints, fingerprint, new byte[0], null, Limits.PENDING_COUNT_DEFAULT, null, null);
+                null, endpoints, fingerprint, new byte[0], null, Limits.PENDING_COUNT_DEFAULT, null, null, clientName);
     }
 
     /**
@@ -154,7 +159,7 @@ public final class BrokerOptions {
         given.token = token;
         agreeWithOrigin(given, "withToken");
         return new BrokerOptions(
-                origin, endpoints, fingerprint, checked, tls, pendingCountMax, callbackExecutor, listener);
+                origin, endpoints, fingerprint, checked, tls, pendingCountMax, callbackExecutor, listener, clientName);
     }
 
     /**
@@ -168,7 +173,7 @@ public final class BrokerOptions {
         String name = origin == null ? null : agreeWithOrigin(options.beside(origin), "withTls").serverName;
         TlsOptions named = name == null ? options : options.serverName(name);
         return new BrokerOptions(
-                origin, endpoints, fingerprint, token, named, pendingCountMax, callbackExecutor, listener);
+                origin, endpoints, fingerprint, token, named, pendingCountMax, callbackExecutor, listener, clientName);
     }
 
     /**
@@ -184,7 +189,8 @@ public final class BrokerOptions {
             throw new TicketingException.InvalidInput(
                     "pending limit " + countMax + ": it must be 1 to " + Limits.PENDING_COUNT_MAX);
         }
-        return new BrokerOptions(origin, endpoints, fingerprint, token, tls, countMax, callbackExecutor, listener);
+        return new BrokerOptions(
+                origin, endpoints, fingerprint, token, tls, countMax, callbackExecutor, listener, clientName);
     }
 
     /**
@@ -202,7 +208,8 @@ public final class BrokerOptions {
      */
     public BrokerOptions withCallbackExecutor(Executor executor) {
         Objects.requireNonNull(executor, "executor");
-        return new BrokerOptions(origin, endpoints, fingerprint, token, tls, pendingCountMax, executor, listener);
+        return new BrokerOptions(
+                origin, endpoints, fingerprint, token, tls, pendingCountMax, executor, listener, clientName);
     }
 
     /**
@@ -214,7 +221,22 @@ public final class BrokerOptions {
     public BrokerOptions withListener(BrokerListener listener) {
         Objects.requireNonNull(listener, "listener");
         return new BrokerOptions(
-                origin, endpoints, fingerprint, token, tls, pendingCountMax, callbackExecutor, listener);
+                origin, endpoints, fingerprint, token, tls, pendingCountMax, callbackExecutor, listener, clientName);
+    }
+
+    /**
+     * Sets the name under which operators see this client as a holder or a waiter. Without this option, the name is
+     * {@code TICKETING_CLIENT_NAME}, or else {@code host/pid/program}. Servers log it, so it must contain no secret.
+     *
+     * @param name 1 to 96 bytes of UTF-8 without {@code ://}, or {@code off} to send no name
+     * @return the changed options
+     * @throws TicketingException.InvalidInput if the name is invalid
+     */
+    public BrokerOptions withClientName(String name) {
+        ClientName given = ClientName.ofOption(Objects.requireNonNull(name, "name"));
+        given.checked();
+        return new BrokerOptions(
+                origin, endpoints, fingerprint, token, tls, pendingCountMax, callbackExecutor, listener, given);
     }
 
     private Target agreeWithOrigin(Target given, String method) {
@@ -226,6 +248,7 @@ public final class BrokerOptions {
 
     /** Checks options that depend on each other. */
     BrokerOptions checked() {
+        clientName.checked();
         if (token.length == 0) {
             endpoints.stream().filter(endpoint -> !endpoint.isLoopback()).findFirst().ifPresent(remote -> {
                 // In a URL that lacks its host, the token stands in that place.
@@ -272,5 +295,10 @@ public final class BrokerOptions {
     /** {@code null} without a listener. */
     BrokerListener listener() {
         return listener;
+    }
+
+    /** {@code null} if the broker sends no name. */
+    String clientName() {
+        return clientName.checked();
     }
 }

@@ -169,6 +169,11 @@ final class Connection {
     private void serve(Session next) throws IOException {
         long begin = System.nanoTime();
         listener.claim(this, link.slot(), true);
+        String name = options.clientName();
+        if (name != null) {
+            // No other thread knows the session yet, so this is its first request.
+            next.submit(new NameRequest(name));
+        }
         session = next;
         try {
             listener.connected(this);

@@ -34,6 +34,11 @@ final class Frames {
         end(batch, start);
     }
 
+    /** Appends the client's name: an {@code R} with the token 1, whose key begins with a line feed. */
+    static void name(ByteBuffer batch, long requestId, String name) {
+        release(batch, requestId, 1, List.of(("\n" + name).getBytes(StandardCharsets.UTF_8)));
+    }
+
     /** Returns the keys of an {@code R} that withdraws an acquire of the session with this nonce. */
     static List<byte[]> withdrawalKeys(byte[] nonce) {
         String key = "\0" + HexFormat.of().formatHex(nonce);

@@ -41,6 +41,12 @@ final class Limits {
     /** Releases and withdrawals of a broker that go on after their time. */
     static final int UNWANTED_COUNT_MAX = 16_384;
 
+    /** Longest client name, in bytes of UTF-8. */
+    static final int CLIENT_NAME_SIZE_BYTES_MAX = 96;
+
+    /** Longest host in the default client name, so that the process id always fits. */
+    static final int CLIENT_HOST_SIZE_BYTES_MAX = 64;
+
     /** The port of an address that has none. */
     static final int PORT_DEFAULT = 5225;
 

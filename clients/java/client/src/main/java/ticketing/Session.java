@@ -136,7 +136,7 @@ final class Session {
         Request probe;
         lock.lock();
         try {
-            if (!open || lacksWithdrawals || unanswered.isEmpty()) {
+            if (!open || lacksWithdrawals || !awaitsAnswer()) {
                 return;
             }
             probe = evidence.probe();
@@ -157,6 +157,10 @@ final class Session {
         } catch (IOException failure) {
             throw wentSilent ? new ConnectionFault(silence()) : failure;
         }
+    }
+
+    private boolean awaitsAnswer() {
+        return unanswered.values().stream().anyMatch(request -> request.kind != RequestKind.NOTE);
     }
 
     private void stopAsSilent() {
@@ -317,7 +321,7 @@ final class Session {
         }
         append(request, batch, now);
         evidence.sent(request);
-        if (!request.kind.acquires()) {
+        if (!request.kind.acquires() && request.kind != RequestKind.NOTE) {
             suspicion.asked(now);
         }
     }

@@ -29,7 +29,7 @@ public final class ConformanceDriver {
     private static final Map<String, Set<String>> KNOWN = Map.ofEntries(
             Map.entry(
                     "open",
-                    Set.of("addrs", "mode", "fingerprint", "token", "tls", "server_name", "pending", "events")),
+                    Set.of("addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events")),
             Map.entry("ready", Set.of("broker", "timeout_ms")),
             Map.entry("acquire", Set.of("broker", "key", "wait_ms", "lease", "budget_ms", "hold_max")),
             Map.entry("acquire-set", Set.of("broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max")),
@@ -237,6 +237,9 @@ public final class ConformanceDriver {
         };
         if (options.containsKey("token")) {
             result = result.withToken(HexFormat.of().parseHex(options.get("token")));
+        }
+        if (options.containsKey("name")) {
+            result = result.withClientName(key(options.get("name")));
         }
         if (options.containsKey("pending")) {
             result = result.withPendingCountMax(Integer.parseInt(options.get("pending")));

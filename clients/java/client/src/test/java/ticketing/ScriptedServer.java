@@ -31,6 +31,11 @@ final class ScriptedServer implements AutoCloseable {
     /** The opcode of the answer to a note. */
     volatile char noteAnswer = 'E';
 
+    /** The frames with the client's name, which are no {@link #requests} either. */
+    final List<Received> names = new CopyOnWriteArrayList<>();
+
+    volatile boolean answersNames = true;
+
     private final ServerSocket listener;
     private final int slot;
     private final byte[] fingerprint;
@@ -72,6 +77,10 @@ final class ScriptedServer implements AutoCloseable {
 
     /** A request frame. Only {@code R} and {@code G} have a token. */
     record Received(Peer peer, char op, long requestId, long token, byte[] body) {
+        String name() {
+            return new String(body, 17, body.length - 17, StandardCharsets.UTF_8);
+        }
+
         boolean withdraws(Received acquire) {
             String key = "\0" + HexFormat.of().formatHex(acquire.peer.nonce);
             return op == 'R'
@@ -187,6 +196,13 @@ final class ScriptedServer implements AutoCloseable {
                 long requestId = fields.getLong();
                 long token = op == 'R' || op == 'G' ? fields.getLong() : 0;
                 Received request = new Received(peer, op, requestId, token, body);
+                if (op == 'R' && body[16] == '\n') {
+                    if (answersNames) {
+                        peer.reply('E', requestId, (byte) 1);
+                    }
+                    names.add(request);
+                    continue;
+                }
                 if (op == 'R' && body[16] == ' ') {
                     notes.add(request);
                     peer.reply(noteAnswer, requestId, noteAnswer == 'E' ? new byte[] {1} : new byte[0]);

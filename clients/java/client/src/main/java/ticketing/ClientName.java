@@ -1,0 +1,49 @@
+package ticketing;
+
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+
+/** The name that a broker tells its servers. BEHAVIOUR.md, "Client name". */
+final class ClientName {
+    private static final String VARIABLE = "TICKETING_CLIENT_NAME";
+
+    /** How errors name the setting. */
+    private final String source;
+    /** {@code null} for the default. */
+    private final String given;
+
+    private ClientName(String source, String given) {
+        this.source = source;
+        this.given = given;
+    }
+
+    static ClientName ofOption(String name) {
+        return new ClientName("withClientName", name);
+    }
+
+    /** The variable is not checked yet, because an option may still replace it. */
+    static ClientName ofVariables(Map<String, String> variables) {
+        return new ClientName(VARIABLE, variables.get(VARIABLE));
+    }
+
+    /** Checks the setting, and returns the name to send, or {@code null} for none. */
+    String checked() {
+        if (given == null) {
+            return DefaultName.OF_PROCESS;
+        }
+        // A huge text is refused without the work of cleaning it.
+        String name = given.length() > Limits.SETTING_SIZE_BYTES_MAX ? given : Texts.cleaned(given);
+        require(!name.isEmpty(), "it is empty");
+        require(!name.contains("://"), "it looks like a URL, which may contain a token, and names are logged");
+        require(StandardCharsets.UTF_8.newEncoder().canEncode(name), "it is not valid Unicode");
+        require(name.getBytes(StandardCharsets.UTF_8).length <= Limits.CLIENT_NAME_SIZE_BYTES_MAX, "it is too long");
+        return name.equalsIgnoreCase("off") ? null : name;
+    }
+
+    private void require(boolean condition, String problem) {
+        if (!condition) {
+            throw new TicketingException.InvalidInput(source + ": " + problem + "; give a client name of 1 to "
+                    + Limits.CLIENT_NAME_SIZE_BYTES_MAX + " bytes of UTF-8, or off to send no name");
+        }
+    }
+}
