@@ -17,7 +17,7 @@ namespace Ticketing.Conformance
     {
         private static readonly Dictionary<string, string[]> Known = new Dictionary<string, string[]>
         {
-            ["open"] = new[] { "addrs", "mode", "fingerprint", "token", "tls", "server_name", "pending", "events", "explain" },
+            ["open"] = new[] { "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain" },
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
             ["acquire"] = new[] { "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain" },
             ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain" },
@@ -232,6 +232,11 @@ namespace Ticketing.Conformance
             if (options.TryGetValue("token", out string? token))
             {
                 result.Token = Bytes(token);
+            }
+
+            if (options.TryGetValue("name", out string? clientName))
+            {
+                result.ClientName = Key(clientName);
             }
 
             if (options.TryGetValue("pending", out string? pending))

@@ -35,7 +35,7 @@ namespace Ticketing
         /// <summary>Creates a broker. It connects in the background.</summary>
         /// <param name="options">The servers and how to connect to them.</param>
         /// <returns>The broker.</returns>
-        /// <exception cref="InvalidInputException">An option is invalid.</exception>
+        /// <exception cref="InvalidInputException">An option or <c>TICKETING_CLIENT_NAME</c> is invalid.</exception>
         public static Broker Connect(BrokerOptions options) =>
             new Broker(options?.Completed() ?? throw new ArgumentNullException(nameof(options)));
 

@@ -86,6 +86,12 @@ namespace Ticketing
                 Link link = dialer.Dial(closing.Token);
                 opened = new Session(link, settings.Identity.SlotCount, settings.WallClock, this);
                 router.Admit(this, link.Slot);
+                if (settings.ClientName != null)
+                {
+                    // No other thread knows the session yet, so this is its first request.
+                    opened.Submit(new NameRequest(settings.ClientName));
+                }
+
                 openedAt = Clock.Now;
                 session = opened;
                 using (closing.Token.Register(opened.Abort))

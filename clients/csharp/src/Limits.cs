@@ -41,6 +41,12 @@ namespace Ticketing
 
         internal const int PendingCountMax = 16_384;
 
+        /// <summary>Longest client name, in bytes of UTF-8.</summary>
+        internal const int ClientNameSizeBytesMax = 96;
+
+        /// <summary>Longest host in the default client name, so that the process id always fits.</summary>
+        internal const int ClientHostSizeBytesMax = 64;
+
         /// <summary>Bytes of requests per write.</summary>
         internal const int WriteBatchSizeBytes = 16_384;
 

@@ -46,6 +46,16 @@ namespace Ticketing
         /// <summary>Gets the events of the broker. <c>null</c> for none.</summary>
         public BrokerListener? Listener { get; set; }
 
+        /// <summary>
+        /// The name under which operators see this client as a holder or a waiter: 1–96 bytes of UTF-8 without <c>://</c>, or
+        /// <c>off</c> to send no name. If it is <c>null</c>, the name is <c>TICKETING_CLIENT_NAME</c>, or else
+        /// <c>host/pid/program</c>. Servers log it, so it must contain no secret.
+        /// </summary>
+        public string? ClientName { get; set; }
+
+        /// <summary>The variables of the process, or those that were given to <see cref="WithEnvironment"/>.</summary>
+        internal Func<string, string?> LookUpVariable { get; private set; } = Environment.GetEnvironmentVariable;
+
         internal WallClock WallClock { get; set; } = WallClock.System;
 
         /// <summary>What a URL or the environment has said.</summary>
@@ -62,6 +72,7 @@ namespace Ticketing
         public BrokerOptions WithUrl(string url)
         {
             Origin = new Url("the URL").Parse(url ?? throw new ArgumentNullException(nameof(url)));
+            LookUpVariable = Environment.GetEnvironmentVariable;
             return this;
         }
 
@@ -74,7 +85,8 @@ namespace Ticketing
         /// <exception cref="InvalidInputException">A variable is invalid, or contradicts another.</exception>
         public BrokerOptions WithEnvironment(Func<string, string?>? variables = null)
         {
-            Origin = new Variables(variables ?? Environment.GetEnvironmentVariable).Read();
+            LookUpVariable = variables ?? Environment.GetEnvironmentVariable;
+            Origin = new Variables(LookUpVariable).Read();
             return this;
         }
 
@@ -256,6 +268,7 @@ namespace Ticketing
                 : throw new InvalidInputException(
                     $"pending limit {options.PendingCountMax}: it must be 1 to {Limits.PendingCountMax}");
             Tls = options.Tls;
+            ClientName = ClientNames.Choose(options.ClientName, options.LookUpVariable);
         }
 
         internal Endpoint[] Endpoints { get; }
@@ -269,6 +282,9 @@ namespace Ticketing
         internal TlsOptions? Tls { get; }
 
         internal int PendingCountMax { get; }
+
+        /// <summary><c>null</c> if the broker sends no name.</summary>
+        internal string? ClientName { get; }
 
         private static byte[] ParseFingerprint(string text)
         {

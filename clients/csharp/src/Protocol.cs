@@ -121,6 +121,10 @@ namespace Ticketing
             return size;
         }
 
+        /// <summary>Encodes the client's name: an <c>R</c> with the token 1, whose key begins with a line feed.</summary>
+        internal static int Name(Span<byte> room, ulong requestId, string name) =>
+            Release(room, requestId, 1, new[] { Encoding.UTF8.GetBytes("\n" + name) });
+
         /// <summary>Encodes a note: an <c>R</c> whose key begins with a space. Both times are in microseconds.</summary>
         internal static int Note(Span<byte> room, ulong requestId, long first, long now)
         {

@@ -46,7 +46,7 @@ namespace Ticketing
         /// <summary>Whether it withdraws itself.</summary>
         internal virtual bool IsProbe => false;
 
-        /// <summary>Whether it tells when the next acquire was first sent.</summary>
+        /// <summary>Whether it tells when the next acquire was first sent, or the client's name. Nobody waits for its answer.</summary>
         internal virtual bool IsNote => false;
 
         /// <summary>When it was sent. Set before the state changes, like the id.</summary>

@@ -122,7 +122,7 @@ namespace Ticketing
             TimeSpan now = Clock.Now;
             lock (gate)
             {
-                if (hasEnded || LacksWithdrawals || sent.Count == 0)
+                if (hasEnded || LacksWithdrawals || sent.Values.All(request => request.IsNote))
                 {
                     return;
                 }
@@ -319,11 +319,11 @@ namespace Ticketing
                     }
 
                     size += Append(request, batch.AsSpan(size));
-                    if (!request.IsAcquire)
+                    if (!request.IsAcquire && !request.IsNote)
                     {
                         suspicion.Asked(now);
                     }
-                    else if (!isProbing)
+                    else if (request.IsAcquire && !isProbing)
                     {
                         ProbeAfter(Limits.ProbeInterval);
                     }

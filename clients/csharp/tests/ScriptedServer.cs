@@ -39,6 +39,9 @@ namespace Ticketing.Tests
 
         internal bool IsNote => Op == 'R' && body[16] == ' ';
 
+        /// <summary>The client's name, or <c>null</c> if this is another request.</summary>
+        internal string? Name => Op == 'R' && body[16] == '\n' ? Encoding.UTF8.GetString(body.AsSpan(17)) : null;
+
         /// <summary>The wait of an <c>A</c>, in seconds.</summary>
         internal byte Wait => body[8];
 
@@ -119,6 +122,11 @@ namespace Ticketing.Tests
 
         /// <summary>These are no <see cref="Requests"/>, and the server answers them itself.</summary>
         internal ConcurrentQueue<Received> Notes { get; } = new ConcurrentQueue<Received>();
+
+        /// <summary>The frames with the client's name, which are no <see cref="Requests"/> either.</summary>
+        internal ConcurrentQueue<Received> Names { get; } = new ConcurrentQueue<Received>();
+
+        internal bool AnswersNames { get; set; } = true;
 
         internal ConcurrentQueue<Peer> Peers { get; } = new ConcurrentQueue<Peer>();
 
@@ -234,6 +242,17 @@ namespace Ticketing.Tests
                 {
                     byte[] head = await Read(stream, 3);
                     var request = new Received(peer, (char)head[0], await Read(stream, (head[1] << 8) | head[2]));
+                    if (request.Name != null)
+                    {
+                        if (AnswersNames)
+                        {
+                            peer.Reply('E', request.RequestId, 1);
+                        }
+
+                        Names.Enqueue(request);
+                        continue;
+                    }
+
                     if (request.IsNote)
                     {
                         Notes.Enqueue(request);

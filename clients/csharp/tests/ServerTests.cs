@@ -16,6 +16,9 @@ namespace Ticketing.Tests
     {
         private static readonly AcquireOptions Times = new AcquireOptions(TimeSpan.FromSeconds(30), TimeSpan.FromSeconds(30));
 
+        [OneTimeTearDown]
+        public void UnsetTheUrl() => Environment.SetEnvironmentVariable("TICKETING_URL", null);
+
         /// <summary>The example of the handbook.</summary>
         [Test]
         public async Task AnOrderHasOneHolder()
@@ -26,7 +29,7 @@ namespace Ticketing.Tests
             Assert.ThrowsAsync<LockTimeoutException>(() => server.Connect().AcquireAsync("order-1234", oneTry));
         }
 
-        /// <summary>No other test reads the variables of the process.</summary>
+        /// <summary>No test that runs beside this one reads <c>TICKETING_URL</c>.</summary>
         [Test]
         public async Task TheSameLinesWorkWithOneServerAndWithATlsCluster()
         {
