@@ -13,13 +13,13 @@
 #define WORD_COUNT_MAX 16
 #define KEY_COUNT_MAX 64
 
-#define OPTION_COUNT_MAX 9
+#define OPTION_COUNT_MAX 10
 #define MESSAGE_SIZE_MAX 2048
 #define EVENT_KIND_COUNT 5
 
 /* Each verb with its options. */
 static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
-    {"open", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "pending", "events", "explain"},
+    {"open", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
     {"ready", "broker", "timeout_ms", "explain"},
     {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"},
     {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"},
@@ -194,6 +194,14 @@ static ticketing_status set_options(ticketing_options *options, const command *c
         uint8_t *bytes = unhex(token, &size);
         status = ticketing_options_set_token(options, bytes, size);
         free(bytes);
+    }
+    const char *client_name = option(command, "name");
+    if (client_name != NULL && status == TICKETING_OK) {
+        size_t size;
+        char *text = (char *)unhex(client_name, &size);
+        text[size] = 0;
+        status = ticketing_options_set_client_name(options, text);
+        free(text);
     }
     const char *pending = option(command, "pending");
     if (pending != NULL && status == TICKETING_OK) {

@@ -30,6 +30,9 @@
 #define TOKEN_FILE_SIZE_BYTES_MAX ((size_t)256 << 10)
 /* Longest URL or variable. A valid one with every byte escaped is shorter. */
 #define SETTING_SIZE_BYTES_MAX ((size_t)64 << 10)
+/* Longest client name, in bytes of UTF-8, and the longest host in the default name. */
+#define CLIENT_NAME_SIZE_BYTES_MAX 96u
+#define CLIENT_NAME_HOST_SIZE_BYTES_MAX 64u
 /* Addresses of a host that are tried. */
 #define ADDRESS_COUNT_MAX 16
 /* A reason that names two addresses. */

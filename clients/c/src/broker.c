@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "acquire.h"
+#include "client_name.h"
 #include "clock.h"
 #include "events.h"
 #include "failure.h"
@@ -160,6 +161,9 @@ static int start_thread(ticketing_broker *broker) {
 
 static ticketing_status start_broker(ticketing_options *options, int is_polled, ticketing_broker **result) {
     ticketing_status status = options->token_file == NULL ? TICKETING_OK : token_file_load(options);
+    if (status == TICKETING_OK) {
+        status = client_name_resolve(options);
+    }
     if (status != TICKETING_OK) {
         return status;
     }

@@ -272,6 +272,18 @@ static int receive(connection *connection) {
     }
 }
 
+static size_t name_frame(request *request, uint64_t id, int64_t now, uint8_t bytes[REQUEST_SIZE_MAX]) {
+    (void)now;
+    const char *name = request->connection->options->client_name;
+    return protocol_client_name(bytes, id, name, strlen(name));
+}
+
+static void name_ended(request *request, request_end end, const reply *reply) {
+    (void)request;
+    (void)end;
+    (void)reply;
+}
+
 static void session_opened(connection *connection) {
     connection->state = CONNECTION_UP;
     connection->next_id = 1;
@@ -280,6 +292,10 @@ static void session_opened(connection *connection) {
     timer_disarm(connection->timers, &connection->timer);
     grants_begin(connection);
     silence_begin(connection);
+    if (connection->options->client_name[0] != 0) {
+        connection->client_name = (request){.kind = 'R', .is_note = 1, .frame = name_frame, .ended = name_ended};
+        connection_submit(connection, &connection->client_name);
+    }
     connection->listener.verdict(connection->listener.context, 0);
     connection->listener.up(connection->listener.context, connection);
 }

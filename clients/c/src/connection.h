@@ -95,6 +95,8 @@ struct connection {
     /* The session ends at this time unless a byte comes before. 0 if it is not suspected. */
     int64_t suspected_until;
     timer silence_timer;
+    /* The first request of each session, unless the name is off. */
+    request client_name;
     uint64_t next_id;
     requests requests;
 };

@@ -328,6 +328,8 @@ ticketing_options *options_copy(const ticketing_options *options) {
     copy->is_cluster = options->is_cluster;
     memcpy(copy->fingerprint, options->fingerprint, sizeof copy->fingerprint);
     copy->tls = options->tls;
+    memcpy(copy->client_name, options->client_name, sizeof copy->client_name);
+    copy->is_client_name_given = options->is_client_name_given;
     copy->pending_max = options->pending_max;
     copy->listener = options->listener;
     copy->listener_context = options->listener_context;

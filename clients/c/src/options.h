@@ -28,6 +28,9 @@ struct ticketing_options {
     int is_tls_declined;
     char *ca_file;
     char *server_name;
+    /* A broker sends no name if it is empty. Unless it is given, it is chosen when the broker is made. */
+    char client_name[CLIENT_NAME_SIZE_BYTES_MAX + 1];
+    int is_client_name_given;
     unsigned pending_max;
     ticketing_listener listener;
     void *listener_context;

@@ -136,6 +136,18 @@ size_t protocol_note(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, uint6
     return HEAD_SIZE + NOTE_BODY_SIZE;
 }
 
+size_t protocol_client_name(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, const char *name, size_t size) {
+    size_t body_size = 17 + size;
+    frame[0] = 'R';
+    frame[1] = 0;
+    frame[2] = (uint8_t)body_size;
+    put_u64(frame + HEAD_SIZE, request_id);
+    put_u64(frame + HEAD_SIZE + 8, 1);
+    frame[HEAD_SIZE + 16] = '\n';
+    memcpy(frame + HEAD_SIZE + 17, name, size);
+    return HEAD_SIZE + body_size;
+}
+
 static int body_size_of(uint8_t op) {
     switch (op) {
     case 'A':

@@ -57,6 +57,8 @@ size_t protocol_release(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, ui
 size_t protocol_restart(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, uint64_t token, const keys *keys);
 /* Encodes the note for the acquire with the next id. Both times are in microseconds. Returns the size. */
 size_t protocol_note(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, uint64_t first, uint64_t now);
+/* Encodes the client's name: an R with the token 1, whose key is a line feed and the name. Returns the size. */
+size_t protocol_client_name(uint8_t frame[REQUEST_SIZE_MAX], uint64_t request_id, const char *name, size_t size);
 
 /*
  * Decodes the reply at the start. Returns its size, 0 if it is incomplete, -1 if it is invalid. `voter_count` is the

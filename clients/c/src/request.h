@@ -27,6 +27,7 @@ typedef enum request_end {
 struct request {
     char kind;
     int is_withdrawal;
+    /* A note or the client's name. Nothing waits for the answer, which is ignored. */
     int is_note;
     /* Whether it is an acquire with a wait, and when that was first sent: in microseconds, 0 before. */
     int keeps_place;

@@ -35,8 +35,10 @@ void requests_send(requests *requests, request *sent, uint64_t id, moment now) {
 
 int requests_any_sent(const requests *requests) {
     for (size_t index = 0; index < SENT_BUCKET_COUNT; index++) {
-        if (requests->sent[index] != NULL) {
-            return 1;
+        for (const request *sent = requests->sent[index]; sent != NULL; sent = sent->next) {
+            if (!sent->is_note) {
+                return 1;
+            }
         }
     }
     return 0;

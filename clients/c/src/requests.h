@@ -20,6 +20,7 @@ void requests_enqueue(requests *requests, request *request);
 request *requests_next(requests *requests);
 /* Moves a request from the queue to the sent ones, with this id and time. */
 void requests_send(requests *requests, request *sent, uint64_t id, moment now);
+/* Whether an answer is awaited. Notes and the client's name do not count. */
 int requests_any_sent(const requests *requests);
 /* Returns a sent request, NULL if there is none with this id. */
 request *requests_find(const requests *requests, uint64_t id);

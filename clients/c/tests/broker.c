@@ -66,8 +66,8 @@ static void answer(server *server, int fd, const uint8_t *head, const uint8_t *b
             reply[11 + index] = (uint8_t)(token >> (56 - 8 * index));
         }
         size = 19;
-    } else if (head[0] == 'G' || body[16] != 0) {
-        /* The key of a withdrawal begins with a zero byte. */
+    } else if (head[0] == 'G' || (body[16] != 0 && body[16] != '\n')) {
+        /* The key of a withdrawal begins with a zero byte, and that of the client's name with a line feed. */
         __atomic_add_fetch(&server->release_count, 1, __ATOMIC_RELAXED);
     }
     send(fd, reply, size, MSG_NOSIGNAL);

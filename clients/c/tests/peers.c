@@ -31,6 +31,7 @@ int listen_on_loopback(const char *host, ticketing_options **options) {
     snprintf(text, sizeof text, "%s:%u", host, ntohs(address.sin_port));
     *options = ticketing_options_new();
     assert_int_equal(ticketing_options_add_address(*options, text), TICKETING_OK);
+    assert_int_equal(ticketing_options_set_client_name(*options, "off"), TICKETING_OK);
     return listener;
 }
 

@@ -49,7 +49,10 @@ typedef struct call {
     ticketing_ticket *ticket;
 } call;
 
-/* Opens a listener on 127.0.0.1, and makes options with its address, in which the host has this name. */
+/*
+ * Opens a listener on 127.0.0.1, and makes options with its address, in which the host has this name. The client name
+ * is off.
+ */
 int listen_on_loopback(const char *host, ticketing_options **options);
 /* Accepts a connection of a single server. All bytes of its nonce are `number`. */
 int accept_peer(int listener, uint8_t number);

@@ -1,11 +1,13 @@
 /*
  * Reads cases from standard input (see urls.py), and prints what becomes of each. A case is a line of words: NAME=HEX
  * for each variable, or url=HEX. With the word `load`, the token file is read.
+ * With the word `named`, the client name is chosen, and name=HEX is its option.
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "client_name.h"
 #include "merge.h"
 #include "text.h"
 #include "token_file.h"
@@ -51,17 +53,23 @@ static void print_settings(const ticketing_options *options) {
     print_text("tls", MODES[options->tls]);
     print_text("ca", options->ca_file);
     print_text("server_name", options->server_name);
+    print_text("client_name", options->client_name[0] == 0 ? NULL : options->client_name);
 }
 
 static void check(char *rest) {
     const char *url = NULL;
+    const char *client_name = NULL;
     int loads = 0;
+    int is_named = 0;
     clearenv();
     while (rest != NULL) {
         char *value = text_take(&rest, ' ');
         const char *name = text_take(&value, '=');
         if (value == NULL) {
             loads |= strcmp(name, "load") == 0;
+            is_named |= strcmp(name, "named") == 0;
+        } else if (strcmp(name, "name") == 0) {
+            client_name = unhex(value);
         } else if (strcmp(name, "url") == 0) {
             url = unhex(value);
         } else {
@@ -72,11 +80,17 @@ static void check(char *rest) {
     ticketing_options *merged = NULL;
     ticketing_status status =
         url != NULL ? ticketing_options_set_url(options, url) : ticketing_options_read_env(options);
+    if (status == TICKETING_OK && client_name != NULL) {
+        status = ticketing_options_set_client_name(options, client_name);
+    }
     if (status == TICKETING_OK) {
         status = merge_options(options, &merged);
     }
     if (status == TICKETING_OK && loads) {
         status = token_file_load(merged);
+    }
+    if (status == TICKETING_OK && is_named) {
+        status = client_name_resolve(merged);
     }
     fputs(ticketing_status_name(status), stdout);
     if (status == TICKETING_OK) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests URLs, variables and token files through the checker: urls.py TABLE CHECKER."""
+"""Tests URLs, variables, client names and token files: urls.py TABLE CHECKER."""
 
 import json
 import random
@@ -51,6 +51,26 @@ def check_table() -> None:
             assert result == case["settings"], (case, result)
         else:
             assert all(text in result.get("problem", "") for text in case["says"]), (case, result)
+
+
+def check_client_names() -> None:
+    """The shared cases hold for the option and for the variable, and the option wins."""
+    table = json.loads(Path(sys.argv[1]).with_name("client-names.json").read_bytes())
+    cases = table["cases"]
+    assert len(cases) == table["case_count"]
+    variable = "TICKETING_CLIENT_NAME"
+    url = {"url": "ticketing://127.0.0.1"}
+    ways: list[tuple[str, dict[str, str]]] = [(variable, {}), (variable, url)]
+    ways += [("name", url), ("name", {variable: "other"}), ("name", {variable: ""})]
+    for setting, beside in ways:
+        results = outcomes([beside | {setting: case["value"]} for case in cases], "named")
+        for case, result in zip(cases, results, strict=True):
+            assert result.get("client_name") == case.get("name"), (case, result)
+            assert ("problem" in result) == (case["expect"] == "invalid"), (case, result)
+            if problem := result.get("problem"):
+                assert problem.startswith("client name" if setting == "name" else variable), problem
+                assert "off to send no name" in problem, problem
+                assert not case["value"] or case["value"] not in problem, problem
 
 
 def check_length() -> None:
@@ -130,6 +150,7 @@ def check_token_files(folder: Path) -> None:
 
 
 check_table()
+check_client_names()
 check_length()
 check_properties()
 with tempfile.TemporaryDirectory() as temporary:

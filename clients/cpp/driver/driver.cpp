@@ -23,7 +23,7 @@ using std::chrono::seconds;
 struct BadCommand {};
 
 const std::map<std::string, std::set<std::string>> known = {
-    {"open", {"addrs", "mode", "fingerprint", "token", "tls", "server_name", "pending", "events", "explain"}},
+    {"open", {"addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
     {"ready", {"broker", "timeout_ms", "explain"}},
     {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"}},
     {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"}},
@@ -141,6 +141,9 @@ ticketing::Options options_of(const Arguments &arguments) {
     }
     if (arguments.count("token")) {
         options.token(unhex(arguments.at("token")));
+    }
+    if (arguments.count("name")) {
+        options.client_name(unhex(arguments.at("name")));
     }
     if (arguments.count("pending")) {
         options.pending_max(static_cast<unsigned>(std::stoul(arguments.at("pending"))));

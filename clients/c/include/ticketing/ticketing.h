@@ -179,6 +179,12 @@ TICKETING_API ticketing_status ticketing_options_set_tls_ca_file(ticketing_optio
 TICKETING_API ticketing_status ticketing_options_set_tls_insecure(ticketing_options *options);
 /* Sets the name that the certificate must contain, if it is not the host of the address. Requires TLS. */
 TICKETING_API ticketing_status ticketing_options_set_server_name(ticketing_options *options, const char *name);
+/*
+ * Sets the name under which operators see this client: 1-96 bytes of UTF-8 without "://", or "off" to send no name.
+ * Outer blanks and one pair of quotes are removed. Without this call, a broker takes the name from
+ * TICKETING_CLIENT_NAME, or else uses host/pid/program.
+ */
+TICKETING_API ticketing_status ticketing_options_set_client_name(ticketing_options *options, const char *name);
 /* Sets how many acquires may be pending on the broker: 1-16384, 1024 by default. */
 TICKETING_API ticketing_status ticketing_options_set_pending_max(ticketing_options *options, unsigned count);
 /* Gives the broker a listener. It replaces the one before. */
@@ -194,6 +200,9 @@ typedef struct ticketing_broker ticketing_broker;
 /*
  * Creates a broker. Its background thread connects, and reconnects until the broker is closed. Share one broker in the
  * whole process. *broker is set only if the result is TICKETING_OK.
+ *
+ * Unless the options have a client name, every function that creates a broker reads TICKETING_CLIENT_NAME, so no other
+ * thread may change the environment meanwhile.
  */
 TICKETING_API ticketing_status ticketing_broker_new(ticketing_options *options, ticketing_broker **broker);
 /*

@@ -214,6 +214,16 @@ class Options {
     Options &server_name(const std::string &name) {
         return check(ticketing_options_set_server_name(handle(), name.c_str()));
     }
+    // Sets the name under which operators see this client: 1-96 bytes of UTF-8 without "://", or "off" to send no name.
+    // Outer blanks and one pair of quotes are removed. Without this call, a broker takes the name from
+    // TICKETING_CLIENT_NAME, or else uses host/pid/program.
+    Options &client_name(const std::string &name) {
+        if (name.find('\0') != std::string::npos) {
+            throw_status(TICKETING_ERROR_INVALID_INPUT,
+                         "client name: it has a zero byte; remove it, or give off to send no name");
+        }
+        return check(ticketing_options_set_client_name(handle(), name.c_str()));
+    }
     // Sets how many acquires may be pending on the broker: 1-16,384, 1024 by default.
     Options &pending_max(unsigned count) { return check(ticketing_options_set_pending_max(handle(), count)); }
     // Sets the listener.
