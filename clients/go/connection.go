@@ -210,6 +210,7 @@ func (c *connection) claim(slot uint8, serves bool) error {
 func (c *connection) serve(ctx context.Context, session *session) error {
 	stop := context.AfterFunc(ctx, func() { session.conn.Close() })
 	defer stop()
+	session.sendName()
 	c.broker.settings.listener.connected(c.address)
 	c.current.Store(session)
 	c.broker.router.announceUsable()

@@ -20,6 +20,8 @@ const (
 	tokenFileSizeBytesMax = 256 << 10
 	// Longest URL or variable. A valid one with every byte escaped is shorter.
 	settingSizeBytesMax = 64 << 10
+	// hostNameSizeBytesMax leaves room for the process id and the program in the default client name.
+	hostNameSizeBytesMax = 64
 
 	// votersCountMax is the number of nodes of the largest cluster.
 	votersCountMax = 5

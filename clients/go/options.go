@@ -59,6 +59,7 @@ type settings struct {
 	token        []byte
 	tls          *tls.Config
 	pendingLimit int
+	clientName   string    // Valid, or clientNameOff.
 	listener     *Listener // Nil if there is none.
 	timing       timing
 	network      network
@@ -122,6 +123,12 @@ func newSettings(addresses []string, domain Domain, options []Option) (*settings
 	}
 	for _, option := range options {
 		if err := option(s); err != nil {
+			return nil, err
+		}
+	}
+	if s.clientName == "" {
+		var err error
+		if s.clientName, err = clientNameOfProcess(); err != nil {
 			return nil, err
 		}
 	}

@@ -267,6 +267,8 @@ func expect(t *testing.T, err, want error) {
 
 // TestMain fails if a goroutine of the client is still running after all tests.
 func TestMain(m *testing.M) {
+	// A script reads every frame itself, so only the tests of the client name send one.
+	os.Setenv(string(variableClientName), clientNameOff)
 	code := m.Run()
 	if code == 0 {
 		if left := leaked(); left != "" {

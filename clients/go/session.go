@@ -108,6 +108,14 @@ func newSession(c *connection, conn net.Conn, nonce wire.Nonce) *session {
 	}
 }
 
+// sendName writes the client's name, before any other goroutine knows the session. The server has read
+// all earlier bytes, so the write does not block.
+func (s *session) sendName() {
+	if name := s.connection.broker.settings.clientName; name != clientNameOff {
+		s.write(s.exchange.SendName(name))
+	}
+}
+
 // serve runs the session until its connection ends and returns the reason.
 func (s *session) serve() error {
 	s.writers.Add(1)

@@ -2,13 +2,17 @@ package wire
 
 import "slices"
 
+// nameID is the request id of the client's name.
+const nameID = 1
+
 // Exchange numbers the requests of one session and matches replies to them. T identifies a request
 // to the caller. It is not safe for concurrent use.
 type Exchange[T any] struct {
-	voters      int
-	lastID      uint64
-	outstanding map[uint64]entry[T]
-	partial     []byte // The incomplete frame at the end of the received bytes.
+	voters           int
+	lastID           uint64
+	outstanding      map[uint64]entry[T]
+	partial          []byte // The incomplete frame at the end of the received bytes.
+	isNameUnanswered bool
 }
 
 type entry[T any] struct {
@@ -28,6 +32,14 @@ func (x *Exchange[T]) Send(dst []byte, request *Request, owner T) ([]byte, uint6
 	x.lastID++
 	x.outstanding[x.lastID] = entry[T]{request.Kind, owner}
 	return request.Append(dst, x.lastID), x.lastID
+}
+
+// SendName returns the frame with the client's name, which must be the first request. Nothing waits for
+// its answer, so it does not count as outstanding. Protocol, "Name the client".
+func (x *Exchange[T]) SendName(name string) []byte {
+	x.lastID, x.isNameUnanswered = nameID, true
+	request := Request{Kind: Release, Token: 1, Keys: []string{"\n" + name}}
+	return request.Append(nil, nameID)
 }
 
 // NextID returns the id that the next request will get.
@@ -66,7 +78,10 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 		}
 		entry, ok := x.outstanding[reply.ID]
 		if !ok {
-			return ErrUnknownID
+			if err := x.discardNameAnswer(reply); err != nil {
+				return err
+			}
+			continue
 		}
 		if !reply.Answers(entry.kind) {
 			return ErrWrongKind
@@ -78,6 +93,18 @@ func (x *Exchange[T]) Receive(data []byte, answered func(T, Reply), announced fu
 		answered(entry.owner, reply)
 	}
 	x.partial = append(x.partial[:0], data...)
+	return nil
+}
+
+// discardNameAnswer returns an error unless the reply is the one valid answer to the client's name.
+func (x *Exchange[T]) discardNameAnswer(reply Reply) error {
+	if reply.ID != nameID || !x.isNameUnanswered {
+		return ErrUnknownID
+	}
+	if !reply.Answers(Release) {
+		return ErrWrongKind
+	}
+	x.isNameUnanswered = false
 	return nil
 }
 

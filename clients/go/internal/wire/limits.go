@@ -31,6 +31,9 @@ const (
 	FingerprintSizeBytes = 32
 	// end
 
+	// ClientNameSizeBytesMax is the size of the longest client name.
+	ClientNameSizeBytesMax = 96
+
 	// HelloSizeBytes is the size of the server's first message.
 	HelloSizeBytes = 28
 	// NonceSizeBytes is the size of the nonce at the end of the hello.

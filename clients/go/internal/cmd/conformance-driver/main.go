@@ -245,6 +245,13 @@ func settings(options map[string]string) ([]ticketing.Option, error) {
 		}
 		settings = append(settings, ticketing.WithToken(token))
 	}
+	if digits, ok := options["name"]; ok {
+		name, err := bytes(digits)
+		if err != nil {
+			return nil, err
+		}
+		settings = append(settings, ticketing.WithClientName(string(name)))
+	}
 	if _, ok := options["pending"]; ok {
 		count, err := number(options, "pending")
 		if err != nil {

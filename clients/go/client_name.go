@@ -1,0 +1,64 @@
+package ticketing
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"ticketing.example/ticketing-client/internal/wire"
+)
+
+const (
+	variableClientName source = "TICKETING_CLIENT_NAME"
+	// clientNameOff is the setting with which no name is sent.
+	clientNameOff = "off"
+)
+
+// WithClientName sets the name that operators see for this broker's locks: 1 to 96 bytes of UTF-8, or
+// "off" to send no name. Without this option, every constructor reads TICKETING_CLIENT_NAME, and if that
+// is not set, the name is host/pid/program. The server logs names, so put no secret into one.
+func WithClientName(name string) Option {
+	return func(s *settings) (err error) {
+		s.clientName, err = source("WithClientName").parseClientName(name)
+		return err
+	}
+}
+
+// clientNameOfProcess returns the name of a broker that has no option for it.
+func clientNameOfProcess() (string, error) {
+	if text, isSet := os.LookupEnv(string(variableClientName)); isSet {
+		return variableClientName.parseClientName(text)
+	}
+	// A sandbox may hide either, and that part is then empty. os.Args[0] could be a secret argument,
+	// because programs shift os.Args.
+	host, _ := os.Hostname()
+	path, _ := os.Executable()
+	return defaultClientName(host, os.Getpid(), path), nil
+}
+
+// parseClientName never quotes the text, because it may be a token in the wrong place.
+func (s source) parseClientName(text string) (string, error) {
+	name := cleaned(text)
+	if name == "" || len(name) > wire.ClientNameSizeBytesMax || !utf8.ValidString(name) || strings.Contains(name, "://") {
+		return "", s.fault("a client name is 1 to %d bytes of UTF-8 and not a URL; give such a name, or %s to send no name",
+			wire.ClientNameSizeBytesMax, clientNameOff)
+	}
+	if strings.EqualFold(name, clientNameOff) {
+		return clientNameOff, nil
+	}
+	return name, nil
+}
+
+func defaultClientName(host string, pid int, path string) string {
+	_, program := filepath.Split(path)
+	name := fmt.Sprintf("%s/%d/%s", truncated(either(host, "-"), hostNameSizeBytesMax), pid, either(program, "-"))
+	return truncated(name, wire.ClientNameSizeBytesMax)
+}
+
+// truncated replaces invalid UTF-8, and returns the whole characters that fit into sizeBytes.
+func truncated(text string, sizeBytes int) string {
+	text = strings.ToValidUTF8(text, string(utf8.RuneError))
+	return strings.ToValidUTF8(text[:min(len(text), sizeBytes)], "")
+}

@@ -1,0 +1,163 @@
+package ticketing
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"ticketing.example/ticketing-client/internal/wire"
+)
+
+// expectName checks that the next bytes are the frame of that name.
+func (p *peer) expectName(name string) {
+	p.t.Helper()
+	const one = "\x00\x00\x00\x00\x00\x00\x00\x01"
+	want := fmt.Sprintf("R\x00%c%s%s\n%s", 17+len(name), one, one, name)
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(p, got); err != nil || string(got) != want {
+		p.t.Fatalf("read %q (%v), want %q", got, err, want)
+	}
+}
+
+func TestClientNameVectors(t *testing.T) {
+	data, err := os.ReadFile("../../vectors/inputs/client-names.json")
+	expect(t, err, nil)
+	var table struct {
+		CaseCount int `json:"case_count"`
+		Cases     []struct{ ID, Value, Expect, Name string }
+	}
+	expect(t, json.Unmarshal(data, &table), nil)
+	if len(table.Cases) == 0 || len(table.Cases) != table.CaseCount {
+		t.Fatalf("%d cases of %d", len(table.Cases), table.CaseCount)
+	}
+	for _, c := range table.Cases {
+		check := func(origin string, options ...Option) {
+			s, err := newSettings(nil, Domain{}, options)
+			if c.Expect == "invalid" {
+				expectInvalid(t, c.ID, err, origin, "off")
+				if c.Value != "" && strings.Contains(err.Error(), c.Value) {
+					t.Errorf("%s: the value is quoted: %v", c.ID, err)
+				}
+			} else if expect(t, err, nil); s.clientName != either(c.Name, clientNameOff) {
+				t.Errorf("%s: %s gives %q", c.ID, origin, s.clientName)
+			}
+		}
+		t.Setenv("TICKETING_CLIENT_NAME", c.Value)
+		check("TICKETING_CLIENT_NAME")
+		for _, overridden := range []string{"other", "off", ""} {
+			t.Setenv("TICKETING_CLIENT_NAME", overridden)
+			check("WithClientName", WithClientName(c.Value))
+		}
+	}
+	_, err = newSettings(nil, Domain{}, []Option{WithClientName("a\xff")})
+	expectInvalid(t, "not UTF-8", err, "UTF-8")
+}
+
+func TestEveryConstructorSendsTheClientName(t *testing.T) {
+	t.Setenv("TICKETING_CLIENT_NAME", "variable")
+	fromURL := func(address string, options ...Option) (*Broker, error) {
+		return FromURL("ticketing://"+address, options...)
+	}
+	fromEnv := func(address string, options ...Option) (*Broker, error) {
+		t.Setenv("TICKETING_URL", "ticketing://"+address)
+		return FromEnv(options...)
+	}
+	for name, options := range map[string][]Option{"variable": nil, "option": {WithClientName("option")}} {
+		for _, construct := range []func(string, ...Option) (*Broker, error){Open, fromURL, fromEnv} {
+			s := listen(t)
+			broker, err := construct(s.address(), options...)
+			expect(t, err, nil)
+			t.Cleanup(func() { broker.Close() })
+			s.accept().expectName(name)
+		}
+		_, _, peers := cluster(t, 3, options...)
+		for _, p := range peers {
+			p.expectName(name)
+		}
+	}
+}
+
+func TestDefaultClientName(t *testing.T) {
+	t.Setenv("TICKETING_CLIENT_NAME", "") // So that it is restored.
+	expect(t, os.Unsetenv("TICKETING_CLIENT_NAME"), nil)
+	host, err := os.Hostname()
+	expect(t, err, nil)
+	_, _, peers := pair(t)
+	peers[0].expectName(defaultClientName(host, os.Getpid(), filepath.Base(os.Args[0])))
+
+	euros := func(count int) string { return strings.Repeat("€", count) }
+	for _, c := range []struct{ host, path, want string }{
+		{"web-1", "/opt/shop/billing", "web-1/42/billing"},
+		{"", "", "-/42/-"},
+		{"a\xff", "b\xff", "a\uFFFD/42/b\uFFFD"},
+		{euros(30), euros(30), euros(21) + "/42/" + euros(9)},
+		{"h" + euros(30), "p" + euros(30), "h" + euros(21) + "/42/p" + euros(9)},
+	} {
+		if got := defaultClientName(c.host, 42, c.path); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
+	}
+}
+
+func TestClientNameIsSentAgainAfterAReconnect(t *testing.T) {
+	s, _, peers := pair(t, WithClientName("billing"))
+	peers[0].expectName("billing")
+	peers[0].Close()
+	s.accept().expectName("billing")
+}
+
+func TestUnansweredClientNameDelaysNothing(t *testing.T) {
+	patient := fast
+	patient.closeDrain = time.Hour
+	_, broker, peers := pair(t, withTiming(patient), WithClientName("billing"))
+	for i, p := range peers {
+		p.expectName("billing")
+		s := broker.router.connections[i].current.Load()
+		s.suspectIfAsked()
+		s.mu.Lock()
+		if s.probe != nil || !s.owedSince.IsZero() {
+			t.Error("the liveness check waits for the answer to the name")
+		}
+		s.mu.Unlock()
+	}
+	requests := arrivals(peers[:]...)
+	done := release(background, grantOne(t, broker, requests, 41))
+	request := next(t, requests)
+	request.from.reply(wire.Reply{Op: wire.Released, ID: 3})
+	expect(t, await(t, done), nil)
+	await(t, closeInBackground(broker))
+}
+
+func TestOneValidAnswerToTheClientNameIsIgnored(t *testing.T) {
+	for _, answer := range []wire.Reply{
+		{Op: wire.Refused, ID: 1, Code: 1},
+		{Op: wire.Refused, ID: 1, Code: wire.NoLeader},
+		{Op: wire.Moved, ID: 1, Slot: 1},
+		{Op: wire.Indeterminate, ID: 1},
+	} {
+		broker, _, peers := cluster(t, 3, WithClientName("billing"))
+		leader := peers[0]
+		leader.expectName("billing")
+		setLeader(t, broker, leader, 0)
+		leader.reply(answer)
+		for range []int{1, 2} { // The second call begins after the answer was read.
+			done := acquire(background, broker, "k", terms10)
+			leader.reply(wire.Reply{Op: wire.Busy, ID: leader.read().ID})
+			expect(t, await(t, done).err, ErrBusy)
+		}
+		leader.reply(answer)
+		leader.expectClosed()
+	}
+}
+
+func TestGrantIsNoAnswerToTheClientName(t *testing.T) {
+	_, _, peers := pair(t, WithClientName("billing"))
+	peers[0].expectName("billing")
+	peers[0].reply(wire.Reply{Op: wire.Granted, ID: 1, Token: 41})
+	peers[0].expectClosed()
+}
