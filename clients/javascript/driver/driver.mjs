@@ -21,7 +21,7 @@ function badCommand() {
   throw new BadCommand();
 }
 
-function open(tag, { addrs, mode, fingerprint, token, tls, server_name: serverName, pending, events: wantsEvents }) {
+function open(tag, { addrs, mode, fingerprint, token, tls, server_name: serverName, pending, name, events: wantsEvents }) {
   const options = { addresses: addrs.replaceAll("%20", " ").replaceAll("%09", "\t").split(",") };
   if (mode === "cluster") options.fingerprint = fingerprint ?? "";
   else if (mode !== "single") badCommand();
@@ -29,6 +29,7 @@ function open(tag, { addrs, mode, fingerprint, token, tls, server_name: serverNa
   if (tls !== undefined && tls !== "off") options.tls = tlsOptions(tls);
   if (serverName !== undefined) options.tls = { ...options.tls, serverName };
   if (pending !== undefined) options.pendingCountMax = Number(pending);
+  if (name !== undefined) options.clientName = keyOf(name).toString();
   if (wantsEvents !== undefined) options.listener = countEvents(tag);
   brokers.set(tag, new Broker(options));
   return "ok";

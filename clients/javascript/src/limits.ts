@@ -23,6 +23,11 @@ export const TOKEN_SIZE_BYTES_MAX = 4096;
 export const FINGERPRINT_SIZE_BYTES = 32;
 // end
 
+/** Longest client name, in bytes of UTF-8. */
+export const CLIENT_NAME_SIZE_BYTES_MAX = 96;
+/** Leaves room for the process id and the program in the default client name. */
+export const HOST_NAME_SIZE_BYTES_MAX = 64;
+
 /** Default number of acquires that a broker may have pending. */
 export const PENDING_COUNT_DEFAULT = 1024;
 export const PENDING_COUNT_MAX = 16_384;

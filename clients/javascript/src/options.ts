@@ -4,6 +4,7 @@ import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
 import { inspect } from "node:util";
 import { cleanAuthorities, readAuthorities } from "./authorities.js";
+import { chosenClientName } from "./client-name.js";
 import { InvalidInputError } from "./errors.js";
 import type { BrokerListener } from "./events.js";
 import { quoted } from "./keys.js";
@@ -45,10 +46,15 @@ export interface BrokerOptions {
   readonly pendingCountMax?: number | undefined;
   /** Gets the broker's events. */
   readonly listener?: BrokerListener | undefined;
+  /**
+   * The name that operators see for this broker's locks: 1 to 96 bytes of UTF-8, or `"off"` to send no name. The server logs
+   * names, so put no secret into one. Default: `TICKETING_CLIENT_NAME`, or else `host/pid/program`.
+   */
+  readonly clientName?: string | undefined;
 }
 
 /** The options that a URL cannot give. */
-export type UrlOptions = Pick<BrokerOptions, "pendingCountMax" | "listener">;
+export type UrlOptions = Pick<BrokerOptions, "pendingCountMax" | "listener" | "clientName">;
 
 export interface AcquireOptions {
   /** Longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one immediate try. */
@@ -88,8 +94,9 @@ const BROKER_NAMES: Names<BrokerOptions> = {
   tls: true,
   pendingCountMax: true,
   listener: true,
+  clientName: true,
 };
-const URL_NAMES: Names<UrlOptions> = { pendingCountMax: true, listener: true };
+const URL_NAMES: Names<UrlOptions> = { pendingCountMax: true, listener: true, clientName: true };
 const ACQUIRE_NAMES: Names<AcquireOptions> = { wait: true, lease: true, budget: true, holdMax: true, signal: true };
 
 export interface Endpoint {
@@ -107,6 +114,8 @@ export interface BrokerConfig {
   readonly tls: TlsOptions | undefined;
   readonly pendingCountMax: number;
   readonly listener: BrokerListener | undefined;
+  /** `undefined` if no name is sent. */
+  readonly clientName: string | undefined;
 }
 
 /** Checked acquire options. */
@@ -138,7 +147,8 @@ export function checkedBrokerOptions(options: BrokerOptions): BrokerConfig {
   if (listener !== undefined && (typeof listener !== "object" || listener === null)) {
     throw new InvalidInputError("listener is an object with functions such as acquired and released");
   }
-  return { endpoints, fingerprint, token, tls: tlsOptions(options.tls), pendingCountMax, listener };
+  const clientName = chosenClientName(options.clientName);
+  return { endpoints, fingerprint, token, tls: tlsOptions(options.tls), pendingCountMax, listener, clientName };
 }
 
 export function checkUrlOptions(options: UrlOptions): void {

@@ -86,6 +86,11 @@ export function encodeHint(requestId: bigint, firstSentAt: number, now: number):
   return encodeRelease(requestId, BigInt(firstSentAt), [key]);
 }
 
+/** Encodes the client's name: an `R` with the token 1, whose key begins with a line feed. */
+export function encodeClientName(requestId: bigint, name: string): Buffer {
+  return encodeRelease(requestId, 1n, [Buffer.from(`\n${name}`)]);
+}
+
 /** Encodes a renewal: a `G` with a space and the grant's first key. */
 export function encodeRenewal(requestId: bigint, token: bigint, key: Buffer): Buffer {
   return encodeRelease(requestId, token, [Buffer.from(" "), key]);

@@ -29,6 +29,7 @@ export class Router implements SessionOwner {
   refused = false;
   readonly enqueueClock = new EnqueueClock();
   readonly voterCount: VoterCount;
+  readonly clientName: string | undefined;
 
   readonly #connections: Connection[] = [];
   readonly #slots = new Slots(this.#connections);
@@ -44,6 +45,7 @@ export class Router implements SessionOwner {
     const { fingerprint, endpoints } = config;
     const voterCount = (fingerprint === undefined ? 0 : endpoints.length) as VoterCount;
     this.voterCount = voterCount;
+    this.clientName = config.clientName;
     this.#tokenHasColon = config.token.includes(":");
     const expected: Expected = fingerprint === undefined ? { mode: "single" } : { mode: "cluster", voterCount, fingerprint };
     const targets = voterCount === 0 ? Array.from({ length: SINGLE_CONNECTION_COUNT }, () => endpoints[0]!) : endpoints;

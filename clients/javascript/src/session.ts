@@ -7,6 +7,7 @@ import { EARLY_WRITE_MS, WRITE_BUFFER_SIZE_BYTES } from "./limits.js";
 import { LivenessCheck } from "./liveness.js";
 import {
   answers,
+  encodeClientName,
   ERROR_NOT_ACTIVE,
   invalidReply,
   isFromFollower,
@@ -16,13 +17,14 @@ import {
   type VoterCount,
 } from "./protocol.js";
 import type { EnqueueClock } from "./queue-position.js";
-import { hintRequest, type Request } from "./request.js";
+import { hintRequest, type Answer, type Request } from "./request.js";
 import { soon } from "./timers.js";
 
 /** What the sessions of a broker share, and who learns what they hear. */
 export interface SessionOwner {
   readonly voterCount: VoterCount;
   readonly enqueueClock: EnqueueClock;
+  readonly clientName: string | undefined;
   /** An `L` has arrived, with the leader if the node knows one. */
   leaderAnnounced(by: Session, slot: number | undefined): void;
   /** A request was answered with `M`. */
@@ -50,6 +52,8 @@ export class Session {
   #queue: Request[] = [];
   #nextRequestId = 1n;
   readonly #sent = new Map<bigint, Request>();
+  /** The request id of the client's name, until it is answered. Nothing waits for that answer, so it is not in `#sent`. */
+  #nameId: bigint | undefined;
   #flushing = false;
   /** Whether a request that needs an answer at once was queued since the last write. */
   #expectsAnswer = false;
@@ -73,6 +77,10 @@ export class Session {
     // No more answers can arrive after the server has closed its side.
     socket.once("end", () => socket.destroy());
     socket.on("drain", () => this.#scheduleFlush());
+    if (owner.clientName !== undefined) {
+      this.#nameId = this.#nextRequestId++;
+      socket.write(encodeClientName(this.#nameId, owner.clientName));
+    }
   }
 
   /** Queues a request. Requests of the same event loop iteration share a write, except those that find the session idle. */
@@ -195,7 +203,7 @@ export class Session {
   #route(reply: Reply): void {
     if (reply.op === "L") return this.#owner.leaderAnnounced(this, reply.leader);
     const request = this.#sent.get(reply.requestId);
-    if (request === undefined) throw invalidReply("reply to an unknown or answered request id");
+    if (request === undefined) return this.#discardNameAnswer(reply);
     if (!answers(reply, request.kind)) throw invalidReply("reply of the wrong kind");
     if (reply.op === "I" && request.isAcquire) throw new LeadershipLost("the node is no longer the leader");
     this.#sent.delete(reply.requestId);
@@ -211,5 +219,12 @@ export class Session {
     const decidedAfter = this.#leaseStart.timeBefore(request);
     this.#leaseStart.learn(request, reply);
     request.settle({ type: "answered", reply, decidedAfter });
+  }
+
+  /** Throws unless the reply is the one valid answer to the client's name. */
+  #discardNameAnswer(reply: Answer): void {
+    if (reply.requestId !== this.#nameId) throw invalidReply("reply to an unknown or answered request id");
+    if (!answers(reply, "R")) throw invalidReply("reply of the wrong kind");
+    this.#nameId = undefined;
   }
 }

@@ -55,7 +55,8 @@ export function brokerOptions(target: Target, options: UrlOptions): BrokerOption
   const { addresses, fingerprint, ca: caFile, serverName } = target;
   const token = target.tokenFile === undefined ? target.token : readToken(target.tokenFile);
   const tls = target.tls !== "off" && { caFile, serverName, insecure: target.tls === "insecure" };
-  return { addresses, fingerprint, token, tls, pendingCountMax: options.pendingCountMax, listener: options.listener };
+  const { pendingCountMax, listener, clientName } = options;
+  return { addresses, fingerprint, token, tls, pendingCountMax, listener, clientName };
 }
 
 /** The broker would find these errors too, but it quotes the host, which may be a token in the wrong place. */

@@ -56,7 +56,7 @@ test("without a server an acquire is NotConnected, and the broker connects as so
 });
 
 test("Timeout and Busy are reported at once", async () => {
-  const server = await serve({ onRequest: ({ peer, requestId }) => peer.reply(requestId <= 2n ? "T" : "B", requestId) });
+  const server = await serve({ onRequest: ({ peer, requestId }) => peer.reply(requestId <= 3n ? "T" : "B", requestId) });
   const broker = connect(server.address);
   await broker.ready(5);
   await until(() => server.peers.length === 2, "two connections");
@@ -181,7 +181,7 @@ test("a grant that arrives during its withdrawal is released", async () => {
     server.requests.map(({ op, token }) => [op, token]),
     [
       ["A", 0n],
-      ["R", 1n],
+      ["R", server.requests[0]!.requestId],
       ["R", 77n],
     ],
   );

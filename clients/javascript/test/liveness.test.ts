@@ -71,7 +71,7 @@ test("an answer that waits to be read ends a suspicion, however long the event l
   const { nodes, broker } = await cluster([0, 1, 2], () => ({
     onRequest: (request) => {
       silent(request);
-      if (request.op === "R" && request.requestId === 2n) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+      if (request.op === "R" && request.requestId === 3n) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
     },
   }));
   const { requests, peers } = nodes[0]!;

@@ -26,6 +26,8 @@ export interface Script {
   onRequest?: (request: Received) => void;
   /** Default: answers `E` 1, as every server does. */
   onHint?: (hint: Received) => void;
+  /** Default: answers `E` 1 too. */
+  onName?: (name: Received) => void;
 }
 
 /** A connected client. */
@@ -66,9 +68,10 @@ export function replyFrame(op: string, requestId: bigint, ...rest: Buffer[]): Bu
 
 export class ScriptedServer {
   readonly peers: Peer[] = [];
-  /** All but the hints. */
+  /** All but the hints and the names. */
   readonly requests: Received[] = [];
   readonly hints: Received[] = [];
+  readonly names: Received[] = [];
   #accepted = 0;
 
   private constructor(
@@ -138,6 +141,10 @@ export class ScriptedServer {
           this.hints.push(request);
           if (this.script.onHint === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
           else this.script.onHint(request);
+        } else if (op === "R" && frame[19] === 0x0a) {
+          this.names.push(request);
+          if (this.script.onName === undefined) peer.reply("E", request.requestId, Buffer.from([1]));
+          else this.script.onName(request);
         } else {
           this.requests.push(request);
           this.script.onRequest?.(request);

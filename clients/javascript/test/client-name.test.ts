@@ -1,0 +1,167 @@
+// Tests of the client's name: where it comes from, and how it is sent.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { basename } from "node:path";
+import { beforeEach, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { chosenClientName, defaultClientName } from "../src/client-name.js";
+import { Broker, InvalidInputError } from "../src/index.js";
+import { SILENCE_MS, SUSPICION_MS } from "../src/limits.js";
+import { announce, cluster, connect, friendly, serve, TIMES } from "./support/broker.js";
+import { replyFrame, u64, until, type ScriptedServer } from "./support/server.js";
+
+interface Table {
+  case_count: number;
+  cases: { id: string; value: string; expect: string; name?: string }[];
+}
+
+const TABLE_URL = new URL("../../../../../vectors/inputs/client-names.json", import.meta.url);
+const SCRIPT = fileURLToPath(new URL("../../../test/programs/script.cjs", import.meta.url));
+const REQUIRE_SCRIPT = `require(${JSON.stringify(SCRIPT)})`;
+const PROCESS_MS_MAX = 30_000;
+
+beforeEach(() => {
+  delete process.env.TICKETING_CLIENT_NAME;
+});
+
+function unanswered(): undefined {
+  return undefined;
+}
+
+async function firstName({ names }: ScriptedServer): Promise<string> {
+  await until(() => names.length > 0, "a name");
+  return names[0]!.frame.toString("utf8", 20);
+}
+
+/** Runs Node.js with the server's address as the last argument. It has to lock and to end, although its name gets no answer. */
+async function runNode(...parameters: string[]): Promise<{ name: string; pid: number }> {
+  const server = await serve({ onRequest: friendly(), onName: unanswered });
+  const ended = promisify(execFile)(process.execPath, [...parameters, server.address], { timeout: PROCESS_MS_MAX });
+  await ended;
+  return { name: await firstName(server), pid: ended.child.pid! };
+}
+
+test("the vectors hold for the variable and for the option, which wins", () => {
+  const table = JSON.parse(readFileSync(TABLE_URL, "utf8")) as Table;
+  assert.equal(table.cases.length, table.case_count);
+  for (const { id, value, expect, name } of table.cases) {
+    const check = (source: string, option: string | undefined, variable: string): void => {
+      process.env.TICKETING_CLIENT_NAME = variable;
+      const isRefusal = (error: unknown): boolean =>
+        error instanceof InvalidInputError &&
+        error.message.startsWith(source) &&
+        error.message.includes("off") &&
+        (value === "" || !error.message.includes(value));
+      if (expect === "invalid") assert.throws(() => chosenClientName(option), isRefusal, id);
+      else assert.equal(chosenClientName(option), name, id);
+    };
+    check("TICKETING_CLIENT_NAME", undefined, value);
+    for (const overridden of ["other", "off", ""]) check("clientName", value, overridden);
+  }
+});
+
+test("a name must be a string of valid Unicode", () => {
+  for (const value of ["a\ud800", false, null, 7]) assert.throws(() => chosenClientName(value as string), InvalidInputError);
+  assert.equal(chosenClientName("a\u{1f512}"), "a\u{1f512}");
+});
+
+test("every constructor reads the variable and takes the option", async (context) => {
+  process.env.TICKETING_CLIENT_NAME = "variable";
+  context.after(() => delete process.env.TICKETING_URL);
+  for (const clientName of [undefined, "option"]) {
+    const constructors: ((address: string) => Broker)[] = [
+      (addresses) => new Broker({ addresses, clientName }),
+      (address) => Broker.fromUrl(`ticketing://${address}`, { clientName }),
+      () => Broker.fromEnv({ clientName }),
+    ];
+    for (const construct of constructors) {
+      const server = await serve({});
+      process.env.TICKETING_URL = `ticketing://${server.address}`;
+      const broker = construct(server.address);
+      assert.equal(await firstName(server).finally(() => broker.close()), clientName ?? "variable");
+    }
+  }
+});
+
+test("the default is host/pid/program, cut between characters", () => {
+  const euros = (count: number): string => "€".repeat(count);
+  assert.equal(defaultClientName("web-1", 42, "billing.js"), "web-1/42/billing.js");
+  assert.equal(defaultClientName("", undefined, undefined), "-/-/-");
+  assert.equal(defaultClientName(euros(30), 42, euros(30)), `${euros(21)}/42/${euros(9)}`);
+  assert.equal(defaultClientName(`h${euros(30)}`, 42, `p${euros(30)}`), `h${euros(21)}/42/p${euros(9)}`);
+  assert.equal(defaultClientName("h", 42, "\u{1f512}".repeat(30)), `h/42/${"\u{1f512}".repeat(22)}`);
+});
+
+test("the default names the script", async () => {
+  const { name, pid } = await runNode(SCRIPT);
+  assert.equal(name, defaultClientName(hostname(), pid, "script.cjs"));
+});
+
+test("without a script, the default names the runtime and no argument", async () => {
+  const forms = [...["-e", "-p", "-pe", "--print"].map((flag) => [flag, REQUIRE_SCRIPT]), [`--eval=${REQUIRE_SCRIPT}`]];
+  for (const flags of forms) {
+    const { name, pid } = await runNode(...flags, "/s3cr3t");
+    assert.equal(name, defaultClientName(hostname(), pid, basename(process.execPath)), flags[0]);
+  }
+});
+
+test("a broker works where the variable and the host name cannot be read", async () => {
+  const restrict = `
+    const deny = () => { throw new Error("permission denied"); };
+    require("node:os").hostname = deny;
+    process.env = { get TICKETING_CLIENT_NAME() { deny(); } };`;
+  const { name, pid } = await runNode("-e", restrict + REQUIRE_SCRIPT, "unused");
+  assert.equal(name, `-/${pid}/${basename(process.execPath)}`);
+});
+
+test("the name is the first frame of each connection, also after a reconnect", async () => {
+  const grant = friendly();
+  const server: ScriptedServer = await serve({
+    onRequest: (request) => {
+      assert.ok(server.names.some(({ peer }) => peer === request.peer));
+      grant(request);
+    },
+  });
+  await connect(server.address, { clientName: "billing" }).withLock("k", TIMES, () => undefined);
+  assert.equal(server.requests[0]!.requestId, 2n);
+  await until(() => server.names.length === 2, "both names");
+  server.peers[0]!.socket.destroy();
+  await until(() => server.names.length === 3, "the name on the new connection");
+  const expected = Buffer.concat([Buffer.from("R\0\x18"), u64(1n), u64(1n), Buffer.from("\nbilling")]);
+  for (const { frame } of server.names) assert.deepEqual(frame, expected);
+});
+
+test("off sends no name", async () => {
+  const server = await serve({ onRequest: friendly() });
+  await connect(server.address, { clientName: "off" }).withLock("k", TIMES, () => undefined);
+  assert.deepEqual([server.names.length, server.requests[0]!.requestId], [0, 1n]);
+});
+
+test("an unanswered name makes no connection silent, not even when another node leads", async () => {
+  const { nodes } = await cluster([0, 1, 2], () => ({ onName: unanswered }));
+  announce(nodes[1]!, 1);
+  await setTimeout(SILENCE_MS + 2 * SUSPICION_MS);
+  for (const { peers, names, requests } of nodes) assert.deepEqual([peers.length, names.length, requests.length], [1, 1, 0]);
+});
+
+test("a redirection in the answer to the name is ignored", async () => {
+  const { nodes, broker } = await cluster([0, 1, 2], (slot) => ({
+    onRequest: friendly(),
+    onName: ({ peer }) => (slot === 0 ? peer.reply("M", 1n, Buffer.from([1])) : undefined),
+  }));
+  for (const key of ["a", "b"]) await broker.withLock(key, TIMES, () => undefined);
+  assert.deepEqual([nodes[0]!.peers.length, nodes[1]!.requests.length], [1, 0]);
+});
+
+test("a grant for the name, or a second answer, ends the connection", async () => {
+  for (const answer of [replyFrame("A", 1n, u64(7n)), Buffer.concat([replyFrame("R", 1n), replyFrame("R", 1n)])]) {
+    const server = await serve({ onName: ({ peer }) => peer.socket.write(answer) });
+    connect(server.address);
+    await until(() => server.peers.length > 2, "a new connection");
+  }
+});
