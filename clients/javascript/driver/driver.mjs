@@ -130,7 +130,7 @@ const verbs = {
 };
 
 const known = {
-  open: ["addrs", "mode", "fingerprint", "token", "tls", "server_name", "pending", "events", "explain"],
+  open: ["addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"],
   ready: ["broker", "timeout_ms", "explain"],
   acquire: ["broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"],
   "acquire-set": ["broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"],

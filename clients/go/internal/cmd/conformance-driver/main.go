@@ -145,7 +145,7 @@ func (d *driver) command(line string) {
 
 // known contains the options of every verb.
 var known = map[string]string{
-	"open":        " addrs mode fingerprint token tls server_name pending events explain ",
+	"open":        " addrs mode fingerprint token tls server_name name pending events explain ",
 	"ready":       " broker timeout_ms explain ",
 	"acquire":     " broker key wait_ms lease budget_ms hold_max explain ",
 	"acquire-set": " broker keys wait_ms lease budget_ms hold_max explain ",
