@@ -120,7 +120,8 @@ async fn connect_with(
         let nonce = handshake.finish(&mut stream, first).await?;
         Ok((Transport::Tls(Box::new(stream)), nonce))
     };
-    timeout_at(handshake.deadline, secured).await.map_err(|_| too_slow(CHECK_TLS))?
+    let hangs = |_| too_slow(&format!("{CHECK_TLS}, and that the server does not hang"));
+    timeout_at(handshake.deadline, secured).await.map_err(hangs)?
 }
 
 impl From<String> for ConnectError {

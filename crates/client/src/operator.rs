@@ -15,9 +15,9 @@ use tokio::io::{AsyncRead, AsyncWrite};
 const NO_TOKEN: &str = "--url needs an operator's token; name its file with --operator-token-file";
 const NO_TLS: &str = "--url needs TLS beyond loopback, because whoever reads a list of locks can \
                       release them; use ticketings://, or run the command on the server's machine";
-const REFUSED: &str = "the server refused the operator's token; give --operator-token-file a token \
-                       from the server's TICKETING_OPERATOR_TOKEN_FILE, not a client's, and for a \
-                       cluster check the fingerprint";
+const REFUSED: &str = "the server refused the operator's token; check that the server has \
+                       TICKETING_OPERATOR_TOKEN_FILE, that --operator-token-file has a token of \
+                       that file and not a client's, and for a cluster the fingerprint";
 
 /// A connection, with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Unpin {}

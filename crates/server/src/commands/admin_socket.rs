@@ -81,7 +81,8 @@ impl AdminSocket {
         format!(
             "TICKETING_ADMIN_SOCKET: {path}: {error}; check that the server runs, and use its user \
              and its settings for this command: TICKETING_LISTEN and TMPDIR, or \
-             TICKETING_ADMIN_SOCKET if it has one"
+             TICKETING_ADMIN_SOCKET if it has one. For another machine, `status`, `locks` and \
+             `release` take --url"
         )
     }
 }

@@ -117,7 +117,7 @@ fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
         let warning = "this list may be out of date or incomplete, because the server is not ready";
         let _ = writeln!(stderr(), "ticketing-server: {warning}: {reason}");
     } else if shows_names && status.contains("\nrole follower\n") {
-        let warning = "this node is a follower, so it lacks names; ask the leader";
+        let warning = "this node is a follower, so names may be missing; only the leader has all";
         let _ = writeln!(stderr(), "ticketing-server: {warning}");
     }
 }

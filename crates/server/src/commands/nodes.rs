@@ -1,9 +1,15 @@
 //! Asks all nodes of a cluster for their status at once, so that one that hangs delays no other.
 
 use crate::commands::admin_client::AdminClient;
+use crate::commands::output::print_warnings;
+use std::collections::BTreeMap;
 use std::sync::mpsc;
 use std::thread;
+use std::time::Duration;
 use ticketing_client::operator::Endpoint;
+
+/// Interval between two requests to a node. Each costs it a handshake.
+pub(crate) const REMOTE_POLL: Duration = Duration::from_millis(500);
 
 /// The nodes in a URL.
 pub(crate) struct Nodes(Vec<Endpoint>);
@@ -52,36 +58,59 @@ impl Nodes {
     /// # Errors
     /// If no node answers.
     pub(crate) fn choose(&self) -> Result<AdminClient, String> {
-        let best = self.ask_until(NodeAnswer::is_serving)?.into_iter().max_by_key(|node| {
+        let answers = self.ask_until(NodeAnswer::is_serving)?;
+        let best = answers.iter().max_by_key(|node| {
             let applied = node.value("applied").and_then(|index| index.parse::<u64>().ok());
             (node.is_serving(), node.is("ready"), applied, node.status.is_ok())
         });
-        Ok(AdminClient::Remote(self.0[best.expect("one has answered").position].clone()))
+        let best = best.expect("one has answered");
+        if !best.is_serving() {
+            print_warnings(&failures(&answers));
+            print_warnings(&[format!("found no leader that is ready, so asking {}", best.address)]);
+        }
+        Ok(AdminClient::Remote(self.0[best.position].clone()))
     }
 
+    /// Returns the newest answers, as soon as one suffices or every node has given one. While a
+    /// node hangs, the others are asked again, because they may elect a new leader meanwhile.
     fn ask_until(&self, suffices: fn(&NodeAnswer) -> bool) -> Result<Vec<NodeAnswer>, String> {
         let (sender, arriving) = mpsc::channel();
         for (position, endpoint) in self.0.iter().cloned().enumerate() {
-            let (sender, address) = (sender.clone(), endpoint.address());
-            let ask = move || {
-                let status = AdminClient::Remote(endpoint).status();
-                drop(sender.send(NodeAnswer { position, address, status }));
-            };
+            let sender = sender.clone();
+            let ask = move || keep_asking(position, endpoint, &sender);
             thread::Builder::new().spawn(ask).map_err(|error| {
                 format!("cannot start a thread: {error}; raise the limit of processes")
             })?;
         }
         drop(sender);
-        let mut answers = Vec::new();
-        while !answers.last().is_some_and(suffices)
-            && let Ok(answer) = arriving.recv()
-        {
-            answers.push(answer);
+        let mut newest = BTreeMap::new();
+        for answer in arriving {
+            newest.insert(answer.position, answer);
+            if newest.len() == self.0.len() || newest.values().any(suffices) {
+                break;
+            }
         }
-        answers.sort_by_key(|answer| answer.position);
-        match answers.iter().map(|it| it.status.clone().err()).collect::<Option<Vec<_>>>() {
-            Some(reasons) => Err(format!("no node could be asked:\n{}", reasons.join("\n"))),
-            None => Ok(answers),
+        let answers: Vec<_> = newest.into_values().collect();
+        match answers.iter().any(|answer| answer.status.is_ok()) {
+            true => Ok(answers),
+            false => Err(format!("no node could be asked:\n{}", failures(&answers).join("\n"))),
         }
     }
+}
+
+/// Ends when the node fails, or when nobody takes its answers.
+fn keep_asking(position: usize, endpoint: Endpoint, answers: &mpsc::Sender<NodeAnswer>) {
+    let (address, node) = (endpoint.address(), AdminClient::Remote(endpoint));
+    loop {
+        let answer = NodeAnswer { position, address: address.clone(), status: node.status() };
+        let has_failed = answer.status.is_err();
+        if answers.send(answer).is_err() || has_failed {
+            return;
+        }
+        thread::sleep(REMOTE_POLL);
+    }
+}
+
+fn failures(answers: &[NodeAnswer]) -> Vec<String> {
+    answers.iter().filter_map(|answer| answer.status.clone().err()).collect()
 }

@@ -3,6 +3,7 @@
 use crate::clock::Clock;
 use crate::commands::admin_client::AdminClient;
 use crate::commands::cluster_status::ClusterStatus;
+use crate::commands::nodes::REMOTE_POLL;
 use crate::commands::output::print;
 use crate::commands::status_json::status_json;
 use crate::commands::target::{Target, UrlFlag};
@@ -13,8 +14,6 @@ use std::time::Duration;
 
 /// Interval between two requests while waiting for readiness.
 const POLL: Duration = Duration::from_millis(50);
-/// The same with `--url`, where each request costs the server a handshake.
-const REMOTE_POLL: Duration = Duration::from_millis(500);
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {

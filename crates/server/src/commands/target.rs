@@ -12,7 +12,8 @@ use ticketing_client::operator::Endpoint;
 #[derive(clap::Args, Default)]
 pub(crate) struct UrlFlag {
     /// Ask the server or cluster of this URL over its client port, from any machine. It needs an
-    /// operator's token: that of --operator-token-file, or else that of the URL.
+    /// operator's token: that of --operator-token-file, or else that of the URL. No variable
+    /// completes the URL, so give it ?ca=PATH if the certificate needs that.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
 }
@@ -27,7 +28,10 @@ impl UrlFlag {
     /// If the URL, a file that it needs, or the settings cannot be used.
     pub(crate) fn target(&self, settings: &Settings) -> Result<Target, Box<dyn Error>> {
         let Some(url) = &self.url else { return Ok(Target::One(AdminClient::local(settings)?)) };
-        let mut builder = Broker::builder().url_flag(url)?;
+        // Unlike that of `ticketing`, this flag has no variable.
+        let explain =
+            |error: ticketing_client::Error| error.to_string().replace(" (TICKETING_URL)", "");
+        let mut builder = Broker::builder().url_flag(url).map_err(explain)?;
         if let Some(path) = &settings.operator_token_file {
             let tokens = TokenSet::from_file(path)?;
             print_warnings(tokens.warnings());

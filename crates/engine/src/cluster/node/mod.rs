@@ -133,7 +133,7 @@ impl Node {
             (node.log, node.replica) = (Some(resumed.log), resumed.replica);
         }
         if node.single.is_some() {
-            let log = node.log.as_mut().expect("a single server's log is founded before");
+            let log = node.log.as_mut().expect("a single server's log is created before");
             log.lead_alone(&mut node.replica, &mut node.out);
             node.drive(&mut Sessions::new(), now);
         }

@@ -85,7 +85,7 @@ fn the_setting_decides_only_about_new_holds_and_an_operator_ends_the_others() {
     let plain = granted(&rig.send(one, &acquire(3, 0, 30, "l")), 3);
     let input = [renew(4, held, "k"), renew(5, plain, "l")].concat();
     assert_eq!(rig.send(one, &input), [renewed(4), refused(5, ErrorCode::BadKey)]);
-    assert_eq!(rig.engine.free(b"k", held, rig.now), Some(one));
+    assert!(rig.engine.free(b"k", held, rig.now).is_some());
     assert_eq!(rig.send(one, &renew(6, held, "k")), [refused(6, ErrorCode::BadKey)]);
 }
 

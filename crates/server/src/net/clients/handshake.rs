@@ -106,7 +106,8 @@ impl fmt::Display for Refusal {
             ),
             Self::Proof(_) => f.write_str(
                 "wrong token or replayed proof; give the client a token from TICKETING_TOKEN or \
-                 TICKETING_TOKEN_FILE, or that of its application",
+                 TICKETING_TOKEN_FILE, or that of its application. A command with --url needs one \
+                 from TICKETING_OPERATOR_TOKEN_FILE",
             ),
             Self::Time => f.write_str(
                 "the handshake timed out; if a client reports an error, check that both sides use \

@@ -48,7 +48,7 @@ fn an_address_in_use_is_named_by_the_start_and_by_the_check() {
 #[test]
 fn metrics_count_what_has_happened_and_name_no_key() {
     let (server, http) = start(&["--max-keys", "1", "--memory-limit", "100M"]);
-    let mut client = Client::open(server.address());
+    let mut client = Client::open(server.address()).named("secret");
     let token = client.take(1, "secret", 250);
     client.send(&release(2, token, "secret"));
     assert_eq!(client.receive(), Reply::Released { request_id: id(2) });
@@ -118,7 +118,7 @@ fn a_server_that_waits_for_old_leases_is_alive_and_says_why_it_is_not_ready() {
 #[test]
 fn the_page_shows_the_longest_lines_and_their_names_only_on_loopback() {
     let (server, http) = start(&[]);
-    let mut client = Client::open(server.address());
+    let mut client = Client::open(server.address()).named("secret-job");
     for number in 1..=12 {
         let key = format!("secret-{number}");
         (0..=number).for_each(|place| client.send(&acquire(100 * number + place, 250, 250, &key)));
@@ -128,6 +128,7 @@ fn the_page_shows_the_longest_lines_and_their_names_only_on_loopback() {
     assert_eq!(shown["longest_lines"][9]["key"], "secret-3");
     assert_eq!(shown["longest_lines"][10], Value::Null);
     assert_eq!(shown["oldest_holders"][0]["key"], "secret-1");
+    assert_eq!(shown["oldest_holders"][0]["name"], "secret-job");
 
     for foreign in ["HTTP/1.1\r\nHost: locks.example", "HTTP/1.0\r\nHost: 127.0.0.1"] {
         let body =

@@ -181,10 +181,10 @@ async fn release(
         Some(reason) if is_single => {
             return Err(format!("nothing was released, because the server waits for {reason}"));
         }
-        Some(_) => {
-            return Err(
-                "this node is not ready, so nothing was released; ask a node that is".into()
-            );
+        Some(reason) => {
+            return Err(format!(
+                "this node is not ready, so nothing was released; it waits for: {reason}"
+            ));
         }
         None => {}
     }

@@ -42,9 +42,13 @@ fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
     let (plain, first) = (before.take(4, "plain", 250).get().to_string(), address(&before));
     assert_eq!(holder("plain"), ["job", &first]);
     let follower = run(&["locks", "--wide"], &cluster.settings((old + 1) % NODE_COUNT));
-    assert!(follower.errors.contains("ask the leader"), "{}", follower.errors);
+    assert!(follower.errors.contains("only the leader has all"), "{}", follower.errors);
 
-    drop(cluster.take(old));
+    let frozen = cluster.take(old).expect("it runs");
+    frozen.signal("STOP").expect("it runs");
+    let found = ask(&["locks", "--wide"]);
+    assert!(found.status.success() && found.errors.is_empty(), "{}", found.errors);
+    drop(frozen);
     let (new, client) = cluster.leader();
     let mut after = client.named("job");
     after.send(&renewal(3, held, "long"));
@@ -60,5 +64,6 @@ fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
 
     drop(cluster.take(new));
     assert!(!ask(&["status"]).status.success());
+    assert!(ask(&["locks"]).errors.contains(&format!("warning: {}: ", hosts[new])));
     assert_eq!(holder("long"), ["-", &first], "the last node still has the locks");
 }
