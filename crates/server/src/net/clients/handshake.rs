@@ -175,19 +175,33 @@ impl ClientAcceptor {
         S: AsyncRead + AsyncWrite + Unpin,
     {
         let random = random()?;
-        let mut session = Session::reserve(&self.shared, random[0]).ok_or(Refusal::TooMany)?;
+        let session = Session::reserve(&self.shared, random[0]).ok_or(Refusal::TooMany)?;
         let hello = Hello { mode: self.mode, nonce: nonce(session.id(), random[1]) };
         stream.write_all(&hello.encode()).await?;
         stream.flush().await?;
         let mut proof = [0; PROOF_SIZE_BYTES];
         stream.read_exact(&mut proof).await?;
-        let message = proof_message(&hello, &self.fingerprint);
-        let Some(login) = self.credentials.tokens().find(&message, &proof) else {
-            let Some(token_line) = self.find_operator(&hello, &proof) else {
-                stream.write_all(&[VERDICT_REFUSED]).await?;
-                return Ok(None);
-            };
-            return welcome(stream, Accepted::Operator { token_line }).await;
+        let accepted = self.admit(session, peer, &hello, &proof)?;
+        let verdict = if accepted.is_some() { VERDICT_ACCEPTED } else { VERDICT_REFUSED };
+        stream.write_all(&[verdict]).await?;
+        if accepted.is_some() {
+            stream.flush().await?;
+        }
+        Ok(accepted)
+    }
+
+    /// Checks the proof, and opens the session if it is a client's. It is not `async`, so that its
+    /// values take no memory while a stranger's connection waits.
+    fn admit(
+        &self,
+        mut session: Session,
+        peer: SocketAddr,
+        hello: &Hello,
+        proof: &[u8; PROOF_SIZE_BYTES],
+    ) -> Result<Option<Accepted>, Refusal> {
+        let message = proof_message(hello, &self.fingerprint);
+        let Some(login) = self.credentials.tokens().find(&message, proof) else {
+            return Ok(self.find_operator(hello, proof));
         };
         // At the limit the connection closes without a verdict: a refusal would mean a wrong token.
         if let Err(refusal) = session.open(peer, login) {
@@ -198,12 +212,13 @@ impl ClientAcceptor {
             self.lost.note_refusal(application.clone(), self.shared.now());
             return Err(application.map_or(Refusal::TooMany, Refusal::Application));
         }
-        welcome(stream, Accepted::Client(session)).await
+        Ok(Some(Accepted::Client(session)))
     }
 
-    fn find_operator(&self, hello: &Hello, proof: &[u8; PROOF_SIZE_BYTES]) -> Option<usize> {
+    fn find_operator(&self, hello: &Hello, proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Accepted> {
         let tokens = self.operator_tokens.as_ref()?;
-        tokens.find(&proof_message(hello, &operator_fingerprint(&self.fingerprint)), proof)
+        let message = proof_message(hello, &operator_fingerprint(&self.fingerprint));
+        Some(Accepted::Operator { token_line: tokens.find(&message, proof)? })
     }
 
     /// Counts a failed handshake.
@@ -223,15 +238,6 @@ impl ClientAcceptor {
         };
         self.shared.outcomes.refuse(outcome, Some(peer), refusal);
     }
-}
-
-async fn welcome(
-    stream: &mut (impl AsyncWrite + Unpin),
-    accepted: Accepted,
-) -> Result<Option<Accepted>, Refusal> {
-    stream.write_all(&[VERDICT_ACCEPTED]).await?;
-    stream.flush().await?;
-    Ok(Some(accepted))
 }
 
 fn random() -> io::Result<[u64; 2]> {
