@@ -27,6 +27,7 @@ CREATE_TOKENS, CREATE_VALUES, INSTALL, WAIT = blocks("Install a cluster")
 (CLIENT_POD,) = blocks("Connect clients")
 (TLS,) = blocks("TLS")
 (MONITORING,) = blocks("Look inside")
+CREATE_OPERATOR_TOKEN, OPERATOR_VALUES, LIST_LOCKS = blocks("With an operator's token")
 SETTINGS, UPGRADE = blocks("Upgrade")
 GROWING = blocks("With the Helm chart", "growing.md")
 MOVING = blocks("With the Helm chart", "moving.md")
@@ -35,7 +36,7 @@ CLIENT_TLS = blocks("Between clients and pods", "securing.md")
 
 
 def follow(*scripts):
-    run("sh -ec", KUBECTL + "".join(scripts))
+    return run("sh -ec", KUBECTL + "".join(scripts))
 
 
 def add_values(text):

@@ -1,6 +1,7 @@
 """What the chart renders, and which values it refuses."""
 
 import json
+import re
 from pathlib import Path
 
 import kubernetes_validate
@@ -64,6 +65,15 @@ def test_objects_fit_the_schemas_of_the_operators_and_of_the_oldest_kubernetes()
         ("three", "replicas=1", "has no identity"),
         ("single", "tls.peers.secretName=a", "has no peers"),
         ("five-with-everything", "tls.peers.secretName=for-clients", "choose another name"),
+        ("single", "tokens.operatorSecretName=a", "only with TLS.*set tls.clients.secretName"),
+        ("three", "tokens.operatorSecretName=a,tls.peers.secretName=b", "only with TLS"),
+        ("three", "tokens.operatorKey=a/b", "operatorKey.*pattern"),
+        ("three", "settings.TICKETING_OPERATOR_TOKEN_FILE=a", "the chart decides.*tokens"),
+        (
+            "five-with-everything",
+            "tokens.operatorSecretName=tokens,tokens.operatorKey=clients",
+            "it names the client token",
+        ),
     ],
 )
 def test_wrong_values_are_refused(values, change, message):
@@ -78,6 +88,25 @@ def test_a_single_server_is_durable_only_on_request():
 
     assert "TICKETING_DURABLE" not in variables()
     assert variables("--set", "durable=true") == {**variables(), "TICKETING_DURABLE": "true"}
+
+
+@pytest.mark.parametrize("values", ["single", "three"])
+@pytest.mark.parametrize(("given", "key"), [("token", "token"), ("null", "operator-token")])
+def test_an_operators_token_is_set_up_only_on_request(values: str, given: str, key: str) -> None:
+    with_tls = [values, "--set", "tls.clients.secretName=certificate"]
+    plain = render(*with_tls)
+    assert not re.search("(?i)operator.token", json.dumps(plain))
+
+    request = f"tokens.operatorSecretName=ours,tokens.operatorKey={given}"
+    objects = render(*with_tls, "--set", request)
+    pod = spec("StatefulSet", objects)["template"]["spec"]
+    pod["containers"][0]["env"].remove(
+        {"name": "TICKETING_OPERATOR_TOKEN_FILE", "value": "/run/secrets/ticketing/operator-token"}
+    )
+    pod["volumes"][0]["projected"]["sources"].remove(
+        {"secret": {"name": "ours", "items": [{"key": key, "path": "operator-token"}]}}
+    )
+    assert objects == plain
 
 
 def test_an_empty_list_of_sources_opens_no_port():

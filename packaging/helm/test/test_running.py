@@ -1,6 +1,7 @@
 """Follows the handbook, with real servers in the pods."""
 
 import json
+import re
 import signal
 import time
 from pathlib import Path
@@ -13,6 +14,7 @@ import handbook
 import operators
 from clients import client_environment, url_of_notes
 from commands import CommandError, eventually, run
+from kubelet import Kubelet
 
 LONGEST_LEASE_SECONDS = 250
 #: Time for Kubernetes to do what it must not do. A slow machine cannot fail a test by it.
@@ -57,8 +59,8 @@ def wait_for_new_pods(kubelet, old):
     handbook.follow(handbook.WAIT)
 
 
-def install_cluster(kubelet):
-    handbook.follow(handbook.CREATE_TOKENS, handbook.CREATE_VALUES)
+def install_cluster(kubelet, create_values=handbook.CREATE_VALUES):
+    handbook.follow(handbook.CREATE_TOKENS, create_values)
     handbook.add_values(handbook.TLS + handbook.MONITORING)
     handbook.follow(handbook.INSTALL)
     operators.issue_certificates()
@@ -113,6 +115,45 @@ def test_a_cluster_begins_again_after_a_crash_of_all_pods(kubelet):
         process.wait()
     # Grants may take minutes more: so soon after the start, the longest lease may not be recorded.
     eventually(lambda: all("\nticketing_has_leader 1" in (pod.get(metrics) or "") for pod in pods))
+
+
+def test_an_operator_sees_a_named_holder_and_gets_a_new_token_without_a_restart(
+    kubelet: Kubelet, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def sees_holder() -> bool:
+        # Each try has a new lock, because a new leader does not know the names of older holders.
+        with acquire(broker) as held:
+            row = rf"(?m)^\S+ +{held.token} .* shop-7/1/checkout$"
+            return bool(re.search(row, handbook.follow(handbook.LIST_LOCKS)))
+
+    def all_accept_token() -> str:
+        for process in processes:
+            process.send_signal(signal.SIGHUP)
+        status = "ticketing-server status --wait-healthy=1 --operator-token-file operator-token"
+        return run(status, "--url", url)
+
+    handbook.follow(handbook.CREATE_OPERATOR_TOKEN)
+    install_cluster(
+        kubelet, re.sub("tokens: .*\n", handbook.OPERATOR_VALUES, handbook.CREATE_VALUES)
+    )
+    processes = [pod.process for pod in kubelet.pods.values()]
+    clients_url = url_of_notes(kubelet)
+    url = re.sub("token_file=[^&]*&", "", clients_url)
+    monkeypatch.setenv("URL", url)
+    with Broker.from_url(clients_url, client_name="shop-7/1/checkout") as broker:
+        eventually(sees_holder, despite=CommandError)
+        with pytest.raises(CommandError, match="refused the operator's token"):
+            run("ticketing-server locks --url", clients_url)
+
+        new = "the-new-token-of-this-test"
+        Path("operator-token").rename("old-token")
+        Path("operator-token").write_text(new)
+        change = {"stringData": {"operator-token": new}}
+        run("kubectl patch secret ticketing-operator --patch", json.dumps(change))
+        eventually(all_accept_token, despite=CommandError)
+        with pytest.raises(CommandError, match="refused the operator's token"):
+            run("ticketing-server locks --operator-token-file old-token --url", url)
+    assert all(process.poll() is None for process in processes)
 
 
 @pytest.fixture

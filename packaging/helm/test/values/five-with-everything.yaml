@@ -6,7 +6,12 @@ imagePullSecrets: [{ name: registry }]
 cluster:
   id: "010000000000000000000000000000000000000000000000000000000000000000"
   fingerprint: "1111111111111111111111111111111111111111111111111111111111111111"
-tokens: { secretName: tokens, clientKey: clients, peerKey: peers }
+tokens:
+  secretName: tokens
+  clientKey: clients
+  peerKey: peers
+  operatorSecretName: for-operators
+  operatorKey: operators
 tls:
   clients:
     secretName: for-clients

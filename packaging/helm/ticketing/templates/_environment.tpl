@@ -10,6 +10,9 @@
 {{- end }}
 - { name: TICKETING_ADMIN_SOCKET, value: /run/ticketing/admin }
 - { name: TICKETING_TOKEN_FILE, value: /run/secrets/ticketing/token }
+{{- if .Values.tokens.operatorSecretName }}
+- { name: TICKETING_OPERATOR_TOKEN_FILE, value: /run/secrets/ticketing/operator-token }
+{{- end }}
 {{- if include "ticketing.tlsSecret" (list . "clients") }}
 - { name: TICKETING_TLS_CERT, value: /run/secrets/ticketing/cert.pem }
 - { name: TICKETING_TLS_KEY, value: /run/secrets/ticketing/key.pem }
@@ -42,6 +45,12 @@
       {{- if include "ticketing.isCluster" . }}
       - { key: {{ quote .Values.tokens.peerKey }}, path: peer-token }
       {{- end }}
+{{- with .Values.tokens.operatorSecretName }}
+- secret:
+    name: {{ quote . }}
+    items:
+      - { key: {{ include "ticketing.operatorKey" $ | quote }}, path: operator-token }
+{{- end }}
 {{- with include "ticketing.tlsSecret" (list . "clients") }}
 - secret:
     name: {{ quote . }}

@@ -2,7 +2,7 @@
 
 {{/* Reports all faults at once. Each of the templates below prints a line for each fault. */}}
 {{- define "ticketing.refuse" }}
-  {{- $faults := print (include "ticketing.valueFaults" .) (include "ticketing.identityFaults" .) }}
+  {{- $faults := print (include "ticketing.valueFaults" .) (include "ticketing.operatorFaults" .) (include "ticketing.identityFaults" .) }}
   {{- with $faults | default (include "ticketing.upgradeFaults" .) }}{{ fail . }}{{ end }}
 {{- end }}
 
@@ -24,7 +24,7 @@
   {{- range $setting, $_ := .Values.settings }}
     {{- if not (regexMatch "^TICKETING_[A-Z_]+$" $setting) }}
     settings.{{ $setting }}: not a setting; write the name of its variable, such as TICKETING_MAX_KEYS
-    {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|DURABLE|HTTP_LISTEN|LISTEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
+    {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|DURABLE|HTTP_LISTEN|LISTEN|OPERATOR_TOKEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
     settings.{{ $setting }}: the chart decides it; remove it, and see the values cluster, durable, tokens and tls
     {{- end }}
   {{- end }}
@@ -43,6 +43,18 @@
   {{- end }}
   {{- if and $tls.clients.issuerRef (eq $peerSecret (include "ticketing.tlsSecret" (list . "clients"))) }}
     tls.peers.secretName: cert-manager fills this Secret with the certificate for clients; choose another name
+  {{- end }}
+{{- end }}
+
+{{- define "ticketing.operatorFaults" }}
+  {{- $tokens := .Values.tokens }}
+  {{- if $tokens.operatorSecretName }}
+    {{- if not (include "ticketing.tlsSecret" (list . "clients")) }}
+    tokens.operatorSecretName: the server accepts an operator's token only with TLS for clients; set tls.clients.secretName or tls.clients.issuerRef
+    {{- end }}
+    {{- if and (eq $tokens.operatorSecretName $tokens.secretName) (eq (include "ticketing.operatorKey" .) $tokens.clientKey) }}
+    tokens.operatorKey: it names the client token, which cannot be an operator's; put a new token into a Secret of its own, and name that in tokens.operatorSecretName
+    {{- end }}
   {{- end }}
 {{- end }}
 
