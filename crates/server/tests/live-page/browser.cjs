@@ -53,7 +53,9 @@ const assertAccessible = async (page) => {
     await page.setViewportSize(viewport);
     const found = await page.evaluate(async () => {
       const { violations } = await window.axe.run({ resultTypes: ["violations"] });
-      const tooWide = [...document.querySelectorAll("html, section")].filter((box) => box.scrollWidth > box.clientWidth);
+      // The boxes of keys and names cut off what does not fit, so their cards would not show it.
+      const boxes = document.querySelectorAll("html, section, .keys th div");
+      const tooWide = [...boxes].filter((box) => box.scrollWidth > box.clientWidth);
       return [
         ...violations.flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html}: ${node.failureSummary}`)),
         ...tooWide.map((box) => `too wide: ${box.id || box.tagName}`),

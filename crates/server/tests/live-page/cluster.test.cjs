@@ -10,6 +10,7 @@ const { Cluster } = require("./servers.cjs");
 const TEST_MS = 240_000;
 const WORK_MS = 10;
 const BUSY_KEY = "secret-line";
+const BUSY_NAME = "secret-worker";
 const MARKUP_KEY = `secret"></script><img/src=//outside.example/x><b>bold`;
 const LONG_KEY = "secret".padEnd(128, "W");
 const REVERSING_KEY = "secret\u202eabc";
@@ -21,7 +22,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   t.after(() => cluster.stop());
   await cluster.start();
   for (const key of [MARKUP_KEY, LONG_KEY, REVERSING_KEY]) await cluster.hold(key);
-  cluster.contend(BUSY_KEY, 8, () => sleep(WORK_MS));
+  cluster.contend(BUSY_KEY, 8, () => sleep(WORK_MS), { clientName: BUSY_NAME });
   const { page, offences } = await newPage(browser);
   const rows = (name) => card(page, name).getByRole("row");
 
@@ -33,7 +34,7 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
       await shows(rows("Nodes"), `${slot} (this node)`);
       await shows(card(page, "Grants").locator("strong"), /^[1-9]/);
       await shows(card(page, "Wait for a grant").locator("strong"), /^≈ [1-9].* m?s$/);
-      await shows(rows("Longest lines"), new RegExp(`${BUSY_KEY}\\s+127.0.0.1:\\d+\\s+[1-7]\\s`));
+      await shows(rows("Longest lines"), new RegExp(`${BUSY_KEY}\\s+127.0.0.1:\\d+\\s+(${BUSY_NAME}\\s+)?[1-7]\\s`));
     }
   });
 
@@ -57,12 +58,17 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   });
 
   const leader = await leaderSlot(page);
+  await t.test("the leader names the holder", async () => {
+    await page.goto(cluster.nodes[leader].url);
+    await shows(rows("Longest lines"), BUSY_NAME);
+  });
+
   const [watched, other] = cluster.nodes.filter((_, slot) => slot !== leader);
   await page.goto(watched.url);
 
   await t.test("an expired lease is an event", async () => {
     // On a stalled machine, the lease may end before its grant arrives, so the client repeats.
-    cluster.contend("overdue", 1, () => sleep(2000), 1);
+    cluster.contend("overdue", 1, () => sleep(2000), { lease: 1 });
     await shows(card(page, "Last events"), "expired");
   });
 

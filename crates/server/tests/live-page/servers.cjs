@@ -37,7 +37,7 @@ const startServer = async (settings) => {
     await kill();
     throw new Error(`${SERVER} has started no HTTP listener: ${line}`);
   }
-  return { url: `http://${address}/`, kill };
+  return { url: `http://${address}/`, clientAddress: /listening on (\S+)/.exec(line)[1], kill };
 };
 
 class Cluster {
@@ -59,14 +59,14 @@ class Cluster {
     }
   }
 
-  #connect() {
-    this.#brokers.push(new Broker(this.#options));
+  #connect(clientName) {
+    this.#brokers.push(new Broker({ ...this.#options, clientName }));
     return this.#brokers.at(-1);
   }
 
   /** Starts a client whose workers take turns with a key until the cluster is stopped. */
-  contend(key, workerCount, work, lease = WORKER_LEASE_SECONDS) {
-    const broker = this.#connect();
+  contend(key, workerCount, work, { lease = WORKER_LEASE_SECONDS, clientName } = {}) {
+    const broker = this.#connect(clientName);
     const run = async () => {
       while (!this.#isStopped) {
         await broker.withLock(key, { ...PATIENT, lease }, work).catch((error) => {
@@ -79,8 +79,8 @@ class Cluster {
   }
 
   /** Acquires a key and keeps it. Tries again, because an election may interrupt it. */
-  async hold(key) {
-    const broker = this.#connect();
+  async hold(key, { clientName } = {}) {
+    const broker = this.#connect(clientName);
     for (;;) {
       try {
         this.#tickets.push(await broker.acquire(key, PATIENT));
@@ -99,4 +99,4 @@ class Cluster {
   }
 }
 
-module.exports = { Cluster, ROOT, startServer };
+module.exports = { Cluster, PATIENT, ROOT, startServer };
