@@ -12,10 +12,10 @@ const PICTURE = join(ROOT, "docs/src/images/live-page.png");
 /** Each step adds a key. Together they take a little longer than the charts show. */
 const STEP_MS = 32_000;
 const STEPS = [
-  { key: "stock/sku-4711", workerCount: 6, workMs: 1 },
-  { key: "account/1042", workerCount: 4, workMs: 3 },
-  { key: "concert/front-row", workerCount: 12, workMs: 1 },
-  { key: "invoice-numbers", workerCount: 3, workMs: 4 },
+  { key: "stock/sku-4711", clientName: "shop-1/812/server.js", workerCount: 6, workMs: 1 },
+  { key: "account/1042", clientName: "billing-2/3307/payments.js", workerCount: 4, workMs: 3 },
+  { key: "concert/front-row", clientName: "shop-2/794/server.js", workerCount: 12, workMs: 1 },
+  { key: "invoice-numbers", clientName: "billing-1/2950/invoices.js", workerCount: 3, workMs: 4 },
 ];
 
 const main = async () => {
@@ -23,9 +23,9 @@ const main = async () => {
   const cluster = new Cluster();
   try {
     await cluster.start();
-    await cluster.hold("nightly-report");
-    for (const { key, workerCount, workMs } of STEPS) {
-      cluster.contend(key, workerCount, () => sleep(workMs));
+    await cluster.hold("nightly-report", { clientName: "worker-3/5120/report.js" });
+    for (const { key, clientName, workerCount, workMs } of STEPS) {
+      cluster.contend(key, workerCount, () => sleep(workMs), { clientName });
       await sleep(STEP_MS);
     }
     const { page } = await newPage(browser, { deviceScaleFactor: 1.5 });
