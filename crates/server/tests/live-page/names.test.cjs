@@ -20,6 +20,7 @@ const CARDS = ["Longest lines", "Oldest holders"];
 const HOLDERS = [
   { key: "markup", name: `secret"></small></script><img/src=x><b>&amp;` },
   { key: "bidi", name: "secret\u202eabc\u2067d\u200fe", shown: "secret\\u{202e}abc\\u{2067}d\\u{200f}e" },
+  { key: "words", name: "secret nightly\u00a0report", shown: "secret nightly\\u{a0}report" },
   { key: "longest", name: "W".repeat(CLIENT_NAME_SIZE_BYTES_MAX) },
   { key: "full-width", name: "Ｗ".repeat(CLIENT_NAME_SIZE_BYTES_MAX / Buffer.byteLength("Ｗ")) },
 ];

@@ -325,7 +325,8 @@ function showKeys(card, lines, count, textForNone) {
     level: isBlocking(line) ? "warning" : "unknown",
     // No key contains a space, so none can look like this.
     key: line.key === null ? "name hidden" : visible(line.key),
-    name: visible(line.name ?? ""),
+    // Unlike a key, a name may have several words.
+    name: (line.name ?? "").split(" ").map(visible).join(" "),
     client: [line.application, line.client].filter(Boolean).join("@"),
     waiters: number(line.waiters),
     held: milliseconds(line.held_ms),
