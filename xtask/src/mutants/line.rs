@@ -24,7 +24,7 @@ pub(super) const OF_LINE: &[Mutant] = &[
         name: "note-answered-as-a-release",
         package: ENGINE,
         file: "requests/intake.rs",
-        right: "now);\n                «ErrorCode::BadKey»",
+        right: "«ErrorCode::BadKey»\n            }\n            Message::Name",
         wrong: "{ current.reply(Reply::NotHeld { request_id }); return true }",
     },
     Mutant {
