@@ -96,8 +96,10 @@ async fn forward(
         }
     };
     tokio::select! {
-        _ = forwarding => {}
+        // Otherwise a request that arrives with the silence could pass, and lose only its answer.
+        biased;
         _ = silence.changed() => std::future::pending().await,
+        _ = forwarding => {}
     }
 }
 
@@ -116,5 +118,46 @@ async fn forward_unevenly(client: &mut TcpStream, server: &mut TcpStream) -> std
     tokio::select! {
         ended = delayed => ended,
         ended = copy(&mut replies, &mut to_client) => ended.map(drop),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// More than the runtime polls before it looks at the sockets again, so that some learn of
+    /// the silence and of a request at once.
+    const CONNECTION_COUNT: usize = 120;
+
+    #[tokio::test]
+    async fn a_request_right_after_the_silence_is_not_forwarded() -> Check {
+        let server = TcpListener::bind("127.0.0.1:0").await?;
+        let proxy = Proxy::start(server.local_addr()?).await?;
+        let connect = async || {
+            let mut client = TcpStream::connect(proxy.address).await?;
+            client.set_nodelay(true)?;
+            client.write_u8(1).await?;
+            let (mut accepted, _) = server.accept().await?;
+            accepted.read_u8().await.map(|_| (client, accepted))
+        };
+        let mut connections = Vec::new();
+        for _ in 0..CONNECTION_COUNT {
+            connections.push(connect().await?);
+        }
+
+        proxy.silence();
+        for (client, _) in &connections {
+            client.try_write(&[2])?;
+        }
+        // A new connection works, and its turn comes after those of the old ones.
+        connect().await?;
+        drop(proxy);
+
+        let mut forwarded = Vec::new();
+        for (_, accepted) in &mut connections {
+            accepted.read_to_end(&mut forwarded).await?;
+        }
+        assert_eq!(forwarded.len(), 0);
+        Ok(())
     }
 }
