@@ -25,7 +25,7 @@ const HOLDERS = [
   { key: "full-width", name: "Ｗ".repeat(CLIENT_NAME_SIZE_BYTES_MAX / Buffer.byteLength("Ｗ")) },
 ];
 
-test("the names of holders", { timeout: TEST_MS }, async (t) => {
+test("the names of holders and waiters", { timeout: TEST_MS }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "live-page-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const rights = join(directory, "rights");
@@ -51,6 +51,8 @@ test("the names of holders", { timeout: TEST_MS }, async (t) => {
         const row = card(page, title).getByRole("row", { name: key });
         assert.equal(await row.locator("[data-field=name]").innerText(), shown);
         assert.match(await row.locator("[data-field=client]").innerText(), new RegExp(`^${APPLICATION}@127.0.0.1:\\d+$`));
+        const next = await row.locator("[data-field=next]").innerText();
+        assert.equal(next.replace(/:\d+/, ":PORT"), `Next: ${APPLICATION}@127.0.0.1:PORT ${shown}`);
       }
     }
     assert.equal(await page.locator("img, b").count(), 0);

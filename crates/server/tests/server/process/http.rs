@@ -139,6 +139,20 @@ fn the_page_shows_the_longest_lines_and_their_names_only_on_loopback() {
 }
 
 #[test]
+fn the_page_names_the_waiter_that_is_next() {
+    let (server, http) = start(&[]);
+    let oldest = || live(http)["oldest_holders"][0].take();
+    let mut clients = Vec::new();
+    for (name, next) in [("holder", None), ("first", Some("first")), ("second", Some("first"))] {
+        let mut client = Client::open(server.address()).named(name);
+        client.send(&acquire(2, 250, 250, "report"));
+        eventually("the request is in the queue", || oldest()["waiters"] == clients.len());
+        assert_eq!(oldest()["first_waiter"]["name"].as_str(), next);
+        clients.push(client);
+    }
+}
+
+#[test]
 fn wrong_requests_are_refused() {
     let (_server, http) = start(&[]);
     let mut endless = "GET / HTTP/1.1\r\nCookie: ".to_owned();

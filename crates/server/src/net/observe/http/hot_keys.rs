@@ -11,7 +11,7 @@ use serde::Serialize;
 use std::sync::Arc;
 use ticketing_engine::cluster::log::old_leases::is_of_clients;
 use ticketing_engine::requests::holders::Holders;
-use ticketing_lock_core::KeyState;
+use ticketing_lock_core::{Instant, KeyState, LockTable, QueuePlace};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{sleep, timeout};
 
@@ -32,6 +32,7 @@ struct HotKey {
     #[serde(flatten)]
     who: ClientFields,
     waiters: u32,
+    first_waiter: Option<ClientFields>,
     held_ms: Option<u64>,
     lease_left_ms: Option<u64>,
 }
@@ -75,40 +76,49 @@ impl HotKeys {
         let mut place = Some(0);
         while let Some(from) = place {
             place = shared.read_locks(|table, clients, now| {
-                let visit = |state: KeyState<'_>| found.add_line(&state, clients);
+                let visit = |state: KeyState<'_>| {
+                    found.add_line(state.waiter_count, || HotKey::new(&state, table, clients, now));
+                };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
             sleep(ADMIN_TURN_PAUSE).await;
         }
         found.oldest_holders = shared.read_locks(|table, clients, now| {
             let oldest = table.oldest_grants(now).filter(is_of_clients).take(PAGE_KEY_COUNT_MAX);
-            oldest.map(|state| HotKey::new(&state, clients)).collect()
+            oldest.map(|state| HotKey::new(&state, table, clients, now)).collect()
         });
         found
     }
 
-    fn add_line(&mut self, state: &KeyState<'_>, clients: Holders<'_>) {
-        let rank = self.longest_lines.partition_point(|line| line.waiters >= state.waiter_count);
+    fn add_line(&mut self, waiter_count: u32, describe: impl FnOnce() -> HotKey) {
+        let rank = self.longest_lines.partition_point(|line| line.waiters >= waiter_count);
         if rank < PAGE_KEY_COUNT_MAX {
-            self.longest_lines.insert(rank, HotKey::new(state, clients));
+            self.longest_lines.insert(rank, describe());
             self.longest_lines.truncate(PAGE_KEY_COUNT_MAX);
         }
     }
 
     pub(super) fn remove_names(&mut self) {
         for hot in self.longest_lines.iter_mut().chain(&mut self.oldest_holders) {
-            (hot.key, hot.who) = (None, ClientFields::default());
+            (hot.key, hot.who, hot.first_waiter) = (None, ClientFields::default(), None);
         }
     }
 }
 
 impl HotKey {
-    fn new(state: &KeyState<'_>, clients: Holders<'_>) -> Self {
+    fn new(state: &KeyState<'_>, table: &LockTable, clients: Holders<'_>, now: Instant) -> Self {
         let who = state.holder.map(|it| clients.of_grant(it.owner.session, it.is_long_hold));
+        let mut first_waiter = None;
+        // The holder, if there is one, is the first member of the queue.
+        let member_count = u32::from(state.holder.is_some()) + 1;
+        table.visit_waiters(state.key, QueuePlace::default(), member_count, now, |waiter| {
+            first_waiter = Some(clients.of_session(waiter.owner.session).into());
+        });
         Self {
             key: Some(String::from_utf8_lossy(state.key).into_owned()),
             who: who.unwrap_or_default().into(),
             waiters: state.waiter_count,
+            first_waiter,
             held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
             lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),
         }

@@ -319,15 +319,19 @@ function showEvents(card, { events }) {
   find(".empty", card).hidden = rows.length > 0;
 }
 
+/** Unlike a key, a name may have several words. */
+const clientName = ({ name }) => (name ?? "").split(" ").map(visible).join(" ");
+const clientOrigin = ({ application, client }) => [application, client].filter(Boolean).join("@");
+
 /** With very many keys, the server's search takes longer than one poll. So an empty list alone proves nothing. */
 function showKeys(card, lines, count, textForNone) {
   const rows = lines.map((line) => ({
     level: isBlocking(line) ? "warning" : "unknown",
     // No key contains a space, so none can look like this.
     key: line.key === null ? "name hidden" : visible(line.key),
-    // Unlike a key, a name may have several words.
-    name: (line.name ?? "").split(" ").map(visible).join(" "),
-    client: [line.application, line.client].filter(Boolean).join("@"),
+    name: clientName(line),
+    client: clientOrigin(line),
+    next: line.first_waiter?.client ? `Next: ${clientOrigin(line.first_waiter)} ${clientName(line.first_waiter)}` : "",
     waiters: number(line.waiters),
     held: milliseconds(line.held_ms),
     left: milliseconds(line.lease_left_ms),
