@@ -21,7 +21,7 @@ namespace Ticketing
             }
 
             // Dns.GetHostName asks no name server. Environment.MachineName would drop all after the first dot.
-            return variables(Variable) is string value
+            return (variables(Variable) ?? Environment.GetEnvironmentVariable(Variable)) is string value
                 ? Checked(value, Variable)
                 : Default(Dns.GetHostName, ProcessId, () => Path.GetFileName(Environment.GetCommandLineArgs()[0]));
         }

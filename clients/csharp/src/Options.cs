@@ -80,7 +80,10 @@ namespace Ticketing
         /// Takes settings from <c>TICKETING_URL</c>, as <see cref="WithUrl"/> does, and from the other variables of the command
         /// line. If nothing gives an address, it is <c>127.0.0.1:5225</c>.
         /// </summary>
-        /// <param name="variables">Returns the value of a variable, or <c>null</c>. By default, those of the process.</param>
+        /// <param name="variables">
+        /// Returns the value of a variable, or <c>null</c>. By default, those of the process. If it has no
+        /// <c>TICKETING_CLIENT_NAME</c>, that of the process still applies.
+        /// </param>
         /// <returns>The same options.</returns>
         /// <exception cref="InvalidInputException">A variable is invalid, or contradicts another.</exception>
         public BrokerOptions WithEnvironment(Func<string, string?>? variables = null)

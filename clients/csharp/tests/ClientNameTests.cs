@@ -58,6 +58,8 @@ namespace Ticketing.Tests
                 Assert.That(NameOf(new BrokerOptions("localhost")), Is.EqualTo("billing"));
                 Assert.That(NameOf(new BrokerOptions().WithUrl("ticketing://localhost")), Is.EqualTo("billing"));
                 Assert.That(NameOf(new BrokerOptions().WithEnvironment()), Is.EqualTo("billing"));
+                Assert.That(Chosen(variable: null), Is.EqualTo("billing"));
+                Assert.That(Chosen(variable: "given"), Is.EqualTo("given"));
             }
             finally
             {

@@ -103,7 +103,8 @@ public final class BrokerOptions {
     }
 
     /**
-     * Like {@link #fromEnv()}, with other variables than those of the process.
+     * Like {@link #fromEnv()}, with other variables than those of the process. If they have no
+     * {@code TICKETING_CLIENT_NAME}, that of the process still applies.
      *
      * @param variables the values by name
      * @return the options

@@ -23,7 +23,7 @@ final class ClientName {
 
     /** The variable is not checked yet, because an option may still replace it. */
     static ClientName ofVariables(Map<String, String> variables) {
-        return new ClientName(VARIABLE, variables.get(VARIABLE));
+        return new ClientName(VARIABLE, variables.getOrDefault(VARIABLE, System.getenv(VARIABLE)));
     }
 
     /** Checks the setting, and returns the name to send, or {@code null} for none. */

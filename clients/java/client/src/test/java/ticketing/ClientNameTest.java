@@ -166,13 +166,15 @@ class ClientNameTest {
     private static long runJob(Path folder, ScriptedServer server, Map<String, String> variables) throws Exception {
         Path source = Files.writeString(folder.resolve("Job.java"), """
                 import java.time.Duration;
+                import java.util.Map;
                 import ticketing.*;
 
                 class Job {
                     public static void main(String[] args) {
                         Broker single = Broker.connect(BrokerOptions.single(args[0]));
                         Broker fromUrl = Broker.fromUrl("ticketing://" + args[0]);
-                        for (Broker broker : new Broker[] {single, fromUrl, Broker.fromEnv()}) {
+                        Broker fromMap = Broker.connect(BrokerOptions.fromEnv(Map.of("TICKETING_ADDRESSES", args[0])));
+                        for (Broker broker : new Broker[] {single, fromUrl, fromMap, Broker.fromEnv()}) {
                             broker.acquire("k", AcquireOptions.of(Duration.ofSeconds(20), Duration.ofSeconds(30)));
                         }
                     }
