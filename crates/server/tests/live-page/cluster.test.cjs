@@ -34,8 +34,9 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
       await shows(rows("Nodes"), `${slot} (this node)`);
       await shows(card(page, "Grants").locator("strong"), /^[1-9]/);
       await shows(card(page, "Wait for a grant").locator("strong"), /^≈ [1-9].* m?s$/);
-      const client = `127.0.0.1:\\d+\\s+(${BUSY_NAME}\\s+)?`;
-      await shows(rows("Longest lines"), new RegExp(`${BUSY_KEY}\\s+${client}Next: ${client}[1-7]\\s`));
+      // Only the leader knows the names.
+      const clients = `127.0.0.1:\\d+\\s+(${BUSY_NAME}\\s+Next: ${BUSY_NAME}|Next: 127.0.0.1:\\d+)`;
+      await shows(rows("Longest lines"), new RegExp(`${BUSY_KEY}\\s+${clients}\\s+[1-7]\\s`));
     }
   });
 

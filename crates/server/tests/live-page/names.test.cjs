@@ -51,8 +51,7 @@ test("the names of holders and waiters", { timeout: TEST_MS }, async (t) => {
         const row = card(page, title).getByRole("row", { name: key });
         assert.equal(await row.locator("[data-field=name]").innerText(), shown);
         assert.match(await row.locator("[data-field=client]").innerText(), new RegExp(`^${APPLICATION}@127.0.0.1:\\d+$`));
-        const next = await row.locator("[data-field=next]").innerText();
-        assert.equal(next.replace(/:\d+/, ":PORT"), `Next: ${APPLICATION}@127.0.0.1:PORT ${shown}`);
+        assert.equal(await row.locator("[data-field=next]").innerText(), `Next: ${APPLICATION}@${shown}`);
       }
     }
     assert.equal(await page.locator("img, b").count(), 0);

@@ -321,7 +321,12 @@ function showEvents(card, { events }) {
 
 /** Unlike a key, a name may have several words. */
 const clientName = ({ name }) => (name ?? "").split(" ").map(visible).join(" ");
-const clientOrigin = ({ application, client }) => [application, client].filter(Boolean).join("@");
+const withApplication = ({ application }, text) => [application, text].filter(Boolean).join("@");
+
+function nextWaiter(waiter) {
+  const who = withApplication(waiter, clientName(waiter) || waiter.client);
+  return who && `Next: ${who}`;
+}
 
 /** With very many keys, the server's search takes longer than one poll. So an empty list alone proves nothing. */
 function showKeys(card, lines, count, textForNone) {
@@ -330,8 +335,8 @@ function showKeys(card, lines, count, textForNone) {
     // No key contains a space, so none can look like this.
     key: line.key === null ? "name hidden" : visible(line.key),
     name: clientName(line),
-    client: clientOrigin(line),
-    next: line.first_waiter?.client ? `Next: ${clientOrigin(line.first_waiter)} ${clientName(line.first_waiter)}` : "",
+    client: withApplication(line, line.client),
+    next: nextWaiter(line.first_waiter ?? {}),
     waiters: number(line.waiters),
     held: milliseconds(line.held_ms),
     left: milliseconds(line.lease_left_ms),
