@@ -8,7 +8,7 @@ use crate::directory::{SPEAKS_FIRST, Step};
 use crate::limits::{HANDSHAKE_TIMEOUT, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL};
 use crate::pace::Pace;
 use crate::pool::{Nonce, Pool};
-use crate::tls::{TlsTarget, explain};
+use crate::tls::{CHECK_PROXY, TlsTarget, explain};
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use ticketing_auth::ClientToken;
@@ -174,7 +174,7 @@ impl Handshake<'_> {
         let mut hello = [0; HELLO_SIZE_BYTES];
         hello[0] = first.map_err(|error| match error.kind() {
             io::ErrorKind::UnexpectedEof => ConnectError::Failed(format!(
-                "handshake: the peer closed the connection without sending anything; {CHECK_TLS}"
+                "handshake: the peer closed the connection without sending anything; {CHECK_PROXY}"
             )),
             _ => failed(error),
         })?;

@@ -57,6 +57,10 @@ pub(crate) fn connector(tls: &Tls) -> Result<Option<TlsConnector>, Error> {
     Ok(Some(TlsConnector::from(Arc::new(config.with_no_client_auth()))))
 }
 
+/// The remedy if the peer closes the connection at once, as a proxy does whose server is down.
+pub(crate) const CHECK_PROXY: &str =
+    "check that both sides use TLS or neither, and behind a proxy that the server is running";
+
 /// Describes a failed TLS handshake and its remedy.
 pub(crate) fn explain(error: &io::Error) -> String {
     let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
@@ -87,7 +91,7 @@ pub(crate) fn explain(error: &io::Error) -> String {
             _ => "; use another certificate on the server",
         },
         // The connection failed without a TLS error.
-        None => "; check that both sides use TLS or neither",
+        None => return format!("TLS: {error}; {CHECK_PROXY}"),
         _ => "; check that the server supports TLS 1.2 or 1.3",
     };
     format!("TLS: {error}{remedy}")

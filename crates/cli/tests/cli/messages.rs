@@ -119,7 +119,7 @@ async fn the_peer_is_not_the_expected_server() {
             silent,
             &[],
             "handshake: the peer closed the connection without sending anything; check that both \
-             sides use TLS or neither"
+             sides use TLS or neither, and behind a proxy that the server is running"
         ),
         unreachable(
             other,

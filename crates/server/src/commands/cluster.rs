@@ -65,8 +65,9 @@ fn begin_again(settings: &Settings) -> Result<String, Box<dyn std::error::Error>
     print_warnings(&settings.warnings());
     let config = config(settings)?;
     let path = settings.state_dir.as_ref().ok_or(
-        "TICKETING_STATE_DIR: not set; give each node a directory, which may be empty, or create \
-         a new identity with `ticketing-server cluster new`",
+        "TICKETING_STATE_DIR: not set; give this command the node's directory with --state-dir. If \
+         the nodes have none, give each an empty one, or create a new identity with \
+         `ticketing-server cluster new`",
     )?;
     let (names, now) = (Names::new(path, &config.fingerprint()), unix_milliseconds());
     let mut files = NodeFiles::open(names.clone())?;

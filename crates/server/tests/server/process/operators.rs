@@ -6,7 +6,7 @@ use crate::certificate::Certificate;
 use crate::support::{Client, acquire, connect, eventually, handshake, is_ended, read_hello};
 use std::fs;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use tempfile::NamedTempFile;
 use ticketing_auth::{ClientToken, SINGLE_FINGERPRINT, operator_fingerprint};
 use ticketing_wire_codec::{Reply, VERDICT_ACCEPTED, VERDICT_REFUSED, proof_message};
@@ -143,6 +143,16 @@ fn the_url_of_clients_works_with_tls_and_the_operators_file() {
         |url| run(&["status", "--url", url, "--operator-token-file", path(&site.operators)], &[]);
     assert!(status(&url).output.contains("\nTICKETING_OPERATOR_TOKEN_FILE tokens=1\n"));
     assert_refused(&status(&url.replace("localhost", "other.example")), "certificate");
+}
+
+#[test]
+fn a_proxy_without_its_server_is_not_blamed_on_tls_alone() {
+    let (certificate, proxy) =
+        (Certificate::new(), TcpListener::bind("127.0.0.1:0").expect("a port"));
+    let (address, ca) = (proxy.local_addr().expect("bound"), &certificate.arguments()[1]);
+    std::thread::spawn(move || drop(proxy.accept()));
+    let url = format!("ticketings://{OPERATOR}@{address}?ca={ca}");
+    assert_refused(&run(&["status", "--url", &url], &[]), "that the server is running");
 }
 
 #[test]

@@ -38,6 +38,7 @@ fn after_the_loss_of_most_directories_only_the_command_begins_again() {
     assert!(!refused.status.success() && refused.errors.contains("directory of slot 2"));
     let refused = run(&["cluster", "begin-again"], &cluster.settings(0));
     assert!(!refused.status.success() && refused.errors.contains("TICKETING_STATE_DIR: not set"));
+    assert!(refused.errors.contains("with --state-dir"), "{}", refused.errors);
     for slot in 0..NODE_COUNT {
         let done = begin_again(&cluster, slot, slot);
         assert!(done.status.success(), "{}", done.errors);
