@@ -15,7 +15,7 @@ copy="$(mktemp --directory)"
 export DOTNET_TieredPGO=0 DOTNET_TC_CallCounting=0
 # Starting the compiler takes longer than compiling, so all builds share one process.
 export COMPILER_PIPE="ticketing-${copy##*/}"
-dotnet "$DOTNET_ROOT"/sdk/*/Roslyn/bincore/VBCSCompiler.dll "-pipename:$COMPILER_PIPE" &
+dotnet "$(newest sdks)/Roslyn/bincore/VBCSCompiler.dll" "-pipename:$COMPILER_PIPE" &
 compiler=$!
 trap 'kill "$compiler" && wait "$compiler" || true; rm -rf "$copy"' EXIT
 clients/scripts/copy.sh csharp "$copy"
@@ -23,9 +23,8 @@ client="$copy/clients/csharp"
 
 "$client/scripts/test.sh"
 IS_BUILT=1 "$client/scripts/public-api.sh"
-clients/scripts/run_examples.py "$client" clients/csharp/distributed-lock/README.md
 for release in 37c7201 672a9c0 8ddc834 c947ddb; do
   "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
 done
 # Each example runs in a process session of its own. There it would start another compiler server, and leave it behind.
-COMPILER_PIPE='' clients/scripts/run_examples.py "$client" clients/csharp/released/*.md
+COMPILER_PIPE='' clients/scripts/run_examples.py "$client" clients/csharp/distributed-lock/README.md clients/csharp/released/*.md

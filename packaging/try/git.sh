@@ -189,7 +189,7 @@ try_csharp() {
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>netcoreapp3.1</TargetFramework>
+    <TargetFramework>net8.0</TargetFramework>
     <UseAppHost>false</UseAppHost>
   </PropertyGroup>
 </Project>
@@ -197,13 +197,13 @@ XML
   follow clients/csharp dotnet
   program clients/csharp Program.cs
   dotnet build "${BUILD_FLAGS[@]}"
-  locks dotnet bin/Debug/netcoreapp3.1/Example.dll
+  locks dotnet bin/Debug/net8.0/Example.dll
 
   follow clients/csharp/distributed-lock dotnet
   rm Program.cs
   program clients/csharp/distributed-lock Provider.cs
   dotnet build "${BUILD_FLAGS[@]}"
-  locks dotnet bin/Debug/netcoreapp3.1/Example.dll
+  locks dotnet bin/Debug/net8.0/Example.dll
 }
 
 # No command can reach another repository than the local one.

@@ -1,11 +1,4 @@
 #!/usr/bin/env bash
-# Builds and runs a source file with the client: scripts/example.sh Program.cs
+# Compiles a source file and runs it with the library that build-driver.sh has built: example.sh FILE
 set -eu
-source_file="$(realpath "$1")"
-client="$(cd "$(dirname "$0")/.." && pwd)"
-. "$client/scripts/env.sh"
-work="$(mktemp -d)"
-trap 'rm -rf "$work"' EXIT
-cp "$source_file" "$client/scripts/Example.csproj" "$work"
-dotnet build "${BUILD_FLAGS[@]}" -p:ClientFolder="$client" "$work" >&2
-dotnet "$work/bin/Debug/netcoreapp3.1/Example.dll"
+BUILT_PROGRAM=driver/bin/Release/net8.0/Driver exec "$(dirname "$0")/run-program.sh" "${1:?usage: example.sh FILE}"

@@ -25,8 +25,8 @@ namespace Ticketing.Tests
             Assert.That(cases.GetArrayLength(), Is.EqualTo(table.RootElement.GetProperty("case_count").GetInt32()));
             foreach (JsonElement one in cases.EnumerateArray())
             {
-                string value = one.GetProperty("value").GetString();
-                string expect = one.GetProperty("expect").GetString();
+                string value = one.GetProperty("value").GetString()!;
+                string expect = one.GetProperty("expect").GetString()!;
                 if (expect == "invalid")
                 {
                     Refuses("ClientName", value, () => Chosen(option: value));

@@ -36,7 +36,7 @@ namespace Ticketing.Tests
             // The system drops packets for a listener whose backlog is full.
             full.Listen(0);
             using var filler = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            filler.Connect(full.LocalEndPoint);
+            filler.Connect(full.LocalEndPoint!);
             TimeSpan begin = Clock.Now;
             using Socket socket = Dial(server, Other, IPAddress.Loopback).Socket;
             Assert.That(Clock.Now - begin, Is.InRange(Limits.AddressDelay / 2, Limits.Connect / 2));

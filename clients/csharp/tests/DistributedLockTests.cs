@@ -45,9 +45,9 @@ namespace Ticketing.Tests
             Assert.That(cases.GetArrayLength(), Is.EqualTo(table.RootElement.GetProperty("case_count").GetInt32()));
             foreach (JsonElement one in cases.EnumerateArray())
             {
-                var provider = new TicketingLockProvider(new Refusing(), Minute, prefix: one.GetProperty("prefix").GetString());
+                var provider = new TicketingLockProvider(new Refusing(), Minute, prefix: one.GetProperty("prefix").GetString()!);
                 Assert.That(
-                    () => provider.CreateLock(one.GetProperty("name").GetString()).Name,
+                    () => provider.CreateLock(one.GetProperty("name").GetString()!).Name,
                     one.TryGetProperty("key", out JsonElement key) ? Is.EqualTo(key.GetString()) : (NUnit.Framework.Constraints.Constraint)Throws.ArgumentException);
             }
         }
@@ -237,7 +237,7 @@ namespace Ticketing.Tests
                 Environment = { ["TICKETING_LONG_HOLDS"] = allowsLongHolds ? "true" : "false" },
             };
             server = Process.Start(start);
-            address = Regex.Match(server.StandardOutput.ReadLine(), @"listening on (\S+)").Groups[1].Value;
+            address = Regex.Match(server!.StandardOutput.ReadLine()!, @"listening on (\S+)").Groups[1].Value;
         }
 
         /// <summary>Two waits end without a grant, and the third with an error.</summary>

@@ -30,7 +30,7 @@ namespace Ticketing.Tests
             using (IHost host = Program(server.Address))
             {
                 await host.StartAsync();
-                IServerAddressesFeature web = host.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>();
+                IServerAddressesFeature web = host.Services.GetRequiredService<IServer>().Features.Get<IServerAddressesFeature>()!;
                 using var client = new HttpClient();
                 Assert.That(await client.GetStringAsync(web.Addresses.Single()), Is.EqualTo("token 1"));
                 Assert.That(await client.GetStringAsync(web.Addresses.Single()), Is.EqualTo("token 2"));
@@ -44,7 +44,7 @@ namespace Ticketing.Tests
 
         private static IHost Program(string address)
         {
-            var settings = new Dictionary<string, string> { ["Ticketing:Addresses:0"] = address };
+            var settings = new Dictionary<string, string?> { ["Ticketing:Addresses:0"] = address };
             return new HostBuilder()
                 .ConfigureAppConfiguration(configuration => configuration.AddInMemoryCollection(settings))
                 .ConfigureServices((context, services) =>

@@ -27,7 +27,7 @@ namespace Ticketing.Tests
                 ArgumentList = { typeof(Program).Assembly.Location, "--blocked-pool", server.Url },
                 RedirectStandardOutput = true,
                 RedirectStandardError = true,
-            });
+            })!;
             program.WaitForExit(ProgramTimeMillisecondsMax);
             program.Kill();
             program.WaitForExit();

@@ -31,7 +31,7 @@ namespace Ticketing.Tests
                 string? Variable(string name) =>
                     one.GetProperty("environment").TryGetProperty(name, out JsonElement value) ? value.GetString() : null;
                 BrokerOptions Read() => one.TryGetProperty("url", out JsonElement url)
-                    ? new BrokerOptions().WithUrl(url.GetString())
+                    ? new BrokerOptions().WithUrl(url.GetString()!)
                     : new BrokerOptions().WithEnvironment(Variable);
 
                 if (one.GetProperty("expect").GetString() == "ok")
@@ -43,7 +43,7 @@ namespace Ticketing.Tests
                 }
                 else
                 {
-                    Refuses(() => Broker.Connect(Read()), one.GetProperty("says").EnumerateArray().Select(part => part.GetString()).ToArray());
+                    Refuses(() => Broker.Connect(Read()), one.GetProperty("says").EnumerateArray().Select(part => part.GetString()!).ToArray());
                 }
 
                 count++;
