@@ -51,6 +51,13 @@ namespace Ticketing.DistributedLock
         private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {
             ITicket? ticket = await waiter.Acquire(Name, timeout, isBlocking, cancellationToken).ConfigureAwait(false);
+            // The lease has run while this method waited for a thread of the pool.
+            if (ticket?.Remaining == TimeSpan.Zero)
+            {
+                ticket.Abandon();
+                throw new InsufficientLeaseException();
+            }
+
             return ticket is null ? null : new TicketingLockHandle(ticket, logError);
         }
     }

@@ -230,8 +230,7 @@ namespace Ticketing
 
         private Grant CheckGrant(Grant grant, TimeSpan left)
         {
-            bool isEnough = left > TimeSpan.Zero && left >= options.Budget;
-            if (isEnough && !IsInterrupted)
+            if (Grant.IsEnough(left, options.Budget) && !IsInterrupted)
             {
                 return grant;
             }

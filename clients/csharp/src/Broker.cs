@@ -17,7 +17,7 @@ namespace Ticketing
         private readonly Releaser releaser;
         private readonly Events? events;
         private readonly SemaphoreSlim permits;
-        private readonly string domain;
+        private readonly DropWatch dropWatch;
         private readonly CancellationTokenSource closing = new CancellationTokenSource();
         private readonly object gate = new object();
         private Task? closed;
@@ -29,8 +29,14 @@ namespace Ticketing
             router = new Router(settings, events);
             releaser = new Releaser(router, work, events);
             permits = new SemaphoreSlim(settings.PendingCountMax);
-            domain = options.Fingerprint?.Trim().ToLowerInvariant() ?? "single";
+            Domain = options.Fingerprint?.Trim().ToLowerInvariant() ?? "single";
+            dropWatch = new DropWatch(this);
         }
+
+        internal string Domain { get; }
+
+        /// <summary>Whether nothing is under way. A release goes to the background before its work ends, hence this order.</summary>
+        internal bool IsIdle => work.IsIdle && !releaser.HasUnwanted;
 
         /// <summary>Creates a broker. It connects in the background.</summary>
         /// <param name="options">The servers and how to connect to them.</param>
@@ -91,7 +97,8 @@ namespace Ticketing
 
         /// <summary>
         /// Acquires one key. Callers get the lock in the order of their requests, and the calls of one thread make theirs
-        /// in order. The lock is not reentrant.
+        /// in order. The lock is not reentrant. After an <c>await</c>, look at <see cref="Ticket.LeaseEnd"/> before you begin
+        /// the work, because the lease runs while your code waits for a thread.
         /// </summary>
         /// <param name="key">1–128 bytes of UTF-8 without space, LF and CR.</param>
         /// <param name="options">The wait, the lease and the work budget.</param>
@@ -157,6 +164,7 @@ namespace Ticketing
         {
             lock (gate)
             {
+                dropWatch.Stop();
                 return closed ??= Loop.Shared.Run(Close);
             }
         }
@@ -217,7 +225,7 @@ namespace Ticketing
                 var acquire = new Acquire(router, releaser, permits, keys, options, closing.Token, cancellationToken);
                 Grant grant = await acquire.Run();
                 _ = acquire.Hold?.Keep(work, closing.Token);
-                return new Ticket(releaser, keys, grant, acquire.Hold, domain);
+                return new Ticket(this, releaser, keys, grant, acquire.Hold, options.Budget);
             }
             finally
             {

@@ -22,7 +22,7 @@ namespace Ticketing
         {
         }
 
-        /// <summary>A call returned a ticket.</summary>
+        /// <summary>A call got its lock. It still fails if the lease runs out before the work can begin.</summary>
         /// <param name="keys">The keys.</param>
         /// <param name="waited">The time since the call began.</param>
         public virtual void Acquired(IReadOnlyList<string> keys, TimeSpan waited)

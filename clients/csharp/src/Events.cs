@@ -26,17 +26,22 @@ namespace Ticketing
         internal Task<Ticket> Report(byte[][] keys, TimeSpan begin, Task<Ticket> acquire) => loop.Run(async () =>
         {
             IReadOnlyList<string> names = Keys.Names(keys);
+            Ticket ticket;
             try
             {
-                Ticket ticket = await acquire;
-                Report(() => listener.Acquired(names, Clock.Now - begin));
-                return ticket;
+                ticket = await acquire;
+                ticket.RefuseIfLate();
             }
             catch (Exception error) when (error is TicketingException || error is OperationCanceledException)
             {
                 Report(() => listener.AcquireFailed(names, error, Clock.Now - begin));
                 throw;
             }
+
+            Report(() => listener.Acquired(names, Clock.Now - begin));
+            // Each call is reported once, so the listener sees only the release of a lease that it has used up itself.
+            ticket.RefuseIfLate();
+            return ticket;
         });
 
         /// <summary>Reports how a release ends. Not on this thread, because it may hold the lock of the ticket.</summary>

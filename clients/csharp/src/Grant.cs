@@ -23,6 +23,9 @@ namespace Ticketing
 
         internal TimeSpan ReceivedAt { get; }
 
+        /// <summary>Whether work with this budget may begin, with that much of the lease left.</summary>
+        internal static bool IsEnough(TimeSpan left, TimeSpan budget) => left > TimeSpan.Zero && left >= budget;
+
         /// <summary>The time from which the holder must not rely on the lock, by what the clocks show now.</summary>
         internal TimeSpan ValidBefore() => leaseEnd - wallClock.MissedSince(wallLead);
 

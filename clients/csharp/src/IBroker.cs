@@ -28,6 +28,8 @@ namespace Ticketing
             IEnumerable<string> keys, AcquireOptions options, Func<ITicket, Task> work, CancellationToken cancellationToken = default)
         {
             ITicket ticket = await AcquireSetAsync(keys, options, cancellationToken).ConfigureAwait(false);
+            // A wrapper around a broker hands on real tickets. A fake one may have ended from the start, to cause LeaseEnded.
+            (ticket as Ticket)?.RefuseIfLate();
             await using (ticket.ConfigureAwait(false))
             {
                 await work(ticket).ConfigureAwait(false);

@@ -18,6 +18,9 @@ namespace Ticketing
         /// <summary>Completes when the broker is closed and no work is under way.</summary>
         internal Task Settled => settled.Task;
 
+        /// <summary>Whether the open broker has no work.</summary>
+        internal bool IsIdle => Volatile.Read(ref count) <= 1;
+
         /// <summary>Begins work. Throws if the broker has closed.</summary>
         internal void Begin()
         {

@@ -18,6 +18,9 @@ namespace Ticketing
             this.events = events;
         }
 
+        /// <summary>Whether a release or withdrawal goes on after its deadline.</summary>
+        internal bool HasUnwanted => !unwanted.IsEmpty;
+
         /// <summary>
         /// Releases a lock. Throws Closed, Rejected or ReleaseUnconfirmed. Before it returns an outcome, it calls
         /// <paramref name="repeated"/> if another attempt may have freed the lock.

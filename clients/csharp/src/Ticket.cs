@@ -13,10 +13,14 @@ namespace Ticketing
     /// </summary>
     public sealed class Ticket : ITicket, IAsyncDisposable
     {
+        /// <summary>While a ticket refers to it, the garbage collector does not close it.</summary>
+        private readonly Broker broker;
+
         private readonly Releaser releaser;
         private readonly byte[][] keys;
         private readonly Grant grant;
         private readonly LongHold? hold;
+        private readonly TimeSpan budget;
         private readonly object gate = new object();
         private Task<ReleaseOutcome>? release;
         private LeaseWatch? leaseEnd;
@@ -24,13 +28,14 @@ namespace Ticketing
         private bool isReleasedInTime;
         private volatile bool wasReleaseRepeated;
 
-        internal Ticket(Releaser releaser, byte[][] keys, Grant grant, LongHold? hold, string domain)
+        internal Ticket(Broker broker, Releaser releaser, byte[][] keys, Grant grant, LongHold? hold, TimeSpan budget)
         {
+            this.broker = broker;
             this.releaser = releaser;
             this.keys = keys;
             this.grant = grant;
             this.hold = hold;
-            Domain = domain;
+            this.budget = budget;
         }
 
         /// <summary>Releases the lock in the background.</summary>
@@ -67,7 +72,7 @@ namespace Ticketing
         /// The token's fencing domain: <c>"single"</c> or the cluster's fingerprint. Never compare tokens of two
         /// domains or of two single servers.
         /// </summary>
-        public string Domain { get; }
+        public string Domain => broker.Domain;
 
         /// <summary>
         /// How long the holder can still rely on the lock, at least zero. A suspension of the machine counts. In a long hold,
@@ -179,11 +184,25 @@ namespace Ticketing
         }));
 
         /// <summary>
+        /// Releases the lock in the background and throws, if too little of the lease is left to begin the work. To be called
+        /// after each queue between the grant and the work.
+        /// </summary>
+        internal void RefuseIfLate()
+        {
+            if (!Grant.IsEnough(Remaining, budget))
+            {
+                Abandon();
+                throw new InsufficientLeaseException();
+            }
+        }
+
+        /// <summary>
         /// Does the work and releases the lock, unless the work has done so. An error of the work takes precedence over the
         /// end of the lease.
         /// </summary>
         internal async Task Hold(Func<Ticket, Task> work)
         {
+            RefuseIfLate();
             await using (this.ConfigureAwait(false))
             {
                 await work(this).ConfigureAwait(false);

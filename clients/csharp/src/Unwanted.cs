@@ -12,6 +12,17 @@ namespace Ticketing
         /// <summary>By their arrays of keys: each lock and each withdrawal has one of its own.</summary>
         private readonly Dictionary<byte[][], Release> releases = new Dictionary<byte[][], Release>();
 
+        internal bool IsEmpty
+        {
+            get
+            {
+                lock (releases)
+                {
+                    return releases.Count == 0;
+                }
+            }
+        }
+
         /// <summary>Lets a release go on if there is room, and disposes it.</summary>
         internal async Task Continue(byte[][] keys, Release release)
         {

@@ -23,8 +23,7 @@ namespace Ticketing.Tests
 
         internal static void Run(string url)
         {
-            int threadCount = Environment.ProcessorCount;
-            Assert.That(ThreadPool.SetMinThreads(1, 1) && ThreadPool.SetMaxThreads(threadCount, threadCount));
+            int threadCount = BoundThePool();
             Match address = Regex.Match(url, @"127\.0\.0\.1:(\d+)");
             var relay = new Relay(int.Parse(address.Groups[1].Value));
             var listener = new FaultyListener();
@@ -60,8 +59,18 @@ namespace Ticketing.Tests
             Assert.That(listener.Calls.Count(call => call.StartsWith("connected")), Is.GreaterThan(2));
         }
 
-        private static void Block(int threadCount)
+        /// <summary>Returns the number of threads that the pool may have from now on.</summary>
+        internal static int BoundThePool()
         {
+            int threadCount = Environment.ProcessorCount;
+            Assert.That(ThreadPool.SetMinThreads(1, 1) && ThreadPool.SetMaxThreads(threadCount, threadCount));
+            return threadCount;
+        }
+
+        /// <summary>Returns an action that frees the threads.</summary>
+        internal static Action Block(int threadCount)
+        {
+            var over = new TaskCompletionSource<bool>();
             var blocked = new CountdownEvent(threadCount);
             for (int count = 0; count < threadCount; count++)
             {
@@ -69,11 +78,12 @@ namespace Ticketing.Tests
                 Task.Run(() =>
                 {
                     blocked.Signal();
-                    new TaskCompletionSource<bool>().Task.Wait();
+                    over.Task.Wait();
                 });
             }
 
             Assert.That(blocked.Wait(Patience));
+            return () => over.SetResult(true);
         }
     }
 }

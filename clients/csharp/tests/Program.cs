@@ -7,8 +7,8 @@ using NUnit.Framework.Internal;
 namespace Ticketing.Tests
 {
     /// <summary>
-    /// Runs all tests of this assembly. With <c>--public-api</c>, it prints the public API instead, and with
-    /// <c>--blocked-pool URL</c> it is the <see cref="BlockedPoolProgram"/>.
+    /// Runs all tests of this assembly. With <c>--public-api</c>, it prints the public API instead. With
+    /// <c>--blocked-pool URL</c> it is the <see cref="BlockedPoolProgram"/>, and with <c>--late-grant URL</c> the <see cref="LateGrantProgram"/>.
     /// </summary>
     internal static class Program
     {
@@ -23,6 +23,12 @@ namespace Ticketing.Tests
             if (arguments.Length == 2 && arguments[0] == "--blocked-pool")
             {
                 BlockedPoolProgram.Run(arguments[1]);
+                return 0;
+            }
+
+            if (arguments.Length == 2 && arguments[0] == "--late-grant")
+            {
+                LateGrantProgram.Run(arguments[1]);
                 return 0;
             }
 

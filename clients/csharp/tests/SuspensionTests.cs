@@ -1,4 +1,7 @@
 using System;
+using System.Collections.Concurrent;
+using System.Collections.Generic;
+using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
 using NUnit.Framework;
@@ -45,10 +48,48 @@ namespace Ticketing.Tests
             return Fails(ErrorCode.InsufficientLease, () => broker.AcquireAsync("k", Long));
         }
 
-        private Broker Start(Action<Received> script) =>
-            Connect(new BrokerOptions(Serve(script).Address)
+        [Test]
+        public async Task ALeaseThatEndsInTheListenerOrInItsQueueIsNotHandedOut()
+        {
+            var listener = new SlowListener();
+            ScriptedServer server = Keep(new ScriptedServer(ScriptedServer.GrantAll()));
+            Broker broker = Start(server, listener);
+            Task[] calls = { broker.AcquireAsync("first", Long), broker.AcquireAsync("second", Long) };
+            server.Start();
+            await ScriptedServer.Until(() => !listener.Calls.IsEmpty && server.Requests.Count(request => request.Op == 'A') == 2, "the grants");
+            sleptSeconds = 201;
+            listener.Over.SetResult(true);
+            await Fails(ErrorCode.InsufficientLease, () => calls[0]);
+            await Fails(ErrorCode.InsufficientLease, () => calls[1]);
+            await ScriptedServer.Until(() => listener.Calls.Count >= 4, "the releases");
+            Assert.That(listener.Calls, Is.EquivalentTo(new[] { "acquired first", "failed second", "released first", "released second" }));
+        }
+
+        private Broker Start(Action<Received> script) => Start(Serve(script), null);
+
+        private Broker Start(ScriptedServer server, BrokerListener? listener) =>
+            Connect(new BrokerOptions(server.Address)
             {
                 WallClock = new WallClock(() => Clock.Now + TimeSpan.FromSeconds(sleptSeconds)),
+                Listener = listener,
             });
+
+        private sealed class SlowListener : BrokerListener
+        {
+            internal ConcurrentQueue<string> Calls { get; } = new ConcurrentQueue<string>();
+
+            internal TaskCompletionSource<bool> Over { get; } = new TaskCompletionSource<bool>();
+
+            public override void Acquired(IReadOnlyList<string> keys, TimeSpan waited)
+            {
+                Calls.Enqueue("acquired " + keys[0]);
+                Over.Task.Wait();
+            }
+
+            public override void AcquireFailed(IReadOnlyList<string> keys, Exception error, TimeSpan waited) => Calls.Enqueue("failed " + keys[0]);
+
+            public override void Released(IReadOnlyList<string> keys, ReleaseOutcome? outcome, TicketingException? error, TimeSpan held) =>
+                Calls.Enqueue("released " + keys[0]);
+        }
     }
 }

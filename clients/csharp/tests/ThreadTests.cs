@@ -19,20 +19,10 @@ namespace Ticketing.Tests
         private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
         [Test]
-        public void NothingNeedsAFreeThreadOfThePool([Values] bool tls)
-        {
-            using var server = TicketingServer.Start(new TicketingServerOptions { Tls = tls, LongHolds = true });
-            using Process program = Process.Start(new ProcessStartInfo("dotnet")
-            {
-                ArgumentList = { typeof(Program).Assembly.Location, "--blocked-pool", server.Url },
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            })!;
-            program.WaitForExit(ProgramTimeMillisecondsMax);
-            program.Kill();
-            program.WaitForExit();
-            Assert.That(program.ExitCode, Is.Zero, program.StandardOutput.ReadToEnd() + program.StandardError.ReadToEnd());
-        }
+        public void NothingNeedsAFreeThreadOfThePool([Values] bool tls) => RunProgram("--blocked-pool", tls);
+
+        [Test]
+        public void NoWorkBeginsIfItsLeaseEndedInTheQueueOfThePool() => RunProgram("--late-grant", tls: false);
 
         [Test]
         public async Task AContinuationMayBlockOnAnotherCall()
@@ -71,6 +61,21 @@ namespace Ticketing.Tests
             cancel.Cancel();
             Assert.That(Assert.CatchAsync<OperationCanceledException>(() => call)!.CancellationToken, Is.EqualTo(cancel.Token));
             Assert.That(call.IsCanceled);
+        }
+
+        private static void RunProgram(string flag, bool tls)
+        {
+            using var server = TicketingServer.Start(new TicketingServerOptions { Tls = tls, LongHolds = true });
+            using Process program = Process.Start(new ProcessStartInfo("dotnet")
+            {
+                ArgumentList = { typeof(Program).Assembly.Location, flag, server.Url },
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            })!;
+            program.WaitForExit(ProgramTimeMillisecondsMax);
+            program.Kill();
+            program.WaitForExit();
+            Assert.That(program.ExitCode, Is.Zero, program.StandardOutput.ReadToEnd() + program.StandardError.ReadToEnd());
         }
 
         private sealed class AwaitingListener : BrokerListener
