@@ -321,7 +321,7 @@ fn commit(root: &Path) -> String {
 fn write_documents(report: &Report, root: &Path) -> io::Result<()> {
     let handbook = root.join("docs/src");
     document::update(&root.join("README.md"), &readme::table(report))?;
-    document::update(&handbook.join("performance.md"), &markdown::full(report))?;
+    document::update(&handbook.join("benchmarks.md"), &markdown::full(report))?;
     let images = handbook.join("images");
     fs::create_dir_all(&images)?;
     fs::write(images.join("throughput.svg"), plot::throughput(report))?;

@@ -1,4 +1,4 @@
-"""Runs the commands of inspecting.md for a stuck key, on a single server and on a cluster.
+"""Runs the commands of runbooks.md and inspecting.md for a stuck key, on a server and a cluster.
 
 The holders are Python jobs. They and the operator reach the servers only through HAProxy, with TLS.
 """
@@ -11,9 +11,10 @@ import sys
 
 from servers import PATIENCE_SECONDS, REPOSITORY, eventually, free_address, temporary_processes
 
-PAGE = (REPOSITORY / "docs" / "src" / "inspecting.md").read_text()
-BLOCKS = re.findall(r"inspecting\.py -->\n```console\n\$ (.*)\n([^`]*)```", PAGE)
-STATUS, LOCKS, RELEASE, SEARCH_LOG, MAKE_TOKEN = (command for command, _ in BLOCKS)
+HANDBOOK = REPOSITORY / "docs" / "src"
+PAGES = (HANDBOOK / "runbooks.md").read_text() + (HANDBOOK / "inspecting.md").read_text()
+BLOCKS = re.findall(r"inspecting\.py -->\n```console\n\$ (.*)\n([^`]*)```", PAGES)
+LOCKS, RELEASE, SEARCH_LOG, MAKE_TOKEN, STATUS = (command for command, _ in BLOCKS)
 SHOWN = dict(BLOCKS)
 
 # The address from which the proxy connects to the servers.

@@ -9,7 +9,7 @@ use std::path::Path;
 const BEGIN: &str =
     "<!-- libraries:begin (written by `cargo xtask conformance bench --update-docs`) -->";
 const END: &str = "<!-- libraries:end -->";
-const HANDBOOK_PAGE: &str = "docs/src/performance.md";
+const HANDBOOK_PAGE: &str = "docs/src/benchmarks.md";
 const README: &str = "README.md";
 
 pub(super) struct Figures {
