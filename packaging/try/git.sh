@@ -12,6 +12,7 @@ local_url="file://$work/ticketing"
 # block README MARK: prints the fenced block after the first comment that begins with MARK.
 block() {
   awk -v mark="<!-- $2" '
+    { sub(/^<!-- run on a cluster:/, "<!-- run:") }
     index($0, mark) == 1 { is_marked = 1 }
     is_marked && /^```/ { if (is_open) exit; is_open = 1; next }
     is_open' "$checkout/$1/README.md" | grep '' || fail "$1/README.md has no block with the mark \`$2\`"
