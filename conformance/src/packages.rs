@@ -22,7 +22,7 @@ fn script(language: &Language) -> &'static str {
 /// When the server cannot be started or stopped.
 pub async fn judge(languages: &[Language], packages: &Path) -> Result<bool, String> {
     let packages = std::path::absolute(packages).map_err(|error| error.to_string())?;
-    let server = ServerProcess::start(&[]).await?;
+    let server = ServerProcess::start(&["--long-holds"]).await?;
     let port = server.address.port().to_string();
     let program = std::env::current_exe().map_err(|error| error.to_string())?;
     let variables = [

@@ -204,7 +204,7 @@ XML
   rm Program.cs
   program clients/csharp/distributed-lock Provider.cs
   dotnet build "${BUILD_FLAGS[@]}"
-  locks dotnet bin/Debug/net8.0/Example.dll
+  locks "$packages/ticketing-server" dev --long-holds -- dotnet bin/Debug/net8.0/Example.dll
 }
 
 # No command can reach another repository than the local one.
