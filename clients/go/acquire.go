@@ -51,6 +51,13 @@ func (o AcquireOptions) check() (terms, error) {
 	return terms{wait: wait, lease: o.Lease, budget: o.Budget, holdMax: o.HoldMax}, nil
 }
 
+func (t terms) checkTimeLeft(left time.Duration) error {
+	if left <= 0 || left < t.budget {
+		return fmt.Errorf("%w (%v left, %v needed)", ErrInsufficientLease, left, t.budget)
+	}
+	return nil
+}
+
 // Acquire waits in the key's queue until the lock is granted. A key is 1 to 128 bytes of UTF-8
 // without space, LF and CR. If ctx ends first, the error is ErrCancelled, and the request is
 // withdrawn in the background. The server is not asked to wait longer than until the deadline of ctx.
@@ -85,6 +92,13 @@ func (b *Broker) acquire(ctx context.Context, keys []string, options AcquireOpti
 	}
 	ticket, err := newAcquireCall(ctx, b, keys, terms, began).run(ctx)
 	b.settings.listener.acquireEnded(keys, err, began)
+	if err == nil && b.settings.listener != nil {
+		// The lease has kept running during the listener.
+		if err := terms.checkTimeLeft(ticket.Remaining()); err != nil {
+			ticket.Abandon()
+			return nil, err
+		}
+	}
 	return ticket, err
 }
 
@@ -305,10 +319,10 @@ func (c *acquireCall) granted(ctx context.Context, r *request) (*Ticket, nextSte
 		}
 		left = t.Remaining()
 	}
-	if left <= 0 || left < c.terms.budget {
+	if err := c.terms.checkTimeLeft(left); err != nil {
 		t.stopRenewals()
 		c.broker.releaseInBackground(c.keys, r.reply.Token)
-		return nil, finished, fmt.Errorf("%w (%v left, %v needed)", ErrInsufficientLease, left, c.terms.budget)
+		return nil, finished, err
 	}
 	if t.hold != nil {
 		c.broker.workers.Add(1)

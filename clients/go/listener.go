@@ -16,7 +16,7 @@ type Listener struct {
 	Connected func(address string)
 	// Disconnected: a connection has ended, or an attempt to connect has failed.
 	Disconnected func(address string, reason error)
-	// Acquired: a call returned a ticket, after this time.
+	// Acquired: a call has its lock, after this time. It still fails if this function uses up the lease.
 	Acquired func(keys []string, waited time.Duration)
 	// AcquireFailed: a call failed or was cancelled, after this time. Invalid input is not reported.
 	AcquireFailed func(keys []string, err error, waited time.Duration)

@@ -79,6 +79,22 @@ func TestListener(t *testing.T) {
 	expectEvents(disconnected, disconnected)
 }
 
+func TestListenerThatUsesUpTheLeaseFailsTheAcquire(t *testing.T) {
+	const delay = time.Second
+	_, broker, peers := pair(t, WithListener(Listener{Acquired: func([]string, time.Duration) { time.Sleep(delay) }}))
+	requests := arrivals(peers[:]...)
+	for _, options := range []AcquireOptions{{Lease: delay}, {Lease: time.Minute, Budget: time.Minute - delay}} {
+		done := acquire(background, broker, "k", options)
+		request := next(t, requests)
+		request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: 8})
+		expect(t, await(t, done).err, ErrInsufficientLease)
+		if request = next(t, requests); request.Kind != wire.Release || request.Token != 8 {
+			t.Fatalf("sent %+v", request.Request)
+		}
+		request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
+	}
+}
+
 func TestPanicOfTheListenerDisturbsNoCall(t *testing.T) {
 	var output bytes.Buffer
 	defer log.SetOutput(log.Writer())

@@ -94,6 +94,13 @@ static void report(completion *completion) {
     if (acquire->status == TICKETING_OK) {
         ticket = acquire->ticket;
         acquire->ticket = NULL;
+        /* The listener and earlier callbacks have run since the grant was checked. */
+        int64_t left = MS(ticketing_ticket_remaining_ms(ticket));
+        if (left == 0 || left < acquire->budget) {
+            ticketing_ticket_free(ticket);
+            ticket = NULL;
+            acquire->status = TICKETING_ERROR_INSUFFICIENT_LEASE;
+        }
     }
     acquire->callback(acquire->context, acquire->status, ticket);
     drop(acquire);

@@ -15,7 +15,7 @@ foreach(name unit blocking broker client_name dev dial events hold latch lease l
   target_link_libraries(test-${name} PRIVATE peers OpenSSL::Crypto OpenSSL::SSL Threads::Threads)
   add_test(NAME ${name} COMMAND test-${name})
 endforeach()
-foreach(name blocking hold line)
+foreach(name blocking hold lease line)
   target_sources(test-${name} PRIVATE clocks.c)
   target_link_options(test-${name} PRIVATE -Wl,--wrap=clock_gettime)
 endforeach()

@@ -1,5 +1,5 @@
 /* Tests of the time for which a holder can rely on its lock. */
-#include "peers.h"
+#include "clocks.h"
 
 /* Acquires a lock that is granted after a probe with this answer. Returns the milliseconds that are left of 30 s. */
 static uint32_t left_after_probe(char answer) {
@@ -101,6 +101,33 @@ static void a_lease_is_long_enough_if_the_lock_is_released_in_time(void **state)
     end(&pair);
 }
 
+/* Uses up a minute of each lease, as a slow listener does, or the callbacks of earlier grants. */
+static void take_a_minute(void *context, const ticketing_event *event) {
+    int64_t *taken = context;
+    if (event->kind == TICKETING_EVENT_ACQUIRED) {
+        *taken += MS(60000);
+        suspend(*taken);
+    }
+}
+
+static void a_callback_that_is_too_late_gets_no_ticket(void **state) {
+    (void)state;
+    const ticketing_acquire_options cases[] = {{20000, 30, 0}, {20000, 120, 90000}};
+    int64_t taken = 0;
+    pair pair = connect_pair_with(take_a_minute, &taken);
+    for (size_t index = 0; index < sizeof cases / sizeof *cases; index++) {
+        call call;
+        start_acquire(&pair, &cases[index], &call, NULL);
+        received acquire = next_request(&pair);
+        reply_to(&pair, &acquire, 'A');
+        assert_int_equal(outcome_of(&call), TICKETING_ERROR_INSUFFICIENT_LEASE);
+        assert_null(call.ticket);
+        received release = next_release(&pair);
+        reply_to(&pair, &release, 'R');
+    }
+    end(&pair);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(time_in_the_queue_does_not_use_up_the_lease),
@@ -108,6 +135,7 @@ int main(void) {
         cmocka_unit_test(probes_go_on_after_one_that_was_not_decided),
         cmocka_unit_test(the_end_of_the_lease_is_reported_once),
         cmocka_unit_test(a_lease_is_long_enough_if_the_lock_is_released_in_time),
+        cmocka_unit_test_teardown(a_callback_that_is_too_late_gets_no_ticket, reset_clocks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

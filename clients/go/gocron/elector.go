@@ -55,6 +55,15 @@ func (e *Elector) IsLeader(ctx context.Context) error {
 	if e.isClosed {
 		return ticketing.ErrClosed
 	}
+	err := e.lead(ctx)
+	if err == nil && !e.leads() {
+		// The hold has ended while the guard was acquired or released.
+		return ticketing.ErrInsufficientLease
+	}
+	return err
+}
+
+func (e *Elector) lead(ctx context.Context) error {
 	if e.leads() && (e.runs > 0 || time.Since(e.takenAt) < freshMax) {
 		return nil
 	}

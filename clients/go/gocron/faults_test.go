@@ -2,6 +2,7 @@ package ticketingcron
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -104,5 +105,19 @@ func TestJobsBeyondThePendingLimitWaitTheirTurn(t *testing.T) {
 	scheduler.Start()
 	for range jobs {
 		check(t, await(t, h.ends, patience))
+	}
+}
+
+func TestLeadershipThatEndsDuringItsElectionBeginsNoJob(t *testing.T) {
+	t.Parallel()
+	const hold = time.Second
+	slow := ticketing.Listener{Released: func([]string, error, time.Duration) { time.Sleep(hold) }}
+	broker, err := ticketing.Open(startServer(t, true).address, ticketing.WithListener(slow))
+	check(t, err)
+	defer broker.Close()
+	elector, err := NewElector(broker, "leader", Options{Lease: hold, HoldMax: hold})
+	check(t, err)
+	if err = elector.IsLeader(context.Background()); !errors.Is(err, ticketing.ErrInsufficientLease) {
+		t.Fatalf("IsLeader returned %v", err)
 	}
 }

@@ -51,13 +51,14 @@ async function startAdapter(t, log) {
   return { connect: () => new Adapter([server.connect()], settings), signal: server.signal };
 }
 
-/** Runs the program on both. Each must give the expected result, and the adapter must log nothing. */
-function compare(name, expected, program) {
+/** Runs the program on both. Each must give the expected result, and the adapter must log only lines with these first clauses. */
+function compare(name, expected, program, expectedLog = []) {
   test(name, async (t) => {
     const log = [];
     const servers = await Promise.all([startOriginal(t), startAdapter(t, log)]);
     const [original, adapter] = await Promise.all(servers.map((server) => program(server).catch(String)));
-    assert.deepEqual({ original, adapter, log }, { original: expected, adapter: expected, log: [] });
+    const clauses = log.map((line) => line.split(",")[0]);
+    assert.deepEqual({ original, adapter, log: clauses }, { original: expected, adapter: expected, log: expectedLog });
   });
 }
 
@@ -92,12 +93,17 @@ describe("redlock and its adapter", { concurrency: true, timeout: PATIENCE_MS },
     return [await tryLock(rival), await outcome(rival.acquire(["a"], MINUTE_MS, { retryCount: -1 }))];
   });
 
-  compare("one extension outlasts the first duration", ["ExecutionError", "ExecutionError", "ok"], async (server) => {
-    const first = await server.connect().acquire(["a"], DURATION_MS);
-    const second = await first.extend(MINUTE_MS);
-    await sleep(WORK_MS);
-    return [await tryLock(server.connect()), await outcome(first.extend(MINUTE_MS)), await outcome(second.release())];
-  });
+  compare(
+    "one extension outlasts the first duration",
+    ["ExecutionError", "ExecutionError", "ok"],
+    async (server) => {
+      const first = await server.connect().acquire(["a"], DURATION_MS);
+      const second = await first.extend(MINUTE_MS);
+      await sleep(WORK_MS);
+      return [await tryLock(server.connect()), await outcome(first.extend(MINUTE_MS)), await outcome(second.release())];
+    },
+    ["ticketing: extend(60000) cannot lengthen the lease of 6 s"],
+  );
 
   compare("releases during a freeze of the server succeed", ["ok", "ok"], async (server) => {
     const redlock = server.connect();

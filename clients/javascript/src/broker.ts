@@ -21,7 +21,7 @@ import { PendingCalls } from "./pending.js";
 import { Releaser } from "./releaser.js";
 import { Router } from "./router.js";
 import { brokerOptions, targetOfEnvironment, targetOfUrl } from "./target.js";
-import { Ticket, type TicketDomain } from "./ticket.js";
+import { checkTimeLeft, Ticket, type TicketDomain } from "./ticket.js";
 
 /**
  * A client of one lock server or one cluster. It connects in the background and reconnects until it is closed, so it
@@ -101,7 +101,9 @@ export class Broker {
    * @throws A {@link TicketingError} that says whether the lock is held.
    */
   async acquire(key: Key, options: AcquireOptions): Promise<Ticket> {
-    return this.#acquire([checkedKey(key)], options);
+    const ticket = await this.#acquire([checkedKey(key)], options);
+    checkTimeLeft(ticket, options.budget);
+    return ticket;
   }
 
   /**
@@ -111,7 +113,9 @@ export class Broker {
    * @throws As {@link Broker.acquire}.
    */
   async acquireSet(keys: Iterable<Key>, options: AcquireOptions): Promise<Ticket> {
-    return this.#acquire(checkedKeySet(keys), options);
+    const ticket = await this.#acquire(checkedKeySet(keys), options);
+    checkTimeLeft(ticket, options.budget);
+    return ticket;
   }
 
   /**
@@ -123,6 +127,7 @@ export class Broker {
    */
   async withLock<T>(key: Key, options: AcquireOptions, work: (ticket: Ticket) => Promise<T> | T): Promise<T> {
     const ticket = await this.acquire(key, options);
+    checkTimeLeft(ticket, options.budget);
     try {
       const result = await work(ticket);
       if (ticket.outlived) throw new LeaseEndedError();

@@ -8,6 +8,8 @@ import { cleaned } from "./pasted.js";
 
 const VARIABLE = "TICKETING_CLIENT_NAME";
 const EVAL_FLAG = /^(?:-e|-p|-pe|--eval|--print)(?:=|$)/;
+/** pm2 starts one of these scripts, which loads the program. */
+const PM2_WRAPPER = /^ProcessContainer\w*\.js$/;
 
 /** Read when the module loads, because programs shift `process.argv` while they parse it. */
 const PROGRAM = unlessDenied(programName);
@@ -42,7 +44,9 @@ function programName(): string {
   const path = process.argv[1] ?? "";
   // After `node -e`, this is the first argument, which may be a secret. The path of a script is always absolute.
   const isScript = isAbsolute(path) && !process.execArgv.some((flag) => EVAL_FLAG.test(flag));
-  return basename(isScript ? path : process.execPath);
+  const name = basename(isScript ? path : process.execPath);
+  // The variable alone proves nothing, because child processes inherit it.
+  return PM2_WRAPPER.test(name) ? basename(process.env.pm_exec_path ?? name) : name;
 }
 
 /** A sandbox, or a runtime with permissions, may throw when asked about the process or its machine. */

@@ -12,7 +12,7 @@ export interface BrokerListener {
   connected?(event: { readonly address: string }): unknown;
   /** A connection has ended, or an attempt to connect has failed. */
   disconnected?(event: { readonly address: string; readonly reason: string }): unknown;
-  /** A call returned a ticket, after `waitMs`. */
+  /** A call has its lock, after `waitMs`. It still fails if the lease runs out before the caller gets the ticket. */
   acquired?(event: { readonly keys: readonly string[]; readonly waitMs: number }): unknown;
   /** A call failed or was cancelled, after `waitMs`. */
   acquireFailed?(event: { readonly keys: readonly string[]; readonly error: TicketingError; readonly waitMs: number }): unknown;

@@ -1,7 +1,7 @@
 // A held lock.
 
 import { inspect, type InspectOptions } from "node:util";
-import { ClosedError, LeaseEndedError, traced } from "./errors.js";
+import { ClosedError, InsufficientLeaseError, LeaseEndedError, traced } from "./errors.js";
 import { escaped, keyText } from "./keys.js";
 import { LeaseEnd } from "./lease-end.js";
 import type { Lease } from "./lease.js";
@@ -151,6 +151,20 @@ export class Ticket {
    */
   abandon(): void {
     this.release().catch(() => undefined);
+  }
+}
+
+/**
+ * Releases the lock and throws if too little of its lease is left to begin the work. Other code may block the event loop at every
+ * `await`, so none must follow before the work.
+ *
+ * @internal
+ */
+export function checkTimeLeft(ticket: Ticket, budgetSeconds = 0): void {
+  const { remainingMs } = ticket;
+  if (remainingMs === 0 || remainingMs < budgetSeconds * 1000) {
+    ticket.abandon();
+    throw new InsufficientLeaseError();
   }
 }
 

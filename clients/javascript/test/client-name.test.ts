@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { hostname } from "node:os";
-import { basename } from "node:path";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { hostname, tmpdir } from "node:os";
+import { basename, join } from "node:path";
 import { beforeEach, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -100,6 +101,21 @@ test("the default is host/pid/program, cut between characters", () => {
 test("the default names the script", async () => {
   const { name, pid } = await runNode(SCRIPT);
   assert.equal(name, defaultClientName(hostname(), pid, "script.cjs"));
+});
+
+test("under pm2, the default names the script, and a child that inherits pm2's variable keeps its own name", async (context) => {
+  const folder = await mkdtemp(join(tmpdir(), "ticketing-"));
+  context.after(() => rm(folder, { recursive: true }));
+  for (const [file, program] of [
+    ["ProcessContainer.js", "shop.js"],
+    ["ProcessContainerFork.js", "shop.js"],
+    ["child.js", "child.js"],
+  ] as const) {
+    const text = `process.env.pm_exec_path = "/srv/shop.js"; process.title = "shop -ps3cr3t"; ${REQUIRE_SCRIPT}`;
+    await writeFile(join(folder, file), text);
+    const { name, pid } = await runNode(join(folder, file));
+    assert.equal(name, defaultClientName(hostname(), pid, program));
+  }
 });
 
 test("without a script, the default names the runtime and no argument", async () => {

@@ -1,13 +1,19 @@
 // One grant, which a redlock lock shares with its extensions. It is a plain lease until it needs more time than that.
 
+import type { Broker } from "../broker.js";
 import { Alarm, now } from "../clock.js";
 import type { TicketingError } from "../errors.js";
-import { HOLD_SECONDS_MAX } from "../limits.js";
+import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX } from "../limits.js";
 import type { Ticket } from "../ticket.js";
 import { watched, type Ending, type Held, type Logger } from "./held.js";
 
 /** The first renewal is sent when this part of the lease is left, which leaves time for a slow server or a busy event loop. */
 const FIRST_RENEWAL_LEASE_FRACTION = 1 / 3;
+/** An extension for more leases than this suggests that the program counts on time which the server has not promised. */
+const QUIET_EXTENSION_LEASE_COUNT_MAX = 2;
+
+/** Not by Redlock object, because some programs make one for each request. */
+const warnedBrokers = new WeakSet<Broker>();
 
 export interface Terms {
   readonly lease: number;
@@ -15,6 +21,7 @@ export interface Terms {
   /** The least time before the end of the lease at which the first renewal is sent. */
   readonly thresholdMs: number;
   readonly logger: Logger;
+  readonly broker: Broker;
 }
 
 export class Grant {
@@ -89,6 +96,17 @@ export class Grant {
     else this.#expiry.set(this.#endsAt - now());
     if (error?.code === "HoldRefused") this.#held.log(this.#refusal!);
     return error;
+  }
+
+  /** Warns once for each broker if an extension by `ms` goes far beyond the lease. */
+  warnIfFarBeyondLease(ms: number): void {
+    const { lease, broker } = this.#terms;
+    if (ms <= lease * 1000 * QUIET_EXTENSION_LEASE_COUNT_MAX || warnedBrokers.has(broker)) return;
+    warnedBrokers.add(broker);
+    this.#held.log(
+      `extend(${ms}) cannot lengthen the lease of ${lease} s, so the lock ends early if blocking work or an outage stops its ` +
+        `renewals; acquire it with a duration that covers such a pause, up to ${LEASE_SECONDS_MAX} s`,
+    );
   }
 
   /** After an error, another call tries again. */

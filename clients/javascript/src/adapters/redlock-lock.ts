@@ -63,7 +63,7 @@ export class Lock {
 
   /**
    * Returns a lock that ends `duration` milliseconds from now, and replaces this one. If the lease does not cover that time,
-   * the lock becomes a long hold.
+   * the lock becomes a long hold. The lease keeps its length, so work that blocks the event loop for longer loses the lock.
    *
    * @throws ExecutionError if the lock has ended. InvalidInputError if the server does not allow long holds, or the time is beyond
    * `holdMax`; this lock then stays as it was.
@@ -82,6 +82,7 @@ export class Lock {
     if (error?.code === "HoldRefused") throw new InvalidInputError(`extend(${duration}): ${grant.refusal!}`, { cause: error });
     if (error?.code === "Closed") throw error;
     if (error !== undefined || grant.remainingMs === 0) throw endedError(grant, this.resources, error);
+    grant.warnIfFarBeyondLease(duration);
     this.#isReplaced = true;
     return new Lock(grant, this.resources, this.attempts);
   }

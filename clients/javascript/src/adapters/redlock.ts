@@ -3,7 +3,13 @@
 import { EventEmitter } from "node:events";
 import type { Broker } from "../broker.js";
 import { now, pause } from "../clock.js";
-import { InvalidInputError, isRetryable, type TicketingError, type TicketingErrorCode } from "../errors.js";
+import {
+  InsufficientLeaseError,
+  InvalidInputError,
+  isRetryable,
+  type TicketingError,
+  type TicketingErrorCode,
+} from "../errors.js";
 import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, TURN_MS_MAX, WAIT_SECONDS_MAX } from "../limits.js";
 import { Once } from "../once.js";
 import { checkObject, TURN_MS, type AdapterOptions } from "../options.js";
@@ -43,7 +49,7 @@ export interface Settings {
   readonly holdMax?: number | undefined;
   /** Stands before each resource in its key. Default: none. */
   readonly prefix?: string | undefined;
-  /** Gets lost locks, failed releases and errors of the set-up or of a limit. Default: `console`. */
+  /** Gets lost locks, failed releases, errors of the set-up or of a limit, and the warning of `extend`. Default: `console`. */
   readonly logger?: { error(message: string): void } | undefined;
 }
 
@@ -89,6 +95,7 @@ export class Redlock extends EventEmitter {
    */
   async acquire(resources: string[], duration: number, settings?: Partial<Settings>): Promise<Lock> {
     const grant = await this.#grant(resources, duration, settings);
+    this.#checkTimeLeft(grant, resources);
     grant.keepFor(duration);
     this.#grants.set(String(grant.token), grant);
     return new Lock(grant, resources, attemptsOf(this.#broker));
@@ -116,6 +123,7 @@ export class Redlock extends EventEmitter {
     const [settings, routine] = typeof third === "function" ? [undefined, third] : [third, fourth];
     if (typeof routine !== "function") throw new InvalidInputError("the last argument of using is the routine, a function");
     const grant = await this.#grant(resources, duration, settings);
+    this.#checkTimeLeft(grant, resources);
     grant.keepFor(Infinity);
     let result: T;
     let ending: Ending;
@@ -153,7 +161,7 @@ export class Redlock extends EventEmitter {
     const subject = JSON.stringify(resources);
     try {
       const ticket = await this.#waitFor(keys, times, isEndless ? Infinity : retryCount * retryDelay);
-      const terms = { ...times, thresholdMs: settings.automaticExtensionThreshold, logger };
+      const terms = { ...times, thresholdMs: settings.automaticExtensionThreshold, logger, broker: this.#broker };
       return new Grant(ticket, terms, () => this.#grants.delete(String(ticket.token)));
     } catch (thrown) {
       const error = thrown as TicketingError;
@@ -163,6 +171,16 @@ export class Redlock extends EventEmitter {
       if (OPERATOR_ERRORS.includes(error.code) || CALLER_ERRORS.includes(error.code)) throw error;
       throw new ExecutionError(`${subject} was not locked: ${error.message}`, attemptsOf(this.#broker, cause), { cause });
     }
+  }
+
+  /** The work of other callers may have blocked the event loop since the broker checked the grant. */
+  #checkTimeLeft(grant: Grant, resources: string[]): void {
+    if (grant.remainingMs > 0) return;
+    void grant.release();
+    const cause = new InsufficientLeaseError();
+    this.#emitError(cause);
+    const message = `${JSON.stringify(resources)} was not locked: ${cause.message}`;
+    throw new ExecutionError(message, attemptsOf(this.#broker, cause), { cause });
   }
 
   /** Tries for the whole wait, as redlock does: through an outage, a full server, and beyond the wait of one request. */

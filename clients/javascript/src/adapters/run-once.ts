@@ -4,7 +4,7 @@ import type { Broker } from "../broker.js";
 import { InvalidInputError } from "../errors.js";
 import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX } from "../limits.js";
 import { checkObject } from "../options.js";
-import type { Ticket } from "../ticket.js";
+import { checkTimeLeft, type Ticket } from "../ticket.js";
 import { lockKey } from "./key.js";
 import { checkFinished, checkHeld, LEASE_SECONDS_DEFAULT, Runs } from "./runs.js";
 
@@ -59,6 +59,7 @@ export function runOnce<Arguments extends unknown[], T>(
     if (held === undefined) return undefined;
     isRunning = true;
     try {
+      checkTimeLeft(held.ticket);
       const result = await job.call(this, held.ticket, ...rest);
       checkFinished(result);
       checkHeld(held.ticket);

@@ -73,6 +73,10 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
             ticket = Turns.acquire(broker, key, options.withHoldMax(bound));
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
+            // The marker may have waited for its turn or for a server.
+            if (ticket.remaining().isZero()) {
+                throw new TicketingException.InsufficientLease();
+            }
             Run run = new Run(ticket, marker, begunAt + bound.toNanos(), ended -> runs.remove(name, ended));
             runs.put(name, run);
             return Optional.of(run.begin(configuration.getLockAtMostFor()));

@@ -30,6 +30,7 @@ import org.junit.jupiter.api.parallel.ExecutionMode;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.ErrorLog;
+import ticketing.LateGrantServer;
 import ticketing.RealServer;
 import ticketing.StalledServer;
 import ticketing.TicketingException;
@@ -91,6 +92,15 @@ class LockProviderTest {
         try (StalledServer stalled = new StalledServer(); ErrorLog log = new ErrorLog("stalled")) {
             execute(new TicketingLockProvider(stalled.broker()), job("stalled", HOUR, Duration.ofMinutes(1)), () -> {});
             assertTrue(log.isEmpty());
+        }
+    }
+
+    @Test
+    void aLockThatEndsWhileTheMinimumIsLookedUpBeginsNoJob() throws Exception {
+        try (LateGrantServer late = new LateGrantServer()) {
+            TicketingLockProvider host = new TicketingLockProvider(late.broker(), "", LateGrantServer.LEASE, HOUR);
+            LockException failure = assertThrows(LockException.class, () -> host.lock(job("overtaken")));
+            assertInstanceOf(TicketingException.InsufficientLease.class, failure.getCause());
         }
     }
 
