@@ -8,11 +8,13 @@ if ! listings=$(git ls-tree -r --name-only "$release" | grep 'public-api\.txt$')
   echo "error: found no listings in commit $release; use a clone with the whole history (git fetch --unshallow)" >&2
   exit 1
 fi
+# A closed set cannot become wider.
+entries() { sed '/: exactly {/!s/^widened: //' "$1" | sort --unique; }
+
 status=0
 for listing in $listings; do
-  # A closed set cannot become wider.
-  listed=$(sed '/: exactly {/!s/^widened: //' "$listing" | sort --unique)
-  gone=$(git show "$release:$listing" | sort --unique | comm -23 - <(printf '%s\n' "$listed"))
+  listed=$(entries "$listing")
+  gone=$(git show "$release:$listing" | entries - | comm -23 - <(printf '%s\n' "$listed"))
   if [ -n "$gone" ]; then
     printf '%s\n' "error: $listing lacks these entries of release $release:" "$gone" "Released programs need them. Restore them." >&2
     status=1

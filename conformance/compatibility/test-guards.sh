@@ -44,6 +44,9 @@ cp entries public-api.txt
 refuses 'take(int)' released
 echo 'widened: take(int)' >>public-api.txt
 { compare --add && compare && released; } >/dev/null || exit
+# A release that has a widened entry passes its own check.
+release=$(git add public-api.txt && git write-tree)
+released >/dev/null
 
 rm public-api.txt
 refuses public-api.txt released
