@@ -38,8 +38,9 @@ def test_every_error_says_whether_it_is_retryable() -> None:
     assert said == {**expected, "TicketingError": False}
 
 
-def test_errors_and_domains_that_an_earlier_release_pickled_still_load() -> None:
-    stored = json.loads((Path(__file__).parent / "released/c947ddb-pickles.json").read_text())
+@pytest.mark.parametrize("release", ["c947ddb", "9bc5544"])
+def test_errors_and_domains_that_an_earlier_release_pickled_still_load(release: str) -> None:
+    stored = json.loads((Path(__file__).parent / f"released/{release}-pickles.json").read_text())
     loaded = [pickle.loads(text.encode("latin-1")) for text in stored.values()]
     assert list(map(repr, loaded)) == list(stored)
     assert {type(error) for error in every_error()} <= set(map(type, loaded))
