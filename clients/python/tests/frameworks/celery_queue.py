@@ -1,5 +1,13 @@
 """The settings of a Celery whose queue and results are in the working directory."""
 
+from __future__ import annotations
+
+import fcntl
+from collections.abc import Callable
+from pathlib import Path
+
+from kombu.transport.filesystem import Channel
+
 QUEUE = {
     "broker": "filesystem://",
     "backend": "file://.",
@@ -7,5 +15,19 @@ QUEUE = {
         "data_folder_in": ".",
         "data_folder_out": ".",
         "control_folder": ".",
+        "polling_interval": 0.1,
     },
 }
+
+
+def _in_turn(method: Callable[..., object]) -> Callable[..., object]:
+    def locked(*arguments: object, **options: object) -> object:
+        with Path("turn").open("a") as turn:
+            fcntl.lockf(turn, fcntl.LOCK_EX)
+            return method(*arguments, **options)
+
+    return locked
+
+
+# Otherwise a worker can read the file of a message before it is written, and then exits.
+Channel._put, Channel._get = _in_turn(Channel._put), _in_turn(Channel._get)
