@@ -131,7 +131,8 @@ def test_the_default(host: str | None, script: str | None, expected: str) -> Non
         patch.setattr(socket, "gethostname", gethostname)
         patch.setattr(sys, "executable", None)
         patch.setattr(
-            "ticketing._config.client_name.os", SimpleNamespace(environ={}, getpid=lambda: 42)
+            "ticketing._config.client_name.os",
+            SimpleNamespace(environ={}, getpid=lambda: 42, path=os.path),
         )
         patch.delitem(sys.modules, "__mp_main__", raising=False)
         patch.setitem(sys.modules, "__main__", SimpleNamespace(__file__=script))
@@ -171,6 +172,14 @@ def test_the_program(arguments: list[str], expected: list[str], tmp_path: Path) 
     command = [sys.executable, *arguments, "-m", "a/secret"]
     output = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=PATIENCE)
     assert output.splitlines() == expected
+
+
+def test_the_title_that_a_launcher_gives_is_not_the_program() -> None:
+    command = [f"{sys.executable} --password=secret", "-c", PRINT_PROGRAM]
+    output = subprocess.check_output(
+        command, executable=sys.executable, text=True, timeout=PATIENCE
+    )
+    assert output.strip() in ("-", Path(sys.executable).name)
 
 
 def test_the_name_comes_first_on_every_connection() -> None:

@@ -170,6 +170,10 @@ def test_the_connections_end_with_their_process_although_a_fork_lives_on(
         "threads_are_inside_calls",
         "first_calls_come_at_once",
         "fork_waits_for_a_step_of_tls",
+        "fork_waits_for_a_look_up",
+        "fork_waits_for_a_numeric_look_up",
+        "fork_gives_up_on_a_look_up_that_hangs",
+        "proof_keeps_the_lock_of_the_interpreter",
         "thread_imports_nothing",
         "daemon_reuses_descriptors",
     ],
@@ -180,6 +184,10 @@ def test_a_program_that_forks(case: str, ticketing_server: DevServer) -> None:
 
 def test_a_greenlet_that_survives_the_fork_does_nothing_there(ticketing_server: DevServer) -> None:
     run_program("-m", "gevent.monkey", FORKING, "greenlet_survives")
+
+
+def test_a_fork_waits_for_the_look_up_of_a_greenlet(ticketing_server: DevServer) -> None:
+    run_program("-m", "gevent.monkey", FORKING, "fork_waits_for_a_look_up")
 
 
 def run_program(*arguments: str) -> None:

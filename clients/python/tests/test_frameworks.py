@@ -145,3 +145,21 @@ def test_gevent(locks: LockServer) -> None:
     program = [sys.executable, "-m", "gevent.monkey", str(PROGRAMS / "gevent_program.py")]
     subprocess.run(program, check=True, timeout=PATIENCE)
     locks.expect_free()
+
+
+@pytest.mark.usefixtures("ticketing_server")
+@pytest.mark.parametrize("patches_selectors", [True, False])
+def test_gevent_without_its_threads(patches_selectors: bool) -> None:
+    program = (
+        f"from gevent import monkey; monkey.patch_all(thread=False, select={patches_selectors})\n"
+        f"import ticketing; ticketing.Broker.from_env().ready({PATIENCE})"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", program],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=3 * PATIENCE,
+    )
+    assert ("patch_all() without thread=False" in done.stderr) is patches_selectors
+    assert bool(done.returncode) is patches_selectors

@@ -8,6 +8,7 @@ import functools
 import os
 import pickle
 import queue
+import subprocess
 import threading
 import time
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -27,6 +28,7 @@ from celery import Celery
 import ticketing
 from operating import force_release, server_directory, until  # noqa: F401 - A fixture.
 from support import PATIENCE, SOURCES
+from test_beside_redis import redis_socket  # noqa: F401 - A fixture.
 from test_frameworks import MODULE, PROGRAMS, running
 from ticketing import AsyncBroker, Broker, jobs
 from ticketing.jobs import current_ticket, run_once
@@ -243,6 +245,9 @@ def test_three_workers_of_celery(
         assert celery_jobs.moving.apply_async(queue="a").get(START_SECONDS_MAX) == "celery@c"
         # The retry of a task that never ran has no part in another's minimum.
         assert celery_jobs.flaky.apply_async(queue="b", retries=2).get(PATIENCE) is None
+        celery_jobs.touring.apply_async(["bca"], queue="a").get(START_SECONDS_MAX)
+        celery_jobs.touring.apply_async([""], queue="c").get(PATIENCE)  # The minimum has stayed.
+        assert Path("charges").read_text().split() == ["celery@a", "celery@b"]
         first = celery_jobs.long.apply_async(queue="a")
         until(Path("token").exists)
         time.sleep(BEYOND_LEASE_SECONDS)
@@ -281,6 +286,78 @@ def test_a_retry_of_celery_runs_an_async_job_and_fails_beside_another_run(
         assert task.apply().get() is None
         with pytest.raises(ticketing.TimeoutError, match="another run still goes on"):
             task.apply(retries=1).get()
+
+
+@pytest.mark.parametrize("is_async", [False, True], ids=["blocking", "asyncio"])
+@pytest.mark.parametrize(
+    ("tries", "expected"),
+    [
+        (["works", "works", "works", "works"], [0]),
+        (["fails", "fails", "works", "works"], [0, 1, 2]),
+        (["fails", "no call", "works", "works"], [0, 2]),
+        (["no call", "works", "works", "works"], [1]),
+    ],
+)
+def test_a_retry_of_celery_repeats_only_a_failed_run_and_only_once(
+    ticketing_broker: Broker, tries: list[str], expected: list[int], is_async: bool
+) -> None:
+    runs: list[int] = []
+
+    def work(number: int) -> None:
+        runs.append(number)
+        if tries[number] == "fails":
+            raise ZeroDivisionError
+
+    async def in_a_loop(number: int) -> None:
+        async with AsyncBroker.from_env() as broker:
+            await run_once(broker, "job", hold_min=200)(asyncio.to_thread)(work, number)
+
+    def steps(task: Any) -> None:
+        number = task.request.retries
+        for _ in range(0 if tries[number] == "no call" else 3):
+            with contextlib.suppress(ZeroDivisionError):
+                if is_async:
+                    asyncio.run(in_a_loop(number))
+                else:
+                    run_once(ticketing_broker, "job", hold_min=200)(work)(number)
+        if number + 1 < len(tries):
+            raise KeyError
+
+    task = Celery(set_as_current=False).task(shared=False, bind=True, autoretry_for=(KeyError,))
+    task(steps).apply().get()
+    assert runs == expected
+    assert run_once(ticketing_broker, "job", hold_min=200)(lambda: "done")() is None
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_an_async_job_may_return_a_model_with_await_but_no_pending_future() -> None:
+    class Model:
+        def __await__(self) -> Any:
+            pytest.fail("the result was awaited")
+
+    async def identity(result: object) -> object:
+        return result
+
+    async def main() -> None:
+        async with AsyncBroker.from_env() as broker:
+            job, model = run_once(broker, "job", hold_min=0)(identity), Model()
+            assert await job(model) is model
+            with pytest.raises(ticketing.InvalidInputError, match="returned this Future"):
+                await job(asyncio.Future())
+
+    asyncio.run(main())
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_arq_finds_a_decorated_job_and_a_wrapper_that_is_given_its_name(
+    redis_socket: str,  # noqa: F811
+) -> None:
+    variables = {"PYTHONPATH": f"{PROGRAMS}{os.pathsep}{SOURCES}", "REDIS_SOCKET": redis_socket}
+    command = ["arq", "--burst", "arq_jobs.Settings"]
+    said = subprocess.check_output(
+        command, env=os.environ | variables, text=True, timeout=3 * PATIENCE
+    )
+    assert sorted(said.split()) == ["decorated", "rebound"]
 
 
 @long_holds

@@ -179,6 +179,39 @@ def test_the_first_extension_of_a_plain_lease_finds_a_forced_release(
     assert told.wait(PATIENCE)
 
 
+@long_holds
+def test_an_extension_far_beyond_the_lease_warns_once(
+    ticketing_broker: Broker, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Lock(ticketing_broker, "k", 28) as lock:  # A call that may wait gets 2 s more.
+        assert lock.extend(60)
+        assert lock.reacquire()
+    with Lock(ticketing_broker, "k", 28, lease=100, hold_max=600) as lock:
+        assert lock.extend(200)
+    assert not caplog.messages
+    for name in ("first", "second"):
+        with Lock(ticketing_broker, name, 28) as lock:
+            assert lock.extend(61)
+    (warning,) = caplog.messages
+    assert "'first' was extended by 61 s, but its lease stays 30 s" in warning
+    assert "acquire it with a timeout" in warning
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_a_loss_is_logged_even_if_the_release_fails(caplog: pytest.LogCaptureFixture) -> None:
+    async def main() -> None:
+        async with AsyncBroker.from_env() as broker:
+            lock = AsyncLock(broker, "k", 0.2)
+            assert await lock.acquire()
+            time.sleep(0.2)  # noqa: ASYNC251 - The loop cannot give notice.
+            broker._backend.begin_close()
+            with pytest.raises(ticketing.ClosedError):
+                await lock.release()
+
+    asyncio.run(main())
+    assert caplog.text.count("the lock is lost") == 1
+
+
 def test_a_refused_extension_names_the_setting_and_leaves_the_lease(
     ticketing_broker: Broker,
 ) -> None:

@@ -43,6 +43,7 @@ require_relative "ticketing/core/acquire"
 require_relative "ticketing/core/ready"
 require_relative "ticketing/core/engine"
 
+require_relative "ticketing/backends/fork_guard"
 require_relative "ticketing/backends/fork"
 require_relative "ticketing/backends/callbacks"
 require_relative "ticketing/backends/transport"

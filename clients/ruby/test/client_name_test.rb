@@ -77,6 +77,16 @@ class ClientNameTest < Minitest::Test
     end
   end
 
+  def test_a_script_with_a_title_is_not_named_after_bundler
+    Dir.mktmpdir do |directory|
+      code = "#!/usr/bin/env ruby\n$0 = 'job PASSWORD=secret'; #{PRINT_PROGRAM}"
+      File.write(File.join(directory, "job"), code, perm: 0o700)
+      File.write(File.join(directory, "Gemfile"), "")
+      File.write(File.join(directory, "bundle"), "load Gem.activate_bin_path('bundler', 'bundle')")
+      assert_equal "job\n", IO.popen([*RUBY, "bundle", "exec", "./job"], chdir: directory, &:read)
+    end
+  end
+
   def test_the_name_comes_first_on_every_connection
     world = World.new(World.settings(client_name: "shöp"))
     connection = world.connections[0]

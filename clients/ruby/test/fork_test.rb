@@ -29,6 +29,27 @@ class ForkTest < Minitest::Test
       e.class.name.delete_prefix("Ticketing::")
     end
   RUBY
+  # Opens NAMED, and goes on when it is inside a look-up that takes $seconds. A fork waits for $fork_wait.
+  SLOW_LOOK_UP = <<~RUBY
+    BROKER.close
+    $VERBOSE = nil
+    Ticketing::Limits::FORK_WAIT_SECONDS_MAX = $fork_wait
+    parent = Process.pid
+    began = Thread::Queue.new
+    $under_way = []
+    look_up = Addrinfo.method(:getaddrinfo)
+    Addrinfo.define_singleton_method(:getaddrinfo) do |*arguments|
+      if Process.pid == parent
+        began << $under_way.push(true)
+        sleep($seconds)
+        $under_way.pop
+      end
+      look_up.call(*arguments)
+    end
+    NAMED = Ticketing.from_url(ARGV[0].sub("127.0.0.1", "localhost"))
+    def report = puts($under_way.empty?, NAMED.acquire("k", wait: 15, lease: 30).release)
+    began.pop
+  RUBY
   # The child lives until its input ends.
   ENDS_OF_PARENT = [
     "fork { $stdin.read }; Process.kill(:KILL, Process.pid)",
@@ -129,6 +150,25 @@ class ForkTest < Minitest::Test
       Process.daemon(true, true)
       puts take("k").release
     RUBY
+  end
+
+  def test_a_fork_waits_for_a_look_up
+    ["in_child { report }", "Process.daemon(true, true); report",
+     "trap(:USR1) { in_child { report } }; Process.kill(:USR1, Process.pid)"].each do |code|
+      assert_prints("true true", "$seconds = 0.3; $fork_wait = 20; #{SLOW_LOOK_UP}#{code}")
+    end
+  end
+
+  def test_a_fork_gives_up_on_a_look_up_that_hangs
+    assert_prints("false true", "$seconds = 50; $fork_wait = 0.1; #{SLOW_LOOK_UP}in_child { report }; exit!")
+  end
+
+  # A file that another thread is loading stays half loaded in a fork.
+  def test_the_threads_of_a_broker_load_nothing
+    code = "loaded = $LOADED_FEATURES.dup; broker = Ticketing.from_url(ARGV[0]); " \
+           "broker.acquire('k', wait: 15, lease: 30).release; p $LOADED_FEATURES - loaded"
+    url = ticketing_server(tls: true).url.sub("127.0.0.1", "localhost")
+    assert_equal "[]\n", IO.popen([RbConfig.ruby, "-I", LIBRARY, "-rticketing", "-e", code, url], &:read)
   end
 
   def test_the_server_sees_the_end_of_the_parent_while_the_child_lives

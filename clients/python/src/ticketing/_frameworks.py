@@ -7,23 +7,31 @@ import inspect
 import sys
 from collections.abc import Callable
 from types import FrameType
-from typing import Any, NamedTuple
+from typing import Any, Final, NamedTuple
+from weakref import WeakKeyDictionary
+
+#: By Celery's request, which lives as long as its try.
+_BEGUN_JOBS: Final[WeakKeyDictionary[object, set[str]]] = WeakKeyDictionary()
 
 
 class CeleryTask(NamedTuple):
     """One try of a Celery task. All its tries have the same id, on whichever worker they run."""
 
     id: str
+    #: False once this try has begun the job, because a retry repeats a failed run only once.
     is_retry: bool
+    #: The keys of the jobs that this try has begun.
+    begun_jobs: set[str]
 
 
-def celery_task() -> CeleryTask | None:
+def celery_task(job_key: str) -> CeleryTask | None:
     """Return the task that this thread runs for Celery, if any. Celery is never imported here."""
     celery: Any = sys.modules.get("celery")
     task = celery.current_app.current_worker_task if getattr(celery, "current_task", None) else None
     if task is None or task.request.id is None:
         return None
-    return CeleryTask(task.request.id, bool(task.request.retries))
+    begun = _BEGUN_JOBS.setdefault(task.request, set())
+    return CeleryTask(task.request.id, bool(task.request.retries) and job_key not in begun, begun)
 
 
 def give_own_name(wrapper: Callable[..., Any], key: str, caller: FrameType | None) -> None:

@@ -58,6 +58,10 @@ BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 #: Addresses of one host that are tried.
 ADDRESS_COUNT_MAX: Final = 16
 
+#: How long after its beginning a look-up delays a fork. A slower one waits for the network, and
+#: holds no lock meanwhile.
+FORK_WAIT_SECONDS_MAX: Final = 2.0
+
 #: If the wall clock gains more than this on the monotonic one, the machine was suspended.
 SUSPENSION_SECONDS_MIN: Final = 0.05
 

@@ -250,4 +250,5 @@ class Identity(NamedTuple):
                 f"handshake: the server's slot {slot} is outside the cluster; {_MODE_REMEDY}"
             )
         message = _PROOF_DOMAIN + hello[8:11] + self.fingerprint + hello[11:]
-        return hmac.digest(token, message, "sha256")
+        # hmac.digest() gives up the interpreter's lock, so a fork could copy a lock of OpenSSL.
+        return hmac.new(token, message, "sha256").digest()

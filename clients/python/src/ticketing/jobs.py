@@ -66,7 +66,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
 
     Other calls return None at once. Any other reason not to run is raised, such as
     NotConnectedError. A run that outlasts its lock raises LeaseEndedError afterwards. The retry of
-    a Celery task is not skipped for the minimum that its own failed try began.
+    a Celery task may repeat a run of that task which has raised an exception.
     """
 
     def __init__(
@@ -140,58 +140,96 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         return wrapper
 
     def _run(self, work: Callable[[], object]) -> object:
-        broker, task = self._broker_of(Broker), celery_task()
+        broker, task = self._broker_of(Broker), celery_task(self._key)
         try:
             ticket = acquire_in_turn(broker, self._job_request(task))
         except TimeoutError:
             return self._skip_unless_retry(task)
-        with ticket, self._alone() as is_alone:
+        with ticket, self._alone() as is_alone, contextlib.ExitStack() as on_failure:
             if not is_alone:
                 return self._skip_unless_retry(task)
-            if self._hold_min and not self._mark(broker, task):
+            if self._hold_min and not self._mark(broker, task, on_failure):
                 return self._skip()
             with _running(ticket):
-                return self._finished(work())
+                result = self._finished(work(), is_async=False)
+            on_failure.pop_all()
+            return result
 
     async def _run_async(self, work: Callable[[], Awaitable[object]]) -> object:
-        broker, task = self._broker_of(AsyncBroker), celery_task()
+        broker, task = self._broker_of(AsyncBroker), celery_task(self._key)
         try:
             ticket = await acquire_in_turn_async(broker, self._job_request(task))
         except TimeoutError:
             return self._skip_unless_retry(task)
-        async with ticket:
+        async with ticket, contextlib.AsyncExitStack() as on_failure:
             with self._alone() as is_alone:
                 if not is_alone:
                     return self._skip_unless_retry(task)
-                if self._hold_min and not await self._mark_async(broker, task):
+                if self._hold_min and not await self._mark_async(broker, task, on_failure):
                     return self._skip()
                 with _running(ticket):
-                    return self._finished(await work())
+                    result = self._finished(await work(), is_async=True)
+                on_failure.pop_all()
+                return result
 
-    def _mark(self, broker: Broker, task: CeleryTask | None) -> bool:
-        """Begin the minimum hold. Return False if one lasts that is not this task's own."""
-        if task is not None and task.is_retry:
-            try:
-                acquire_in_turn(broker, self._task_request(task)).release()
-            except TimeoutError:
-                return True
-        try:
-            self._keep(acquire_in_turn(broker, self._marker_request(task)))
-        except TimeoutError:
-            return False
-        return True
+    def _mark(
+        self, broker: Broker, task: CeleryTask | None, on_failure: contextlib.ExitStack
+    ) -> bool:
+        """Begin the minimum hold. Return False if one lasts, unless this task's run has failed.
 
-    async def _mark_async(self, broker: AsyncBroker, task: CeleryTask | None) -> bool:
-        if task is not None and task.is_retry:
-            try:
-                await (await acquire_in_turn_async(broker, self._task_request(task))).release()
-            except TimeoutError:
-                return True
-        try:
-            self._keep(await acquire_in_turn_async(broker, self._marker_request(task)))
-        except TimeoutError:
+        No worker can release another's lock. So each run of a task first takes a claim, which it
+        gives back only if it fails. A retry within its task's own minimum needs that claim.
+        """
+        marker = None
+        if not self._is_own_minimum(broker, task):
+            if (marker := _take(broker, self._marker_request(task))) is None:
+                return False
+            self._keep(marker)
+        if task is None:
+            return True
+        if (claim := _take(broker, self._claim_request(task))) is not None:
+            on_failure.push(claim)
+        return self._keep_claim(task, claim, marker)
+
+    async def _mark_async(
+        self, broker: AsyncBroker, task: CeleryTask | None, on_failure: contextlib.AsyncExitStack
+    ) -> bool:
+        marker = None
+        if not await self._is_own_minimum_async(broker, task):
+            if (marker := await _take_async(broker, self._marker_request(task))) is None:
+                return False
+            self._keep(marker)
+        if task is None:
+            return True
+        if (claim := await _take_async(broker, self._claim_request(task))) is not None:
+            on_failure.push_async_exit(claim)
+        return self._keep_claim(task, claim, marker)
+
+    def _is_own_minimum(self, broker: Broker, task: CeleryTask | None) -> bool:
+        """Whether this is a retry within the minimum hold that its task has begun."""
+        if task is None or not task.is_retry:
             return False
-        return True
+        if (probe := _take(broker, self._task_request(task))) is not None:
+            probe.release()
+        return probe is None
+
+    async def _is_own_minimum_async(self, broker: AsyncBroker, task: CeleryTask | None) -> bool:
+        if task is None or not task.is_retry:
+            return False
+        if (probe := await _take_async(broker, self._task_request(task))) is not None:
+            await probe.release()
+        return probe is None
+
+    def _keep_claim(
+        self, task: CeleryTask, claim: BaseTicket | None, marker: BaseTicket | None
+    ) -> bool:
+        """Return whether the run begins. If it does not, no new minimum hold begins either."""
+        if claim is not None:
+            self._keep(claim)
+            task.begun_jobs.add(self._key)
+        elif marker is not None:
+            marker.abandon()
+        return claim is not None
 
     def _job_request(self, task: CeleryTask | None) -> LockRequest:
         """A retry waits, because Celery may start it before the failed try has released."""
@@ -208,11 +246,18 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         key = key_of(self._name, f"#task-{task.id}")
         return LockRequest((key,), wait=0, lease=self._job.lease, hold_max=None)
 
-    def _finished(self, result: object) -> object:
+    def _claim_request(self, task: CeleryTask) -> LockRequest:
+        return self._marker._replace(keys=(key_of(self._name, f"#run-{task.id}"),))
+
+    def _finished(self, result: object, *, is_async: bool) -> object:
         """Return the result of a run, unless it is work that would run after the release."""
+        if asyncio.isfuture(result):
+            is_pending = not result.done()
+        else:  # An async job could have awaited its result. Some models of ORMs have __await__.
+            is_pending = isinstance(result, Coroutine if is_async else Awaitable)
         if inspect.isgenerator(result) or inspect.isasyncgen(result):
             remedy = "consume it inside the job, for example with list()"
-        elif inspect.isawaitable(result) and not (asyncio.isfuture(result) and result.done()):
+        elif is_pending:
             remedy = "put run_once on an async def that awaits it, and give it an AsyncBroker"
         else:
             return result
@@ -268,6 +313,21 @@ class run_once:  # noqa: N801 - It is used as a decorator.
             marker.abandon()
 
         marker.on_lease_end(ended)
+
+
+def _take(broker: Broker, request: LockRequest) -> Ticket | None:
+    """Return None if another holds the lock."""
+    try:
+        return acquire_in_turn(broker, request)
+    except TimeoutError:
+        return None
+
+
+async def _take_async(broker: AsyncBroker, request: LockRequest) -> AsyncTicket | None:
+    try:
+        return await acquire_in_turn_async(broker, request)
+    except TimeoutError:
+        return None
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from types import SimpleNamespace, TracebackType
 from typing import Final, Generic, Literal, NamedTuple, NoReturn, TypeVar
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
 
 from ._adapting import (
     LOGGER,
@@ -41,6 +41,9 @@ T = TypeVar("T", bound=Ticket | AsyncTicket)
 
 #: What the time in the queue can cost of a lease.
 _QUEUE_COST_SECONDS_MAX: Final = 2
+#: An extension by more than this many leases causes a warning, once for each broker.
+_QUIET_EXTENSION_LEASES_MAX: Final = 2
+_WARNED_BROKERS: Final[WeakSet[Broker | AsyncBroker]] = WeakSet()
 
 
 class LockError(ValueError):
@@ -74,8 +77,15 @@ class _Acquisition(Held[T]):
     def __init__(self, ticket: T, lease: int, timeout: float) -> None:
         self.limit = TimeLimit(ticket, timeout)
         self.is_released = False
-        self._lease = lease
+        self.lease = lease
         super().__init__(ticket)
+
+    def check_before_release(self) -> bool:
+        """Return whether it is valid. A loss is logged now, because the release may fail."""
+        is_valid = self.ticket.remaining > 0
+        if not is_valid:
+            self.log_loss()
+        return is_valid
 
     def ask(self, answered: Promise[bool], end: float | None) -> bool:
         """Renew a long hold, or a plain lease that does not cover the end. Return whether it does.
@@ -86,7 +96,7 @@ class _Acquisition(Held[T]):
         if hold is not None:
             ticket._post(lambda: hold.ask(answered, monotonic()))
         elif end is not None and not limit.covers(end):
-            ticket._post(lambda: limit.make_hold(ticket, self._lease, answered))
+            ticket._post(lambda: limit.make_hold(ticket, self.lease, answered))
         else:
             return False
         return True
@@ -283,13 +293,13 @@ class _BaseLock(Generic[B, T]):
             raise LockError(f"{failure} beyond its hold_max of {hold_max} s{remedy}", self.name)
         return end
 
-    def _move_end(self, held: _Acquisition[T], action: str, end: float) -> Literal[True]:
+    def _move_end(self, held: _Acquisition[T], change: _Change, end: float) -> Literal[True]:
         """Set the end after the server was asked. If that fails, the lock keeps its time."""
         limit = held.limit
         if held.ticket.remaining <= 0:  # It also keeps an end that has passed from moving.
             raise self._not_owned()
         if not limit.covers(end):
-            failure = f"cannot {action} the lock {self.name!r} beyond its lease"
+            failure = f"cannot {change.action} the lock {self.name!r} beyond its lease"
             if held.ticket._backend.engine.closing:
                 raise ClosedError
             if limit.hold is None and limit.was_refused:
@@ -300,7 +310,23 @@ class _BaseLock(Generic[B, T]):
             limit.ends_at = end
         if held.ticket.remaining <= 0:
             raise self._not_owned()
+        if change.seconds > _QUIET_EXTENSION_LEASES_MAX * held.lease:
+            self._warn_of_short_lease(change.seconds, held.lease)
         return True
+
+    def _warn_of_short_lease(self, seconds: float, lease: int) -> None:
+        if self._broker not in _WARNED_BROKERS:
+            _WARNED_BROKERS.add(self._broker)
+            LOGGER.warning(
+                "the lock %r was extended by %g s, but its lease stays %d s, so it is lost if "
+                "blocking work or an outage stops the renewals for that long; acquire it with a "
+                "timeout that covers the longest such pause, or give a long hold such a lease= "
+                "(at most %d s)",
+                self.name,
+                seconds,
+                lease,
+                LEASE_SECONDS_MAX,
+            )
 
 
 class Lock(_BaseLock[Broker, Ticket]):
@@ -342,7 +368,7 @@ class Lock(_BaseLock[Broker, Ticket]):
 
         """
         held = self._acquired("release")
-        was_valid = held.ticket.remaining > 0
+        was_valid = held.check_before_release()
         self._forget(held, was_valid, held.ticket.release())
 
     def owned(self) -> bool:
@@ -355,7 +381,8 @@ class Lock(_BaseLock[Broker, Ticket]):
     def extend(self, additional_time: float, replace_ttl: bool = False) -> Literal[True]:
         """Add to the time that the lock has left, or replace it.
 
-        A plain lease that does not cover the new time becomes a long hold.
+        A plain lease that does not cover the new time becomes a long hold. Its lease keeps its
+        length, so the new time is safe only while the broker can renew it.
 
         Raises:
             LockNotOwnedError: the lock has reached its timeout or was lost.
@@ -373,7 +400,7 @@ class Lock(_BaseLock[Broker, Ticket]):
         held = self._acquired(change.action)
         end = self._new_end(held, change)
         self._ask(held, end)
-        return self._move_end(held, change.action, end)
+        return self._move_end(held, change, end)
 
     def _ask(self, held: _Acquisition[Ticket], end: float | None) -> None:
         answered: Waiter[bool] = Waiter()
@@ -436,7 +463,7 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
     async def release(self) -> None:
         """See Lock.release()."""
         held = self._acquired("release")
-        was_valid = held.ticket.remaining > 0
+        was_valid = held.check_before_release()
         self._forget(held, was_valid, await held.ticket.release())
 
     async def owned(self) -> bool:
@@ -458,7 +485,7 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
         held = self._acquired(change.action)
         end = self._new_end(held, change)
         await self._ask(held, end)
-        return self._move_end(held, change.action, end)
+        return self._move_end(held, change, end)
 
     async def _ask(self, held: _Acquisition[AsyncTicket], end: float | None) -> None:
         answered: asyncio.Future[bool] = asyncio.get_running_loop().create_future()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import threading
 import time
@@ -10,22 +11,14 @@ from typing import Any
 
 from celery import Celery
 from celery.signals import task_prerun
+from celery_queue import QUEUE
 
 from ticketing import Broker
 from ticketing.jobs import current_ticket, run_once
 
 LEASE_SECONDS = 3
 
-app = Celery(
-    broker="filesystem://",
-    backend="file://.",
-    broker_transport_options={
-        "data_folder_in": ".",
-        "data_folder_out": ".",
-        "control_folder": ".",
-        "polling_interval": 0.1,
-    },
-)
+app = Celery(**QUEUE)
 
 
 @functools.cache
@@ -72,6 +65,24 @@ def moving(task: Any) -> str:
     while not Path("retry of moving").exists():
         time.sleep(0.02)
     raise retry
+
+
+@run_once(broker, "charge", hold_min=200)
+def charge(worker: str) -> None:
+    """Note the run in a file, and fail on the worker a."""
+    with Path("charges").open("a") as charges:
+        print(worker, file=charges)
+    if worker == "celery@a":
+        raise ConnectionError
+
+
+@app.task(bind=True)
+def touring(task: Any, queues: str) -> None:
+    """Call a job, and then retry in each of the queues, as if a later step had failed."""
+    with contextlib.suppress(ConnectionError):
+        charge(task.request.hostname)
+    if queues:
+        raise task.retry([queues[1:]], countdown=0, queue=queues[0])
 
 
 @task_prerun.connect

@@ -30,4 +30,4 @@ def _in_turn(method: Callable[..., object]) -> Callable[..., object]:
 
 
 # Otherwise a worker can read the file of a message before it is written, and then exits.
-Channel._put, Channel._get = _in_turn(Channel._put), _in_turn(Channel._get)
+Channel._put, Channel._get = _in_turn(Channel._put), _in_turn(Channel._get)  # type: ignore[method-assign]

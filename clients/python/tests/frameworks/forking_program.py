@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import hmac
 import multiprocessing
 import os
 import signal
+import socket
 import ssl
 import sys
 import threading
@@ -12,9 +14,11 @@ import time
 import traceback
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import ticketing
 from ticketing import Broker, ClosedError, Listener, Ticket
+from ticketing._backends import fork
 
 PATIENCE = 20
 
@@ -161,6 +165,51 @@ def fork_waits_for_a_step_of_tls() -> None:
     with Broker.from_env():
         assert began.wait(PATIENCE)
         in_fork(lambda: under_way and print("a step was under way"))
+
+
+def fork_during_a_look_up(flags: int, seconds: float, fork_wait_seconds: float) -> bool:
+    """Fork while a look-up with these flags takes so long. Return whether the fork has waited."""
+    parent, look_up = os.getpid(), socket.getaddrinfo
+    began = threading.Event()
+    under_way: list[None] = []
+
+    def slowly(*arguments: Any, **options: Any) -> Any:
+        if options["flags"] == flags and os.getpid() == parent:
+            under_way.append(None)
+            began.set()
+            time.sleep(seconds)
+            under_way.pop()
+        return look_up(*arguments, **options)
+
+    broker.close()
+    socket.getaddrinfo = slowly
+    vars(fork)["FORK_WAIT_SECONDS_MAX"] = fork_wait_seconds
+    with Broker.from_url(os.environ["TICKETING_URL"].replace("127.0.0.1", "localhost")) as named:
+        assert began.wait(PATIENCE)
+        if not (child := os.fork()):
+            was_under_way = bool(under_way)
+            named.ready(PATIENCE)
+            os._exit(was_under_way)
+        return os.waitpid(child, 0)[1] == 0
+
+
+def fork_waits_for_a_look_up() -> None:
+    assert fork_during_a_look_up(0, 0.3, PATIENCE)
+
+
+def fork_waits_for_a_numeric_look_up() -> None:
+    assert fork_during_a_look_up(socket.AI_NUMERICHOST, 0.3, PATIENCE)
+
+
+def fork_gives_up_on_a_look_up_that_hangs() -> None:
+    assert not fork_during_a_look_up(0, 3 * PATIENCE, 0.1)
+
+
+def proof_keeps_the_lock_of_the_interpreter() -> None:
+    """hmac.digest() does not, so a fork could come while it holds a lock of OpenSSL."""
+    del hmac.digest
+    with Broker.from_env() as another:
+        another.ready(PATIENCE)
 
 
 def thread_imports_nothing() -> None:

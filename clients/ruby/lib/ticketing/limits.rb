@@ -57,6 +57,10 @@ module Ticketing
     # Addresses of one host that are tried.
     ADDRESS_COUNT_MAX = 16
 
+    # How long after its beginning a look-up delays a fork. A slower one waits for the network, and holds no
+    # lock meanwhile.
+    FORK_WAIT_SECONDS_MAX = 2.0
+
     # If the wall clock gains more than this on the monotonic one, the machine was suspended.
     SUSPENSION_SECONDS_MIN = 0.05
 

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
-require "digest"
+# With only "digest", the broker's thread would load SHA256, and a fork could copy it half defined.
+require "digest/sha2"
 require "openssl"
 
 module Ticketing

@@ -13,7 +13,7 @@ from .._config.keys import check_key, check_keys
 from .._config.settings import check_terms
 from .._core.lease import Grant
 from .._core.renewal import Hold
-from .._errors import TicketingError, unwrap
+from .._errors import InsufficientLeaseError, TicketingError, unwrap
 from .broker import BaseBroker
 from .ticket import BaseTicket
 
@@ -204,6 +204,9 @@ class AsyncBroker(BaseBroker):
             grant = unwrap(await future)
             if isinstance(grant, Hold):
                 backend.keep(grant)
+            if not call.has_time_left(grant, monotonic()):
+                backend.run(lambda: call.discard(monotonic()))
+                raise InsufficientLeaseError
             return AsyncTicket(checked, grant, self, backend)
         except asyncio.CancelledError:
             backend.run(lambda: call.discard(monotonic()))

@@ -13,7 +13,14 @@ from .._config.keys import check_key, check_keys
 from .._config.settings import Settings, Terms, check_terms
 from .._config.target import Target
 from .._core.lease import Grant
-from .._errors import ClosedError, ReleaseUnconfirmedError, TicketingError, stalled, unwrap
+from .._errors import (
+    ClosedError,
+    InsufficientLeaseError,
+    ReleaseUnconfirmedError,
+    TicketingError,
+    stalled,
+    unwrap,
+)
 from .._listener import run_in_thread
 from .broker import BaseBroker
 from .cancellation import Cancellation
@@ -213,9 +220,13 @@ class Broker(BaseBroker):
         try:
             backend.submit(lambda: engine.acquire(call, monotonic()))
             if cancellation is None:
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self, backend)
-            with cancellation._watch(lambda: backend.post(lambda: call.cancel(monotonic()))):
-                return Ticket(keys, unwrap(waiter.wait(limit, call.overdue)), self, backend)
+                grant = unwrap(waiter.wait(limit, call.overdue))
+            else:
+                with cancellation._watch(lambda: backend.post(lambda: call.cancel(monotonic()))):
+                    grant = unwrap(waiter.wait(limit, call.overdue))
+            if not call.has_time_left(grant, monotonic()):
+                raise InsufficientLeaseError  # noqa: TRY301 - The handler releases the lock.
+            return Ticket(keys, grant, self, backend)
         except BaseException:
             # After a signal or the time limit, the lock may be held without a ticket.
             backend.post(lambda: call.discard(monotonic()))

@@ -1,10 +1,15 @@
-"""Tells a process from its forks, and keeps a fork from copying a step of TLS that is under way."""
+"""Tells a process from its forks, and keeps a fork from copying a held lock of a C library."""
 
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
+from collections.abc import Iterator
 from typing import Final, TypeAlias
+
+from .._clocks import monotonic
+from .._limits import FORK_WAIT_SECONDS_MAX
 
 #: A fork that C code makes, such as uWSGI's, runs no hooks of Python, and so changes only the
 #: process id. A fork into a new namespace may have the same id, and changes only the other part.
@@ -42,21 +47,68 @@ class Owner:
         return self.process == current_process()
 
 
-_TLS_LOCKS: Final[dict[Process, threading.RLock]] = {}
+class ForkGuard:
+    """Makes a fork wait for the threads of this process's brokers.
 
-
-def tls_lock() -> threading.RLock:
-    """Return the lock that a broker's thread holds during a step of TLS. A fork waits for it.
-
-    OpenSSL runs outside the interpreter's lock and has locks of its own. If a fork copied one while
-    it is held, the child's first handshake would hang.
+    OpenSSL and getaddrinfo() run outside the interpreter's lock and have locks of their own. If a
+    fork copied such a lock while it is held, the child's first handshake or look-up would hang.
     """
-    return _TLS_LOCKS.setdefault(current_process(), threading.RLock())
+
+    def __init__(self) -> None:
+        #: Held during a step that never blocks, such as one of TLS.
+        self.step: Final = threading.RLock()
+        self._forking = threading.RLock()
+        self._look_up_ended = threading.Condition(self.step)
+        #: When each running look-up began.
+        self._look_ups: list[float] = []
+
+    @contextlib.contextmanager
+    def look_up(self) -> Iterator[None]:
+        """Make forks wait for the block, but only during its first FORK_WAIT_SECONDS_MAX."""
+        with self.step:
+            began = monotonic()
+            self._look_ups.append(began)
+        try:
+            yield
+        finally:
+            with self.step:
+                self._look_ups.remove(began)
+                self._look_up_ended.notify_all()
+
+    def let_fork_pass(self) -> None:
+        """Wait until a fork that has begun is done."""
+        with self._forking:
+            pass
+
+    def before_fork(self) -> None:
+        """Wait for steps and look-ups, and keep new ones out. Steps go on during the wait."""
+        called_at = monotonic()
+        self._forking.acquire()
+        self.step.acquire()
+        while self._look_ups:
+            left = min(self._look_ups[-1], called_at) + FORK_WAIT_SECONDS_MAX - monotonic()
+            if left <= 0:
+                break
+            self._look_up_ended.wait(left)
+
+    def after_fork(self) -> None:
+        """Let the parent's threads continue."""
+        self._forking.release()
+        self.step.release()
+
+
+_GUARDS: Final[dict[Process, ForkGuard]] = {}
+
+
+def fork_guard() -> ForkGuard:
+    """Return the guard of this process."""
+    process = current_process()
+    return _GUARDS.get(process) or _GUARDS.setdefault(process, ForkGuard())
 
 
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(
-        before=lambda: tls_lock().acquire(),
-        after_in_parent=lambda: tls_lock().release(),
+        before=lambda: fork_guard().before_fork(),
+        after_in_parent=lambda: fork_guard().after_fork(),
         after_in_child=_Generation.forked,
     )

@@ -11,6 +11,7 @@ from collections.abc import Callable
 
 from .._config.settings import Address
 from .._core.connection import Found
+from .fork import fork_guard
 
 
 def look_up(address: Address, done: Callable[[Found], None]) -> None:
@@ -23,9 +24,12 @@ def look_up(address: Address, done: Callable[[Found], None]) -> None:
     if not isinstance(numeric, Exception):
         done(numeric)
         return
-    thread = threading.Thread(
-        target=lambda: done(_found(address)), name="ticketing-names", daemon=True
-    )
+
+    def run() -> None:
+        done(_found(address))
+        fork_guard().let_fork_pass()  # glibc takes a lock of its resolver again when a thread ends.
+
+    thread = threading.Thread(target=run, name="ticketing-names", daemon=True)
     try:
         thread.start()
     except RuntimeError as error:  # The system has no more threads.
@@ -34,8 +38,9 @@ def look_up(address: Address, done: Callable[[Found], None]) -> None:
 
 def _found(address: Address, flags: int = 0) -> Found:
     try:
-        return list(
-            socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM, flags=flags)
-        )
+        with fork_guard().look_up():
+            return list(
+                socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM, flags=flags)
+            )
     except (OSError, UnicodeError) as error:  # UnicodeError: invalid host name.
         return error

@@ -7,6 +7,7 @@ import contextlib
 import gc
 import selectors
 import socket
+import sys
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -25,6 +26,17 @@ from .fork import Owner
 from .transport import Transport
 
 
+def _check_gevent() -> None:
+    """Refuse gevent's selector beside real threads. It serves only the thread that has made it."""
+    monkey = sys.modules.get("gevent.monkey")
+    is_gevents = selectors.DefaultSelector.__module__ == "gevent.selectors"
+    if monkey is not None and is_gevents and not monkey.is_module_patched("threading"):
+        raise RuntimeError(
+            "the broker's thread cannot run, because gevent has patched selectors but not threads; "
+            "call monkey.patch_all() without thread=False"
+        )
+
+
 class ThreadBackend:
     """Runs an engine in a thread. Other threads post functions to it.
 
@@ -38,6 +50,7 @@ class ThreadBackend:
 
     def __init__(self, settings: Settings, timing: Timing) -> None:
         """Start the thread with an idle engine. Raises OSError without free file descriptors."""
+        _check_gevent()
         self._settings = settings
         self.owner = Owner()
         self.engine = Engine(settings, timing)

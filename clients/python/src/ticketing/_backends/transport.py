@@ -10,7 +10,7 @@ import ssl
 from .._clocks import monotonic
 from .._config.settings import Settings
 from .._core.connection import Connection, connect_failure, loss
-from .fork import tls_lock
+from .fork import fork_guard
 
 #: Each recv() allocates this much. From 128 KiB, the C library maps and unmaps memory for it.
 _RECEIVE_SIZE_BYTES = 1 << 16
@@ -24,7 +24,7 @@ class _Tls:
     """
 
     def __init__(self, context: ssl.SSLContext, server_name: str) -> None:
-        self._lock = tls_lock()
+        self._lock = fork_guard().step
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         with self._lock:
             self._tls = context.wrap_bio(

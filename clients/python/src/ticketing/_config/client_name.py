@@ -82,7 +82,9 @@ def _program() -> str:
     module = getattr(getattr(main, "__spec__", None), "name", None) or _starting_module()
     if isinstance(module, str) and module != "__main__":
         return module.removesuffix(".__main__")
-    path = PurePath(str(getattr(main, "__file__", None) or sys.executable or ""))
+    # Python derives sys.executable from the title that it was started under.
+    interpreter = sys.executable if os.path.isfile(sys.executable or "") else ""
+    path = PurePath(str(getattr(main, "__file__", None) or interpreter))
     return path.parent.name if path.stem == "__main__" else path.name  # A folder or a zip file.
 
 

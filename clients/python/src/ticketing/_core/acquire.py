@@ -296,9 +296,13 @@ class AcquireCall:
         grant.stop()
         self._owner.release(self.keys, grant.token, grant.received_at, now)
 
-    def _granted(self, grant: Grant, now: float) -> None:
+    def has_time_left(self, grant: Grant, now: float) -> bool:
+        """Whether the work may begin. The caller asks again, because it may resume much later."""
         left = grant.valid_before() - now
-        if left > 0 and left >= self._terms.budget:
+        return left > 0 and left >= self._terms.budget
+
+    def _granted(self, grant: Grant, now: float) -> None:
+        if self.has_time_left(grant, now):
             self.grant = grant
             self._finish(grant, now)
             return

@@ -172,7 +172,10 @@ module Ticketing
       call = AcquireCall.new(keys, terms)
       settled = false
       begin
-        ticket = Ticket.new(backend, domain, perform(backend, call))
+        grant = perform(backend, call)
+        raise InsufficientLeaseError unless call.time_left?(grant, Clocks.monotonic)
+
+        ticket = Ticket.new(backend, domain, grant)
         result = work ? hold(ticket, &work) : ticket
         settled = true
         result

@@ -22,11 +22,11 @@ module Ticketing
 
     # Ruby calls it for every fork but that of Process.daemon.
     def _fork
-      super.tap { |pid| Fork.close_copies if pid.zero? }
+      ForkGuard.forking { super }.tap { |pid| Fork.close_copies if pid.zero? }
     end
 
     def daemon(*)
-      super.tap { Fork.close_copies }
+      ForkGuard.forking { super }.tap { Fork.close_copies }
     end
 
     Process.singleton_class.prepend(self) if Process.respond_to?(:_fork) # Since Ruby 3.1.

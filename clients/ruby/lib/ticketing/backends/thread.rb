@@ -182,7 +182,7 @@ module Ticketing
       return connection.looked_up(addresses_of(connection), now) if is_numeric
 
       resolver = Loop.new do
-        found = addresses_of(connection)
+        found = ForkGuard.look_up { addresses_of(connection) }
         post(->(_engine, later) { connection.looked_up(found, later) })
       end
       Fork.label(resolver, "ticketing lookup")

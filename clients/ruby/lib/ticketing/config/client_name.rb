@@ -61,8 +61,14 @@ module Ticketing
       # @return [String] the script, or the interpreter if there is none
       def program_path
         path = $PROGRAM_NAME
-        path = Process.argv0 unless File.file?(path)
+        path = bundled_script || Process.argv0 unless File.file?(path)
         %w[-e -].include?(path) ? RUBY_ENGINE : path.to_s
+      end
+
+      # @return [String, nil] the script that `bundle exec` has loaded. Process.argv0 names Bundler then
+      def bundled_script
+        paths = Thread.main.backtrace_locations.to_a.filter_map(&:path)
+        paths.each_cons(2).find { |_, loader| loader.end_with?("/bundler/cli/exec.rb") }&.first
       end
 
       # @return [String] the block's value as valid UTF-8, or "-" if the system has none

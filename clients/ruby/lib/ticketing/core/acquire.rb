@@ -152,6 +152,12 @@ module Ticketing
       end
     end
 
+    # Whether the work may begin. The caller asks again, because its thread or fiber may resume much later.
+    def time_left?(grant, now)
+      left = grant.valid_before - now
+      left.positive? && left >= @terms.budget
+    end
+
     private
 
     def overdue
@@ -214,8 +220,7 @@ module Ticketing
     end
 
     def granted(grant, now)
-      left = grant.valid_before - now
-      return finish(grant, now) if left.positive? && left >= @terms.budget
+      return finish(grant, now) if time_left?(grant, now)
 
       grant.release(now)
       finish(InsufficientLeaseError.new, now)
