@@ -119,6 +119,7 @@ class Granter
   def initialize(connection_count)
     @script = Script.new
     @held = {}
+    @is_closing = false
     @grants = Thread::Queue.new
     @connections = Array.new(connection_count) do |index|
       Thread.new { serve(@script.accept, index) }
@@ -140,6 +141,7 @@ class Granter
 
   # Waits until the clients have closed all connections.
   def close
+    @is_closing = true
     @connections.each(&:join)
     @script.close
   end
@@ -153,6 +155,8 @@ class Granter
       grant(token) if request.op == "A"
       is_release = request.op == "R" && !request.keys[0].start_with?("\0")
       peer.reply(is_release && !@held.delete(request.token) ? "N" : request.op, request.request_id, token)
+    rescue Timeout::Error
+      raise if @is_closing # Until then, a spare connection may be idle for the whole test.
     end
   rescue EOFError, SystemCallError
     nil # The client has closed the connection.
