@@ -39,7 +39,8 @@ var (
 	// waits for old leases to end. The lock is not held.
 	ErrNoLeader = errors.New("ticketing: no server grants locks now: after a crash the service waits for old leases " +
 		"to end, a cluster needs a majority of its nodes; wait longer or try again; " +
-		"if it persists, ticketing-server status shows the cause, such as a failed disk")
+		"if it persists, ticketing-server status shows the cause, such as a failed disk " +
+		"or an operator's drain")
 	// ErrRejected: the server refused the request's values and changed nothing. The error is a
 	// *RejectedError.
 	ErrRejected = errors.New("ticketing: the server rejected the request's values")

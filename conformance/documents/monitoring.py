@@ -166,6 +166,16 @@ def leader_slot(cluster):
     return leaders[0]
 
 
+def forget_drain(prometheus: Prometheus, cluster: Cluster) -> None:
+    """A drain has an alert until it is cancelled, although all nodes are ready."""
+    socket = cluster.processes.directory / f"{CLUSTER}-0.socket"
+    command = ["ticketing-server", "drain", "--admin-socket", socket]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
+    expect_alerts(prometheus, CLUSTER, "Draining")
+    subprocess.run([*command, "--cancel"], check=True, stdout=subprocess.DEVNULL)
+    expect_alerts(prometheus, CLUSTER)
+
+
 def lose_leader(prometheus, cluster):
     """The others go on without the leader, and its next process ends the alerts."""
     slot = eventually(leader_slot, cluster)
@@ -235,6 +245,7 @@ def main():
             prometheus.expect(block("promql").replace("1d", EARLIER).replace("wait", time))
 
         expect_alerts(prometheus, CLUSTER)
+        forget_drain(prometheus, cluster)
         lose_leader(prometheus, cluster)
         lose_majority(prometheus, cluster)
         expect_alerts(prometheus, SINGLE, "CertificateEnding")

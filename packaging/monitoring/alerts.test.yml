@@ -373,3 +373,113 @@ tests:
           - labels: '{alertname="TicketingCertificateLastDay", severity="critical", job="ticketing-a", instance="a0", setting="TICKETING_TLS_CERT"}'
             value: 1
       - { expr: *firing, eval_time: 4m, exp_samples: [] }
+
+  - name: a drain is forgotten
+    interval: 1m
+    input_series:
+      - series: ticketing_draining{job="ticketing-single", instance="single0"}
+        values: 0 1x7 0
+      - series: ticketing_draining{job="ticketing-a", instance="a0"}
+        values: 0 1x7 0
+      - series: ticketing_is_leader{job="ticketing-a", instance="a0"}
+        values: 1x9
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a0", outcome="unavailable"}
+        values: 0+9x9
+      # A node that is cut off has missed the end.
+      - series: ticketing_draining{job="ticketing-b", instance="b0"}
+        values: 0x9
+      - series: ticketing_is_leader{job="ticketing-b", instance="b0"}
+        values: 1x9
+      - series: ticketing_draining{job="ticketing-b", instance="b1"}
+        values: 1x9
+    promql_expr_test:
+      - { expr: *firing, eval_time: 5m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - labels: '{alertname="TicketingDraining", severity="critical", job="ticketing-single"}'
+            value: 1
+          - labels: '{alertname="TicketingDraining", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+
+  - name: clients reach only the followers
+    interval: 1m
+    input_series:
+      - series: ticketing_is_leader{job="ticketing-a", instance="a0"}
+        values: 1x9
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a0", outcome="granted"}
+        values: 5x8 9
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a1", outcome="unavailable"}
+        values: 0+9x9
+      # New clients ask a follower first, and are served or queued.
+      - series: ticketing_is_leader{job="ticketing-b", instance="b0"}
+        values: 1x9
+      - series: ticketing_acquires_total{job="ticketing-b", instance="b0", outcome="granted"}
+        values: 0+9x9
+      - series: ticketing_acquires_total{job="ticketing-b", instance="b1", outcome="unavailable"}
+        values: 0+9x9
+      - series: ticketing_is_leader{job="ticketing-c", instance="c0"}
+        values: 1x9
+      - series: ticketing_waiters{job="ticketing-c", instance="c0"}
+        values: 1+9x9
+      - series: ticketing_acquires_total{job="ticketing-c", instance="c1", outcome="unavailable"}
+        values: 0+9x9
+      # One client gives up.
+      - series: ticketing_is_leader{job="ticketing-d", instance="d0"}
+        values: 1x9
+      - series: ticketing_acquires_total{job="ticketing-d", instance="d1", outcome="unavailable"}
+        values: 0 1x8
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - labels: '{alertname="TicketingLeaderUnreachable", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+
+  - name: one leader is stalled, and another is busy
+    interval: 1m
+    input_series:
+      - series: ticketing_proposals_pending{job="ticketing-a", instance="a0"}
+        values: 2x9
+      - series: ticketing_commit_seconds_count{job="ticketing-a", instance="a0"}
+        values: 5x8 9
+      - series: ticketing_proposals_pending{job="ticketing-b", instance="b0"}
+        values: 2x9
+      - series: ticketing_commit_seconds_count{job="ticketing-b", instance="b0"}
+        values: 0+9x9
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - labels: '{alertname="TicketingLeaderStalled", severity="critical", job="ticketing-a", instance="a0"}'
+            value: 1
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+
+  - name: all clients have a wrong token
+    interval: 1m
+    input_series:
+      - series: ticketing_handshakes_total{job="ticketing-a", instance="a0", outcome="wrong_token"}
+        values: 0+9x9
+      - series: ticketing_connections{job="ticketing-a", instance="a0"}
+        values: 0x8 1
+      # Other clients stay connected, or come and go.
+      - series: ticketing_handshakes_total{job="ticketing-b", instance="b0", outcome="wrong_token"}
+        values: 0+9x9
+      - series: ticketing_connections{job="ticketing-b", instance="b0"}
+        values: 1x9
+      - series: ticketing_handshakes_total{job="ticketing-c", instance="c0", outcome="wrong_token"}
+        values: 0+9x9
+      - series: ticketing_handshakes_total{job="ticketing-c", instance="c0", outcome="accepted"}
+        values: 0+1x9
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - labels: '{alertname="TicketingClientsLockedOut", severity="critical", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }

@@ -46,6 +46,60 @@ groups:
           summary: "No server of {{ $labels.job }} is ready."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingnotserving
 
+      # A draining server is ready. A node that is cut off may have missed the end of the drain.
+      - alert: TicketingDraining
+        expr: |
+          max by (cluster, namespace, job) (ticketing_draining) == 1
+          unless min by (cluster, namespace, job) (ticketing_draining and ticketing_is_leader == 1) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} grants no locks, because an operator has begun a drain."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingdraining
+
+      # Followers redirect acquires, and none arrives at the leader.
+      - alert: TicketingLeaderUnreachable
+        expr: |
+          sum by (cluster, namespace, job) (rate(ticketing_acquires_total{outcome="unavailable"}[2m])) > 0
+          and max by (cluster, namespace, job) (ticketing_is_leader) == 1
+          unless sum by (cluster, namespace, job) (
+            rate(ticketing_acquires_total[2m]) and ignoring (outcome) ticketing_is_leader == 1
+          ) > 0
+          unless max by (cluster, namespace, job) (ticketing_waiters) > 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Clients of {{ $labels.job }} do not reach its leader."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingleaderunreachable
+
+      # The leader hears the other nodes, but no majority records its entries.
+      - alert: TicketingLeaderStalled
+        expr: |
+          ticketing_proposals_pending > 0 and rate(ticketing_commit_seconds_count[2m]) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The leader of {{ $labels.job }} cannot record requests, and grants no locks."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingleaderstalled
+
+      # Handshakes keep failing, none succeeds, and no client is connected.
+      - alert: TicketingClientsLockedOut
+        expr: |
+          sum by (cluster, namespace, job) (
+            rate(ticketing_handshakes_total{outcome=~"certificate_refused|tls_failed|wrong_token"}[2m])
+          ) > 0
+          unless sum by (cluster, namespace, job) (rate(ticketing_handshakes_total{outcome="accepted"}[2m])) > 0
+          unless max by (cluster, namespace, job) (ticketing_connections) > 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Every client of {{ $labels.job }} fails in the handshake."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientslockedout
+
       - alert: TicketingNodeDown
         expr: |
           up{job=~".*ticketing.*"} == 0

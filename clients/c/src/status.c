@@ -31,7 +31,8 @@ static const struct {
     [TICKETING_ERROR_NO_LEADER] = {"NoLeader",
                                    "no server grants locks now: after a crash the service waits for old leases to end, "
                                    "a cluster needs a majority of its nodes; wait longer or try again; "
-                                   "if it persists, ticketing-server status shows the cause, such as a failed disk"},
+                                   "if it persists, ticketing-server status shows the cause, such as a failed disk "
+                                   "or an operator's drain"},
     [TICKETING_ERROR_REJECTED] = {"Rejected", "the server rejected the request's values; check the server's version"},
     [TICKETING_ERROR_INSUFFICIENT_LEASE] = {"InsufficientLease",
                                             "the lock was granted with too little lease left and is being released; "

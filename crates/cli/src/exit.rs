@@ -44,7 +44,8 @@ Exit codes:
   64     usage error: a flag, a variable or a value is wrong
   65     the server rejected the request's values
   69     no server could be reached, or none grants locks: the cluster has no
-         leader, or the service waits for old leases to end after a crash
+         leader, or the service waits for old leases to end after a crash,
+         or an operator has begun a drain
   70     an error on this machine
   75     the lock was not granted within --wait, or too late for --budget, or the
          server was at capacity, or the run was skipped for --hold-min;

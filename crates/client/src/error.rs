@@ -68,7 +68,7 @@ pub enum Error {
     #[error(
         "no server grants locks now: after a crash the service waits for old leases to end, a \
          cluster needs a majority of its nodes; wait longer or try again; if it persists, \
-         ticketing-server status shows the cause, such as a failed disk"
+         ticketing-server status shows the cause, such as a failed disk or an operator's drain"
     )]
     NoLeader,
     /// At the end of the wait, no server could be reached, the leader could not, or the connection

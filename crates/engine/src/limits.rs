@@ -82,6 +82,8 @@ pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
 /// A drain is complete only while every other node has confirmed it within this time.
 pub(crate) const DRAIN_REPORT_TIME_MAX: Duration = Duration::from_secs(2);
+/// How long a request to begin or cancel a drain waits for a leader and a majority.
+pub const DRAIN_REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 /// A received status is valid for this long.
 pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit for one round of bootstrapping a cluster.

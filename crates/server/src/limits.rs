@@ -257,6 +257,8 @@ pub const ADMIN_STEP_COUNT_PER_TURN: u32 = 256;
 pub const ADMIN_TURN_PAUSE: Duration = Duration::from_millis(1);
 /// How long an operator's release waits for a majority of the nodes.
 pub const ADMIN_RELEASE_TIME_MAX: Duration = Duration::from_secs(3);
+/// Interval at which the log repeats that a drain goes on.
+pub(crate) const DRAIN_LOG_PAUSE: Duration = Duration::from_secs(60);
 /// How long `step-down` waits for the hand-over, and for the election after it.
 pub(crate) const STEP_DOWN_TIME_MAX: Duration = Duration::from_secs(4);
 /// Interval at which these requests look whether they are done.

@@ -20,7 +20,7 @@ pub(super) struct Mutant {
     pub(super) wrong: &'static str,
 }
 
-/// Those of the durable log, the order of waiters and long holds are in files of their own.
+/// Those of the durable log, the order of waiters, long holds and drains have files of their own.
 pub(super) const OF_CLUSTER: &[Mutant] = &[
     // Members
     Mutant {

@@ -5,6 +5,7 @@
 
 mod copy;
 mod disks;
+mod drains;
 mod holds;
 mod line;
 mod list;
@@ -63,7 +64,12 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
 }
 
 fn all() -> impl Iterator<Item = &'static Mutant> + Clone {
-    list::OF_CLUSTER.iter().chain(disks::OF_DISKS).chain(line::OF_LINE).chain(holds::OF_HOLDS)
+    list::OF_CLUSTER
+        .iter()
+        .chain(disks::OF_DISKS)
+        .chain(line::OF_LINE)
+        .chain(holds::OF_HOLDS)
+        .chain(drains::OF_DRAINS)
 }
 
 fn choose(names: &[String]) -> Result<Vec<&'static Mutant>, String> {

@@ -103,7 +103,7 @@ async fn a_restarted_server_waits_for_old_leases() {
     let waiting = "69: ticketing: no server grants locks now: after a crash the service waits for \
                    old leases to end, a cluster needs a majority of its nodes; wait longer or try \
                    again; if it persists, ticketing-server status shows the cause, such as a \
-                   failed disk";
+                   failed disk or an operator's drain";
     fails(server.address, &[], &[], waiting).await;
 }
 

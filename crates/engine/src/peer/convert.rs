@@ -188,8 +188,12 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_to_wire),
         lease_confirmation: report.lease_confirmation.map(limit_to_wire),
-        drain: report.drain.map(|DrainReport { order: DrainOrder { number, is_on }, was_idle }| {
-            wire::Drain { number, is_on, was_idle }
+        drain: report.drain.map(|DrainReport { order, was_idle, term, wish }| wire::Drain {
+            number: order.number,
+            is_on: order.is_on,
+            was_idle,
+            term,
+            wish,
         }),
         settings: report.settings.to_vec(),
     };
@@ -242,9 +246,8 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
-        drain: report.drain.map(|wire::Drain { number, is_on, was_idle }| DrainReport {
-            order: DrainOrder { number, is_on },
-            was_idle,
+        drain: report.drain.map(|wire::Drain { number, is_on, was_idle, term, wish }| {
+            DrainReport { order: DrainOrder { number, is_on }, was_idle, term, wish }
         }),
         settings: report.settings.into(),
     }))

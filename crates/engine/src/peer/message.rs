@@ -98,6 +98,7 @@ pub struct MemberReport {
     /// Member to leader: how much of that demand is recorded.
     pub(crate) lease_confirmation: Option<LeaseLimit>,
     /// Every report with a question has it, except those of release 0.1.1 and earlier ones.
+    /// After 0.1.2, so does every answer.
     pub(crate) drain: Option<DrainReport>,
     /// The numbers by which nodes compare their settings. Only in a report with a question.
     pub(crate) settings: Box<[u32]>,
@@ -117,6 +118,10 @@ pub(crate) struct DrainReport {
     pub(crate) order: DrainOrder,
     /// Whether the node has had no lock and no entry under way at some time since it drains.
     pub(crate) was_idle: bool,
+    /// The node's term. Release 0.1.2 names none.
+    pub(crate) term: Option<u64>,
+    /// Asks the leader of that term for the order after this one: to drain, or to cancel.
+    pub(crate) wish: Option<bool>,
 }
 
 /// The longest lease, as a leader demands it of the state directories or a member confirms it.

@@ -125,6 +125,10 @@ pub(crate) struct Drain {
     pub(crate) is_on: bool,
     #[prost(bool, tag = "3")]
     pub(crate) was_idle: bool,
+    #[prost(uint64, optional, tag = "4")]
+    pub(crate) term: Option<u64>,
+    #[prost(bool, optional, tag = "5")]
+    pub(crate) wish: Option<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

@@ -6,6 +6,7 @@ use super::clients::logins;
 use super::clients::lost::LostConnections;
 use super::observe::admin::Admin;
 use super::observe::admin::remote::{self, Operators};
+use super::observe::drains::DrainLog;
 use super::observe::expiries;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
@@ -305,11 +306,13 @@ async fn end_connection(client: ServedClient, is_flushed: bool) {
     }
 }
 
-/// Handles deadlines that no connection's turn has handled, and logs the locks that have expired.
+/// Handles deadlines that no connection's turn has handled, and logs expired locks and drains.
 async fn run_timers(shared: Arc<Shared>) {
+    let mut drains = DrainLog::default();
     loop {
         let sleep = shared.handle_timeouts();
         expiries::log(&shared);
+        drains.update(shared.is_draining(), shared.now());
         if sleep.is_zero() {
             tokio::task::yield_now().await;
         } else {

@@ -72,6 +72,8 @@ test("an unfinished search does not deny the waiters", async () => {
 });
 
 const NO_GRANTS = { grants: 0, wait_median_seconds: null, wait_p99_seconds: null };
+const REDIRECTED = { cluster: cluster("follower"), samples: samples({ ...NO_GRANTS, redirects: 2 }) };
+const LOCKED_OUT = { samples: samples({ ...NO_GRANTS, failed_logins: 2 }) };
 for (const [name, changes, title, text] of [
   ["no samples", { samples: [] }, "All is well", /No lock was granted lately/],
   ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No lock was granted lately/],
@@ -82,6 +84,14 @@ for (const [name, changes, title, text] of [
   ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
   ["a restart", { ready: false, waiting_for: "the leases, 3.0 s", faults: ["full"] }, "Not ready", /the leases, 3.0 s.\nFull/],
   ["an outage", { ready: false, waiting_for: "x", longest_lines: [line({ held_ms: 10_000 })] }, "Not ready", /^Reason: x.$/],
+  ["a drain", { draining: true, faults: ["full"] }, "Draining", /drain --cancel/],
+  ["a stall", { samples: samples({ ...NO_GRANTS, is_stalled: true }) }, "The leader is stalled", /disks/],
+  ["a slow commit", { samples: [...samples(), sample({ ...NO_GRANTS, is_stalled: true })] }, "All is well"],
+  ["only redirects", REDIRECTED, "Clients do not reach the leader", /slot 0.*step-down/],
+  ["redirects into a line", { ...REDIRECTED, waiters: 3 }, "All is well"],
+  ["a grant after redirects", { ...REDIRECTED, samples: [...REDIRECTED.samples, sample({ redirects: 2 })] }, "All is well"],
+  ["only failed logins", LOCKED_OUT, "Clients are locked out", /tokens/],
+  ["failed logins beside a client", { ...LOCKED_OUT, connections: 1 }, "All is well"],
   ["a fault", { faults: ["no <b>space"] }, "The server reports a fault", /No <b>space/],
   ["a learner", { cluster: cluster("learner") }, "A node is joining", /Slot 2/],
   ["lag", { cluster: cluster("follower", 1000) }, "A node lags behind", /Slot 2 is 1,000 entries/],

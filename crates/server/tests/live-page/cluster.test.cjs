@@ -68,6 +68,15 @@ test("the page of a busy cluster", { timeout: TEST_MS }, async (t) => {
   const [watched, other] = cluster.nodes.filter((_, slot) => slot !== leader);
   await page.goto(watched.url);
 
+  await t.test("a drain that was begun on another node is shown until it is cancelled", async () => {
+    const cancelled = assert.rejects(other.run("drain"), /was cancelled|opposite order/);
+    await showsVerdict(page, "Draining");
+    await shows(card(page, "Last events"), "a drain has begun");
+    await watched.run("drain", "--cancel");
+    await cancelled;
+    await shows(card(page, "Last events"), "the drain has ended");
+  });
+
   await t.test("an expired lease is an event", async () => {
     // On a stalled machine, the lease may end before its grant arrives, so the client repeats.
     cluster.contend("overdue", 1, () => sleep(2000), { lease: 1 });

@@ -1,13 +1,14 @@
 // Runs real servers with their HTTP listeners, and clients that keep them busy.
 "use strict";
 
-const { execFileSync, spawn } = require("node:child_process");
+const { execFile, execFileSync, spawn } = require("node:child_process");
 const { once } = require("node:events");
 const { mkdtempSync, rmSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
+const { promisify } = require("node:util");
 const { Broker, TicketingError } = require("../../../../clients/javascript");
 const { freePorts } = require("../../../test-servers/node/ports.cjs");
 
@@ -37,7 +38,8 @@ const startServer = async (settings) => {
     await kill();
     throw new Error(`${SERVER} has started no HTTP listener: ${line}`);
   }
-  return { url: `http://${address}/`, clientAddress: /listening on (\S+)/.exec(line)[1], kill };
+  const run = (...words) => promisify(execFile)(SERVER, words, { env });
+  return { url: `http://${address}/`, clientAddress: /listening on (\S+)/.exec(line)[1], kill, run };
 };
 
 class Cluster {

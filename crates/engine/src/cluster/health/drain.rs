@@ -3,7 +3,7 @@
 //! The log has no entry for it, or nodes could not go back to an earlier release. Each node keeps
 //! the operator's last order in memory, repeats it in its reports, and takes over a later one. A
 //! draining node names the order first on every new link, so a restarted node drains before it gets
-//! that node's vote.
+//! that node's vote. `drain_request.rs` says where orders come from.
 //!
 //! Every acquire is admitted by some node that does not drain yet. So no lock is held once each
 //! node has been *idle* since it began to drain, with all its entries applied and an empty table.
@@ -52,16 +52,15 @@ impl Drain {
         self.own
     }
 
-    /// The next order of an operator. The clock puts it after those that this node has missed.
-    pub(crate) fn order(&self, is_on: bool, unix_milliseconds: u64) -> DrainOrder {
-        DrainOrder { number: unix_milliseconds.max(self.own.order.number.saturating_add(1)), is_on }
+    pub(crate) const fn order(&self) -> DrainOrder {
+        self.own.order
     }
 
     /// Takes over an order, unless it knows that one or a later one. Returns whether it did.
     pub(crate) fn follow(&mut self, order: DrainOrder) -> bool {
         let is_later = order > self.own.order;
         if is_later {
-            self.own = DrainReport { order, was_idle: false };
+            self.own = DrainReport { order, ..DrainReport::default() };
         }
         is_later
     }
@@ -86,11 +85,30 @@ impl Drain {
         matches!(self.others[usize::from(slot)], Some((None, _)))
     }
 
+    /// Whether some node has release 0.1.2 or an earlier one.
+    pub(crate) fn has_nodes_without_terms(&self) -> bool {
+        self.others.iter().flatten().any(|(report, _)| report.is_none_or(|it| it.term.is_none()))
+    }
+
+    /// Whether the slot has reported this node's order. A node that cannot drain needs no cancel.
+    pub(crate) fn is_shared_by(&self, slot: u8) -> bool {
+        self.others[usize::from(slot)]
+            .is_some_and(|(report, _)| report.map_or(!self.is_on(), |it| it.order == self.order()))
+    }
+
+    /// Whether this node and the slots that agree are a majority that includes the leader.
+    pub(crate) fn is_majority(&self, leader: u8, agrees: impl Fn(u8) -> bool) -> bool {
+        let counts = |slot: &u8| *slot == self.slot || agrees(*slot);
+        let slots = (0..).take(self.others.len());
+        counts(&leader) && slots.filter(counts).count() > self.others.len() / 2
+    }
+
     /// What is left once this node's table is empty.
     pub(crate) fn wait(&self, now: Instant) -> Option<DrainWait> {
         let has_confirmed = |heard: &Option<(Option<DrainReport>, Instant)>| {
             heard.is_some_and(|(report, at)| {
-                report == Some(self.own) && at.until(now) < DRAIN_REPORT_TIME_MAX
+                report.is_some_and(|it| it.order == self.own.order && it.was_idle)
+                    && at.until(now) < DRAIN_REPORT_TIME_MAX
             })
         };
         let others = (0..).zip(&self.others).filter(|(slot, _)| *slot != self.slot);

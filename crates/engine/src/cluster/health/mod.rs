@@ -3,6 +3,7 @@
 pub(crate) mod capacity;
 pub(crate) mod divergence;
 pub mod drain;
+pub mod drain_request;
 pub(crate) mod liveness;
 pub(crate) mod round_trips;
 pub mod settings;

@@ -3,6 +3,7 @@
 use super::{Exit, Node, PeerViolation};
 use crate::cluster::disk::{Job, Outcome};
 use crate::cluster::health::drain::DrainWait;
+use crate::cluster::health::drain_request::DrainOutcome;
 use crate::cluster::health::status::NodeStatus;
 use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
@@ -142,6 +143,17 @@ impl Engine<Node> {
     /// Whether the hand-over of [`Self::step_down`] still lasts.
     pub const fn is_stepping_down(&self) -> bool {
         self.locks.hand_over.is_stepping_down()
+    }
+
+    /// [`Self::set_draining`] with another time limit.
+    #[cfg(test)]
+    pub(crate) fn request_drain(&mut self, is_on: bool, time_max: Duration, now: Instant) {
+        self.locks.request_drain(is_on, time_max, now);
+    }
+
+    /// What has come of [`Self::set_draining`]. `None` while the other nodes are being asked.
+    pub fn drain_outcome(&self, is_on: bool, now: Instant) -> Option<DrainOutcome> {
+        self.locks.drain_outcome(is_on, now)
     }
 
     /// The slots whose nodes cannot drain.

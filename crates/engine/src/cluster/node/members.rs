@@ -355,7 +355,7 @@ impl Node {
         // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
         let load = log.membership().is_voter(log.id()).then(|| self.replica.load_count() as u64);
         let is_disk_failing = self.disk_fault(now).is_some();
-        let (drain, settings) = (self.drain.report(), self.compared.own[..].into());
+        let (drain, settings) = (self.drain_report(now), self.compared.own[..].into());
         self.report(|report| {
             (report.drain, report.settings) = (Some(drain), settings);
             report.is_disk_failing = is_disk_failing;
@@ -407,6 +407,7 @@ impl Node {
             return;
         }
         log.heard(report.node);
+        self.receive_drain_report(report, now);
         if is_linked && report.question > 0 {
             self.drain.note(slot, report.drain, now);
             self.compared.note(slot, &report.settings);
@@ -418,7 +419,8 @@ impl Node {
             self.capacity.note(slot, size_bytes, report.load, &self.replica);
         }
         if let (true, Some(empty)) = (report.question > 0, self.empty_report()) {
-            let answer = MemberReport { answer: report.question, ..empty };
+            let drain = Some(self.drain_report(now));
+            let answer = MemberReport { answer: report.question, drain, ..empty };
             self.send(slot, PeerMessage::Report(answer));
         }
         if let Some(checksum) = report.checksum {

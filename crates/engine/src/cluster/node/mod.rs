@@ -21,6 +21,7 @@ use crate::cluster::disk::{Job, Member, Outcome, Restart, Standing};
 use crate::cluster::health::capacity::Capacity;
 use crate::cluster::health::divergence::Checksums;
 use crate::cluster::health::drain::Drain;
+use crate::cluster::health::drain_request::DrainRequest;
 use crate::cluster::health::liveness::Liveness;
 use crate::cluster::health::round_trips::RoundTrips;
 use crate::cluster::health::settings::ComparedSettings;
@@ -108,6 +109,8 @@ pub struct Node {
     round_trips: RoundTrips,
     capacity: Capacity,
     drain: Drain,
+    /// What an operator has last asked of this node.
+    drain_request: Option<DrainRequest>,
     compared: ComparedSettings,
     next_report: Instant,
     /// How long this node's entries took until a majority had them.
@@ -166,6 +169,7 @@ impl Node {
             round_trips: RoundTrips::new(slot_count),
             capacity: Capacity::new(slot_count),
             drain: Drain::new(settings.bootstrap.slot, slot_count),
+            drain_request: None,
             compared: ComparedSettings::new(slot_count),
             next_report: now,
             commits: Histogram::default(),
@@ -200,6 +204,7 @@ impl Node {
         let is_complete = self.absent_voters().next().is_none();
         // A node that cannot speak yet learns nothing from the lack of a leader.
         self.liveness.update(self.leader_slot.is_some() || self.is_silent(), is_complete, now);
+        self.continue_drain_request(now);
         self.note_if_idle();
         self.report_regularly(now);
         self.give_up_if_outnumbered(now);

@@ -2,14 +2,76 @@
 
 use super::Node;
 use crate::cluster::health::drain::DrainWait;
-use crate::peer::message::DrainOrder;
+use crate::cluster::health::drain_request::{
+    DrainOutcome, DrainRequest, Lead, next_order, order_for,
+};
+use crate::peer::message::{DrainOrder, DrainReport, MemberReport};
+use std::time::Duration;
 use ticketing_lock_core::{Command, Instant};
+use ticketing_raft_log::RaftLog;
 
 impl Node {
-    /// Begins or cancels a drain of the whole cluster.
-    pub(super) fn order_drain(&mut self, is_on: bool, now: Instant) {
-        let unix_milliseconds = self.settings.bootstrap.unix_milliseconds(now);
-        self.follow_drain_order(self.drain.order(is_on, unix_milliseconds), now);
+    /// Asks for a drain of the whole cluster, or for its end. A single server obeys at once.
+    pub(super) fn request_drain(&mut self, is_on: bool, time_max: Duration, now: Instant) {
+        if self.single.is_some() {
+            return self.follow_drain_order(next_order(self.drain.order(), is_on, 0), now);
+        }
+        let slot_count = self.settings.bootstrap.slot_count;
+        self.drain_request = Some(DrainRequest::new(is_on, slot_count, now, now.after(time_max)));
+        self.next_report = now;
+    }
+
+    pub(super) fn drain_outcome(&self, is_on: bool, now: Instant) -> Option<DrainOutcome> {
+        let request = self.drain_request.as_ref();
+        request.map_or(Some(DrainOutcome::Confirmed), |request| request.outcome(is_on, now))
+    }
+
+    pub(super) fn continue_drain_request(&mut self, now: Instant) {
+        let before = self.drain_report(now);
+        let (Some(request), Some(slot), Some(term)) =
+            (&mut self.drain_request, self.leader_slot, before.term)
+        else {
+            return;
+        };
+        let clock = self.settings.bootstrap.unix_milliseconds(now);
+        if let Some(order) = request.advance(&self.drain, Lead { slot, term }, clock, now) {
+            self.follow_drain_order(order, now);
+        }
+        let report = self.drain_report(now);
+        if report != before {
+            self.next_report = now;
+        }
+        self.fulfil_drain_wish(report, now);
+    }
+
+    pub(super) fn drain_report(&self, now: Instant) -> DrainReport {
+        let term = self.log.as_ref().map(RaftLog::term);
+        let request = self.drain_request.as_ref().zip(term);
+        let wish = request.and_then(|(request, term)| request.wish(self.drain.order(), term, now));
+        DrainReport { term, wish, ..self.drain.report() }
+    }
+
+    /// Handles the answer and the wish that a member's report may have.
+    pub(super) fn receive_drain_report(&mut self, report: &MemberReport, now: Instant) {
+        // A question from the future was that of an earlier process.
+        let is_answer = (1..=now.as_nanos()).contains(&report.answer);
+        if let Some(request) = self.drain_request.as_mut().filter(|_| is_answer) {
+            request.note_answer(
+                report.node.slot(),
+                Instant::from_nanos(report.answer),
+                report.drain,
+            );
+        }
+        if let Some(drain) = report.drain {
+            self.fulfil_drain_wish(drain, now);
+        }
+    }
+
+    fn fulfil_drain_wish(&mut self, report: DrainReport, now: Instant) {
+        let term = self.log.as_ref().filter(|_| self.is_leader()).map(RaftLog::term);
+        if let Some(order) = term.and_then(|term| order_for(report, self.drain.order(), term)) {
+            self.follow_drain_order(order, now);
+        }
     }
 
     pub(super) fn follow_drain_order(&mut self, order: DrainOrder, now: Instant) {

@@ -12,7 +12,7 @@ use crate::cluster::log::orphans::had_client;
 use crate::cluster::log::versions::{
     VERSION_DURABLE, VERSION_FIRST, VERSION_LONG_HOLDS, VERSION_WITHDRAWALS,
 };
-use crate::limits::{DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
+use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::Orphan;
 use crate::requests::command::{KeyList, withdrawn_by};
 use crate::requests::expiries::ExpiryReport;
@@ -189,7 +189,7 @@ impl Locks for Node {
     }
 
     fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant) {
-        self.order_drain(is_on, now);
+        self.request_drain(is_on, DRAIN_REQUEST_TIME_MAX, now);
         self.drive(sessions, now);
     }
 

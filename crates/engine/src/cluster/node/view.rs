@@ -8,12 +8,14 @@ use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
 use crate::cluster::membership::lineage::Lineages;
+use crate::peer::message::DrainOrder;
 use ticketing_lock_core::{Command, Instant};
 use ticketing_raft_log::{NodeId, Output, RaftLog};
 
 pub(crate) struct View<'a> {
     pub(crate) settings: &'a NodeSettings,
     pub(crate) group: u64,
+    pub(crate) drain_order: DrainOrder,
     pub(crate) bootstrap: &'a Bootstrap,
     pub(crate) lineages: &'a Lineages,
     pub(crate) versions: &'a Versions,
@@ -39,6 +41,7 @@ pub(crate) fn view(node: &Node) -> View<'_> {
     View {
         settings: &node.settings,
         group: node.epoch.group(),
+        drain_order: node.drain.order(),
         bootstrap: &node.bootstrap,
         lineages: &node.lineages,
         versions: &node.versions,

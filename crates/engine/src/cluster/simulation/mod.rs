@@ -24,7 +24,11 @@ fn run(seed: u64) {
         3 => simulation.keep_directories((0..slot_count).filter(|slot| *slot != seed as u8 % 3)),
         _ => {}
     }
-    simulation.run_with_faults(first, FAULTY_MICROSECONDS);
+    if seed % 11 < 3 {
+        simulation.run_with_operator(first, FAULTY_MICROSECONDS);
+    } else {
+        simulation.run_with_faults(first, FAULTY_MICROSECONDS);
+    }
     simulation.heal_and_check();
     simulation.fill_memory();
     if seed.is_multiple_of(7) {

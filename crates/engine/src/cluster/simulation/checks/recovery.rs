@@ -24,7 +24,7 @@ const END_MICROSECONDS_MAX: u64 = 8_000_000;
 impl Simulation {
     /// Checks that the cluster recovers by itself, serves its clients, and leaves nothing behind.
     pub(crate) fn heal_and_check(&mut self) {
-        self.settle();
+        self.settle_with(|_| Ok(()));
         self.stable_since = self.world.now;
         let before = self.granted_count();
         self.run(STABLE_MICROSECONDS);
@@ -42,8 +42,8 @@ impl Simulation {
         self.wait_for(END_MICROSECONDS_MAX, |simulation| simulation.emptiness());
     }
 
-    /// Runs until all nodes have been healthy for a while.
-    fn settle(&mut self) {
+    /// Runs until all nodes have been healthy for a while, and `step` has had nothing to do.
+    pub(crate) fn settle_with(&mut self, mut step: impl FnMut(&mut Self) -> Finding) {
         let replaced_count = 1 + self.conditions.old_version_count() as u64;
         let time_max = SETTLE_MICROSECONDS_MAX + SETTLE_MESSAGE_COUNT_MAX * self.world.distance;
         let mut calm_since = self.world.now;
@@ -51,7 +51,7 @@ impl Simulation {
             simulation.continue_upgrade();
             simulation.restart_doubters();
             let now = simulation.world.now;
-            simulation.health().inspect_err(|_| calm_since = now)?;
+            step(simulation).and(simulation.health()).inspect_err(|_| calm_since = now)?;
             require(now >= calm_since + CALM_MICROSECONDS, "the cluster does not stay healthy")
         });
     }

@@ -4,6 +4,7 @@ pub(super) mod ambushes;
 mod endings;
 mod flood;
 mod impostors;
+mod operator;
 pub(super) mod severed;
 
 use crate::cluster::disk::Side;

@@ -25,7 +25,10 @@ impl Simulation {
         let end = self.world.now + DRAIN_MICROSECONDS_MAX;
         while !self.is_drained() {
             assert!(self.world.now < end, "the drain does not end\n{}", self.describe());
-            if !self.slots.iter().flatten().any(|process| process.engine.is_draining()) {
+            let is_asking = self.slots.iter().flatten().any(|process| {
+                process.engine.drain_outcome(true, process.local(self.world.now)).is_none()
+            });
+            if !is_asking && self.draining_count() == 0 {
                 let slot = self.all_slots().find(|slot| self.running(*slot).is_some());
                 self.set_draining(slot.expect("a node runs"), true);
             }

@@ -4,6 +4,7 @@ mod admission;
 mod capacity;
 mod dead_machines;
 mod divergence;
+mod drain_orders;
 mod drains;
 mod epochs;
 mod exports;

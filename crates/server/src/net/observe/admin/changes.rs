@@ -1,16 +1,23 @@
 //! The requests with which an operator prepares a change: a drain, and another leader.
 
+use super::operator::Operator;
 use crate::admin::change_lines::{DrainLine, LeaderLine};
 use crate::limits::{ADMIN_POLL_PAUSE, HAND_OVER_TIME_MAX, STEP_DOWN_TIME_MAX};
 use crate::net::shared::Shared;
 use ticketing_engine::cluster::health::drain::DrainWait;
+use ticketing_engine::cluster::health::drain_request::DrainOutcome;
+use ticketing_engine::limits::DRAIN_REQUEST_TIME_MAX;
 use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 use ticketing_lock_core::{Instant, lease_time};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// Begins or cancels a drain.
-pub(super) fn set_draining(shared: &Shared, is_on: bool) -> Result<(), String> {
+/// Begins or cancels a drain, and waits until a majority has the order.
+pub(super) async fn set_draining(
+    operator: &mut Operator<'_>,
+    shared: &Shared,
+    is_on: bool,
+) -> Result<(), String> {
     let refusal = shared.cluster(|engine, _| {
         let old = engine.slots_without_drain();
         if engine.member().is_none() {
@@ -29,11 +36,38 @@ pub(super) fn set_draining(shared: &Shared, is_on: bool) -> Result<(), String> {
     });
     refusal.flatten().map_or(Ok(()), Err)?;
     shared.set_draining(is_on);
+    while !is_confirmed(shared, is_on)? {
+        // This keeps the command waiting. If it is gone, the request goes on, and has to be logged.
+        let _ = operator.write(b"\n").await;
+        sleep(ADMIN_POLL_PAUSE).await;
+    }
     match is_on {
         true => info!("an operator has begun a drain: nothing new is granted"),
         false => info!("an operator has cancelled the drain"),
     }
     Ok(())
+}
+
+fn is_confirmed(shared: &Shared, is_on: bool) -> Result<bool, String> {
+    let outcome = shared.cluster(|engine, now| engine.drain_outcome(is_on, now));
+    let seconds = DRAIN_REQUEST_TIME_MAX.as_secs();
+    match outcome.unwrap_or(Some(DrainOutcome::Confirmed)) {
+        None => Ok(false),
+        Some(DrainOutcome::Confirmed) => Ok(true),
+        Some(DrainOutcome::Overtaken) => {
+            Err("another operator has given the opposite order at the \
+             same time; `ticketing-server status` shows whether the cluster is draining"
+                .into())
+        }
+        Some(DrainOutcome::Unconfirmed) => Err(format!(
+            "a majority of the nodes has not confirmed the order within {seconds} s, but it may \
+             still take effect; run `drain` or `drain --cancel` on a node that is ready"
+        )),
+        Some(DrainOutcome::Unreached) => Err(format!(
+            "this node has not reached a leader and a majority within {seconds} s, so nothing has \
+             changed; ask another node, or see `ticketing-server status` for the cause"
+        )),
+    }
 }
 
 pub(super) fn drain_progress(shared: &Shared) -> DrainLine {

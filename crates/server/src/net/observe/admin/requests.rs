@@ -83,7 +83,7 @@ pub(super) async fn answer(
         Some(Request::Keys(prefix)) => send_keys(&mut operator, shared, prefix).await.map(Ok)?,
         Some(Request::Queue(key)) => send_queue(&mut operator, shared, key).await.map(Ok)?,
         Some(Request::Release(key, token)) => release(&mut operator, shared, key, token).await,
-        Some(Request::Drain(is_on)) => changes::set_draining(shared, is_on),
+        Some(Request::Drain(is_on)) => changes::set_draining(&mut operator, shared, is_on).await,
         Some(Request::DrainProgress) => {
             operator.send(&[changes::drain_progress(shared)]).await.map(Ok)?
         }

@@ -3,8 +3,10 @@
 
 use crate::limits::{PAGE_EVENT_COUNT_MAX, PAGE_EVENT_MERGE_TIME, PAGE_SAMPLE_COUNT_MAX};
 use crate::net::observe::status::Status;
+use crate::net::shared::outcomes::Outcome;
 use serde::Serialize;
 use std::collections::VecDeque;
+use ticketing_engine::cluster::health::status::SlotRole;
 use ticketing_engine::requests::Counters;
 use ticketing_engine::requests::histogram::Histogram;
 
@@ -26,6 +28,12 @@ struct Sample {
     timeouts: u64,
     refusals: u64,
     expiries: u64,
+    /// Acquires that a follower has sent on to the leader.
+    redirects: u64,
+    /// Whether the leader has waited for a majority all the time.
+    is_stalled: bool,
+    /// Handshakes that have failed because of a token or TLS.
+    failed_logins: u64,
     waiters: usize,
     wait_median_seconds: Option<f64>,
     wait_p99_seconds: Option<f64>,
@@ -43,6 +51,7 @@ struct Event {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum Kind {
+    Drain,
     Expiry,
     Leader,
     Readiness,
@@ -77,6 +86,11 @@ impl History {
             (Some(_), None) => add(Kind::Readiness, 1, "ready"),
             _ => {}
         }
+        match (before.is_draining, now.is_draining) {
+            (false, true) => add(Kind::Drain, 1, "a drain has begun"),
+            (true, false) => add(Kind::Drain, 1, "the drain has ended"),
+            _ => {}
+        }
         if self.samples.len() == PAGE_SAMPLE_COUNT_MAX {
             self.samples.pop_front();
         }
@@ -109,6 +123,7 @@ impl Sample {
         };
         let waits = waits(now) - waits(before);
         let wait_seconds = |share| waits.quantile(share).map(|time| time.as_secs_f64());
+        let unserved = growth(|counters| counters.unavailable.acquires);
         Self {
             unix_ms: now.unix_milliseconds,
             duration_ms: now.uptime.saturating_sub(before.uptime).as_millis() as u64,
@@ -116,6 +131,9 @@ impl Sample {
             timeouts: growth(|counters| counters.timed_out),
             refusals: growth(|counters| counters.busy.total()),
             expiries: growth(|counters| counters.expired),
+            redirects: if redirects(before) && redirects(now) { unserved } else { 0 },
+            is_stalled: awaited_commit(now).is_some_and(|it| awaited_commit(before) == Some(it)),
+            failed_logins: failed_logins(now).saturating_sub(failed_logins(before)),
             waiters: now.waiter_count,
             wait_median_seconds: wait_seconds(0.5),
             wait_p99_seconds: wait_seconds(0.99),
@@ -126,6 +144,24 @@ impl Sample {
 /// The page of a follower shows the work of the whole cluster too.
 fn of_all_leaders(status: &Status) -> impl Iterator<Item = &Counters> {
     status.node.iter().map(|node| &node.followed).chain([&status.counters])
+}
+
+/// Whether the node sends acquires on to a leader that should grant them.
+fn redirects(status: &Status) -> bool {
+    status.node.as_ref().is_some_and(|node| node.role() == SlotRole::Follower)
+        && status.waiting_for().is_none()
+        && !status.is_draining
+}
+
+fn failed_logins(status: &Status) -> u64 {
+    let failures = [Outcome::HandshakeCertificate, Outcome::HandshakeTls, Outcome::HandshakeToken];
+    status.outcomes.iter().filter(|(outcome, _)| failures.contains(outcome)).map(|it| it.1).sum()
+}
+
+/// Which of its commits a leader waits for, if it waits.
+fn awaited_commit(status: &Status) -> Option<u64> {
+    let node = status.node.as_ref()?;
+    (node.pending_count > 0 || node.is_first_entry_pending).then(|| node.commits.count())
 }
 
 /// The leader's slot, and its term.
@@ -144,6 +180,20 @@ mod tests {
         (status.unix_milliseconds, status.uptime) = (1_000 * second, Duration::from_secs(second));
         status.counters.expired = expired;
         status
+    }
+
+    #[test]
+    fn a_leader_is_stalled_while_it_waits_for_the_same_commit() {
+        let with_pending = |count| {
+            let mut status = Status::default();
+            status.node.get_or_insert_default().pending_count = count;
+            status
+        };
+        for (before, now, is_stalled) in [(0, 0, false), (0, 1, false), (1, 0, false), (1, 2, true)]
+        {
+            let sample = Sample::between(&with_pending(before), &with_pending(now));
+            assert_eq!(sample.is_stalled, is_stalled);
+        }
     }
 
     #[test]

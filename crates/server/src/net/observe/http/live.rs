@@ -42,6 +42,7 @@ fn server(status: &Status) -> Value {
         "uptime_seconds": status.uptime.as_secs(),
         "ready": waiting_for.is_none(),
         "waiting_for": waiting_for,
+        "draining": status.is_draining,
         "durable": status.is_durable(),
         "faults": faults,
         "connections": status.counters.sessions,

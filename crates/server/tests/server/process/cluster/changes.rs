@@ -47,14 +47,25 @@ fn a_drain_begun_on_a_follower_outlasts_its_leader_and_leaves_directories_withou
 }
 
 #[test]
-fn a_drain_is_cancelled_on_any_node() {
+fn a_drain_is_logged_by_every_node_and_cancelled_on_any() {
     let cluster = Cluster::with_directories();
     Drain::start(&cluster.settings(0)).ends_with(0, "drained");
+    (0..NODE_COUNT).for_each(|slot| cluster.wait_for_log(slot, &["draining", "drain --cancel"]));
     assert!(run(&["drain", "--cancel"], &cluster.settings(1)).status.success());
     for slot in 0..NODE_COUNT {
+        cluster.wait_for_log(slot, &["the drain has ended"]);
         let status = || cluster.status(slot).expect("it answers");
         eventually("it grants again", || status().value("draining") == Some("false"));
     }
+    cluster.leader().1.take(1, "k", 1);
+}
+
+#[test]
+fn a_node_without_a_majority_begins_no_drain() {
+    let mut cluster = Cluster::with_directories();
+    (1..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
+    Drain::start(&cluster.settings(0)).ends_with(1, "so nothing has changed");
+    cluster.start_with_directory(1);
     cluster.leader().1.take(1, "k", 1);
 }
 

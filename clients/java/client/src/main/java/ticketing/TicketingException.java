@@ -183,7 +183,8 @@ public abstract sealed class TicketingException extends RuntimeException {
                     ErrorCode.NO_LEADER,
                     "no server grants locks now: after a crash the service waits for old leases to end, "
                             + "a cluster needs a majority of its nodes; wait longer or try again; "
-                            + "if it persists, ticketing-server status shows the cause, such as a failed disk",
+                            + "if it persists, ticketing-server status shows the cause, such as a failed disk "
+                            + "or an operator's drain",
                     null);
         }
     }

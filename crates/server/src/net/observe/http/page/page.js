@@ -17,6 +17,8 @@ const WARNING_BLOCKING_MS = 10_000;
 const WARNING_LAG_ENTRIES = 1000;
 const WARNING_MEMORY_LEFT_SHARE = 0.1;
 const WARNING_CERTIFICATE_SECONDS = 7 * 86_400;
+/** So many samples, of about a second each, tell an outage from a change of the leader. */
+const OUTAGE_SAMPLE_COUNT = 5;
 
 // Texts
 
@@ -78,8 +80,27 @@ const isLagging = (node) => isVoter(node) && node.lag_entries >= WARNING_LAG_ENT
 const isEnding = (certificate) => certificate.seconds_left <= WARNING_CERTIFICATE_SECONDS;
 const isShort = ({ used_bytes: used, left_for_locks_bytes: left }) => left < WARNING_MEMORY_LEFT_SHARE * (used + left);
 
-function* serviceFindings({ ready, waiting_for, faults, cluster, certificates }) {
+/** Why nothing is granted. A server can be ready all the same. */
+function* outageFindings({ ready, waiting_for, draining, cluster, samples, waiters, connections }) {
   if (!ready) yield bad(cluster?.leader_slot === null ? "No leader" : "Not ready", sentence(`Reason: ${waiting_for}`));
+  if (draining) yield bad("Draining", "An operator has stopped new grants. To end that, run “ticketing-server drain --cancel”.");
+  if (!ready) return;
+  if (samples.slice(-OUTAGE_SAMPLE_COUNT).filter((sample) => sample.is_stalled).length === OUTAGE_SAMPLE_COUNT) {
+    yield bad("The leader is stalled", "No majority records its requests. Check the disks of all nodes, and the network.");
+  }
+  const lately = recent(samples, VERDICT_SPAN_MS);
+  const unserved = lately.slice(lately.findLastIndex((sample) => sample.grants + sample.timeouts + sample.refusals > 0) + 1);
+  const goesOn = (field) => unserved.filter((sample) => sample[field] > 0).length >= OUTAGE_SAMPLE_COUNT;
+  if (connections === 0 && goesOn("failed_logins")) {
+    yield bad("Clients are locked out", "Every client fails in the handshake. Check the tokens and the certificate.");
+  }
+  if (waiters === 0 && goesOn("redirects")) {
+    const text = `This node keeps sending clients to slot ${cluster.leader_slot}, which grants nothing.`;
+    yield bad("Clients do not reach the leader", `${text} Run “ticketing-server step-down” there, and check its firewall.`);
+  }
+}
+
+function* serviceFindings({ faults, cluster, certificates }) {
   for (const { setting, seconds_left } of certificates) {
     if (seconds_left <= 0) yield bad("A certificate has ended", `${setting} ended ${seconds(Math.abs(seconds_left))} ago.`);
   }
@@ -140,7 +161,7 @@ function* reserveFindings({ memory, certificates }) {
 
 /** At least one finding. The first one is the verdict. */
 function judge(live) {
-  const findings = [...serviceFindings(live), ...trafficFindings(live), ...reserveFindings(live)];
+  const findings = [...outageFindings(live), ...serviceFindings(live), ...trafficFindings(live), ...reserveFindings(live)];
   if (findings.length > 0) return findings;
   const { cluster } = live;
   const service = cluster

@@ -1,0 +1,198 @@
+//! Drains that are begun and cancelled beside partitions, elections and restarts. The clocks of the
+//! nodes differ by up to an hour.
+
+use crate::cluster::health::drain::Drain;
+use crate::cluster::health::drain_request::DrainOutcome::{self, *};
+use crate::cluster::health::drain_request::{DrainRequest, Lead, order_for};
+use crate::cluster::simulation::world::Simulation;
+use crate::peer::message::{DrainOrder, DrainReport};
+use std::time::Duration;
+use ticketing_lock_core::Instant;
+use ticketing_test_models::network::LinkState;
+
+/// Shorter than the way of a message.
+const STEP_MICROSECONDS: u64 = 20;
+/// Enough for an election, and for reports to reach every node.
+const CALM_MICROSECONDS: u64 = 3_000_000;
+const LEAD: Lead = Lead { slot: 1, term: 7 };
+const UNIX_MILLISECONDS: u64 = 1_900_000_000_000;
+const NOW: Instant = Instant::from_nanos(2);
+
+struct Cluster(Simulation);
+
+impl Cluster {
+    /// Returns the slots too, beginning with the leader's.
+    fn start(seed: u64) -> (Self, [u8; 3]) {
+        let mut simulation = Simulation::new(seed, 3);
+        simulation.keep_directories(0..3);
+        simulation.is_closing = true;
+        simulation.run(CALM_MICROSECONDS);
+        let leader = simulation.leader().expect("a leader");
+        (Self(simulation), [0, 1, 2].map(|distance| (leader + distance) % 3))
+    }
+
+    fn ask(&mut self, slot: u8, is_on: bool) {
+        let incarnation = self.0.running(slot).expect("lives").incarnation;
+        self.0.with(slot, incarnation, |process, now| {
+            process.engine.request_drain(is_on, Duration::from_secs(5), now);
+        });
+    }
+
+    fn outcome(&mut self, slot: u8, is_on: bool) -> DrainOutcome {
+        loop {
+            let process = self.0.running(slot).expect("lives");
+            match process.engine.drain_outcome(is_on, process.local(self.0.world.now)) {
+                Some(outcome) => return outcome,
+                None => self.0.run(50 * STEP_MICROSECONDS),
+            }
+        }
+    }
+
+    fn command(&mut self, slot: u8, is_on: bool) -> DrainOutcome {
+        self.ask(slot, is_on);
+        self.outcome(slot, is_on)
+    }
+
+    fn cut_off(&mut self, slot: u8) {
+        for peer in (0..3).filter(|peer| *peer != slot) {
+            self.0.world.set_link(slot, peer, LinkState::Silent);
+            self.0.world.set_link(peer, slot, LinkState::Silent);
+        }
+    }
+
+    fn heal_and_expect(&mut self, slot: u8, is_on: bool) {
+        for peer in (0..3).filter(|peer| *peer != slot) {
+            self.0.heal_link(slot, peer);
+            self.0.heal_link(peer, slot);
+        }
+        self.0.run(CALM_MICROSECONDS);
+        assert_eq!(self.0.draining_count(), if is_on { 3 } else { 0 });
+    }
+}
+
+#[test]
+fn a_command_on_a_leader_or_follower_that_is_cut_off_fails_and_changes_nothing() {
+    for (place, is_on) in [(0, true), (1, true), (0, false), (1, false)] {
+        let (mut cluster, slots) = Cluster::start(1);
+        assert_eq!(cluster.command(slots[place], !is_on), Confirmed);
+        cluster.cut_off(slots[place]);
+        assert_eq!(cluster.command(slots[place], is_on), Unreached);
+        cluster.heal_and_expect(slots[place], !is_on);
+    }
+}
+
+#[test]
+fn a_command_waits_out_an_election() {
+    for place in [1, 2] {
+        let (mut cluster, slots) = Cluster::start(2);
+        cluster.cut_off(slots[0]);
+        assert_eq!(cluster.command(slots[place], true), Confirmed);
+        assert_eq!(cluster.0.draining_count(), 2);
+        cluster.heal_and_expect(slots[0], true);
+    }
+}
+
+#[test]
+fn an_order_that_only_a_deposed_leader_has_is_unconfirmed_and_loses_to_the_next_one() {
+    for (seed, is_on) in [(1, true), (2, true), (3, false), (4, false)] {
+        let (mut cluster, [leader, follower, _]) = Cluster::start(seed);
+        assert_eq!(cluster.command(leader, !is_on), Confirmed);
+        cluster.ask(leader, is_on);
+        while cluster.0.running(leader).expect("lives").engine.is_draining() != is_on {
+            cluster.0.run(STEP_MICROSECONDS);
+        }
+        cluster.cut_off(leader);
+        assert_eq!(cluster.outcome(leader, is_on), Unconfirmed);
+        assert_eq!(cluster.command(follower, !is_on), Confirmed);
+        cluster.heal_and_expect(leader, !is_on);
+    }
+}
+
+#[test]
+fn a_majority_that_has_restarted_learns_the_drain_again_unless_it_has_cancelled_it() {
+    for cancels in [false, true] {
+        let (mut cluster, [leader, follower, survivor]) = Cluster::start(3);
+        assert_eq!(cluster.command(survivor, true), Confirmed);
+        cluster.cut_off(survivor);
+        cluster.0.crash_together([leader, follower]);
+        cluster.0.run(CALM_MICROSECONDS);
+        if cancels {
+            assert_eq!(cluster.command(follower, false), Confirmed);
+        }
+        cluster.heal_and_expect(survivor, !cancels);
+    }
+}
+
+#[test]
+fn of_two_opposite_commands_at_once_one_succeeds_and_all_nodes_agree() {
+    let (mut cluster, [leader, one, other]) = Cluster::start(4);
+    cluster.ask(one, true);
+    cluster.ask(other, false);
+    let outcomes = [cluster.outcome(other, false), cluster.outcome(one, true)];
+    let is_on = cluster.0.running(leader).expect("lives").engine.is_draining();
+    assert_eq!(outcomes[usize::from(is_on)], Confirmed);
+    cluster.heal_and_expect(leader, is_on);
+}
+
+// The moments and the old releases below are beyond the simulated network.
+
+fn report(order: DrainOrder, term: u64, wish: Option<bool>) -> DrainReport {
+    DrainReport { order, was_idle: false, term: Some(term), wish }
+}
+
+fn issued(last: DrainOrder, term: u64, is_on: bool) -> Option<DrainOrder> {
+    order_for(report(last, term, Some(is_on)), last, term)
+}
+
+fn request(is_on: bool) -> (Drain, DrainRequest) {
+    (Drain::new(0, 3), DrainRequest::new(is_on, 3, NOW, Instant::from_nanos(3)))
+}
+
+#[test]
+fn a_late_wish_and_a_deposed_leader_issue_nothing() {
+    let none = DrainOrder::default();
+    let drain = issued(none, 7, true).expect("current");
+    assert_eq!(order_for(report(none, 7, Some(false)), drain, 7), None);
+    assert_eq!(order_for(report(drain, 7, Some(false)), drain, 8), None);
+    assert_eq!(issued(drain, 6, false), None);
+}
+
+#[test]
+fn only_a_new_answer_of_the_leader_in_its_term_lets_a_node_ask() {
+    let early = Instant::from_nanos(1);
+    for (slot, asked, term, wish) in
+        [(1, early, 7, None), (1, NOW, 8, None), (2, NOW, 7, None), (1, NOW, 7, Some(true))]
+    {
+        let (drain, mut request) = request(true);
+        request.note_answer(slot, asked, Some(report(drain.order(), term, None)));
+        assert_eq!(request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW), None);
+        assert_eq!(request.wish(drain.order(), 7, NOW), wish);
+        assert_eq!(request.wish(drain.order(), 7, Instant::from_nanos(3)), None);
+    }
+}
+
+#[test]
+fn an_order_of_an_earlier_term_does_not_fulfil_a_request() {
+    let (mut drain, mut request) = request(true);
+    request.note_answer(1, NOW, Some(report(drain.order(), 7, None)));
+    request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
+    drain.follow(issued(drain.order(), 6, true).expect("current"));
+    request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
+    assert_eq!(request.wish(drain.order(), 7, NOW), Some(true));
+}
+
+#[test]
+fn beside_old_releases_the_node_numbers_its_order_by_the_clock() {
+    let order = DrainOrder { number: UNIX_MILLISECONDS, is_on: false };
+    // The reports of 0.1.2 and of 0.1.1.
+    for echo in [Some(DrainReport { order, ..DrainReport::default() }), None] {
+        let (mut drain, mut request) = request(false);
+        request.note_answer(1, NOW, None);
+        assert_eq!(request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW), Some(order));
+        drain.follow(order);
+        drain.note(1, echo, NOW);
+        request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
+        assert_eq!(request.outcome(false, NOW), Some(Confirmed));
+    }
+    assert!(issued(DrainOrder::default(), 1, false) > Some(order));
+}

@@ -1,0 +1,28 @@
+//! Logs a drain on every node, wherever it was ordered, and for as long as it lasts.
+
+use crate::limits::DRAIN_LOG_PAUSE;
+use ticketing_lock_core::Instant;
+use tracing::{info, warn};
+
+#[derive(Debug, Default)]
+pub(crate) struct DrainLog {
+    /// When the drain was first and last logged. `None` without a drain.
+    logged: Option<(Instant, Instant)>,
+}
+
+impl DrainLog {
+    pub(crate) fn update(&mut self, is_draining: bool, now: Instant) {
+        if !is_draining {
+            if self.logged.take().is_some() {
+                info!("the drain has ended");
+            }
+        } else if self.logged.is_none_or(|(_, last)| last.until(now) >= DRAIN_LOG_PAUSE) {
+            let first = self.logged.map_or(now, |(first, _)| first);
+            self.logged = Some((first, now));
+            warn!(
+                seconds = first.until(now).as_secs(),
+                "draining: nothing new is granted until `ticketing-server drain --cancel`"
+            );
+        }
+    }
+}
