@@ -27,6 +27,13 @@ TOKEN = "a token for this listing"
 HOST = socket.inet_ntoa(((127 << 24) + (1 << 23) + getpid()).to_bytes(4, "big"))
 # What the help does not show.
 HIDDEN = ["--address=", "--tls=off", "--tls=system", "--tls=insecure"]
+# Every command of the server except `dev` accepts these flags, even if its help leaves them out.
+SHARED = {
+    "--admin-socket": "admin",
+    "--env-file": "/dev/null",
+    "--listen": "127.0.0.1:1",
+    "--operator-token-file": "token",
+}
 # The values of these labels are data.
 OPEN_LABELS = {"le", "slot", "version"}
 OPTION = re.compile(r"^ {2,6}(?:(-\w), )?(--[\w-]+|[<\[][A-Z_]+[>\]](?:\.\.\.)?)( \[?<)?", re.M)
@@ -130,6 +137,16 @@ def hidden_flags(programs: Programs) -> Iterator[str]:
         for flag in HIDDEN:
             if programs.run(f"{command} {flag} --help", {}).returncode == 0:
                 yield f"{command}: accepts {flag}"
+
+
+def shared_flags(programs: Programs, entries: set[str]) -> Iterator[str]:
+    """Repeats the server's entries of each shared flag for the commands that accept the flag."""
+    commands = re.findall(rf"^({SERVER} (?!dev).+): command$", "\n".join(entries), re.M)
+    for flag, value in SHARED.items():
+        own = [entry for entry in entries if entry.startswith(f"{SERVER} {flag}: ")]
+        for command in commands:
+            if programs.run(f"{command} {flag}={value} --help", {}).returncode == 0:
+                yield from (command + entry.removeprefix(SERVER) for entry in own)
 
 
 def defined_exit_codes() -> Iterator[str]:
@@ -335,6 +352,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as home:
         programs = Programs(Path(sys.argv[1]).resolve(), Path(home))
         entries = {*flags(programs, SERVER), *flags(programs, CLIENT), *hidden_flags(programs)}
+        entries |= set(shared_flags(programs, entries))
         entries |= {*defined_exit_codes(), *single(programs), *cluster(programs)}
         entries |= {*dev(programs), *written_files(programs)}
     print(*sorted(entries), sep="\n")

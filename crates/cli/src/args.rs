@@ -75,7 +75,8 @@ pub(crate) struct Lock {
     #[arg(required = true, conflicts_with = "key")]
     keys: Vec<String>,
 
-    /// In place of the arguments: a key that may begin with a hyphen. Repeat it for more keys.
+    /// Key to lock, instead of the KEY arguments. Use this flag if a key begins with a hyphen.
+    /// Repeat it for more keys.
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     key: Vec<String>,
 
@@ -92,7 +93,8 @@ pub(crate) struct Lock {
     #[arg(value_parser = Given::parse_whole_seconds)]
     pub(crate) lease: Given,
 
-    /// Least time that the command needs before it would get TERM. With less left, it is not run.
+    /// Time that the command needs for its work. If the lease would leave it less time before TERM,
+    /// the command is not run.
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = Given::parse)]
     pub(crate) budget: Given,
 
@@ -101,13 +103,13 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
     pub(crate) grace: Option<Given>,
 
-    /// Skip the run if another one with this flag began less than so long ago: 1s to 250s, whole
-    /// seconds. For a job that several hosts start. Makes 0s the default wait.
+    /// Skip this run if another run with this flag began within this time: 1s to 250s, whole
+    /// seconds. Use it for a job that several hosts start. It changes the default of --wait to 0s.
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_min: Option<Given>,
 
-    /// Exit code, 0 to 255, if another run has the lock until the wait ends, or if --hold-min
-    /// skips this one. Failures keep their codes.
+    /// Exit code, 0 to 255, if another run has the lock until the wait ends, or if --hold-min skips
+    /// this run. Failures keep their codes.
     #[arg(long, value_name = "CODE", default_value = "75")]
     pub(crate) skip_exit_code: u8,
 
@@ -116,12 +118,13 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_max: Option<Given>,
 
-    /// Hold the lock until all descendants of the command have ended, daemons too, or the lease
-    /// does.
+    /// Hold the lock until all descendants of the command have ended, including daemons, or until
+    /// the lease ends.
     #[arg(long)]
     pub(crate) wait_all: bool,
 
-    /// To whom signals are forwarded. The end of the lease reaches all descendants in any case.
+    /// Which processes get the signals that are sent to `ticketing`. When the lease ends, all
+    /// descendants are stopped in any case.
     #[arg(long, value_name = "WHOM", default_value = "all", ignore_case = true)]
     pub(crate) signal: Recipients,
 
@@ -139,7 +142,7 @@ pub(crate) struct Lock {
     pub(crate) settings: Settings,
 
     /// Command to run, with its arguments.
-    #[arg(last = true, required = true, value_name = "COMMAND")]
+    #[arg(last = true, required = true, value_name = "COMMAND", help_heading = None)]
     pub(crate) command: Vec<OsString>,
 }
 
@@ -162,11 +165,11 @@ impl Lock {
 
 /// Measure how long an acquire and a release take.
 ///
-/// For a single server, first check that no second one answers at its address.
+/// For a single server, it first checks that only one server answers at the address.
 #[derive(Args, Debug)]
 #[command(after_help = exit::HELP)]
 pub(crate) struct Ping {
-    /// Key to lock, which nothing else may use. For a token that is limited to key prefixes
+    /// Key to lock, which nothing else may use. Give a key if your token is limited to key prefixes
     /// [default: a new key that begins with ticketing-ping-]
     #[arg(long, value_name = "KEY", allow_hyphen_values = true)]
     pub(crate) key: Option<String>,

@@ -49,33 +49,36 @@ struct Arguments {
 enum Command {
     /// Make or renew the TLS certificates of a server or of the nodes of a cluster.
     ///
-    /// Each server gets a directory with cert.pem, key.pem and its authority's ca.pem. The
-    /// certificate serves for clients and between nodes.
+    /// Each server gets a directory with cert.pem, key.pem and its authority's ca.pem. The same
+    /// certificate works for connections from clients and between nodes.
     Certificates(certificates::Arguments),
-    /// Check whether a server would start with these settings, and print all faults. It changes
-    /// nothing, and a running server may go on.
+    /// Check whether a server would start with these settings, and print all problems.
+    ///
+    /// Give it the same variables and flags as the server: `ticketing-server --help` lists them. It
+    /// changes nothing, so you can run it while the server is running.
     Check,
     /// Create or show the identity of a cluster.
     Cluster(cluster::Arguments),
     /// Start a server or a cluster for development and tests, on free loopback ports.
     ///
-    /// The first line of the output is TICKETING_URL=…, and comes when locks can be granted. It
-    /// stops with the process that has started it, or on Ctrl-C, and keeps nothing. With a command
-    /// after `--`, it prints nothing and serves for as long as that runs. It ignores all
-    /// TICKETING_* variables. Of a server's flags it takes --log and those of the limits.
+    /// The first line of the output is TICKETING_URL=…, and comes when locks can be granted. The
+    /// server stops when its parent process ends, or on Ctrl-C, and keeps nothing. With a command
+    /// after `--`, it prints nothing and serves for as long as that command runs. It ignores all
+    /// TICKETING_* variables. It also accepts --log, and the flags under "Limits" in
+    /// `ticketing-server --help`.
     Dev(dev::Arguments),
-    /// Let a running server or cluster grant nothing new, and wait until no lock is held.
+    /// Stop a running server or cluster from granting new locks, and wait until no lock is held.
     ///
     /// Releases and renewals go on, and waiters are told to ask again. In a cluster, run it on any
     /// one node. The drain lasts until it is cancelled, or until the server or most nodes restart.
     Drain(drain::Arguments),
-    /// Show who holds which keys of a running server, and who waits.
+    /// Show who holds which keys on a running server, and who waits.
     Locks(locks::Arguments),
-    /// Free a key of a running server whose holder does not release it. The holder is not told.
+    /// Free a key that its holder does not release. Stop the holder first, because it is not told.
     Release(release::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
     Status(status::Arguments),
-    /// Let another node lead the cluster, if this running node leads. It goes on as a follower.
+    /// If this node is the cluster's leader, hand over to another node and continue as a follower.
     StepDown,
 }
 

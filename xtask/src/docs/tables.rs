@@ -33,7 +33,7 @@ pub(super) fn limits() -> String {
         row("wait", "seconds", 0, WAIT_SECONDS_MAX.into()),
         row("lease", "seconds", LEASE_SECONDS_MIN.into(), LEASE_SECONDS_MAX.into()),
         row("client token", "bytes", TOKEN_SIZE_BYTES_MIN, TOKEN_SIZE_BYTES_MAX),
-        row("client tokens that a server accepts", "tokens", 1, TOKEN_COUNT_MAX),
+        row("client tokens in one token file", "tokens", 1, TOKEN_COUNT_MAX),
         row("slot", "number", 0, SLOT_MAX.into()),
         row("body of `A`", "bytes", ACQUIRE_FIXED_SIZE_BYTES, ACQUIRE_BODY_SIZE_BYTES_MAX),
         row("body of `R`", "bytes", RELEASE_FIXED_SIZE_BYTES, RELEASE_BODY_SIZE_BYTES_MAX),

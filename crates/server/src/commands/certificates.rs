@@ -18,8 +18,9 @@ pub(crate) const KEY_FILE: &str = "key.pem";
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// The name or IP address of each server, in slot order and separated by commas. Separate
-    /// several of one server by /. Ports are ignored, so TICKETING_CLUSTER_SLOTS fits.
+    /// The name or IP address of each server, in slot order and separated by commas. If a server
+    /// has several names, separate them by /. Ports are ignored, so TICKETING_CLUSTER_SLOTS can be
+    /// used as it is.
     #[arg(long, value_name = "HOSTS", required = true, value_parser = hosts_of_servers)]
     hosts: Vec<Servers>,
     /// Directory for the files. It must not exist.

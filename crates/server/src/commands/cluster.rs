@@ -27,13 +27,13 @@ enum Action {
     /// directories can start again under its identity.
     ///
     /// Stop all nodes, run this on each with the node's settings, and start all within 15 minutes.
-    /// The cluster then grants nothing for 282 seconds, until all earlier leases are over. It also
-    /// starts an identity that has missed its first window.
+    /// The cluster then grants nothing for 282 seconds, until all earlier leases are over. The
+    /// command also helps if a new cluster was not started within the --window of `cluster new`.
     ///
     /// Risks: all locks are lost. If a majority of the old nodes still runs elsewhere, or returns
     /// with its directories and cannot reach the new ones, both grant the same keys. If all
-    /// directories were lost, fencing tokens rest on this machine's clock. Unless the old disks are
-    /// certainly gone or all given up, create a new identity instead.
+    /// directories were lost, new fencing tokens are derived from this machine's clock alone.
+    /// Unless the old disks are certainly gone or all given up, create a new identity instead.
     BeginAgain,
     /// Print the settings of a new cluster. They are the same for all nodes, except TICKETING_SLOT.
     ///

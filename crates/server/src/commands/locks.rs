@@ -27,7 +27,8 @@ const CLEAR: &str = "\x1b[H\x1b[2J";
 
 #[derive(clap::Args, Default)]
 pub(crate) struct Arguments {
-    /// A key, to see who waits for it, or the beginning of several keys.
+    /// Key whose holder and waiters to show. If it is not in use, the keys that begin with it are
+    /// listed.
     #[arg(value_parser = parse_key)]
     key: Option<String>,
     /// List all keys that begin with KEY, even if KEY itself is in use.
@@ -45,7 +46,7 @@ pub(crate) struct Arguments {
     /// Also show the name that each client has given itself, by default host/pid/program.
     #[arg(long)]
     wide: bool,
-    /// Print a line of JSON for each key. With a single key, one for each of its waiters follows.
+    /// Print a line of JSON for each key. For a single key, also print a line for each waiter.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -57,7 +58,7 @@ enum Order {
     /// By name.
     #[default]
     Key,
-    /// The longest line first.
+    /// The longest queue first.
     Waiters,
     /// The key that has been held longest first.
     Age,

@@ -24,8 +24,8 @@ pub(crate) struct Arguments {
         value_parser = seconds(0, u32::MAX)
     )]
     wait_ready: Option<u32>,
-    /// The same until it is also healthy: it has no fault, and all nodes of its cluster vote. Then
-    /// the next node may be stopped.
+    /// Like --wait-ready, but also wait until the server has no fault and all nodes of its cluster
+    /// vote. In a rolling restart, it is then safe to stop the next node.
     #[arg(
         long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60",
         value_parser = seconds(0, u32::MAX), conflicts_with = "wait_ready"

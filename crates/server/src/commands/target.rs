@@ -11,9 +11,9 @@ use ticketing_client::operator::Endpoint;
 
 #[derive(clap::Args, Default)]
 pub(crate) struct UrlFlag {
-    /// Ask the server or cluster of this URL over its client port, from any machine. It needs an
-    /// operator's token: that of --operator-token-file, or else that of the URL. No variable
-    /// completes the URL, so give it ?ca=PATH if the certificate needs that.
+    /// Ask the server or cluster of this URL over its client port, from any machine. Give an
+    /// operator's token in --operator-token-file or in the URL. The clients' variables are not
+    /// read, so add ?ca=PATH to the URL if you have your own certificate authority.
     #[arg(long, value_name = "URL")]
     url: Option<String>,
 }

@@ -23,8 +23,8 @@ const MESSAGE_COUNT_MAX: usize = 32;
 pub(crate) fn env_file_flag() -> Arg {
     let flag = Arg::new(LONG).long(LONG).value_name("FILE").value_parser(value_parser!(PathBuf));
     flag.action(ArgAction::Append).global(true).help(
-        "File with settings as NAME=VALUE lines. Flags win over it, and it wins over the \
-         environment and over earlier files",
+        "File with settings as NAME=VALUE lines. It overrides the environment and earlier files, \
+         and flags override it",
     )
 }
 

@@ -6,6 +6,7 @@ mod dev;
 mod env_file;
 mod env_syntax;
 mod former;
+mod help;
 mod host;
 mod misplaced_url;
 mod reading;
@@ -65,8 +66,9 @@ pub struct Settings {
     #[arg(help_heading = CLIENTS)]
     pub listen: Vec<SocketAddr>,
 
-    /// Token that clients have to prove, 16 to 4096 bytes. Required unless all addresses are
-    /// loopback addresses. Prefer the file: other users may see command lines and environments.
+    /// Secret that clients need to connect, 16 to 4096 bytes. Required unless all addresses are
+    /// loopback addresses. Prefer --token-file, because other users may see command lines and
+    /// environments.
     #[arg(
         long,
         env = "TICKETING_TOKEN",
@@ -77,19 +79,20 @@ pub struct Settings {
     #[arg(help_heading = CLIENTS)]
     pub token: Option<Secret>,
 
-    /// File with the accepted tokens, one per line, newest first. Several allow rotation.
+    /// File with the accepted client tokens, one per line, newest first. To rotate a token, list
+    /// both the new and the old token.
     #[arg(long, env = "TICKETING_TOKEN_FILE", value_name = "PATH")]
     #[arg(help_heading = CLIENTS)]
     pub token_file: Option<PathBuf>,
 
-    /// File with applications: each has a name, its own tokens, the prefixes of the keys that it
-    /// may use, and a limit of connections. The tokens of the other two settings may do everything.
+    /// File that gives each application its own tokens, the prefixes of the keys that it may use,
+    /// and a limit of connections. It does not restrict the tokens of --token and --token-file.
     #[arg(long, env = "TICKETING_RIGHTS_FILE", value_name = "PATH")]
     #[arg(help_heading = CLIENTS)]
     pub rights_file: Option<PathBuf>,
 
-    /// Time after which the connections of a token end that was removed from its file, such as 5m.
-    /// Without this setting they go on, with the rights that they had.
+    /// How long clients may stay connected after their token was removed from its file, such as 5m.
+    /// Without this setting their connections stay open, with the rights that they had.
     #[arg(
         long, env = "TICKETING_REMOVED_TOKEN_GRACE", value_name = "TIME",
         value_parser = values::parse_time
@@ -97,7 +100,7 @@ pub struct Settings {
     #[arg(help_heading = CLIENTS)]
     pub removed_token_grace: Option<Duration>,
 
-    /// Certificate chain (PEM) for TLS 1.2 and 1.3. Requires the key.
+    /// Certificate chain (PEM) for TLS 1.2 and 1.3. Requires --tls-key.
     #[arg(long, env = "TICKETING_TLS_CERT", value_name = "PATH", requires = "tls_key")]
     #[arg(help_heading = CLIENTS)]
     pub tls_cert: Option<PathBuf>,
@@ -120,7 +123,7 @@ pub struct Settings {
     #[arg(help_heading = CLUSTER)]
     pub cluster_slots: Vec<String>,
 
-    /// Position of this node in the list of slots, counted from 0.
+    /// Position of this node in --cluster-slots, counted from 0.
     #[arg(
         long, env = "TICKETING_SLOT", value_name = "SLOT", value_parser = values::parse_slot_number
     )]
@@ -128,7 +131,7 @@ pub struct Settings {
     pub slot: Option<u8>,
 
     /// Address to listen on for other nodes, as IP:PORT. The default follows from this node's peer
-    /// address.
+    /// address in --cluster-slots.
     #[arg(
         long, env = "TICKETING_PEER_LISTEN", value_name = "ADDRESS",
         value_parser = values::parse_address
@@ -136,7 +139,8 @@ pub struct Settings {
     #[arg(help_heading = CLUSTER)]
     pub peer_listen: Option<SocketAddr>,
 
-    /// Token that nodes prove to each other, 16 to 4096 bytes. Prefer the file.
+    /// Secret that the nodes need to connect to each other, 16 to 4096 bytes. Prefer
+    /// --peer-token-file, because other users may see command lines and environments.
     #[arg(
         long,
         env = "TICKETING_PEER_TOKEN",
@@ -147,12 +151,14 @@ pub struct Settings {
     #[arg(help_heading = CLUSTER)]
     pub peer_token: Option<Secret>,
 
-    /// File with the accepted peer tokens, one per line, newest first. Several allow rotation.
+    /// File with the accepted peer tokens, one per line, newest first. To rotate a token, list both
+    /// the new and the old token.
     #[arg(long, env = "TICKETING_PEER_TOKEN_FILE", value_name = "PATH")]
     #[arg(help_heading = CLUSTER)]
     pub peer_token_file: Option<PathBuf>,
 
-    /// Certificate chain (PEM) of this node for TLS between nodes. Requires key and authority.
+    /// Certificate chain (PEM) of this node for TLS between nodes. Requires --peer-tls-key and
+    /// --peer-tls-ca.
     #[arg(
         long, env = "TICKETING_PEER_TLS_CERT", value_name = "PATH",
         requires_all = ["peer_tls_key", "peer_tls_ca"]
@@ -189,14 +195,16 @@ pub struct Settings {
     pub durable: bool,
 
     /// Unix socket for commands such as `status`, `locks` and `drain`. Without this setting, it is
-    /// in a directory that only the server's user can open, and commands find it by the address.
+    /// in a directory that only the server's user can open, and commands find it by the address in
+    /// --listen.
     #[arg(long, env = "TICKETING_ADMIN_SOCKET", value_name = "PATH", global = true)]
     #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,
 
     /// File with the tokens of operators, one per line, newest first. With it, a server answers
-    /// `status`, `locks` and `release` on its client port, and their --url proves the first token.
-    /// Beyond loopback it requires TLS.
+    /// `status`, `locks` and `release` from other machines, on its client port. That requires TLS,
+    /// unless the server listens only on loopback. Those commands use the file's first token when
+    /// they are given --url.
     #[arg(long, env = "TICKETING_OPERATOR_TOKEN_FILE", value_name = "PATH", global = true)]
     #[arg(help_heading = OPERATION)]
     pub operator_token_file: Option<PathBuf>,
@@ -211,7 +219,8 @@ pub struct Settings {
     pub http_listen: Option<SocketAddr>,
 
     /// Whether holders may renew their leases, for jobs of any length: true or false. The flag
-    /// alone means true. It decides only about new long holds. In a cluster, set it on all nodes.
+    /// alone means true. Turning it off does not end the long holds that have begun. In a cluster,
+    /// set it on all nodes.
     #[arg(
         long, env = "TICKETING_LONG_HOLDS", value_name = "BOOLEAN", action = ArgAction::Set,
         num_args = 0..=1, default_missing_value = "true", default_value_t = false,

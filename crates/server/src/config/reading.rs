@@ -2,7 +2,7 @@
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
 use super::env_file::{self, EnvFiles};
-use super::{ConfigError, Settings, dev, misplaced_url};
+use super::{ConfigError, Settings, dev, help, misplaced_url};
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
@@ -65,7 +65,10 @@ pub(crate) fn read_with_files<P: Parser>(
                 Some(error) => error,
                 None => break matches,
             },
-            Err(error) if error.exit_code() == 0 => error.exit(),
+            Err(error) if error.exit_code() == 0 => {
+                let adapted = help::adapt(command, &arguments).try_get_matches_from(&arguments);
+                adapted.err().unwrap_or(error).exit()
+            }
             Err(error) => error,
         };
         let fault = fault_of(&mut error);

@@ -37,13 +37,14 @@ const INPUT_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// Number of servers. More than one are a cluster.
+    /// Number of servers. With 3 or 5, they form a cluster.
     #[arg(
         long, value_name = "COUNT", default_value = "1",
         value_parser = PossibleValuesParser::new(["1", "3", "5"]).try_map(|text| text.parse::<u8>())
     )]
     nodes: u8,
-    /// Use TLS with a temporary authority, and require a token. The URL has both.
+    /// Use TLS with a temporary authority, and require a token. The URL contains the token and the
+    /// path of the authority's certificate.
     #[arg(long)]
     tls: bool,
     /// Let holders renew their leases, as TICKETING_LONG_HOLDS does for other servers. The flag
@@ -56,8 +57,8 @@ pub(crate) struct Arguments {
     /// Print the first line for a shell: export TICKETING_URL='…'.
     #[arg(long, conflicts_with = "command")]
     export: bool,
-    /// Stop at the end of standard input, and not with the process that has started it or with a
-    /// Ctrl-C for that process.
+    /// Stop when standard input is closed, instead of when the parent process ends or gets a
+    /// Ctrl-C.
     #[arg(long, conflicts_with = "command")]
     stop_with_input: bool,
     /// Command to run with TICKETING_URL, and its arguments. Its exit code becomes that of `dev`:

@@ -20,3 +20,17 @@ fn a_similar_flag_or_command_is_suggested() {
         assert!(errors.contains("similar") && errors.contains(meant), "{errors}");
     }
 }
+
+#[test]
+fn the_help_of_a_command_shows_only_the_settings_that_matter_to_it() {
+    for (line, shown, hidden) in [
+        ("certificates --listen 127.0.0.1:1 --help", "--hosts", "--listen"),
+        ("--log off cluster new -h", "--slots", "--admin-socket"),
+        ("help cluster begin-again", "--state-dir", "--listen"),
+        ("drain --help", "--admin-socket", "--operator-token-file"),
+        ("release --help", "TICKETING_OPERATOR_TOKEN_FILE", "--state-dir"),
+    ] {
+        let help = run(&line.split(' ').collect::<Vec<_>>(), &[]).output;
+        assert!(help.contains(shown) && !help.contains(hidden), "{line}: {help}");
+    }
+}

@@ -1,0 +1,46 @@
+//! Which settings the help of each command shows. The commands accept the other settings too.
+
+use clap::Command;
+use std::ffi::OsString;
+
+/// The program as its help presents it for the command in `arguments`. Each setting before that
+/// command must be one argument, with its value.
+pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
+    let words = arguments.iter().skip(1).filter_map(|argument| argument.to_str());
+    let words: Vec<_> = words.filter(|word| !word.contains('=') && *word != "help").collect();
+    let shown: &[&str] = match words[..] {
+        ["locks" | "release" | "status", ..] => {
+            &["env-file", "listen", "admin-socket", "operator-token-file"]
+        }
+        ["drain" | "step-down", ..] => &["env-file", "listen", "admin-socket"],
+        ["check", ..] => &["env-file"],
+        ["cluster", "begin-again", ..] => {
+            &["env-file", "cluster-id", "cluster-slots", "slot", "state-dir"]
+        }
+        ["cluster", "show", ..] => &["env-file", "cluster-id", "cluster-slots", "slot"],
+        ["certificates" | "cluster" | "dev", ..] => &[],
+        _ => return program,
+    };
+    program.mut_args(|setting| {
+        let Some(&long) = shown.iter().find(|long| setting.get_long() == Some(**long)) else {
+            return setting.hide(true);
+        };
+        let setting = setting.global(true).help_heading("Settings");
+        match meaning_for_commands(long) {
+            Some(text) => setting.help(text),
+            None => setting,
+        }
+    })
+}
+
+/// These settings mean one thing to a server, and another to a command that asks the server.
+fn meaning_for_commands(long: &str) -> Option<&'static str> {
+    match long {
+        "listen" => {
+            Some("Address on which the server listens. It selects a server on this machine")
+        }
+        "admin-socket" => Some("The server's admin socket, if the server has this setting"),
+        "operator-token-file" => Some("File whose first token is your operator's token, for --url"),
+        _ => None,
+    }
+}
