@@ -11,7 +11,8 @@ use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
 use crate::terms::{Terms, unix_end};
-use std::path::Path;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use ticketing_client::{Broker, Error, ErrorCode, ReleaseOutcome, TicketSet};
 use tokio::sync::Notify;
@@ -45,8 +46,8 @@ pub(crate) async fn run(
     let children = signals::listen_to_children()?;
     let progress = Progress::default();
     let builder = lock.settings.builder(messages)?.listener(progress.listener());
-    let program = Path::new(&lock.command[0]);
-    let broker = builder.client_name_flag(lock.client_name.as_deref(), pid, program).build();
+    let program = shown_program(&lock.command[0]);
+    let broker = builder.client_name_flag(lock.client_name.as_deref(), pid, &program).build();
     let broker = broker.map_err(|error| lock.settings.explain(error))?;
     let mut held = Held::default();
     let started = tokio::select! {
@@ -80,6 +81,16 @@ pub(crate) async fn run(
     broker.close().await;
     drop(held);
     Ok(end.code)
+}
+
+/// What the client's name may show of the command's first word. By mistake, that word can be a
+/// whole line in quotes or an assignment, and both may contain secrets.
+fn shown_program(word: &OsStr) -> PathBuf {
+    if Path::new(word).is_file() {
+        return word.into();
+    }
+    let text = word.to_string_lossy();
+    text.split_whitespace().next().filter(|first| !first.contains('=')).unwrap_or_default().into()
 }
 
 impl Held {

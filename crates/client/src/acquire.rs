@@ -48,7 +48,7 @@ struct Waiter<'a> {
     shared: &'a Arc<Shared>,
     call: Arc<Call>,
     begun_at: Instant,
-    /// Why there is no ticket.
+    /// Why there is no ticket. `None` once the listener has been told of a grant.
     error: Option<Error>,
     /// A grant that the caller does not have yet, and when it came.
     grant: Option<(Token, Instant)>,
@@ -78,10 +78,12 @@ impl Waiter<'_> {
                 Lease::Long(Box::pin(renewals.begin(length, hold_max)).await?)
             }
         };
-        let remaining = lease.remaining();
-        if remaining < terms.budget || remaining.is_zero() {
-            lease.stop();
-            return Err(Error::InsufficientLease);
+        check_time_left(&lease, terms.budget)?;
+        if self.shared.listener.is_set() {
+            tell(self.shared, &keys, self.begun_at, None);
+            self.error = None;
+            // The listener is the program's code, and may have taken any time.
+            check_time_left(&lease, terms.budget)?;
         }
         self.grant = None;
         Ok(Grant { keys, token, granted_at, lease })
@@ -103,8 +105,20 @@ impl Drop for Waiter<'_> {
                 self.shared.withdraw(&self.call, &withdrawal);
             }
         }
-        tell(self.shared, &self.call.keys, self.begun_at, self.error.as_ref());
+        if let Some(error) = &self.error {
+            tell(self.shared, &self.call.keys, self.begun_at, Some(error));
+        }
     }
+}
+
+/// Gives a lease up that is too short for the work.
+fn check_time_left(lease: &Lease, budget: Duration) -> Result<(), Error> {
+    let remaining = lease.remaining();
+    if remaining < budget || remaining.is_zero() {
+        lease.stop();
+        return Err(Error::InsufficientLease);
+    }
+    Ok(())
 }
 
 /// Tells the listener how a call has ended.
@@ -159,7 +173,9 @@ pub(crate) async fn acquire(
             break Err(wait_ended(shared, &waiter.call, last_answer));
         }
     };
-    waiter.error = result.as_ref().err().cloned();
+    if waiter.error.is_some() {
+        waiter.error = result.as_ref().err().cloned();
+    }
     result
 }
 

@@ -31,7 +31,8 @@ pub enum Event<'a> {
         /// Time since the call began.
         waited: Duration,
     },
-    /// An acquire returned a ticket.
+    /// An acquire is about to return a ticket. If the listener takes so long that too little of the
+    /// lease is left, the call fails after all, and only [`Event::Released`] follows.
     Acquired {
         /// The keys of the call.
         keys: Vec<&'a str>,
@@ -70,6 +71,10 @@ pub(crate) struct Listener(Option<Arc<Function>>);
 impl Listener {
     pub(crate) fn new(function: impl Fn(&Event<'_>) + Send + Sync + 'static) -> Self {
         Self(Some(Arc::new(function)))
+    }
+
+    pub(crate) const fn is_set(&self) -> bool {
+        self.0.is_some()
     }
 
     /// Creates an event if there is a listener. Must not be called with a lock held.

@@ -18,6 +18,24 @@ async fn the_default_names_the_command_and_a_process_whose_term_frees_the_key() 
 }
 
 #[tokio::test]
+async fn the_default_has_no_arguments_and_no_assignments() {
+    let home = tempfile::Builder::new().prefix("my jobs=").tempdir().expect("a directory");
+    let job = home.path().join("nightly job");
+    std::os::unix::fs::symlink("/bin/sh", &job).expect("a link");
+    for (words, expected) in [
+        (&["dump -pSECRET shop"][..], "dump"),
+        (&[" /opt/dump\t-pVERY/SECRET"], "dump"),
+        (&["PASSWORD=VERY/SECRET", "dump"], "-"),
+        (&["PASSWORD='VERY SECRET' dump"], "-"),
+        (&[job.to_str().expect("text")], "nightly job"),
+    ] {
+        let server = Server::start(|_| Act::Grant(1)).await;
+        output(ticketing(server.address, &[&["lock", "k", "--"], words].concat())).await;
+        assert_eq!(server.client_name().expect("a name").splitn(3, '/').last(), Some(expected));
+    }
+}
+
+#[tokio::test]
 async fn the_flag_overrides_the_variable() {
     for (flags, variable, expected) in [
         (&[][..], " 'billing' ", Some("billing")),

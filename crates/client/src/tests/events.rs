@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::Event;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
+use std::task::{Context, Waker};
 
 /// Returns a broker whose listener writes down all events.
 fn listened() -> (Broker, Network, Arc<Mutex<Vec<String>>>) {
@@ -60,6 +62,29 @@ async fn a_listener_gets_each_event() {
     drop(other);
     settle().await;
     assert!(seen()[0].starts_with("lost localhost:1: the server closed the connection"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_grant_is_released_if_the_listener_has_used_up_its_time() {
+    for (lease, budget) in [(1, 0), (30, 29)] {
+        let (failed, failures) = std::sync::mpsc::channel();
+        let builder = Broker::builder().address("localhost:1").listener(move |event| {
+            let _ = failed.send(matches!(event, Event::AcquireFailed { .. }));
+            if matches!(event, Event::Acquired { .. }) {
+                // The first poll moves the clock.
+                let passing = pin!(tokio::time::advance(seconds(2)));
+                let _ = passing.poll(&mut Context::from_waker(Waker::noop()));
+            }
+        });
+        let (broker, mut network) = network(builder, BUFFER_SIZE_BYTES);
+        let mut peer = network.accept().await;
+        let call = acquiring(&broker, "k", options(5, lease).budget(seconds(budget)));
+        let request = peer.request().await;
+        peer.reply(request.granted(8)).await;
+        assert_eq!(call.await.expect("no panic").err(), Some(Error::InsufficientLease));
+        assert_eq!(peer.request().await.token, Some(8));
+        assert!(!failures.try_iter().any(|is_failure| is_failure), "the call has had its event");
+    }
 }
 
 #[tokio::test(start_paused = true)]

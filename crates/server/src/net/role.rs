@@ -304,7 +304,7 @@ fn cluster_node(
     let peers = Peers::new(Arc::clone(&shared), config.clone(), bootstrap.incarnation, credentials)
         .map_err(StartError::Thread)?;
     let tokens = files.client_tokens().expect("those of clients are read first");
-    let compared = OwnSettings::new(settings, tokens);
+    let compared = OwnSettings::new(settings, tokens, files.operator_tokens());
     Ok((shared, ClusterNode { config, listener, peers, compared, disk }))
 }
 

@@ -61,8 +61,8 @@ impl ForeignLocks {
     /// What a single server has to wait for, and the newest token of those clusters.
     ///
     /// It has no identity, so files of its own may be older than the clusters'. The tokens tell,
-    /// because every run begins above the clock. The server's tokens have to go on above the
-    /// returned one, so that it waits only once.
+    /// because its runs begin above the clock, and a node records [`token_after_single`]. The
+    /// server's tokens have to go on above the returned one, so that it waits only once.
     pub(crate) fn of_single(path: &Path) -> Option<(Self, u64)> {
         let own = single::recorded_token(path);
         let token_of = |names: &Names| {
@@ -101,6 +101,14 @@ impl ForeignLocks {
         };
         Some(Self { file: path.join(single::FILE_NAME), time_left })
     }
+}
+
+/// The token by which a node shows that it has used the directory after the last single server.
+///
+/// Its cluster's tokens cannot show that. They count up from the time of the last election, so
+/// they can be below those of a single server that ran on a machine before the node moved there.
+pub(crate) fn token_after_single(path: &Path) -> u64 {
+    single::recorded_token(path).map_or(0, |token| token.saturating_add(1))
 }
 
 /// The clusters that have a marker in the directory.

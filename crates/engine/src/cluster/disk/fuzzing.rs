@@ -30,6 +30,7 @@ pub(super) const SETTINGS: OpenSettings<'static> = OpenSettings {
     seed: 1,
     log_id: [9; 32],
     sizes: Sizes { log_bytes: 32 * 1024, piece_bytes: 1024 },
+    token_floor_min: 0,
     memory_left: &|| 1 << 26,
 };
 

@@ -20,7 +20,8 @@ pub(super) type LogId = [u8; blake3::KEY_LEN];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Marker {
     pub(super) slot: u8,
-    /// The highest token that the slot knew when this was written. 0 if it knew none.
+    /// The highest token that the slot knew when this was written, also from a single server's
+    /// files in its directory. 0 if it knew none.
     pub(super) token_floor: u64,
     pub(super) standing: Standing,
     /// By side, for a member: no log file is shorter. A file grows before this does, and is cut

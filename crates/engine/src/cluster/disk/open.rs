@@ -29,6 +29,9 @@ pub struct OpenSettings<'a> {
     /// Secret random bytes, for the id of a new log.
     pub log_id: [u8; 32],
     pub sizes: Sizes,
+    /// A member's marker records at least this token, to show that it is newer than other files in
+    /// the directory. The tokens that the cluster grants do not depend on it.
+    pub token_floor_min: u64,
     /// How much more memory the locks may take.
     pub memory_left: &'a dyn Fn() -> usize,
 }
@@ -144,6 +147,7 @@ pub fn open<F: Files>(
     now: Instant,
 ) -> Result<(Store<F>, Restart), OpenError> {
     let mut store = Store::new(files, settings.slot, settings.sizes, settings.log_id);
+    store.token_floor_min = settings.token_floor_min;
     let content = Content::read(&mut store.files, (settings.memory_left)())?;
     let without_log = |finding, past, token_floor| Restart {
         finding,
@@ -232,7 +236,7 @@ fn resume(
     now: Instant,
 ) -> Result<Restart, Failure> {
     let OpenSettings { slot, version, sizes, memory_left, .. } = *settings;
-    let space = LogSpace::new(marker);
+    let space = LogSpace::new(store.raised(marker));
     let mut replica = Replica::new(settings.hash_seed, settings.table);
     let recovery = Recovery { replica: &mut replica, version, memory_left };
     let Recovered { log, record, last, first_sequence, snapshot_size_bytes } =

@@ -64,6 +64,8 @@ pub struct Store<F> {
     next_log_id: LogId,
     snapshot_size_bytes: u64,
     has_failed: bool,
+    /// The lowest token floor that the marker of a present or former member gets.
+    pub(super) token_floor_min: u64,
 }
 
 impl<F: Files> Store<F> {
@@ -78,6 +80,7 @@ impl<F: Files> Store<F> {
             next_log_id: log_id,
             snapshot_size_bytes: 0,
             has_failed: false,
+            token_floor_min: 0,
         }
     }
 
@@ -130,7 +133,7 @@ impl<F: Files> Store<F> {
             }
         }
         let fits = match step {
-            Step::Marker(marker) => self.write_marker(*marker, None).map(|()| true)?,
+            Step::Marker(marker) => self.write_marker(self.raised(*marker), None).map(|()| true)?,
             Step::Piece { offset, bytes } => self.write_piece(*offset, bytes).map(|()| true)?,
             Step::Record { record, .. } => self.append(record)?,
             Step::Switch { record, snapshot, data, member } => match self.log.take() {
@@ -182,6 +185,15 @@ impl<F: Files> Store<F> {
         }
         self.files = files;
         Ok(())
+    }
+
+    /// The marker with at least the lowest floor. Permits and promises keep their own floor,
+    /// because the next epoch begins there.
+    pub(super) fn raised(&self, mut marker: Marker) -> Marker {
+        if matches!(marker.standing, Standing::Member(..) | Standing::Retired) {
+            marker.token_floor = marker.token_floor.max(self.token_floor_min);
+        }
+        marker
     }
 
     /// Writes the marker, and continues the log that it names.
@@ -238,7 +250,7 @@ impl<F: Files> Store<F> {
         }
         let token_floor = member.beginning.token_floor.max(record.token_last);
         let standing = Standing::Member(member, self.next_log_id);
-        let space = LogSpace::new(Marker::new(self.slot, token_floor, standing));
+        let space = LogSpace::new(self.raised(Marker::new(self.slot, token_floor, standing)));
         let mut log = Writer::new(self.next_log_id, space);
         log.space.grow(&mut self.files, Side::Second, self.sizes.log_space_bytes(0))?;
         if !self.switch(&mut log, record, snapshot, data)? {

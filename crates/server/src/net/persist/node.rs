@@ -6,7 +6,7 @@ use crate::limits::{HAND_OVER_PAUSE, SAVE_TIME_MAX};
 use crate::net::shared::Shared;
 use crate::os::memory;
 use crate::storage::directory::StateError;
-use crate::storage::foreign::ForeignLocks;
+use crate::storage::foreign::{ForeignLocks, token_after_single};
 use crate::storage::node_files::{Names, NodeFiles};
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +34,9 @@ pub(crate) fn restart(
     let names = Names::new(path, &config.fingerprint());
     let files = NodeFiles::open(names.clone())?;
     let foreign = ForeignLocks::of_node(path, config)?;
-    let opened = disk::open(files, &open_settings(&settings, log_id), now);
+    let token_floor_min = token_after_single(path);
+    let opening = OpenSettings { token_floor_min, ..open_settings(&settings, log_id) };
+    let opened = disk::open(files, &opening, now);
     let (store, mut restart) = opened.map_err(|error| names.explain(error))?;
     if let Some(foreign) = foreign {
         warn!("{foreign}");
@@ -56,6 +58,7 @@ pub(super) fn open_settings(node: &NodeSettings, log_id: [u8; 32]) -> OpenSettin
         seed: node.seed,
         log_id,
         sizes: Sizes::USUAL,
+        token_floor_min: 0,
         memory_left: &memory::left_for_saved_locks_bytes,
     }
 }

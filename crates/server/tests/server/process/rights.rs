@@ -182,6 +182,8 @@ fn a_deleted_application_is_locked_out_when_the_one_above_gets_its_prefix() {
     rig.replace("rights", &[OF_SHOP, "prefix bank/\n"].concat());
     eventually("the token is revoked", || rig.verdict(Some(BANK)) == Some(VERDICT_REFUSED));
     rig.client(SHOP).take(1, "bank/a", 60);
+    rig.wait_for_log("line 1: shop has gained the prefix");
+    rig.wait_for_status("from the deleted application bank");
     assert!(!rig.admin(&["status"]).contains("fault"));
 }
 

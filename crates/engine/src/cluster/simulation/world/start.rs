@@ -93,6 +93,7 @@ impl Simulation {
             seed: node.seed,
             log_id: blake3::hash(&incarnation.to_be_bytes()).into(),
             sizes: disk.sizes,
+            token_floor_min: 0,
             memory_left: &|| usize::MAX,
         };
         disk.files.faults().fuse = fuse;

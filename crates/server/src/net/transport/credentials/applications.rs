@@ -4,7 +4,7 @@ use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
 use super::{Facts, Made, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList};
+use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList, excerpt};
 use ticketing_engine::requests::logins::{Login, TokenId};
 use ticketing_engine::requests::rights::Rights;
 
@@ -17,6 +17,57 @@ pub(crate) struct Applications {
     /// In the order of the file.
     all: Vec<Arc<Rights>>,
     tokens: Vec<Listed>,
+    /// Kept through reloads, because the regular check may apply an edit just before the operator
+    /// sends SIGHUP and looks at the status.
+    leftovers: Vec<Leftover>,
+}
+
+/// A prefix that an application gained in the edit that deleted the application below it.
+#[derive(Clone, Debug, PartialEq)]
+struct Leftover {
+    heir: String,
+    gone: String,
+    prefix: String,
+}
+
+impl Leftover {
+    /// The heir's line and the warning. `None` if the heir no longer has the prefix.
+    fn oddity(&self, file: &RightsFile) -> Option<(usize, String)> {
+        let Self { heir, gone, prefix } = self;
+        let section =
+            file.sections.iter().find(|it| it.name == *heir && it.prefixes.contains(prefix))?;
+        let keys = match prefix.is_empty() {
+            true => "`all-keys`".into(),
+            false => format!("the prefix {}", excerpt(prefix)),
+        };
+        let text = format!(
+            "{heir} has gained {keys} from the deleted application {gone}; delete that line if it \
+             was left by mistake, and otherwise this warning ends with the next restart"
+        );
+        Some((section.line, text))
+    }
+}
+
+/// An application that gets the remaining lines of those that an edit has deleted below it.
+struct Heir<'a> {
+    section: &'a Section,
+    /// Its rights before the edit.
+    earlier: &'a Rights,
+    gone: Vec<&'a Rights>,
+}
+
+impl Heir<'_> {
+    fn leftovers(&self) -> impl Iterator<Item = Leftover> {
+        let owners = self.gone.iter().flat_map(|gone| gone.prefixes().map(|it| (it, gone.name())));
+        let owners: BTreeMap<_, _> = owners.collect();
+        let gained = self.section.prefixes.iter().filter(|it| !self.earlier.allows(it.as_bytes()));
+        gained.filter_map(move |prefix| {
+            let gone =
+                (0..=prefix.len()).find_map(|size| owners.get(&prefix.as_bytes()[..size]))?;
+            let (heir, gone) = (self.section.name.clone(), (*gone).to_owned());
+            Some(Leftover { heir, gone, prefix: prefix.clone() })
+        })
+    }
 }
 
 /// A token of an application.
@@ -71,12 +122,18 @@ impl Applications {
             }
             value.all.push(rights);
         }
-        if let Some((line, fault)) = value.takeover(file, before) {
+        let heirs = before.heirs(file);
+        let kept = before.leftovers.iter().filter(|it| it.oddity(file).is_some()).cloned();
+        let new =
+            heirs.iter().flat_map(Heir::leftovers).filter(|it| !before.leftovers.contains(it));
+        value.leftovers = new.chain(kept).take(WARNING_COUNT_MAX).collect();
+        if let Some((line, fault)) = heirs.iter().find_map(|heir| value.takeover(heir, before)) {
             let refusal = Some(file.message(line, &fault));
             return Ok(Made { refusal, ..before.without_deleted_tokens(&value).made() });
         }
-        let oddities = oddities.iter().take(WARNING_COUNT_MAX);
-        let warnings = oddities.map(|(line, text)| file.message(*line, text)).collect();
+        let leftovers = value.leftovers.iter().filter_map(|leftover| leftover.oddity(file));
+        let oddities = leftovers.chain(oddities).take(WARNING_COUNT_MAX);
+        let warnings = oddities.map(|(line, text)| file.message(line, &text)).collect();
         Ok(Made { warnings, ..value.made() })
     }
 
@@ -108,22 +165,30 @@ impl Applications {
         check_token_count(self.tokens.len())
     }
 
+    /// The applications of the edited file below which others have been deleted.
+    fn heirs<'a>(&'a self, edited: &'a RightsFile) -> Vec<Heir<'a>> {
+        let sections: BTreeMap<_, _> = edited.sections.iter().map(|it| (&*it.name, it)).collect();
+        let mut heirs = Vec::new();
+        for former in &self.all {
+            if let Some(section) = sections.get(former.name()) {
+                heirs.push(Heir { section, earlier: former, gone: Vec::new() });
+            } else if let Some(heir) = heirs.last_mut() {
+                heir.gone.push(former);
+            }
+        }
+        heirs.retain(|heir| !heir.gone.is_empty());
+        heirs
+    }
+
     /// If only the line `application` is deleted, the lines after it join the application before,
     /// and each of the two gets the keys of the other. Returns that one's line and the fault.
     ///
     /// The tokens show whether this has happened: if they are gone too, the application was deleted
     /// on purpose. Only for an application without tokens, its prefixes have to show it.
-    fn takeover(&self, file: &RightsFile, before: &Self) -> Option<(usize, String)> {
-        let indexes: BTreeMap<_, _> = self.all.iter().map(|it| it.name()).zip(0..).collect();
-        let mut previous = None;
-        for former in &before.all {
-            if let Some(&at) = indexes.get(former.name()) {
-                let section: &Section = &file.sections[at];
-                let prefixes: BTreeSet<_> = section.prefixes.iter().map(String::as_bytes).collect();
-                previous = Some((section, prefixes, former));
-                continue;
-            }
-            let Some((heir, prefixes, earlier)) = &previous else { continue };
+    fn takeover(&self, heir: &Heir<'_>, before: &Self) -> Option<(usize, String)> {
+        let Heir { section: heir, earlier, gone } = heir;
+        let prefixes: BTreeSet<_> = heir.prefixes.iter().map(String::as_bytes).collect();
+        for former in gone {
             let gone = former.name();
             let is_taken_over = if before.has_token(gone) {
                 let tokens = before.tokens.iter().filter(|token| token.rights.name() == gone);
@@ -158,6 +223,11 @@ impl Applications {
         let names: BTreeSet<_> = refused.all.iter().map(|rights| rights.name()).collect();
         let is_left = |name| names.contains(name) || rest.has_token(name) || !self.has_token(name);
         rest.all = self.all.iter().filter(|rights| is_left(rights.name())).cloned().collect();
+        // The corrected file can no longer be compared with those applications.
+        let is_forgotten = |it: &&Leftover| rest.all.iter().all(|left| left.name() != it.gone);
+        let leftovers =
+            refused.leftovers.iter().filter(|it| is_forgotten(it) || self.leftovers.contains(it));
+        rest.leftovers = leftovers.cloned().collect();
         rest
     }
 

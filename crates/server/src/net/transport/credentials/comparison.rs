@@ -6,14 +6,16 @@
 
 use super::applications::Applications;
 use super::client_tokens::ClientTokens;
+use super::operator_tokens::OperatorTokens;
 use crate::config::Settings;
 use std::fmt;
 use std::sync::Arc;
 use ticketing_auth::{PeerSide, PeerTokens};
 use ticketing_engine::cluster::health::settings::ComparedSettings;
 
-/// The settings in the order of their numbers. Further ones go to the end.
-pub(crate) const COMPARED: [&str; 11] = [
+/// The settings in the order of their numbers. Further ones go to the end, because nodes of
+/// different releases compare by position.
+pub(crate) const COMPARED: [&str; 12] = [
     "peer_token",
     "client_tokens",
     "rights",
@@ -25,35 +27,29 @@ pub(crate) const COMPARED: [&str; 11] = [
     "max_waiters_per_key",
     "max_in_flight",
     "removed_token_grace",
+    "operator_tokens",
 ];
-/// So many of them are hashes. They can be compared only if the first, that of the key, is equal.
-const KEYED_COUNT: usize = 3;
+/// These are hashes. They can be compared only if the first number, that of their key, is equal.
+const KEYED: [&str; 3] = ["client_tokens", "rights", "operator_tokens"];
 /// No handshake between nodes begins like this, so no hash is a proof.
 const CONTEXT: &[u8] = b"settings to compare";
 
 /// Computes the numbers of this node.
 pub(crate) struct OwnSettings {
     tokens: ClientTokens,
-    /// Those that cannot change while the process runs.
-    fixed: [u32; COMPARED.len() - KEYED_COUNT],
+    operators: Option<OperatorTokens>,
+    settings: Box<Settings>,
     /// A large rights file is hashed only when it has changed.
     rights: Option<(Arc<Applications>, blake3::Hash)>,
 }
 
 impl OwnSettings {
-    pub(crate) fn new(settings: &Settings, tokens: ClientTokens) -> Self {
-        let grace = settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok());
-        let fixed = [
-            settings.tls_cert.is_some().into(),
-            settings.long_holds.into(),
-            settings.state_dir.is_some().into(),
-            settings.max_connections,
-            settings.max_keys,
-            settings.max_waiters_per_key,
-            settings.max_in_flight,
-            grace.unwrap_or(u32::MAX),
-        ];
-        Self { tokens, fixed, rights: None }
+    pub(crate) fn new(
+        settings: &Settings,
+        tokens: ClientTokens,
+        operators: Option<OperatorTokens>,
+    ) -> Self {
+        Self { tokens, operators, settings: Box::new(settings.clone()), rights: None }
     }
 
     pub(crate) fn numbers(&mut self, peer_tokens: &PeerTokens) -> Vec<u32> {
@@ -63,11 +59,29 @@ impl OwnSettings {
         self.rights = Some((applications, rights));
         let forms = self.tokens.of_settings().into_iter().flat_map(|token| token.forms);
         let tokens = hash_set(forms.map(blake3::Hash::from_bytes));
-        let keyed = [&[][..], tokens.as_bytes(), rights.as_bytes()].map(|content| {
+        let forms = self.operators.iter().flat_map(OperatorTokens::ids);
+        let operators = hash_set(forms.map(blake3::Hash::from_bytes));
+        let keyed = |content: &[u8]| {
             let hash = peer_tokens.prove(0, PeerSide::Dialer, &[CONTEXT, content].concat());
             u32::from_be_bytes(*hash.first_chunk().expect("4 of 32 bytes"))
-        });
-        [&keyed[..], &self.fixed].concat()
+        };
+        let settings = &self.settings;
+        let grace = settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok());
+        let numbers: [u32; COMPARED.len()] = [
+            keyed(&[]),
+            keyed(tokens.as_bytes()),
+            keyed(rights.as_bytes()),
+            settings.tls_cert.is_some().into(),
+            settings.long_holds.into(),
+            settings.state_dir.is_some().into(),
+            settings.max_connections,
+            settings.max_keys,
+            settings.max_waiters_per_key,
+            settings.max_in_flight,
+            grace.unwrap_or(u32::MAX),
+            keyed(operators.as_bytes()),
+        ];
+        numbers.into()
     }
 }
 
@@ -99,11 +113,9 @@ impl Differences {
     pub(crate) fn of(ComparedSettings { own, others }: &ComparedSettings) -> Self {
         let slots = (0..).zip(others).map(|(slot, other)| {
             let has_same_key = own.first() == other.first();
-            let is_comparable = |at: usize| has_same_key || at == 0 || at >= KEYED_COUNT;
-            let pairs = own.iter().zip(other).zip(COMPARED).enumerate();
-            let unequal =
-                pairs.filter(|(at, ((own, other), _))| own != other && is_comparable(*at));
-            (slot, unequal.map(|(_, (_, name))| name).collect::<Vec<_>>())
+            let pairs = own.iter().zip(other).zip(COMPARED);
+            let unequal = pairs.filter_map(|((own, other), name)| (own != other).then_some(name));
+            (slot, unequal.filter(|name| has_same_key || !KEYED.contains(name)).collect::<Vec<_>>())
         });
         Self(slots.filter(|(_, names)| !names.is_empty()).collect())
     }
@@ -120,5 +132,66 @@ impl fmt::Display for Differences {
         self.0.iter().try_for_each(|(slot, names)| {
             writeln!(f, "differs slot={slot} settings={}", names.join(","))
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::CommandFactory;
+
+    /// The settings that are compared under another name than their own.
+    const COMPARED_AS: &[(&str, &[&str])] = &[
+        ("client_tokens", &["token", "token_file"]),
+        ("durable", &["state_dir"]),
+        ("operator_tokens", &["operator_token_file"]),
+        ("peer_token", &["peer_token_file"]),
+        ("rights", &["rights_file"]),
+        ("tls", &["tls_cert", "tls_key"]),
+    ];
+    /// Why the other settings are not compared.
+    const EXCUSED: &[(&str, &[&str])] = &[
+        (
+            "each node has its own",
+            &["admin_socket", "http_listen", "listen", "peer_listen", "slot"],
+        ),
+        ("they suit the machine", &["log", "memory_limit", "threads"]),
+        ("nodes may reach each other by different addresses", &["cluster_slots"]),
+        (
+            "nodes that do not fit get no link",
+            &["cluster_id", "peer_tls_ca", "peer_tls_cert", "peer_tls_key"],
+        ),
+    ];
+
+    #[test]
+    fn every_setting_is_compared_or_excused() {
+        assert!(COMPARED_AS.iter().all(|(name, _)| COMPARED.contains(name)));
+        for setting in Settings::command().get_arguments().map(|it| it.get_id().as_str()) {
+            let is_listed =
+                COMPARED_AS.iter().chain(EXCUSED).any(|(_, all)| all.contains(&setting));
+            assert!(
+                is_listed || COMPARED.contains(&setting),
+                "append {setting} to COMPARED, or give its reason in EXCUSED"
+            );
+        }
+    }
+
+    /// The status beside a node that reports so many numbers, of which these are different.
+    fn status(count: usize, different: &[usize]) -> String {
+        let other = (0..count).map(|at| different.contains(&at).into()).collect();
+        Differences::of(&ComparedSettings { own: vec![0; COMPARED.len()], others: vec![other] })
+            .to_string()
+    }
+
+    #[test]
+    fn a_node_of_0_1_2_is_compared_in_the_numbers_that_it_has() {
+        assert_eq!(status(11, &[]), "");
+        assert_eq!(status(11, &[3, 10]), "differs slot=0 settings=tls,removed_token_grace\n");
+    }
+
+    #[test]
+    fn hashes_are_compared_only_while_the_peer_tokens_agree() {
+        assert_eq!(status(12, &[11]), "differs slot=0 settings=operator_tokens\n");
+        assert_eq!(status(12, &[0, 1, 2, 3, 11]), "differs slot=0 settings=peer_token,tls\n");
     }
 }

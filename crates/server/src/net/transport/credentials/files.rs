@@ -96,6 +96,10 @@ impl Files {
         self.overlap.as_ref().map(|overlap| overlap.tokens().clone())
     }
 
+    pub(crate) fn operator_tokens(&self) -> Option<OperatorTokens> {
+        self.overlap.as_ref()?.operators().cloned()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.watched.is_empty()
     }

@@ -4,6 +4,7 @@ use super::Current;
 use super::client_tokens::ClientTokens;
 use std::sync::Arc;
 use ticketing_auth::{PROOF_SIZE_BYTES, TokenSet};
+use ticketing_engine::requests::logins::TokenId;
 
 /// The tokens of `TICKETING_OPERATOR_TOKEN_FILE`. One that clients have too does not count. Either
 /// file may change at any time, so they are compared at each use.
@@ -24,6 +25,11 @@ impl OperatorTokens {
         let proved = listed.find(message, proof)?.id();
         let line = listed.lines()[listed.ids().iter().position(|forms| forms.contains(&proved))?];
         (!self.lines_of_clients(&listed).contains(&line)).then_some(line)
+    }
+
+    /// Every form of every token in the file.
+    pub(super) fn ids(&self) -> Vec<TokenId> {
+        self.listed.get().ids().concat()
     }
 
     /// A message for each token that clients have too.

@@ -33,6 +33,10 @@ impl Overlap {
         &self.tokens
     }
 
+    pub(super) const fn operators(&self) -> Option<&OperatorTokens> {
+        self.operators.as_ref()
+    }
+
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }

@@ -29,11 +29,13 @@ impl<'a> SetUp<'a> {
     }
 
     fn start(&mut self) -> &mut Self {
-        for slot in 0..self.cluster.slot_count() {
-            let settings = self.settings(slot);
-            self.cluster.start(slot, &settings.each_ref().map(|(name, value)| (*name, &**value)));
-        }
+        (0..self.cluster.slot_count()).for_each(|slot| self.start_node(slot));
         self
+    }
+
+    fn start_node(&mut self, slot: usize) {
+        let settings = self.settings(slot);
+        self.cluster.start(slot, &settings.each_ref().map(|(name, value)| (*name, &**value)));
     }
 
     fn stop(&mut self) {
@@ -196,6 +198,30 @@ fn a_single_server_that_returns_waits_for_the_cluster_that_came_after_it() {
         cluster.start().take("k", 200);
         cluster.stop();
         single.expect_wait();
+    }
+}
+
+#[test]
+fn a_single_server_waits_once_for_an_older_cluster_whose_node_came_after_it() {
+    for (is_moved, is_durable) in [(true, true), (false, false)] {
+        let home = home();
+        let mut cluster = SetUp::new(&home, 3, true);
+        cluster.start();
+        (0..3).for_each(|slot| drop(cluster.cluster.ready(slot)));
+        cluster.cluster.take(0).and_then(|process| process.stop(PATIENCE)).expect("it exits");
+        if is_moved {
+            std::fs::remove_dir_all(home.path().join("0")).expect("ours");
+        }
+        let mut single = SetUp::new(&home, 1, is_durable);
+        single.start().cluster.ready(0);
+        single.stop();
+        cluster.start_node(0);
+        cluster.take("k", 200);
+        // A stop could change the leader, which raises the tokens to the clock.
+        cluster.kill();
+        single.expect_wait();
+        single.stop();
+        assert!(!single.run(&["check"], &[]).errors.contains(WARNING));
     }
 }
 

@@ -67,3 +67,18 @@ fn commands_follow_the_leader_which_learns_a_name_from_a_renewal() {
     assert!(ask(&["locks"]).errors.contains(&format!("warning: {}: ", hosts[new])));
     assert_eq!(holder("long"), ["-", &first], "the last node still has the locks");
 }
+
+#[test]
+fn a_node_differs_while_it_accepts_a_token_that_the_others_have_deleted() {
+    let both = format!("{OPERATOR}\nsecret-of-a-former-operator\n");
+    let (mut cluster, files) = (Cluster::new(), [OPERATOR, OPERATOR, &both].map(file));
+    for (slot, tokens) in files.iter().enumerate() {
+        cluster.start(slot, &[("TICKETING_OPERATOR_TOKEN_FILE", path(tokens))]);
+    }
+    let shows = |line| cluster.status(0).expect("it answers").value("differs") == line;
+    eventually("the difference is shown", || shows(Some("slot=2 settings=operator_tokens")));
+    std::fs::write(&files[2], OPERATOR).expect("written");
+    cluster.nodes[2].as_ref().expect("it runs").signal("HUP").expect("it runs");
+    eventually("the nodes agree", || shows(None));
+    cluster.ready(2);
+}

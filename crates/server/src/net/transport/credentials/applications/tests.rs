@@ -80,7 +80,7 @@ fn a_mistake_is_named_with_its_line_and_no_token_is_shown() {
         ("token the", "token=the", "line 2: unknown line"),
         ("token the", "token = the", "line 2: `token` takes one value"),
         (SHOP, "${SECRET_OF_THE_SHOP}", "line 2: this is a variable or a file"),
-        (SHOP, env!("CARGO_MANIFEST_DIR"), "line 2: this is a variable or a file"),
+        (SHOP, "/dev/../dev/../dev/null", "line 2: this is a variable or a file"),
         (SHOP, "\"the-secret-of-the-shop\"", "line 2: the token has quotes"),
         (SHOP, "the-secret\u{200b}-of-the-shop", "line 2: the token has quotes or invisible"),
         (SHOP, "{{secret_of_the_shop}}", "line 2: this is a placeholder"),
@@ -202,6 +202,24 @@ fn an_application_that_is_deleted_whole_may_leave_its_keys_to_the_one_above() {
         let made = reload(format!("{shop}{given}").as_bytes(), "", &before).expect("valid");
         assert_eq!((made.refusal, rights(&made.value, "the-secret-of-the-bank")), (None, None));
         assert!(rights(&made.value, SHOP).expect("accepted").allows(b"bank/old/a"), "{given}");
+        let [warning] = &made.warnings[..] else { panic!("{given}: {:?}", made.warnings) };
+        for words in ["line 1: shop has gained", given.trim_start_matches("prefix "), "bank;"] {
+            assert!(warning.contains(words), "{warning}");
+        }
+        let again = |lines| reload(format!("{shop}{lines}").as_bytes(), "", &made.value);
+        assert_eq!(again(given).expect("valid").warnings, made.warnings);
+        assert!(again("").expect("valid").warnings.is_empty());
+    }
+}
+
+#[test]
+fn keys_that_were_shared_or_are_new_are_no_leftovers() {
+    let shop = format!("application shop\ntoken {SHOP}\nprefix shop/\n");
+    let bank = "application bank\ntoken the-secret-of-the-bank\nprefix bank/\nprefix shop/pay/";
+    let before = parse(format!("{shop}{bank}")).expect("valid").value;
+    for lines in ["", "prefix shop/pay/", "prefix new/", &format!("prefix bank/\n{bank}")] {
+        let made = reload(format!("{shop}{lines}").as_bytes(), "", &before).expect("valid");
+        assert_eq!((made.refusal, made.warnings), (None, Vec::new()), "{lines}");
     }
 }
 
@@ -222,7 +240,9 @@ fn a_refused_takeover_revokes_deleted_tokens_and_grants_nothing_new() {
         }
         assert_eq!(["news", "wiki"].map(|name| rights(&in_force, &secret(name))), [None, None]);
     }
-    assert_eq!(reload(edited.as_bytes(), "", &in_force).expect("valid").refusal, None);
+    let Made { refusal, warnings, .. } = reload(edited.as_bytes(), "", &in_force).expect("valid");
+    assert_eq!(refusal, None);
+    assert!(matches!(&warnings[..], [only] if only.contains("mail has gained")), "{warnings:?}");
 }
 
 #[test]
