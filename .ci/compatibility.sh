@@ -10,4 +10,6 @@ tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
 "$tools/ruff" format --no-cache --check conformance/compatibility
 MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null conformance/compatibility
 conformance/compatibility/api.sh
-CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . conformance/compatibility/examples/*.md
+# A page that has only functions is just compiled, as a documentation test.
+mapfile -t pages < <(grep --files-with-matches '^<!-- run' conformance/compatibility/examples/*.md)
+CONFORMANCE_SERVER="$PROGRAMS/ticketing-server" clients/scripts/run_examples.py . "${pages[@]}"

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 conformance/compatibility/test-guards.sh
-conformance/compatibility/released-api.sh c947ddb
+conformance/compatibility/released-api.sh 9bc5544
 
 libraries=(auth client server wire-codec)
 API_JSON=$(mktemp --directory)

@@ -13,7 +13,9 @@ pub(super) const SECOND: &str = "672a9c0";
 pub(super) const THIRD: &str = "8ddc834";
 /// Version 0.1.1. Its single server can be durable too.
 pub(super) const FOURTH: &str = "c947ddb";
-pub(super) const COMMITS: [&str; 4] = [FIRST, SECOND, THIRD, FOURTH];
+/// Version 0.1.2. Its nodes can drain, and compare their settings.
+pub(super) const FIFTH: &str = "9bc5544";
+pub(super) const COMMITS: [&str; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
 
 /// Whether a release has the cluster protocol and the log files of this version.
 pub(super) fn has_durable_log(commit: &str) -> bool {

@@ -3,7 +3,7 @@
 //! handbook says in "An interrupted upgrade".
 
 use crate::mixed::{Held, Mixed, SLOTS};
-use crate::released::{self, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
+use crate::released::{self, FIFTH, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
 use crate::{Plan, programs};
 use Fault::{Away, Crashed, Lost, Runs, Stopped};
 use std::collections::BTreeMap;
@@ -84,6 +84,10 @@ pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
 
 pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
     from_durable(FOURTH, server, plan)
+}
+
+pub(super) fn from_fifth(server: &Path, plan: Plan) -> Result<String, String> {
+    from_durable(FIFTH, server, plan)
 }
 
 /// Both versions read the logs of the other, also after a crash.

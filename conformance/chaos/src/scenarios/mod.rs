@@ -71,7 +71,8 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("upgrade-37c7201", upgrade::from_first),
     scenario("upgrade-672a9c0", upgrade::from_second).long(),
     scenario("upgrade-8ddc834", upgrade::from_third).long(),
-    scenario("upgrade-c947ddb", upgrade::from_fourth),
+    scenario("upgrade-c947ddb", upgrade::from_fourth).long(),
+    scenario("upgrade-9bc5544", upgrade::from_fifth),
     scenario("stop-two", stops::two_of_three),
     scenario("stop-all", stops::all),
     scenario("suspend-leader", leader::suspend_leader),
@@ -109,7 +110,8 @@ pub(crate) const STORAGE: &[Scenario] = &[
     scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
     scenario("single-switch-672a9c0", single_switches::to_second).needs(Need::Compiler).long(),
     scenario("single-switch-8ddc834", single_switches::to_third).needs(Need::Compiler).long(),
-    scenario("single-switch-c947ddb", single_switches::to_fourth).needs(Need::Compiler),
+    scenario("single-switch-c947ddb", single_switches::to_fourth).needs(Need::Compiler).long(),
+    scenario("single-switch-9bc5544", single_switches::to_fifth).needs(Need::Compiler),
 ];
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
@@ -126,6 +128,7 @@ pub(crate) const WAITING: &[Scenario] = &[
     scenario("interrupted-672a9c0", interrupted::from_second).long(),
     scenario("interrupted-8ddc834", interrupted::from_third).long(),
     scenario("interrupted-c947ddb", interrupted::from_fourth).long(),
+    scenario("interrupted-9bc5544", interrupted::from_fifth).long(),
     scenario("interrupted-undone", interrupted::undone).long(),
     scenario("interrupted-one-saved", interrupted::one_saved).long(),
     scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),

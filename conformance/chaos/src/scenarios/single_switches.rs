@@ -72,6 +72,10 @@ pub(super) fn to_fourth(server: &Path, plan: Plan) -> Result<String, String> {
     to_release(server, released::FOURTH, &[ON, OFF], plan)
 }
 
+pub(super) fn to_fifth(server: &Path, plan: Plan) -> Result<String, String> {
+    to_release(server, released::FIFTH, &[ON, OFF], plan)
+}
+
 fn to_release(server: &Path, commit: &str, modes: &[bool], plan: Plan) -> Result<String, String> {
     let program = &*released::server(commit, plan.is_release)?;
     let successors: Vec<_> =

@@ -7,7 +7,7 @@ use crate::client::{Answer, Connection, Request};
 use crate::clock::now;
 use crate::cluster::{Cluster, until_served};
 use crate::kept::{self, Kept, LEASE_SECONDS};
-use crate::released::{self, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
+use crate::released::{self, FIFTH, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
 use crate::workload::Workload;
 use crate::{Plan, stall};
 use std::collections::BTreeMap;
@@ -40,6 +40,10 @@ pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
 
 pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
     from(FOURTH, server, plan)
+}
+
+pub(super) fn from_fifth(server: &Path, plan: Plan) -> Result<String, String> {
+    from(FIFTH, server, plan)
 }
 
 fn from(release: &'static str, current: &Path, plan: Plan) -> Result<String, String> {

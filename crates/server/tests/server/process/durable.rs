@@ -2,7 +2,7 @@
 
 use super::crash::grant_when_active;
 use super::http::{live, metric};
-use super::old_directories::{COMMITS, Fixture};
+use super::old_directories::{COMMITS, DURABLE_COMMITS, Fixture};
 use super::rig::{Ended, Server, run};
 use crate::support::{Client, acquire, eventually, id, now, release, renewal};
 use std::collections::BTreeMap;
@@ -326,8 +326,8 @@ fn files_that_are_removed_are_written_again_each_time() {
     let mut token = take(&server, "k", 250);
     for name in ["", "state", "log-single.0", "lock"] {
         let path = home.state().join(name);
-        if name.is_empty() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
-            .expect("ours");
+        let remove = if name.is_empty() { fs::remove_dir_all } else { fs::remove_file };
+        server.while_stopped(|| remove(path)).expect("ours");
         home.wait_for_log("its files are written again");
         token = pass_on(&server, "k", token);
         server.kill();
@@ -433,8 +433,9 @@ fn the_directories_of_all_releases_open_whole() {
 
 #[test]
 fn the_locks_of_a_released_durable_server_go_on_after_its_crash_or_stop() {
-    for end in ["killed", "killed-after-restarts", "stopped"] {
-        let fixture = Fixture::read("c947ddb", &format!("single-durable-{end}"));
+    let ends = ["killed", "killed-after-restarts", "stopped"];
+    for (commit, end) in DURABLE_COMMITS.into_iter().flat_map(|it| ends.map(|end| (it, end))) {
+        let fixture = Fixture::read(commit, &format!("single-durable-{end}"));
         for crash_count in 0..2 {
             let home = Home::new();
             fixture.copy(0, &home.state());

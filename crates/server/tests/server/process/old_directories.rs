@@ -11,7 +11,9 @@ use tempfile::TempDir;
 use ticketing_lock_core::lease_time;
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
-pub(super) const COMMITS: [&str; 4] = ["37c7201", "672a9c0", "8ddc834", "c947ddb"];
+pub(super) const COMMITS: [&str; 5] = ["37c7201", "672a9c0", "8ddc834", "c947ddb", "9bc5544"];
+/// Those whose single server can be durable.
+pub(super) const DURABLE_COMMITS: [&str; 2] = ["c947ddb", "9bc5544"];
 
 /// The directories of one server or cluster, and what was granted before it ended.
 #[derive(Deserialize)]
@@ -142,7 +144,7 @@ impl Directory {
 #[test]
 fn the_locks_of_a_stopped_server_go_on_and_survive_the_next_stop() {
     let cases = COMMITS[1..].iter().map(|commit| (*commit, "single-stopped"));
-    let cases = cases.chain([("c947ddb", "single-durable-stopped")]);
+    let cases = cases.chain(DURABLE_COMMITS.map(|commit| (commit, "single-durable-stopped")));
     for ((commit, name), stop_count) in cases.flat_map(|case| [(case, 0), (case, 1)]) {
         let fixture = Fixture::read(commit, name);
         let directory = Directory::new(&fixture);

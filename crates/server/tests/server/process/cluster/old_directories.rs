@@ -52,7 +52,7 @@ fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
 
 #[test]
 fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
-    for commit in ["672a9c0", "8ddc834", "c947ddb"] {
+    for commit in ["672a9c0", "8ddc834", "c947ddb", "9bc5544"] {
         expect_locks(commit, "cluster-stopped");
         expect_locks(commit, "cluster-stopped-after-restarts");
     }
@@ -60,7 +60,7 @@ fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
 
 #[test]
 fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
-    for commit in ["8ddc834", "c947ddb"] {
+    for commit in ["8ddc834", "c947ddb", "9bc5544"] {
         expect_locks(commit, "cluster-killed");
         expect_locks(commit, "cluster-killed-with-snapshots");
     }
