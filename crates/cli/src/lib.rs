@@ -3,6 +3,7 @@
 //! It is a library so that manual pages and completions can be generated from [`definition`].
 //!
 //! ```
+//! # ticketing_test_models::reset_surroundings!();
 //! let words = ["ticketing", "lock", "--wait", "5s", "order-1234", "--", "./pay.sh"];
 //! let arguments = ticketing_cli::definition().try_get_matches_from(words)?;
 //! let (command, options) = arguments.subcommand().expect("a command");
@@ -136,4 +137,8 @@ fn run(
 #[doc = include_str!("../../../conformance/compatibility/examples/672a9c0.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/8ddc834.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/c947ddb.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/9bc5544.md")]
 struct ReleasedExamples;
+
+#[cfg(test)]
+ticketing_test_models::reset_surroundings!();

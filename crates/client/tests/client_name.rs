@@ -32,8 +32,12 @@ async fn name(constructor: &str, variables: &[(&str, &str)]) -> Result<Option<St
     let server = Server::start(|_| Act::Grant(1)).await;
     let mut command = Command::new(env::current_exe().expect("this test"));
     command.args(["--exact", "program", "--nocapture"]).env("CONSTRUCTOR", constructor);
-    command.env("TICKETING_ADDRESSES", server.address.to_string());
-    command.env_remove("TICKETING_URL").env_remove(VARIABLE).envs(variables.iter().copied());
+    // `reset_surroundings!` would also remove the variables that are set here.
+    for (name, _) in env::vars_os().filter(|(it, _)| it.to_string_lossy().starts_with("TICKETING_"))
+    {
+        command.env_remove(name);
+    }
+    command.env("TICKETING_ADDRESSES", server.address.to_string()).envs(variables.iter().copied());
     let output =
         spawn_blocking(move || command.output()).await.expect("no panic").expect("it runs");
     if !output.status.success() {

@@ -15,6 +15,8 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio_rustls::TlsAcceptor;
 
+ticketing_test_models::reset_surroundings!();
+
 /// Locks that a program with many tasks holds.
 const TASK_COUNT: usize = 100;
 

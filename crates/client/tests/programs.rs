@@ -9,6 +9,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc;
 
+ticketing_test_models::reset_surroundings!();
+
 /// Grants only the key `free`. Confirms releases and withdrawals.
 async fn serve(stream: TcpStream, requests: mpsc::UnboundedSender<Request>) {
     let mut peer = Peer::accept(stream).await;

@@ -13,6 +13,8 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::yield_now;
 use tokio::time::sleep;
 
+ticketing_test_models::reset_surroundings!();
+
 /// Time that the server takes for each step, as over a network.
 const DELAY: Duration = Duration::from_millis(20);
 const LEASE: Duration = Duration::from_secs(6);

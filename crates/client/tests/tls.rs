@@ -5,6 +5,8 @@ use std::time::Duration;
 use ticketing_client::{AcquireOptions, Broker, BrokerBuilder, Error, Tls};
 use ticketing_test_models::servers::{Act, Authority, Server};
 
+ticketing_test_models::reset_surroundings!();
+
 /// Much longer than a handshake takes, even on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
 

@@ -10,6 +10,7 @@
 //! use ticketing_server::config::Settings;
 //! use ticketing_server::net::{End, Server};
 //!
+//! # ticketing_test_models::reset_surroundings!();
 //! # #[tokio::main(flavor = "current_thread")]
 //! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! let settings = Settings::parse_from(["ticketing-server", "--listen", "127.0.0.1:0"]);
@@ -49,3 +50,6 @@ pub use program::{definition, main};
 pub use storage::directory::StateError;
 #[cfg(fuzzing)]
 pub use ticketing_engine::exercise_peer;
+
+#[cfg(test)]
+ticketing_test_models::reset_surroundings!();

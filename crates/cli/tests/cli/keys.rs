@@ -245,13 +245,14 @@ async fn the_crontab_of_the_handbook_runs_its_job_once_on_three_hosts() {
     let page = include_str!("../../../../docs/src/command-line.md");
     let line = page.lines().find_map(|line| line.strip_prefix("*/5 * * * * ")).expect("a line");
     assert!(!line.contains('%'), "cron ends the command there");
-    let line = line.replace("/usr/bin/ticketing", env!("CARGO_BIN_EXE_ticketing"));
+    let line = line.replace("/usr/bin/ticketing", "\"$0\"");
+    let binary = env!("CARGO_BIN_EXE_ticketing");
     let script =
         format!("logger() {{ cat; }}; {}", line.replace("/opt/shop/report.sh", "echo ran"));
     let servers = Servers::start(ONE).await;
     let mut logged = Vec::new();
     for _ in 0..3 {
-        let output = output(program("sh", servers.address, &["-c", &script])).await;
+        let output = output(program("sh", servers.address, &["-c", &script, binary])).await;
         logged.push(stdout(&output).to_owned());
     }
     assert_eq!(logged, ["ran\n", SKIPPED, SKIPPED]);

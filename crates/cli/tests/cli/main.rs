@@ -22,3 +22,5 @@ mod terminal;
 mod urls;
 #[cfg(target_os = "linux")]
 mod waiting;
+
+ticketing_test_models::reset_surroundings!();

@@ -21,7 +21,7 @@ const COUNTER: &str = r#"
 /// Time for a signal in excess to arrive. On a busy machine, one can be missed, but none made up.
 const AFTERMATH: std::time::Duration = std::time::Duration::from_millis(200);
 /// Much longer than a test takes.
-const LOCK: &str = "$T lock k --lease 250s --grace 100s";
+const LOCK: &str = "\"$T\" lock k --lease 250s --grace 100s";
 
 fn grant(_: &Request) -> Act {
     Act::Grant(41)
@@ -171,7 +171,7 @@ async fn with_command_a_worker_finishes_its_step() {
 #[tokio::test]
 async fn with_command_what_is_left_gets_term_after_the_grace_time() {
     let step = "sh -c \"echo \\$\\$ >counter; exec sleep 90\"";
-    let line = format!("$T lock k --grace 100ms --signal command -- sh -c '{step}; :'");
+    let line = format!("\"$T\" lock k --grace 100ms --signal command -- sh -c '{step}; :'");
     let run = Run::start(&line).await;
     let step = read(&run.directory, "counter");
     run.signal("TERM", 1);

@@ -7,7 +7,7 @@ use ticketing_test_models::servers::{Act, Request, Server};
 const CTRL_C: &str = "\x03";
 const CTRL_Z: &str = "\x1a";
 /// Longer than any test waits.
-const LOCK: &str = "$T lock k --lease 250s --";
+const LOCK: &str = "\"$T\" lock k --lease 250s --";
 const ASK: &str = "sh -c 'echo name?; read name; echo hello $name'";
 const SLEEP: &str = "sh -c 'echo running $$.; exec sleep 90'";
 
@@ -33,7 +33,7 @@ async fn a_prompt_works_wherever_input_and_output_lead() {
         format!("{LOCK} {ASK} | tee /dev/null"),
         format!("echo \"$({LOCK} {ASK} >&2)\""),
         format!("true | {LOCK} sh -c 'echo name?; read name </dev/tty; echo hello $name'"),
-        format!("{LOCK} $T lock inner -- {ASK} | cat"),
+        format!("{LOCK} \"$T\" lock inner -- {ASK} | cat"),
         // The rest of the pipeline reads while the command runs, as a pager does.
         format!("{LOCK} yes | (read first; {ASK} </dev/tty)"),
     ] {
@@ -71,7 +71,8 @@ async fn ctrl_c_ends_a_loop_in_a_shell_and_in_a_script() {
 #[tokio::test]
 async fn ctrl_c_during_the_wait_ends_a_loop() {
     let server = Server::start(|_| Act::Nothing).await;
-    let mut script = Session::script(server.address, "for i in 1 2; do $T lock k -- true; done");
+    let mut script =
+        Session::script(server.address, "for i in 1 2; do \"$T\" lock k -- true; done");
     script.expect("waiting for k").await;
     script.press(CTRL_C);
     until("the script's end", || script.leader.try_wait().expect("a child").is_some()).await;
@@ -120,7 +121,7 @@ async fn a_job_can_be_stopped_and_continued() {
 async fn a_stopped_job_does_not_outlive_its_lease() {
     let server = Server::start(grant).await;
     let mut shell = Session::shell(server.address).await;
-    shell.press(&format!("stty tostop; $T lock k --lease 4s -- {SLEEP}\n"));
+    shell.press(&format!("stty tostop; \"$T\" lock k --lease 4s -- {SLEEP}\n"));
     let id = running(&mut shell).await;
     shell.press(CTRL_Z);
     shell.expect("Stopped").await;

@@ -80,7 +80,7 @@ async fn a_missing_connection_is_reported_with_its_address_in_place_of_the_wait(
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
     let address = socket.local_addr().expect("bound");
-    let mut session = Session::script(address, "exec $T lock k --wait 200s -- true");
+    let mut session = Session::script(address, "exec \"$T\" lock k --wait 200s -- true");
     let shown = session.expect("; still trying").await;
     assert!(shown.starts_with(&format!("ticketing: no connection to {address}: ")), "{shown}");
     assert!(shown.contains("refused"), "{shown}");
@@ -88,7 +88,7 @@ async fn a_missing_connection_is_reported_with_its_address_in_place_of_the_wait(
 
     let _silent = socket.listen(8).expect("it listens");
     let url = "ticketing://s3cr3t-0123456789@$TICKETING_ADDRESSES/";
-    let mut session = Session::script(address, &format!("exec $T lock k --url {url} -- true"));
+    let mut session = Session::script(address, &format!("exec \"$T\" lock k --url {url} -- true"));
     let shown = session.expect("; still trying").await;
     assert!(shown.starts_with(&format!("ticketing: no connection to {address}: ")), "{shown}");
 }
@@ -104,7 +104,8 @@ async fn only_a_terminal_is_told_of_the_default_address() {
         ("ping --url ticketing://127.0.0.1", false),
         ("ping 2>&1 | cat", false),
     ] {
-        let script = format!("unset TICKETING_ADDRESSES; TICKETING_TOKEN_FILE=/no/such $T {words}");
+        let script =
+            format!("unset TICKETING_ADDRESSES; TICKETING_TOKEN_FILE=/no/such \"$T\" {words}");
         let mut session = Session::script(([127, 0, 0, 1], 0).into(), &script);
         assert_eq!(session.expect("/no/such").await.contains(notice), is_told, "{words}");
     }

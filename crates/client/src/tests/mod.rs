@@ -29,6 +29,8 @@ use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+ticketing_test_models::reset_surroundings!();
+
 /// Buffer size of an in-memory connection in each direction.
 const BUFFER_SIZE_BYTES: usize = 64 * 1024;
 const FINGERPRINT: [u8; 32] = [7; 32];

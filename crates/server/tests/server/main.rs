@@ -9,3 +9,5 @@ mod first_release;
 mod process;
 mod sockets;
 mod support;
+
+ticketing_test_models::reset_surroundings!();

@@ -5,7 +5,6 @@ pub(crate) mod servers;
 pub(crate) mod terminal;
 
 use std::io::{BufRead, BufReader};
-use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -18,22 +17,12 @@ pub(crate) fn ticketing(address: impl ToString, arguments: &[&str]) -> Command {
     program(env!("CARGO_BIN_EXE_ticketing"), address, arguments)
 }
 
-/// Returns a program with the same environment and no ignored signals. The tests may have inherited
-/// ignored ones: INT in a shell's background job, HUP from `nohup`.
+/// Returns a program with the same environment.
 pub(crate) fn program(program: &str, address: impl ToString, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     command.args(arguments).env_clear().env("PATH", "/usr/bin:/bin");
     command.env("TICKETING_ADDRESSES", address.to_string());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let ignore_none = || {
-        for signal in [libc::SIGHUP, libc::SIGINT, libc::SIGQUIT] {
-            // SAFETY: sets no handler, and may be called between fork and exec.
-            unsafe { libc::signal(signal, libc::SIG_DFL) };
-        }
-        Ok(())
-    };
-    // SAFETY: the closure makes system calls that neither allocate nor lock.
-    unsafe { command.pre_exec(ignore_none) };
     command
 }
 

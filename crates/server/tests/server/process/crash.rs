@@ -118,7 +118,7 @@ fn a_crash_after_the_state_directory_was_removed_is_noticed() {
     let arguments = ["--state-dir", path.to_str().expect("text")];
     let server = Server::start(&arguments);
     Client::open(server.address()).take(1, "k", 250);
-    std::fs::remove_dir_all(&path).expect("the directory is ours");
+    server.while_stopped(|| std::fs::remove_dir_all(&path)).expect("the directory is ours");
     eventually("the state is written again", || path.join("state").exists());
     server.kill();
     let server = Server::start(&arguments);

@@ -42,12 +42,11 @@ pub(crate) struct Ended {
 pub(crate) fn command(arguments: &[&str], environment: &[(&str, impl AsRef<OsStr>)]) -> Command {
     let mut command = Command::new(PROGRAM);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    // The server would refuse the tests' own variables as unknown settings.
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("TICKETING_")) {
         command.env_remove(name);
     }
     command.envs(environment.iter().map(|(name, value)| (name, value)));
-    // The tests themselves may run under `nohup`, which ignores SIGHUP.
-    on_hangup(&mut command, libc::SIG_DFL);
     command
 }
 
@@ -84,11 +83,11 @@ fn terminal() -> (File, File) {
     (window, open(&format!("/dev/pts/{number}")))
 }
 
-/// Sets what the started program does on SIGHUP.
-fn on_hangup(command: &mut Command, action: libc::sighandler_t) {
-    let set = move || {
+/// Lets the started program ignore SIGHUP, as `nohup` does.
+fn ignore_hangup(command: &mut Command) {
+    let set = || {
         // SAFETY: sets no handler, and may be called between fork and exec.
-        unsafe { libc::signal(libc::SIGHUP, action) };
+        unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
         Ok(())
     };
     // SAFETY: the closure makes one system call, which neither allocates nor locks.
@@ -140,7 +139,7 @@ impl Server {
         let mut command = command(&["--listen", "127.0.0.1:0"], NOTHING);
         in_own_session(command.stdin(programs), true);
         if has_nohup {
-            on_hangup(&mut command, libc::SIG_IGN);
+            ignore_hangup(&mut command);
         }
         (Self::spawn(command, Stdio::null()), window)
     }

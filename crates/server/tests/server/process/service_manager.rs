@@ -16,7 +16,7 @@ fn the_manager_hears_of_the_start_then_regularly_and_of_the_stop() {
         String::from_utf8_lossy(&message[..size]).into_owned()
     };
     let settings = [("NOTIFY_SOCKET", path.to_str().expect("text")), ("WATCHDOG_USEC", "4000000")];
-    let server = Server::start_with(&[], &settings);
+    let server = Server::start_with(&["--listen", "127.0.0.1:0"], &settings);
     assert_eq!([next(), next(), next()], ["READY=1", "WATCHDOG=1", "WATCHDOG=1"]);
     server.stop();
     let last = std::iter::repeat_with(next).find(|message| message != "WATCHDOG=1");
