@@ -54,7 +54,12 @@ pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
 /// Pause between two checks whether a shorter lease can be recorded.
 pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
 /// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
-pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
+pub const ENTRIES_IN_FLIGHT_MAX: usize = 8;
+/// So many of them may be full batches and follow each other at once. Further entries have to fit
+/// into the same number of bytes, and are spread over the time that a commit takes.
+pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
+/// Shortest pause before such a further entry. Near nodes gain more from larger entries.
+pub(crate) const ENTRY_PAUSE_MIN: Duration = Duration::from_millis(1);
 /// Pending operations are split into log entries of about this size.
 pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
 /// The node stops reading from clients while this many bytes of operations are pending.
@@ -126,6 +131,31 @@ pub const PERMIT_TIME: Duration = Duration::from_secs(900);
 pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
 /// Time limit for a planned stop to find a successor.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
+/// A hand-over waits this long, and a round trip, for the best successor to have the last entry.
+pub(crate) const SUCCESSOR_WAIT_TIME_MAX: Duration = Duration::from_millis(100);
+/// For this long, a hand-over avoids the previous leader, which may be about to stop.
+pub(crate) const PREDECESSOR_TIME: Duration = Duration::from_secs(10);
+/// What a node has reported about its fitness to lead is valid for this long.
+pub(crate) const FITNESS_TIME_MAX: Duration = Duration::from_millis(1_200);
+/// A leader steps down if followers redirect clients for this long, and none of them arrives.
+pub(crate) const UNREACHABLE_TIME_MAX: Duration = Duration::from_secs(2);
+/// A commit is clearly slower than another if it takes more than twice as long, and this.
+pub(crate) const COMMIT_TIME_MARGIN: Duration = Duration::from_millis(20);
+/// A leader steps down if its commits are clearly slower than a follower's for this long.
+pub(crate) const SLOW_TIME_MAX: Duration = Duration::from_secs(3);
+/// One tick adds at most this to those times, so that a pause of the process does not use them up.
+pub(crate) const TICK_TIME_MAX: Duration = Duration::from_millis(50);
+/// Pause between two step-downs for being slow, in the whole cluster.
+pub(crate) const SLOW_STEP_DOWN_PAUSE: Duration = Duration::from_secs(60);
+/// For this long after an operator's `step-down`, a node does not take over from a slower leader.
+pub(crate) const OPERATOR_STEP_DOWN_TIME: Duration = Duration::from_secs(3_600);
+/// Clients count as reaching a node if it has this share of the connections of another node.
+pub(crate) const CONNECTION_PERCENT_MIN: u64 = 90;
+/// A leader that reads more than this from clients between two reports is busy. Its round trips
+/// then include its own queues, which any other leader would have too.
+pub(crate) const BUSY_INPUT_SIZE_BYTES: u64 = 64 * 1024;
+/// The latest syncs show that a disk is slow only if all of them have ended within this time.
+pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// Requests that are looked at for each new session, to find the former clients that still hold
 /// locks. Of the others, at most two are remembered for so many requests.

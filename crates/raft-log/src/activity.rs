@@ -1,7 +1,7 @@
 //! Which peers are active, judged by when a node last heard from them.
 
 use crate::id::NodeId;
-use crate::limits::HEARD_TICKS_MAX;
+use crate::limits::{HEARD_TICKS_MAX, PROMPT_TICKS_MAX};
 use crate::membership::Membership;
 use std::collections::BTreeMap;
 
@@ -34,6 +34,11 @@ impl PeerActivity {
     /// Whether the peer sent a message within [`HEARD_TICKS_MAX`].
     pub(crate) fn is_heard(&self, peer: NodeId) -> bool {
         self.last_heard(peer).is_some_and(|at| self.tick_count - at < HEARD_TICKS_MAX)
+    }
+
+    /// Whether the peer sent a message within [`PROMPT_TICKS_MAX`].
+    pub(crate) fn is_prompt(&self, peer: NodeId) -> bool {
+        self.last_heard(peer).is_some_and(|at| self.tick_count - at < PROMPT_TICKS_MAX)
     }
 
     /// Notes a reply to a heartbeat, and returns whether the peer already sent one in this tick. A

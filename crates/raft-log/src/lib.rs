@@ -68,5 +68,5 @@ pub use id::{NodeId, ProposalId};
 pub use machine::{Applied, StateMachine};
 pub use membership::{Membership, MembershipChange};
 pub use message::{Body, Entry, Message, Payload, SnapshotMeta, VoteKind};
-pub use node::{Event, MemberStatus, Output, RaftLog, Role, SnapshotOutcome, Status};
+pub use node::{Event, MemberStatus, Output, RaftLog, Ranks, Role, SnapshotOutcome, Status};
 pub use saved::{Replay, SavedLog};

@@ -39,6 +39,9 @@ pub const CAMPAIGN_COUNT_MAX: usize = 6;
 /// A peer is active if it sent a message within this time.
 pub const HEARD_TICKS_MAX: u64 = 100;
 const _: () = assert!(HEARD_TICKS_MAX > ELECTION_TICKS_MAX as u64);
+/// A peer that has been silent for longer is a worse successor than others, whatever its rank. So
+/// a transfer that has timed out is not repeated with the same frozen node.
+pub const PROMPT_TICKS_MAX: u64 = 4 * HEARTBEAT_TICKS as u64;
 
 /// A leader lets another node lead if a follower has been ahead of its own disk for this long.
 pub const DISK_LAG_TICKS_MAX: u32 = 50;

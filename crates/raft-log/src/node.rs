@@ -14,7 +14,8 @@ use crate::error::{MembershipFault, ProposeError, StepFault};
 use crate::id::{NodeId, ProposalId};
 use crate::limits::{
     APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX, ELECTION_TICKS_MAX, ELECTION_TICKS_MIN,
-    ENTRY_SIZE_BYTES_MAX, HEARTBEAT_TICKS, TERM_OR_INDEX_LIMIT, UNCOMMITTED_SIZE_BYTES_MAX,
+    ENTRY_SIZE_BYTES_MAX, HEARTBEAT_TICKS, SLOT_COUNT_MAX, TERM_OR_INDEX_LIMIT,
+    UNCOMMITTED_SIZE_BYTES_MAX,
 };
 use crate::machine::StateMachine;
 use crate::membership::{Membership, MembershipChange};
@@ -29,6 +30,10 @@ use raft::{RawNode, SnapshotStatus, StateRole};
 /// new node: it does not contain the first members, but a snapshot does.
 const BOOTSTRAP_INDEX: u64 = 1;
 const BOOTSTRAP_TERM: u64 = 1;
+
+/// How much the caller prefers each slot as the next leader. The highest number is the best, and
+/// `None` rules a slot out.
+pub type Ranks = [Option<u8>; SLOT_COUNT_MAX];
 
 /// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -133,8 +138,7 @@ pub struct RaftLog<M: StateMachine> {
     image: Option<(SnapshotMeta, M::Image)>,
     /// The last index that no peer needs any more, as the leader has told.
     unneeded: u64,
-    /// The node that last transferred leadership to this one. It probably shuts down.
-    previous_leader: Option<NodeId>,
+    ranks: Ranks,
     /// The leadership that was last reported.
     reported: (u64, Option<NodeId>, Role),
     removed_reported: bool,
@@ -198,7 +202,7 @@ impl<M: StateMachine> RaftLog<M> {
             snapshots: SnapshotTransfers::default(),
             image: None,
             unneeded: 0,
-            previous_leader: None,
+            ranks: [Some(0); SLOT_COUNT_MAX],
             reported: (0, None, Role::Learner),
             removed_reported: false,
         };
@@ -251,11 +255,10 @@ impl<M: StateMachine> RaftLog<M> {
             let image = machine.decode(data).map_err(|_| StepFault::Snapshot)?;
             self.image = Some((meta.clone(), image));
         }
-        if matches!(message.body, Body::TimeoutNow) {
-            if self.leader() != Some(message.from) || !self.may_campaign() {
-                return Ok(());
-            }
-            self.previous_leader = Some(message.from);
+        if matches!(message.body, Body::TimeoutNow)
+            && (self.leader() != Some(message.from) || !self.may_campaign())
+        {
+            return Ok(());
         }
         self.heard(message.from);
         if matches!(message.body, Body::Append { .. }) && self.durability.is_full() {
@@ -372,9 +375,20 @@ impl<M: StateMachine> RaftLog<M> {
         self.proposals.open(self.raft.raft.raft_log.last_index())
     }
 
+    /// Sets the ranks for all further leadership transfers.
+    pub const fn rank_successors(&mut self, ranks: Ranks) {
+        self.ranks = ranks;
+    }
+
+    /// Whether a transfer would pass over a voter of a higher rank, because it lacks an entry or
+    /// does not answer.
+    pub fn is_best_successor_behind(&self) -> bool {
+        let best = self.successors().map(|(_, rank)| rank).max();
+        self.successor().map(|(_, rank)| rank) < best
+    }
+
     /// Starts a leadership transfer and returns its target: the active voter with the longest log,
-    /// or among equals the one heard from last. The node that transferred leadership to this one is
-    /// chosen only if there is no other. Proposals are refused during the transfer; see
+    /// and among equals that of the highest rank. Proposals are refused during the transfer; see
     /// [`RaftLog::is_handing_over`].
     pub fn hand_over(&mut self, machine: &mut M, out: &mut Output) -> Option<NodeId> {
         let target = self.transfer();
@@ -392,14 +406,22 @@ impl<M: StateMachine> RaftLog<M> {
         if self.role() != Role::Leader {
             return None;
         }
-        let matched = |id: &NodeId| self.raft.raft.prs().get(id.get()).map_or(0, |p| p.matched);
-        let mut voters = self.membership.voters.clone();
-        voters.retain(|id| *id != self.id && self.is_heard(*id));
-        let stays = |id: &NodeId| Some(*id) != self.previous_leader;
-        let last = |id: &NodeId| self.activity.last_heard(*id);
-        let target = voters.into_iter().max_by_key(|id| (stays(id), matched(id), last(id)))?;
+        let (target, _) = self.successor()?;
         self.raft.transfer_leader(target.get());
         Some(target)
+    }
+
+    fn successors(&self) -> impl Iterator<Item = (NodeId, u8)> {
+        let voters = self.membership.voters.iter().copied();
+        let active = voters.filter(|id| *id != self.id && self.is_heard(*id));
+        active.filter_map(|id| Some((id, self.ranks[usize::from(id.slot())]?)))
+    }
+
+    fn successor(&self) -> Option<(NodeId, u8)> {
+        self.successors().max_by_key(|&(id, rank)| {
+            let matched = self.raft.raft.prs().get(id.get()).map_or(0, |peer| peer.matched);
+            (matched, self.activity.is_prompt(id), rank, self.activity.last_heard(id))
+        })
     }
 
     /// Reports that a peer closed its connection, which usually means that its process has ended.

@@ -55,6 +55,8 @@ pub struct World<E> {
     links: Vec<Vec<Link>>,
     /// The time that every message takes at least.
     pub distance: u64,
+    /// By slot: what each message from or to that slot takes in addition.
+    pub remoteness: Vec<u64>,
 }
 
 impl<E> World<E> {
@@ -65,6 +67,7 @@ impl<E> World<E> {
             random: Random::new(seed),
             queue: Vec::new(),
             distance: 0,
+            remoteness: vec![0; slot_count],
             links: vec![vec![link; slot_count]; slot_count],
         }
     }
@@ -103,7 +106,8 @@ impl<E> World<E> {
         if link.state == LinkState::Silent {
             return;
         }
-        let time = self.distance + jitter + link.slowness;
+        let remoteness = self.remoteness[usize::from(from)] + self.remoteness[usize::from(to)];
+        let time = self.distance + remoteness + jitter + link.slowness;
         let arrival = (now + time).max(link.last_arrival + 1);
         link.last_arrival = arrival;
         let event = event(link.epoch);
@@ -126,6 +130,11 @@ impl<E> World<E> {
         let slowness = if self.random.one_in(4) { self.random.below(15_000) } else { 0 };
         let link = &mut self.links[usize::from(from)][usize::from(to)];
         *link = Link { state, epoch: link.epoch + 1, slowness, ..*link };
+    }
+
+    /// Takes away what `set_link` has added to the delays of some links.
+    pub fn level_links(&mut self) {
+        self.links.iter_mut().flatten().for_each(|link| link.slowness = 0);
     }
 
     pub fn is_up(&self, from: u8, to: u8) -> bool {

@@ -7,6 +7,7 @@ mod copy;
 mod disks;
 mod drains;
 mod holds;
+mod leaders;
 mod line;
 mod list;
 mod patch;
@@ -70,6 +71,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> + Clone {
         .chain(line::OF_LINE)
         .chain(holds::OF_HOLDS)
         .chain(drains::OF_DRAINS)
+        .chain(leaders::OF_LEADERS)
 }
 
 fn choose(names: &[String]) -> Result<Vec<&'static Mutant>, String> {

@@ -6,8 +6,8 @@ use super::limits::{
     SMALL_FRAME_SIZE_BYTES_MAX,
 };
 use super::message::{
-    Beginning, Checksum, DrainOrder, DrainReport, FreshStatus, LeaseLimit, LeaseRecord, LifeRecord,
-    Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
+    Beginning, Checksum, DrainOrder, DrainReport, Fitness, FreshStatus, LeaseLimit, LeaseRecord,
+    LifeRecord, Lineage, MemberReport, Orphan, PeerMessage, PeerStatus,
 };
 use super::scan;
 use super::split_append::SplitAppend;
@@ -196,6 +196,14 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
             wish,
         }),
         settings: report.settings.to_vec(),
+        fitness: report.fitness.map(|fitness| wire::Fitness {
+            commit_microseconds: fitness.commit_microseconds,
+            connection_count: fitness.connection_count,
+            is_redirecting: fitness.is_redirecting,
+            is_unreachable: fitness.is_unreachable,
+            declines: fitness.declines,
+            was_slow: fitness.was_slow,
+        }),
     };
     let report = Some(report);
     let member = status_to_wire(PeerStatus::Member { group, node, leader_slot });
@@ -250,6 +258,14 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
             DrainReport { order: DrainOrder { number, is_on }, was_idle, term, wish }
         }),
         settings: report.settings.into(),
+        fitness: report.fitness.map(|fitness| Fitness {
+            commit_microseconds: fitness.commit_microseconds,
+            connection_count: fitness.connection_count,
+            is_redirecting: fitness.is_redirecting,
+            is_unreachable: fitness.is_unreachable,
+            declines: fitness.declines,
+            was_slow: fitness.was_slow,
+        }),
     }))
 }
 

@@ -69,6 +69,22 @@ pub struct Lineage {
     pub(crate) omitted_count: u64,
 }
 
+/// How well a member would lead.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Fitness {
+    /// A sync and the round trip to the nearest majority. `None` if it hears no majority.
+    pub(crate) commit_microseconds: Option<u32>,
+    pub(crate) connection_count: u32,
+    /// Whether it has sent clients away since its last report.
+    pub(crate) is_redirecting: bool,
+    /// Whether it has stepped down because no client reached it, and none has since.
+    pub(crate) is_unreachable: bool,
+    /// Whether it should not take over for speed alone, as after an operator's `step-down`.
+    pub(crate) declines: bool,
+    /// Whether it has lately stepped down because it was slow.
+    pub(crate) was_slow: bool,
+}
+
 /// What the other members have to know about a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberReport {
@@ -93,6 +109,8 @@ pub struct MemberReport {
     pub(crate) load: Option<u64>,
     /// Whether the sender cannot write its state directory. Only a report with a question says so.
     pub(crate) is_disk_failing: bool,
+    /// Every report with a question has it, except those of release 0.1.2 and earlier ones.
+    pub(crate) fitness: Option<Fitness>,
     /// Leader to member: what its state directory has to record.
     pub(crate) lease_demand: Option<LeaseLimit>,
     /// Member to leader: how much of that demand is recorded.

@@ -64,6 +64,7 @@ fn empty_report() -> MemberReport {
         room_bytes: None,
         load: None,
         is_disk_failing: false,
+        fitness: None,
         lease_demand: None,
         lease_confirmation: None,
         drain: None,

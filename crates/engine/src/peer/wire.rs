@@ -115,6 +115,24 @@ pub(crate) struct Report {
     pub(crate) drain: Option<Drain>,
     #[prost(fixed32, repeated, tag = "13")]
     pub(crate) settings: Vec<u32>,
+    #[prost(message, optional, tag = "14")]
+    pub(crate) fitness: Option<Fitness>,
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub(crate) struct Fitness {
+    #[prost(uint32, optional, tag = "1")]
+    pub(crate) commit_microseconds: Option<u32>,
+    #[prost(uint32, tag = "2")]
+    pub(crate) connection_count: u32,
+    #[prost(bool, tag = "3")]
+    pub(crate) is_redirecting: bool,
+    #[prost(bool, tag = "4")]
+    pub(crate) is_unreachable: bool,
+    #[prost(bool, tag = "5")]
+    pub(crate) declines: bool,
+    #[prost(bool, tag = "6")]
+    pub(crate) was_slow: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

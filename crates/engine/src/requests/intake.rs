@@ -34,6 +34,7 @@ impl<L: Locks> Engine<L> {
         out: &mut Vec<u8>,
     ) -> Turn {
         let mut current = Current { session, out };
+        self.sessions.input_size_bytes += input.len() as u64;
         let state = self.sessions.get(session);
         let was_stalled = std::mem::take(&mut state.is_stalled);
         let (used, stop) = if state.buffered.is_empty() {

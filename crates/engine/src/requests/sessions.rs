@@ -19,6 +19,7 @@ use std::sync::Arc;
 use ticketing_lock_core::limits::SESSION_COUNT_MAX;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_wire_codec::Reply;
+use ticketing_wire_codec::limits::PROOF_SIZE_BYTES;
 
 /// The state of one session.
 #[derive(Debug)]
@@ -61,6 +62,8 @@ pub(crate) struct Sessions {
     /// The acquires that were refused for lack of capacity.
     pub(crate) busy: BusyCounts,
     pub(crate) unavailable: Unavailable,
+    /// All that sessions have sent, and their proofs. It grows as long as clients reach this node.
+    pub(crate) input_size_bytes: u64,
     pub(crate) clients: Clients,
     pub(crate) logins: Logins,
 }
@@ -92,6 +95,7 @@ impl Sessions {
             buffers: Vec::new(),
             busy: BusyCounts::default(),
             unavailable: Unavailable::default(),
+            input_size_bytes: 0,
             clients: Clients::default(),
             logins: Logins::default(),
         }
@@ -170,6 +174,7 @@ impl Sessions {
         assert!(state.id == session && !state.is_open);
         state.is_open = true;
         self.open_count += 1;
+        self.input_size_bytes += PROOF_SIZE_BYTES as u64;
     }
 
     pub(crate) fn is_open(&self, session: SessionId) -> bool {

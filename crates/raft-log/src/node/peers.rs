@@ -30,6 +30,17 @@ impl<M: StateMachine> RaftLog<M> {
         voters.copied().filter(|id| !self.is_heard(*id))
     }
 
+    /// How many entries of this leader the voter in a slot lacks.
+    pub fn lag_entries(&self, slot: u8) -> Option<u64> {
+        let progress = self.raft.raft.prs().get(self.membership.voter_in(slot)?.get())?;
+        Some(self.raft.raft.raft_log.last_index().saturating_sub(progress.matched))
+    }
+
+    /// Whether a voter is being replaced by a process that is still active.
+    pub fn is_changing_members(&self) -> bool {
+        self.membership.is_joint() || self.membership.learners.iter().any(|id| self.is_heard(*id))
+    }
+
     /// Whether the voters that this node hears can decide.
     pub fn hears_majority(&self) -> bool {
         let lists = [&self.membership.voters, &self.membership.outgoing];

@@ -176,6 +176,16 @@ pub struct Settings {
     #[arg(help_heading = CLUSTER)]
     pub peer_tls_ca: Option<PathBuf>,
 
+    /// Whether a leader lets another node lead when clients cannot reach it, or when its disk or
+    /// its distance makes it much slower than that node: true or false. Set it on all nodes.
+    #[arg(
+        long, env = "TICKETING_AUTO_STEP_DOWN", value_name = "BOOLEAN", action = ArgAction::Set,
+        num_args = 0..=1, default_missing_value = "true", default_value_t = true,
+        value_parser = parse_switch
+    )]
+    #[arg(help_heading = CLUSTER)]
+    pub auto_step_down: bool,
+
     /// Directory for state that survives the process. A cluster node keeps its log there, so no
     /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
     /// a crash waits for old leases to end, unless it is durable.

@@ -298,6 +298,7 @@ fn cluster_node(
     };
     let mut engine = Engine::over(locks, connection_count_max, in_flight_count_max);
     engine.allow_long_holds(settings.long_holds);
+    engine.allow_auto_step_down(settings.auto_step_down);
     let shared = Arc::new(Shared::new(Engines::Cluster(Box::new(engine)), clock));
     let disk = store.map(|store| NodeDisk::start(store, &shared));
     let disk = disk.transpose().map_err(StartError::State)?;

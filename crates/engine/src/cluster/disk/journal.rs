@@ -5,6 +5,7 @@ use super::job::{Job, Outcome, Step};
 use super::marker::{Marker, Member, Standing};
 use super::record::{Record, Snapshot};
 use super::store::Sizes;
+use super::sync_times::SyncTimes;
 use crate::cluster::log::replica::Replica;
 use crate::limits::{DISK_LOOK_PAUSE, DISK_LOOK_PAUSE_WITH_LOCKS, DISK_RETRY_PAUSE, DISK_TIME_MAX};
 use crate::requests::histogram::Histogram;
@@ -12,9 +13,6 @@ use bytes::Bytes;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, Stored};
 use ticketing_raft_log::{RaftLog, SnapshotMeta, StateMachine, Write};
-
-/// Number of syncs of which the shortest counts for the timing of elections.
-const RECENT_SYNC_COUNT: usize = 4;
 
 type Log = RaftLog<Replica>;
 
@@ -76,7 +74,7 @@ pub(crate) struct Journal {
     /// Since when no job has succeeded although there was one, and the last error.
     unanswered_since: Option<Instant>,
     error: Option<String>,
-    recent_syncs: [Option<Duration>; RECENT_SYNC_COUNT],
+    recent_syncs: SyncTimes,
     syncs: Histogram,
 }
 
@@ -104,7 +102,7 @@ impl Journal {
             disk: Disk::Idle,
             unanswered_since: None,
             error: None,
-            recent_syncs: [None; RECENT_SYNC_COUNT],
+            recent_syncs: SyncTimes::default(),
             syncs: Histogram::default(),
         }
     }
@@ -186,16 +184,16 @@ impl Journal {
         self.delay(now) >= DISK_TIME_MAX
     }
 
-    /// How long a record takes. One slow sync does not change that.
-    pub(crate) fn sync_time(&self) -> Duration {
-        self.recent_syncs.iter().flatten().min().copied().unwrap_or_default()
+    pub(crate) const fn recent_syncs(&self) -> SyncTimes {
+        self.recent_syncs
     }
 
     pub(crate) const fn syncs(&self) -> Histogram {
         self.syncs
     }
 
-    fn delay(&self, now: Instant) -> Duration {
+    /// How long the disk has not answered.
+    pub(crate) fn delay(&self, now: Instant) -> Duration {
         self.unanswered_since.map_or(Duration::ZERO, |since| since.until(now))
     }
 
@@ -369,7 +367,7 @@ impl Journal {
         match job.0 {
             Step::Marker(_) => self.is_marker_unwritten = self.marker.is_some(),
             Step::Piece { .. } => {}
-            Step::Record { .. } => self.note_sync(since.until(now)),
+            Step::Record { .. } => self.note_sync(since.until(now), now),
             Step::Switch { .. } => self.is_log_starting = false,
         }
         matches!(job.0, Step::Record { .. } | Step::Switch { .. })
@@ -407,9 +405,8 @@ impl Journal {
         log.unpin();
     }
 
-    fn note_sync(&mut self, time: Duration) {
+    fn note_sync(&mut self, time: Duration, now: Instant) {
         self.syncs.record(time.as_nanos() as u64);
-        self.recent_syncs.rotate_right(1);
-        self.recent_syncs[0] = Some(time);
+        self.recent_syncs.add(time, now);
     }
 }

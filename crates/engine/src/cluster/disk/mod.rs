@@ -35,6 +35,7 @@ mod recovery;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod simulated;
 mod store;
+pub(crate) mod sync_times;
 #[cfg(test)]
 mod tests;
 

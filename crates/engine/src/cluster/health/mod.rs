@@ -8,3 +8,5 @@ pub(crate) mod liveness;
 pub(crate) mod round_trips;
 pub mod settings;
 pub mod status;
+pub mod step_downs;
+pub(crate) mod traffic;

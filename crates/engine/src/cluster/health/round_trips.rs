@@ -1,6 +1,8 @@
-//! How long a message to another node and its answer take. The timeouts of elections follow it.
+//! How long a message to another node and its answer take. The timeouts of elections follow it,
+//! and so does the choice of the leader.
 
 use std::time::Duration;
+use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 
 /// Number of measurements in which the shortest one counts, so that a busy or paused process does
 /// not make its way look longer.
@@ -14,6 +16,14 @@ pub(crate) struct RoundTrips(Vec<Measurements>);
 struct Measurements {
     latest: [Option<Duration>; MEASUREMENT_COUNT],
     next: usize,
+    /// The shortest time since the link was opened.
+    best: Option<Duration>,
+}
+
+impl Measurements {
+    fn recent(&self) -> Option<Duration> {
+        self.latest.iter().flatten().min().copied()
+    }
 }
 
 impl RoundTrips {
@@ -22,15 +32,36 @@ impl RoundTrips {
     }
 
     pub(crate) fn add(&mut self, slot: u8, measured: Duration) {
-        let Measurements { latest, next } = &mut self.0[usize::from(slot)];
+        let Measurements { latest, next, best } = &mut self.0[usize::from(slot)];
         latest[*next] = Some(measured);
         *next = (*next + 1) % MEASUREMENT_COUNT;
+        *best = Some(best.map_or(measured, |best| best.min(measured)));
+    }
+
+    /// Notes a new link, which may take another way.
+    pub(crate) fn reset_best(&mut self, slot: u8) {
+        self.0[usize::from(slot)].best = None;
+    }
+
+    /// The time to the nearest of these other slots that make a majority with this node. A busy
+    /// node measures its own queues, so it goes by the best times that the links have had.
+    pub(crate) fn to_majority(
+        &self,
+        slots: impl Iterator<Item = u8>,
+        is_busy: bool,
+    ) -> Option<Duration> {
+        let mut times = [Duration::MAX; SLOT_COUNT_MAX];
+        for slot in slots.map(usize::from) {
+            let time = if is_busy { self.0[slot].best } else { self.0[slot].recent() };
+            times[slot] = time.unwrap_or(Duration::MAX);
+        }
+        times.sort_unstable();
+        times[..self.0.len() / 2].last().copied().filter(|time| *time < Duration::MAX)
     }
 
     /// The time to the farthest node. Zero until it is known.
     pub(crate) fn longest(&self) -> Duration {
-        let to_slot = |slot: &Measurements| slot.latest.iter().flatten().min().copied();
-        self.0.iter().filter_map(to_slot).max().unwrap_or_default()
+        self.0.iter().filter_map(Measurements::recent).max().unwrap_or_default()
     }
 }
 

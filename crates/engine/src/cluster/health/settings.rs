@@ -1,16 +1,26 @@
 //! Carries the numbers by which nodes compare their settings. The server gives them their meaning.
 
+use std::ops::Range;
+
 /// The numbers of this node, and those that the others have reported last.
 #[derive(Clone, Debug, Default)]
 pub struct ComparedSettings {
     pub own: Vec<u32>,
     /// By slot. Empty for this node, for one without a link, and for one of an earlier release.
     pub others: Vec<Vec<u32>>,
+    /// The positions of the settings that make a difference to clients.
+    pub felt: Range<usize>,
 }
 
 impl ComparedSettings {
     pub(crate) fn new(slot_count: u8) -> Self {
-        Self { own: Vec::new(), others: vec![Vec::new(); usize::from(slot_count)] }
+        Self { others: vec![Vec::new(); usize::from(slot_count)], ..Self::default() }
+    }
+
+    /// Whether clients would be treated differently if that slot led, as far as this node knows.
+    pub(crate) fn differs_for_clients(&self, slot: u8) -> bool {
+        let mut pairs = self.own.iter().zip(&self.others[usize::from(slot)]).enumerate();
+        pairs.any(|(at, (own, other))| own != other && self.felt.contains(&at))
     }
 
     pub(crate) fn note(&mut self, slot: u8, numbers: &[u32]) {

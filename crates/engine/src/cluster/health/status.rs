@@ -2,6 +2,7 @@
 
 use super::liveness::{Missing, NoLeader};
 use super::settings::ComparedSettings;
+use super::step_downs::StepDowns;
 use crate::cluster::log::old_leases::OldLeases;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::limits::READY_LAG_ENTRIES_MAX;
@@ -61,6 +62,9 @@ pub struct NodeStatus {
     /// This node's entries that a majority does not have yet.
     pub pending_count: usize,
     pub leader_change_count: u64,
+    pub step_downs: StepDowns,
+    /// Whether it leads, and the clients that its followers redirect do not arrive.
+    pub misses_clients: bool,
 }
 
 /// A slot, as this node sees it.

@@ -3,6 +3,7 @@
 use crate::limits::HAND_OVER_TIME_MAX;
 use crate::requests::sessions::Sessions;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_wire_codec::{Reply, RequestId, Slot};
 
@@ -19,6 +20,8 @@ pub(crate) enum Stage {
     Draining,
     /// The removal of all waiters is proposed.
     Clearing,
+    /// All is applied. The best successor has until then to acknowledge the last entry.
+    Choosing(Instant),
     /// The leadership transfer is under way.
     Transferring,
     /// The node no longer leads, or no successor took over in time.
@@ -86,10 +89,12 @@ impl HandOver {
     }
 
     /// Returns the stage that begins now, if one does. `is_quiet` says whether all own entries are
-    /// applied, and is `None` unless the node leads.
+    /// applied, and is `None` unless the node leads. `patience` is how long a better successor is
+    /// worth waiting for, if one is behind.
     pub(crate) fn advance(
         &mut self,
         is_quiet: Option<bool>,
+        patience: Option<Duration>,
         is_transferring: bool,
         now: Instant,
     ) -> Option<Stage> {
@@ -97,7 +102,14 @@ impl HandOver {
             (Stage::Inactive | Stage::Following | Stage::Done, _) => return None,
             _ if is_quiet.is_none() || now >= self.until => Stage::Done,
             (Stage::Draining, Some(true)) => Stage::Clearing,
-            (Stage::Clearing, Some(true)) => Stage::Transferring,
+            (Stage::Clearing, Some(true)) => match patience {
+                // The transfer itself needs time too.
+                Some(time) => Stage::Choosing(now.after(time.min(now.until(self.until) / 2))),
+                None => Stage::Transferring,
+            },
+            (Stage::Choosing(until), Some(true)) if patience.is_none() || now >= until => {
+                Stage::Transferring
+            }
             // The chosen successor has crashed or does not respond; try another one.
             (Stage::Transferring, _) if !is_transferring => Stage::Transferring,
             _ => return None,

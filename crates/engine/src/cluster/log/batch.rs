@@ -5,7 +5,7 @@
 //! at the same place on every replica.
 
 use super::versions::{VERSION_LONG_HOLDS, VERSION_SINCE, VERSION_WITHDRAWALS};
-use crate::limits::{BATCH_SIZE_BYTES, ENTRIES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
+use crate::limits::{BATCH_SIZE_BYTES, BATCHES_IN_FLIGHT_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::requests::clients::Client;
 use bytes::BytesMut;
 use ticketing_lock_core::limits::SET_KEY_COUNT_MAX;
@@ -20,7 +20,7 @@ const RENEWAL_SIZE_BYTES_MIN: usize = 28;
 // The count of a long hold's renewals wraps. It must not come round between the end of its lease
 // and the operation that says so. The third batch stands for what each may have beyond its size.
 const _: () = {
-    let undecided_bytes = PENDING_SIZE_BYTES_MAX + (ENTRIES_IN_FLIGHT_MAX + 1) * BATCH_SIZE_BYTES;
+    let undecided_bytes = PENDING_SIZE_BYTES_MAX + (BATCHES_IN_FLIGHT_MAX + 1) * BATCH_SIZE_BYTES;
     assert!(undecided_bytes / RENEWAL_SIZE_BYTES_MIN <= 1 << u16::BITS);
 };
 

@@ -3,7 +3,8 @@
 use super::{Exit, Node};
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::leader::leadership::Leadership;
-use crate::limits::PENDING_SIZE_BYTES_MAX;
+use crate::cluster::leader::policy::Gauges;
+use crate::limits::{PENDING_SIZE_BYTES_MAX, READY_LAG_ENTRIES_MAX, SUCCESSOR_WAIT_TIME_MAX};
 use crate::peer::message::PeerMessage;
 use crate::requests::EndReason;
 use crate::requests::sessions::Sessions;
@@ -23,6 +24,7 @@ impl Node {
             }
         }
         if self.hand_over.end_step_down(now) {
+            self.policy.allow_all_successors();
             self.hand_over.redirect_all(sessions, self.other_leader());
             self.has_stalled = true;
         }
@@ -92,6 +94,9 @@ impl Node {
         now: Instant,
     ) {
         let has_changed = self.leader_slot != leader_slot;
+        if let Some(former) = self.other_leader() {
+            self.policy.note_predecessor(former.get(), now);
+        }
         self.leader_slot = leader_slot;
         // This node may lead again already, but in a later term.
         if let Some(leadership) = self.leadership.take() {
@@ -127,7 +132,27 @@ impl Node {
         orphans.into_iter().for_each(|orphan| self.end_orphan(orphan));
     }
 
+    /// Gives the policy its tick, and steps down if it says so.
+    pub(super) fn review_leadership(&mut self, sessions: &Sessions, now: Instant) {
+        self.policy.observe_clients(sessions);
+        let (Some(log), Some(_)) = (&mut self.log, &self.leadership) else {
+            return self.policy.rest();
+        };
+        // The log also transfers the leadership by itself, if the disk hangs.
+        log.rank_successors(self.policy.ranks(now));
+        let is_handing_over = self.hand_over.stage() != Stage::Inactive;
+        if is_handing_over || self.drain.is_on() || log.is_changing_members() {
+            return self.policy.rest();
+        }
+        let own = Gauges { journal: self.journal.as_ref(), round_trips: &self.round_trips };
+        let keeps_up = |slot| log.lag_entries(slot).is_some_and(|lag| lag <= READY_LAG_ENTRIES_MAX);
+        if self.policy.tick(own, keeps_up, now) {
+            self.hand_over.step_down(now);
+        }
+    }
+
     pub(super) fn begin_hand_over(&mut self, now: Instant) {
+        self.policy.allow_all_successors();
         self.hand_over.begin(self.is_leader(), now);
     }
 
@@ -137,9 +162,13 @@ impl Node {
 
     /// Takes the next step of a hand-over, if it is due. Returns whether it did.
     fn continue_hand_over(&mut self, now: Instant) -> bool {
-        let Some(log) = &mut self.log else { return false };
+        let is_active = self.hand_over.stage() != Stage::Inactive;
+        let Some(log) = self.log.as_mut().filter(|_| is_active) else { return false };
+        log.rank_successors(self.policy.ranks(now));
+        let patience = SUCCESSOR_WAIT_TIME_MAX + self.round_trips.longest();
+        let patience = log.is_best_successor_behind().then_some(patience);
         let is_quiet = self.leadership.as_ref().map(|own| own.proposals().count() == 0);
-        match self.hand_over.advance(is_quiet, log.is_handing_over(), now) {
+        match self.hand_over.advance(is_quiet, patience, log.is_handing_over(), now) {
             Some(Stage::Clearing) => {
                 self.enqueue(Command::ClearWaiters);
                 true

@@ -9,6 +9,7 @@ use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
 use crate::requests::{Engine, FinalState};
+use std::ops::Range;
 use std::time::Duration;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
@@ -59,6 +60,11 @@ impl Engine<Node> {
     /// have input take their turns first, so that one entry has all their requests.
     pub fn propose(&mut self, now: Instant) {
         self.locks.drive(&mut self.sessions, now);
+    }
+
+    /// After this time, [`Self::propose`] is due again, even if nothing else happens.
+    pub fn proposal_pause(&self, now: Instant) -> Option<Duration> {
+        self.locks.leadership.as_ref()?.proposals().pause_left(now)
     }
 
     /// Takes the frames to be sent to a slot. The next ones use the memory of `spare`.
@@ -135,9 +141,15 @@ impl Engine<Node> {
         let is_leader = self.locks.is_leader();
         if is_leader {
             self.locks.hand_over.step_down(now);
+            self.locks.policy.note_operator_step_down(now);
             self.propose(now);
         }
         is_leader
+    }
+
+    /// Decides whether a leader that is slow or out of its clients' reach steps down by itself.
+    pub const fn allow_auto_step_down(&mut self, is_allowed: bool) {
+        self.locks.policy.allow(is_allowed);
     }
 
     /// Whether the hand-over of [`Self::step_down`] still lasts.
@@ -166,9 +178,10 @@ impl Engine<Node> {
         self.locks.drain_wait(now)
     }
 
-    /// Sets the numbers by which the others compare their settings with this node's.
-    pub fn set_compared_settings(&mut self, numbers: Vec<u32>) {
-        self.locks.compared.own = numbers;
+    /// Sets the numbers by which the others compare their settings with this node's, and the
+    /// positions of those that make a difference to clients.
+    pub fn set_compared_settings(&mut self, numbers: Vec<u32>, felt: Range<usize>) {
+        (self.locks.compared.own, self.locks.compared.felt) = (numbers, felt);
     }
 
     /// Whether this is a durable single server.

@@ -4,6 +4,7 @@
 use super::{Exit, Node, PeerViolation};
 use crate::cluster::disk::{Member, Standing};
 use crate::cluster::leader::lease_demand::{LeaseDemand, confirmation};
+use crate::cluster::leader::policy::Gauges;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::{VERSION_DURABLE, VERSION_WITHDRAWALS};
 use crate::cluster::membership::bootstrap::{Action, MemberState};
@@ -41,6 +42,8 @@ impl Node {
 
     pub(super) fn set_link(&mut self, slot: u8, process: Option<PeerProcess>) {
         self.outbox.set_link(slot, process.is_some());
+        self.policy.forget(slot);
+        self.round_trips.reset_best(slot);
         self.capacity.forget(slot);
         self.drain.forget(slot);
         self.compared.note(slot, &[]);
@@ -307,6 +310,7 @@ impl Node {
             room_bytes: None,
             load: None,
             is_disk_failing: false,
+            fitness: None,
             lease_demand: None,
             lease_confirmation: None,
             drain: None,
@@ -354,6 +358,8 @@ impl Node {
         let room_bytes = self.capacity.own_room_bytes(Some(log), &self.replica) as u64;
         // A learner has no table yet. Counting all of it as growth would refuse requests that fit.
         let load = log.membership().is_voter(log.id()).then(|| self.replica.load_count() as u64);
+        let own = Gauges { journal: self.journal.as_ref(), round_trips: &self.round_trips };
+        let fitness = self.policy.report(own, now);
         let is_disk_failing = self.disk_fault(now).is_some();
         let (drain, settings) = (self.drain_report(now), self.compared.own[..].into());
         self.report(|report| {
@@ -363,6 +369,7 @@ impl Node {
             report.question = now.as_nanos();
             report.room_bytes = Some(room_bytes);
             report.load = load;
+            report.fitness = Some(fitness);
         });
         self.report_orphans();
     }
@@ -411,6 +418,7 @@ impl Node {
         if is_linked && report.question > 0 {
             self.drain.note(slot, report.drain, now);
             self.compared.note(slot, &report.settings);
+            self.policy.note_report(report, self.compared.differs_for_clients(slot), now);
         }
         if report.answer > 0 {
             self.round_trips.add(slot, Instant::from_nanos(report.answer).until(now));

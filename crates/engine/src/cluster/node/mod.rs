@@ -28,6 +28,7 @@ use crate::cluster::health::settings::ComparedSettings;
 use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::HandOver;
 use crate::cluster::leader::leadership::Leadership;
+use crate::cluster::leader::policy::Policy;
 use crate::cluster::log::replica::Replica;
 use crate::cluster::log::versions::Versions;
 use crate::cluster::membership::bootstrap::Bootstrap;
@@ -99,6 +100,7 @@ pub struct Node {
     /// `None` while another node leads, or none does.
     leadership: Option<Leadership>,
     hand_over: HandOver,
+    policy: Policy,
     /// Whether operations were asked for since the last [`Self::drive`].
     has_work: bool,
     /// Whether sessions have to be woken once requests are admitted or refused again.
@@ -162,6 +164,7 @@ impl Node {
             leader_slot: None,
             leadership: None,
             hand_over: HandOver::default(),
+            policy: Policy::default(),
             has_work: false,
             has_stalled: false,
             liveness: Liveness::new(slot_count, now),
@@ -194,11 +197,13 @@ impl Node {
         }
         if let Some(log) = &mut self.log {
             // An election waits for the disks as for the network.
-            let sync_time = self.journal.as_ref().map_or(Duration::ZERO, Journal::sync_time);
+            let sync_time =
+                self.journal.as_ref().map_or(Duration::ZERO, |it| it.recent_syncs().shortest());
             log.set_round_trip(self.round_trips.longest() + sync_time);
             log.tick(&mut self.replica, &mut self.out);
         }
         self.watch_disk(sessions, now);
+        self.review_leadership(sessions, now);
         self.remove_stale_learner();
         self.agree_on_version();
         let is_complete = self.absent_voters().next().is_none();
@@ -362,6 +367,8 @@ impl Node {
             commits: self.commits,
             pending_count: self.leadership.as_ref().map_or(0, |own| own.proposals().count()),
             leader_change_count: self.leader_change_count,
+            step_downs: self.policy.step_downs(),
+            misses_clients: self.policy.misses_clients(now),
         }
     }
 }

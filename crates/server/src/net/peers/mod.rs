@@ -16,7 +16,7 @@ mod snapshot;
 use super::shared::Shared;
 use super::transport::background::Background;
 use super::transport::credentials::PeerCredentials;
-use super::transport::credentials::comparison::OwnSettings;
+use super::transport::credentials::comparison::{FELT_BY_CLIENTS, OwnSettings};
 use super::transport::warning_limit::WarningLimit;
 use crate::config::ClusterConfig;
 use links::Links;
@@ -26,6 +26,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_engine::cluster::health::status::NodeStatus;
+use ticketing_engine::cluster::health::step_downs::StepDowns;
 use ticketing_engine::cluster::membership::slots::Slots;
 use ticketing_engine::cluster::membership::waiting::WaitReason;
 use ticketing_engine::cluster::node::{Exit, PeerViolation};
@@ -120,17 +121,23 @@ impl Peers {
 async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
     loop {
         let numbers = own.numbers(&peers.credentials.tokens());
-        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers));
+        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers, FELT_BY_CLIENTS));
         tokio::time::sleep(REPORT_PAUSE).await;
     }
 }
 
 /// Logs the node's state whenever it changes.
 async fn report(peers: Arc<Peers>) {
+    let mut step_downs = StepDowns::default();
     let mut last = (Level::INFO, String::new());
     let (mut was_waiting, mut was_disk_failing) = (false, false);
     loop {
         if let Some(status) = peers.shared.cluster(|engine, now| engine.status(now)) {
+            if let Some(reason) = status.step_downs.last.filter(|_| status.step_downs != step_downs)
+            {
+                warn!("this leader steps down, because {reason}");
+            }
+            step_downs = status.step_downs;
             let now = (level(&status), describe(&status));
             if last != now {
                 match now.0 {

@@ -1,7 +1,8 @@
 //! Decides when a leader turns its requests into an entry.
 //!
 //! An entry costs the leader a write and a read for each follower, whatever its size. So it first
-//! takes all requests that have arrived. It never waits for one, nor for a timer.
+//! takes all requests that have arrived. It never waits for one. It needs a timer only between
+//! distant nodes, where the engine spreads its entries over a round trip.
 
 use super::limits::{GATHER_POLL_COUNT_MAX, GATHER_TIME_MAX};
 use crate::net::shared::Shared;
@@ -9,12 +10,21 @@ use std::pin::pin;
 use std::sync::Arc;
 use ticketing_lock_core::Instant;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 pub(crate) async fn propose(shared: Arc<Shared>) {
+    let mut pause = None;
     loop {
-        shared.proposals.notified().await;
+        match pause {
+            Some(pause) => _ = timeout(pause, shared.proposals.notified()).await,
+            None => shared.proposals.notified().await,
+        }
         gather(&shared.proposals, || shared.now()).await;
-        shared.cluster(|engine, now| engine.propose(now));
+        let proposed = shared.cluster(|engine, now| {
+            engine.propose(now);
+            engine.proposal_pause(now)
+        });
+        pause = proposed.flatten();
     }
 }
 

@@ -28,6 +28,7 @@ impl Simulation {
         self.world.after(first, Event::Fault);
         self.run(duration);
         self.is_faulting = false;
+        self.conditions.walled_slot = None;
     }
 
     pub(crate) fn fault(&mut self) {

@@ -8,7 +8,7 @@ use crate::limits::HAND_OVER_TIME_MAX;
 use ticketing_lock_core::Instant;
 
 impl Simulation {
-    fn indeterminate_count(&self) -> u64 {
+    pub(super) fn indeterminate_count(&self) -> u64 {
         self.clients.iter().map(|client| client.indeterminate_count).sum()
     }
 

@@ -5,6 +5,7 @@ use crate::cluster::leader::leadership::Leadership;
 use crate::cluster::simulation::world::Simulation;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::directories::START_MICROSECONDS;
+use crate::limits::ENTRIES_IN_FLIGHT_MAX;
 use crate::requests::tests::{acquire, acquire_set, id, renew, renewed};
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Holder, SessionId};
@@ -118,7 +119,8 @@ fn a_deposed_leader_confirms_no_renewal_and_redirects_those_that_it_has_not_prop
     let (leader, token) = (fixture.leader(), fixture.token);
     let session = fixture.simulation.connect_to(leader);
     fixture.simulation.set_isolated(leader, true);
-    for request in 2..6 {
+    let unproposed = 2 + ENTRIES_IN_FLIGHT_MAX as u64;
+    for request in 2..unproposed + 2 {
         let replies = fixture.turn(leader, session, &renew(request, token, "k"));
         assert_eq!(replies, [], "a renewal is answered before a majority has it");
         fixture.simulation.run(20_000);
@@ -127,7 +129,8 @@ fn a_deposed_leader_confirms_no_renewal_and_redirects_those_that_it_has_not_prop
     let replies = fixture.turn(leader, session, &[]);
     let moved = |request| Reply::Moved { request_id: id(request), leader: None };
     let unknown = |request| Reply::Indeterminate { request_id: id(request) };
-    assert_eq!(replies, [moved(4), moved(5), unknown(2), unknown(3)]);
+    assert_eq!(replies[..2], [moved(unproposed), moved(unproposed + 1)]);
+    assert_eq!(replies[2..], (2..unproposed).map(unknown).collect::<Vec<_>>());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Directed tests. Each brings about a situation that random faults would rarely reach.
 
 mod admission;
+mod bad_leaders;
 mod capacity;
 mod dead_machines;
 mod divergence;
@@ -13,6 +14,7 @@ mod frozen;
 mod full_disks;
 mod hand_over;
 mod holds;
+mod latency;
 mod line;
 mod lost_majority;
 mod orphans;

@@ -2,7 +2,7 @@
 
 use crate::cluster::leader::hand_over::Stage;
 use crate::cluster::simulation::world::{PROPOSE_MICROSECONDS_MAX, Simulation};
-use crate::limits::HAND_OVER_TIME_MAX;
+use crate::limits::{ENTRIES_IN_FLIGHT_MAX, HAND_OVER_TIME_MAX};
 use crate::peer::message::PeerMessage;
 use crate::requests::{Outgoing, Turn};
 use ticketing_lock_core::{Instant, SessionId};
@@ -104,18 +104,25 @@ fn an_isolated_leader_answers_indeterminate_only_to_proposed_requests() {
     // Requests of the simulation's clients fill the first entries. Later ones are not proposed.
     for number in 1..=20 {
         assert_eq!(fixture.turn(&acquire(number, &format!("key-of-{number}"), 1)), []);
-        fixture.simulation.run(PROPOSE_MICROSECONDS_MAX);
+        // Longer than the pause between two entries.
+        fixture.simulation.run(50 * PROPOSE_MICROSECONDS_MAX);
     }
     let replies = fixture.wait();
     let in_doubt = replies.iter().filter(|reply| matches!(reply, Reply::Indeterminate { .. }));
-    assert!(in_doubt.count() <= 2, "one request per entry in flight: {replies:?}");
+    assert!(
+        in_doubt.count() <= ENTRIES_IN_FLIGHT_MAX,
+        "one request per entry in flight: {replies:?}"
+    );
     let moved = replies.iter().filter_map(|reply| match reply {
         Reply::Moved { leader, .. } => Some(*leader),
         _ => None,
     });
     // The node no longer leads and does not know the new leader.
     let leaders: Vec<_> = moved.collect();
-    assert!(leaders.len() >= 18 && leaders.iter().all(Option::is_none), "{replies:?}");
+    assert!(
+        leaders.len() >= 20 - ENTRIES_IN_FLIGHT_MAX && leaders.iter().all(Option::is_none),
+        "{replies:?}"
+    );
     let refused = Reply::Refused { request_id: id(21), code: ErrorCode::NoLeader };
     assert_eq!(fixture.turn(&acquire(21, "late", 1)), [refused]);
 }
@@ -162,7 +169,7 @@ fn a_stopping_leader_without_a_successor_refuses_requests() {
     let (hand_over, now) = (process.view_mut().hand_over, Instant::from_nanos(0));
     hand_over.begin(true, now);
     assert_eq!(
-        hand_over.advance(Some(false), false, now.after(HAND_OVER_TIME_MAX)),
+        hand_over.advance(Some(false), None, false, now.after(HAND_OVER_TIME_MAX)),
         Some(Stage::Done)
     );
     let refused = Reply::Refused { request_id: id(1), code: ErrorCode::NotActive };

@@ -10,7 +10,7 @@ use ticketing_raft_log::limits::{ELECTION_TICKS_MAX, TICK_MILLISECONDS};
 const SLOW_MICROSECONDS: u64 = 400_000;
 
 impl Simulation {
-    fn hang(&mut self, slot: u8, time: u64) {
+    pub(super) fn hang(&mut self, slot: u8, time: u64) {
         self.disk(slot).hangs_until = self.world.now + time;
     }
 

@@ -33,6 +33,8 @@ pub(crate) struct Conditions {
     pub(crate) old_slot: Option<u8>,
     /// Whether the disks of such processes never record the leases.
     pub(crate) drops_lease_demands: bool,
+    /// A slot to which clients cannot open connections.
+    pub(crate) walled_slot: Option<u8>,
     pub(crate) has_exact_clocks: bool,
     /// How far all wall clocks were set back.
     pub(crate) clock_lag_milliseconds: u64,
@@ -51,6 +53,7 @@ impl Conditions {
             versions: vec![PEER_VERSION; usize::from(slot_count)],
             old_slot: None,
             drops_lease_demands: false,
+            walled_slot: None,
             has_exact_clocks: false,
             clock_lag_milliseconds: 0,
         }
@@ -124,6 +127,8 @@ impl Simulation {
             self.flood(leader);
         } else if self.conditions.is_restless {
             self.transfer_leadership(leader);
+        } else if self.seed.is_multiple_of(3) && self.world.random.one_in(4) {
+            self.wall_off(leader);
         }
     }
 

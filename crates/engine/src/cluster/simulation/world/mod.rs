@@ -19,6 +19,7 @@ use crate::cluster::simulation::checks::invariants::Records;
 use crate::cluster::simulation::checks::places::Places;
 use crate::cluster::simulation::checks::promises::Promises;
 use crate::cluster::simulation::faults::severed::NO_CLIENT;
+use crate::limits::{BATCH_SIZE_BYTES, BATCHES_IN_FLIGHT_MAX};
 use crate::peer::convert::{decode, decode_head};
 use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
@@ -166,9 +167,7 @@ impl Simulation {
         }
         match event {
             Event::Timer { slot, incarnation } => self.run_timers(slot, incarnation),
-            Event::Propose { slot, incarnation } => {
-                self.with(slot, incarnation, |process, now| process.engine.propose(now));
-            }
+            Event::Propose { slot, incarnation } => self.propose(slot, incarnation),
             Event::Client { client } => self.client(client),
             Event::Request { slot, incarnation, client, session, bytes } => {
                 if self.is_connected(slot, incarnation, client, session) {
@@ -216,6 +215,19 @@ impl Simulation {
             Event::Heal { from, to } => self.heal_link(from, to),
             Event::Stop { slot, incarnation } => self.continue_stop(slot, incarnation),
             Event::Start { slot } => self.start(slot),
+        }
+    }
+
+    /// The server's proposing task. Its timer has a resolution of a millisecond.
+    fn propose(&mut self, slot: u8, incarnation: u64) {
+        let mut pause = None;
+        self.with(slot, incarnation, |process, now| {
+            process.engine.propose(now);
+            pause = process.engine.proposal_pause(now);
+        });
+        if let Some(pause) = pause {
+            let time = (self.world.now + pause.as_micros() as u64 + 1).next_multiple_of(1_000);
+            self.world.at(time, Event::Propose { slot, incarnation });
         }
     }
 
@@ -453,6 +465,9 @@ impl Simulation {
         let locks = process.view();
         let Some(log) = locks.log else { return };
         let (index, history) = (log.applied(), locks.replica.table().history());
+        let in_flight = locks.leadership.map_or(0, |own| own.proposals().in_flight_size_bytes());
+        // The count of renewals and the list of orphans rely on this.
+        assert!(in_flight < (BATCHES_IN_FLIGHT_MAX + 1) * BATCH_SIZE_BYTES, "too much in flight");
         let is_new = process.compared != (index, history);
         if is_new
             && let Some(leadership) = locks.leadership

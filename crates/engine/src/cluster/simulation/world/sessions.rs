@@ -62,6 +62,9 @@ impl Simulation {
         if let Some(session) = process.sessions.get(&client) {
             return Some(*session);
         }
+        if self.conditions.walled_slot == Some(slot) {
+            return None;
+        }
         let session = process.engine.connect(random)?;
         let address = (random.to_be_bytes().map(u16::from), client as u16).into();
         process.engine.note_client(session, address, false);
@@ -141,6 +144,14 @@ impl Simulation {
         let incarnation = self.slots[usize::from(slot)].as_ref().map(|process| process.incarnation);
         if let Some(incarnation) = incarnation {
             self.close(slot, incarnation, client, &Outgoing::default());
+        }
+    }
+
+    /// Puts a firewall between the clients and this slot alone. Its node notices that only later.
+    pub(crate) fn wall_off(&mut self, slot: u8) {
+        self.conditions.walled_slot = Some(slot);
+        for client in 0..self.clients.len() {
+            self.sever(slot, client, NOTICE_MICROSECONDS_MAX);
         }
     }
 

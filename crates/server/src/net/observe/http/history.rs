@@ -30,6 +30,8 @@ struct Sample {
     expiries: u64,
     /// Acquires that a follower has sent on to the leader.
     redirects: u64,
+    /// Whether this is the leader, and those clients do not arrive.
+    misses_clients: bool,
     /// Whether the leader has waited for a majority all the time.
     is_stalled: bool,
     /// Handshakes that have failed because of a token or TLS.
@@ -132,6 +134,7 @@ impl Sample {
             refusals: growth(|counters| counters.busy.total()),
             expiries: growth(|counters| counters.expired),
             redirects: if redirects(before) && redirects(now) { unserved } else { 0 },
+            misses_clients: now.node.as_ref().is_some_and(|node| node.misses_clients),
             is_stalled: awaited_commit(now).is_some_and(|it| awaited_commit(before) == Some(it)),
             failed_logins: failed_logins(now).saturating_sub(failed_logins(before)),
             waiters: now.waiter_count,

@@ -140,6 +140,9 @@ impl Metrics {
             .set(node.log.as_ref().map_or(0, |log| log.term));
         self.counter("leader_changes_total", "New leaders that this node has seen.")
             .set(node.leader_change_count);
+        let own = node.step_downs;
+        self.counter("auto_step_downs_total", "Hand-overs that this node has begun by itself.")
+            .by("reason", [("slow", own.slow_count), ("unreachable", own.unreachable_count)]);
         self.histogram("commit_seconds", "Time until a majority has a log entry.", &node.commits);
         self.gauge("proposals_pending", "Log entries that a majority does not have yet.")
             .set(node.pending_count as u64);

@@ -9,13 +9,14 @@ use super::client_tokens::ClientTokens;
 use super::operator_tokens::OperatorTokens;
 use crate::config::Settings;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use ticketing_auth::{PeerSide, PeerTokens};
 use ticketing_engine::cluster::health::settings::ComparedSettings;
 
 /// The settings in the order of their numbers. Further ones go to the end, because nodes of
 /// different releases compare by position.
-pub(crate) const COMPARED: [&str; 12] = [
+pub(crate) const COMPARED: [&str; 13] = [
     "peer_token",
     "client_tokens",
     "rights",
@@ -28,11 +29,16 @@ pub(crate) const COMPARED: [&str; 12] = [
     "max_in_flight",
     "removed_token_grace",
     "operator_tokens",
+    "auto_step_down",
 ];
 /// These are hashes. They can be compared only if the first number, that of their key, is equal.
 const KEYED: [&str; 3] = ["client_tokens", "rights", "operator_tokens"];
 /// No handshake between nodes begins like this, so no hash is a proof.
 const CONTEXT: &[u8] = b"settings to compare";
+
+/// The positions of the settings that make a difference to clients. The leadership does not move by
+/// itself to a node that differs in them, or whose hashes have another key.
+pub(crate) const FELT_BY_CLIENTS: Range<usize> = 1..10;
 
 /// Computes the numbers of this node.
 pub(crate) struct OwnSettings {
@@ -80,6 +86,7 @@ impl OwnSettings {
             settings.max_in_flight,
             grace.unwrap_or(u32::MAX),
             keyed(operators.as_bytes()),
+            settings.auto_step_down.into(),
         ];
         numbers.into()
     }
@@ -110,7 +117,7 @@ fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {
 pub(crate) struct Differences(Vec<(u8, Vec<&'static str>)>);
 
 impl Differences {
-    pub(crate) fn of(ComparedSettings { own, others }: &ComparedSettings) -> Self {
+    pub(crate) fn of(ComparedSettings { own, others, .. }: &ComparedSettings) -> Self {
         let slots = (0..).zip(others).map(|(slot, other)| {
             let has_same_key = own.first() == other.first();
             let pairs = own.iter().zip(other).zip(COMPARED);
@@ -179,8 +186,12 @@ mod tests {
     /// The status beside a node that reports so many numbers, of which these are different.
     fn status(count: usize, different: &[usize]) -> String {
         let other = (0..count).map(|at| different.contains(&at).into()).collect();
-        Differences::of(&ComparedSettings { own: vec![0; COMPARED.len()], others: vec![other] })
-            .to_string()
+        Differences::of(&ComparedSettings {
+            own: vec![0; COMPARED.len()],
+            others: vec![other],
+            felt: FELT_BY_CLIENTS,
+        })
+        .to_string()
     }
 
     #[test]

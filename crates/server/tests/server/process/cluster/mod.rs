@@ -17,3 +17,4 @@ mod reload;
 mod rig;
 mod saved_state;
 mod tls;
+mod unreachable_leader;

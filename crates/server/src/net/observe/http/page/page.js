@@ -97,6 +97,9 @@ function* outageFindings({ ready, waiting_for, draining, cluster, samples, waite
   if (waiters === 0 && goesOn("redirects")) {
     const text = `This node keeps sending clients to slot ${cluster.leader_slot}, which grants nothing.`;
     yield bad("Clients do not reach the leader", `${text} Run “ticketing-server step-down” there, and check its firewall.`);
+  } else if (goesOn("misses_clients")) {
+    const text = "The other nodes keep sending clients to this one, but none arrives.";
+    yield bad("Clients do not reach the leader", `${text} Run “ticketing-server step-down” here, and check the firewall.`);
   }
 }
 

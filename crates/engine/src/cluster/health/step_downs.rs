@@ -1,0 +1,48 @@
+//! Why a leader steps down by itself, for its log and its metrics.
+
+use std::fmt;
+use std::time::Duration;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    /// Followers redirect clients, and none of them arrives.
+    Unreachable,
+    /// A follower would commit clearly faster. `better` is the sum of its two times.
+    Slow { sync: Duration, round_trip: Duration, better: Duration },
+}
+
+/// The hand-overs that this process has begun by itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct StepDowns {
+    pub unreachable_count: u64,
+    pub slow_count: u64,
+    pub last: Option<Reason>,
+}
+
+impl StepDowns {
+    pub(crate) const fn add(&mut self, reason: Reason) {
+        match reason {
+            Reason::Unreachable => self.unreachable_count += 1,
+            Reason::Slow { .. } => self.slow_count += 1,
+        }
+        self.last = Some(reason);
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Unreachable => f.write_str(
+                "clients reach other nodes but not this one; check its firewall, its certificate \
+                 and its address in the clients' URL",
+            ),
+            Self::Slow { sync, round_trip, better } => write!(
+                f,
+                "{}: a commit takes at least {} ms here, and {} ms on another node",
+                if sync > round_trip { "its disk is slow" } else { "it is far from the others" },
+                (sync + round_trip).as_millis(),
+                better.as_millis().max(1),
+            ),
+        }
+    }
+}

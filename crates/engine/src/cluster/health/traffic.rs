@@ -1,0 +1,47 @@
+//! What clients have done at this node lately, from the counters of its sessions.
+
+use crate::limits::BUSY_INPUT_SIZE_BYTES;
+use crate::requests::sessions::Sessions;
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Counts {
+    input_size_bytes: u64,
+    unserved_count: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    latest: Counts,
+    reported: Counts,
+    connection_count: u32,
+    is_busy: bool,
+}
+
+impl Traffic {
+    /// Returns whether a client has connected or sent anything since the last call. An open
+    /// connection proves nothing, because it may have been cut in silence.
+    pub(crate) fn observe(&mut self, sessions: &Sessions) -> bool {
+        let Sessions { input_size_bytes, unavailable, .. } = *sessions;
+        let is_reached = input_size_bytes > self.latest.input_size_bytes;
+        let unserved_count = unavailable.acquires + unavailable.releases + unavailable.renewals;
+        self.latest = Counts { input_size_bytes, unserved_count };
+        self.connection_count = sessions.open_count() as u32;
+        is_reached
+    }
+
+    /// Ends the period of a report. Returns whether clients were sent away in it.
+    pub(crate) fn end_period(&mut self) -> bool {
+        let before = std::mem::replace(&mut self.reported, self.latest);
+        let size_bytes = self.latest.input_size_bytes - before.input_size_bytes;
+        self.is_busy = size_bytes > BUSY_INPUT_SIZE_BYTES;
+        self.latest.unserved_count > before.unserved_count
+    }
+
+    pub(crate) const fn connection_count(&self) -> u32 {
+        self.connection_count
+    }
+
+    pub(crate) const fn is_busy(&self) -> bool {
+        self.is_busy
+    }
+}

@@ -1,0 +1,249 @@
+//! Decides when a leader steps down by itself, and which node succeeds it in any hand-over.
+//!
+//! A needless move is worse than a late one. So a leader is judged by the best that it has
+//! measured, and a follower by what it has to expect. No decision here affects safety: a hand-over
+//! is an election like any other. Cluster design, "Choosing the leader".
+
+use crate::cluster::disk::journal::Journal;
+use crate::cluster::health::round_trips::RoundTrips;
+use crate::cluster::health::step_downs::{Reason, StepDowns};
+use crate::cluster::health::traffic::Traffic;
+use crate::limits::{
+    COMMIT_TIME_MARGIN, CONNECTION_PERCENT_MIN, FITNESS_TIME_MAX, OPERATOR_STEP_DOWN_TIME,
+    PREDECESSOR_TIME, SLOW_STEP_DOWN_PAUSE, SLOW_TIME_MAX, TICK_TIME_MAX, UNREACHABLE_TIME_MAX,
+};
+use crate::peer::message::{Fitness, MemberReport};
+use crate::requests::sessions::Sessions;
+use std::time::Duration;
+use ticketing_lock_core::Instant;
+use ticketing_raft_log::Ranks;
+use ticketing_raft_log::limits::SLOT_COUNT_MAX;
+
+/// The latest report of another node.
+#[derive(Clone, Copy, Debug)]
+struct Peer {
+    slot: u8,
+    /// `None` from an earlier release.
+    fitness: Option<Fitness>,
+    is_disk_failing: bool,
+    has_other_settings: bool,
+    reported_at: Instant,
+}
+
+/// The sources of this node's own times.
+#[derive(Clone, Copy)]
+pub(crate) struct Gauges<'a> {
+    pub(crate) journal: Option<&'a Journal>,
+    pub(crate) round_trips: &'a RoundTrips,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Policy {
+    is_off: bool,
+    traffic: Traffic,
+    peers: [Option<Peer>; SLOT_COUNT_MAX],
+    /// The last other node that led, and until when it is avoided.
+    predecessor: Option<(u8, Instant)>,
+    /// For how long each reason to step down has held.
+    unreachable_time: Duration,
+    slow_time: Duration,
+    ticked_at: Instant,
+    /// The slots that the present step-down must not choose, because they would not help.
+    excluded: [bool; SLOT_COUNT_MAX],
+    is_unreachable: bool,
+    declines_until: Instant,
+    was_slow_until: Instant,
+    step_downs: StepDowns,
+}
+
+impl Policy {
+    pub(crate) const fn allow(&mut self, is_allowed: bool) {
+        self.is_off = !is_allowed;
+    }
+
+    pub(crate) const fn step_downs(&self) -> StepDowns {
+        self.step_downs
+    }
+
+    pub(crate) fn note_report(&mut self, report: &MemberReport, differs: bool, now: Instant) {
+        let slot = report.node.slot();
+        self.peers[usize::from(slot)] = Some(Peer {
+            slot,
+            fitness: report.fitness,
+            is_disk_failing: report.is_disk_failing,
+            has_other_settings: differs,
+            reported_at: now,
+        });
+    }
+
+    /// Forgets a process that may be gone.
+    pub(crate) fn forget(&mut self, slot: u8) {
+        self.peers[usize::from(slot)] = None;
+        self.predecessor.take_if(|(predecessor, _)| *predecessor == slot);
+    }
+
+    /// Notes that another node has led until now.
+    pub(crate) fn note_predecessor(&mut self, slot: u8, now: Instant) {
+        self.predecessor = Some((slot, now.after(PREDECESSOR_TIME)));
+    }
+
+    pub(crate) fn note_operator_step_down(&mut self, now: Instant) {
+        self.declines_until = now.after(OPERATOR_STEP_DOWN_TIME);
+    }
+
+    pub(crate) fn observe_clients(&mut self, sessions: &Sessions) {
+        if self.traffic.observe(sessions) {
+            (self.unreachable_time, self.is_unreachable) = (Duration::ZERO, false);
+        }
+    }
+
+    /// This node's part of its next report. A sync that still runs counts by its age.
+    pub(crate) fn report(&mut self, own: Gauges<'_>, now: Instant) -> Fitness {
+        let sync = own.journal.map(|it| it.recent_syncs().expected().max(it.delay(now)));
+        let commit = self.round_trip(own, now).map(|time| time + sync.unwrap_or_default());
+        Fitness {
+            commit_microseconds: commit.map(|time| time.as_micros().try_into().unwrap_or(u32::MAX)),
+            connection_count: self.traffic.connection_count(),
+            is_redirecting: self.traffic.end_period(),
+            is_unreachable: self.is_unreachable,
+            declines: now < self.declines_until,
+            was_slow: now < self.was_slow_until,
+        }
+    }
+
+    /// Counts a tick in which this node does not lead, or must not step down.
+    pub(crate) const fn rest(&mut self) {
+        (self.unreachable_time, self.slow_time) = (Duration::ZERO, Duration::ZERO);
+    }
+
+    /// Counts a tick of a leader. Returns whether it has to step down. `keeps_up` tells whether a
+    /// slot's log is nearly complete.
+    pub(crate) fn tick(
+        &mut self,
+        own: Gauges<'_>,
+        keeps_up: impl Fn(u8) -> bool,
+        now: Instant,
+    ) -> bool {
+        let passed = std::mem::replace(&mut self.ticked_at, now).until(now).min(TICK_TIME_MAX);
+        if self.reported(now).any(|it| it.is_redirecting) {
+            self.unreachable_time += passed;
+        }
+        let slow = self.slowness(own, now);
+        self.slow_time = slow.map_or(Duration::ZERO, |_| self.slow_time + passed);
+        let unreachable = self.misses_clients(now);
+        let slow = slow.filter(|_| self.slow_time >= SLOW_TIME_MAX && !self.is_pausing(now));
+        let mut reasons = unreachable.then_some(Reason::Unreachable).into_iter().chain(slow);
+        !self.is_off && reasons.any(|reason| self.step_down(reason, &keeps_up, now))
+    }
+
+    /// Whether followers keep sending clients to this leader, and none arrives.
+    pub(crate) fn misses_clients(&self, now: Instant) -> bool {
+        self.unreachable_time >= UNREACHABLE_TIME_MAX
+            && self.reported(now).any(|it| it.is_redirecting)
+    }
+
+    /// Returns `false` if no follower would do better.
+    fn step_down(&mut self, reason: Reason, keeps_up: impl Fn(u8) -> bool, now: Instant) -> bool {
+        let mut excluded = [true; SLOT_COUNT_MAX];
+        for (slot, fitness) in self.candidates(now) {
+            excluded[usize::from(slot)] = !(self.cures(reason, fitness) && keeps_up(slot));
+        }
+        if !excluded.contains(&false) {
+            return false;
+        }
+        match reason {
+            Reason::Unreachable => self.is_unreachable = true,
+            Reason::Slow { .. } => self.was_slow_until = now.after(SLOW_STEP_DOWN_PAUSE),
+        }
+        self.excluded = excluded;
+        self.step_downs.add(reason);
+        self.rest();
+        true
+    }
+
+    fn cures(&self, reason: Reason, follower: Fitness) -> bool {
+        match reason {
+            // An outage is worse than a return to a node that an operator has had step down.
+            Reason::Unreachable => follower.is_redirecting,
+            Reason::Slow { sync, round_trip, .. } => {
+                !follower.declines
+                    && is_reached(follower, self.traffic.connection_count())
+                    && is_clearly_slower(sync + round_trip, commit_time(follower))
+            }
+        }
+    }
+
+    /// Lets the next hand-over choose among all followers.
+    pub(crate) const fn allow_all_successors(&mut self) {
+        self.excluded = [false; SLOT_COUNT_MAX];
+    }
+
+    /// Ranks the successors. What an earlier release does not report is not held against it.
+    pub(crate) fn ranks(&self, now: Instant) -> Ranks {
+        let most = self.reported(now).map(|it| it.connection_count).max().unwrap_or(0);
+        let fastest = self.reported(now).map(commit_time).min().unwrap_or_default();
+        let avoided = self.predecessor.filter(|(_, until)| now < *until);
+        std::array::from_fn(|slot| {
+            let (peer, fitness) = (self.peers[slot], self.peers[slot].and_then(|it| it.fitness));
+            // The weightiest comes first.
+            let merits = [
+                peer.is_none_or(|it| !it.is_disk_failing),
+                avoided.is_none_or(|(predecessor, _)| usize::from(predecessor) != slot),
+                fitness.is_none_or(|it| is_reached(it, most)),
+                peer.is_none_or(|it| !it.has_other_settings),
+                fitness.is_none_or(|it| !is_clearly_slower(commit_time(it), fastest)),
+                fitness.is_none_or(|it| !it.declines),
+            ];
+            let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u8::from(merit));
+            (!self.excluded[slot]).then_some(rank)
+        })
+    }
+
+    fn slowness(&self, own: Gauges<'_>, now: Instant) -> Option<Reason> {
+        let sync = own.journal.map_or(Duration::ZERO, |it| it.recent_syncs().at_least(now));
+        let round_trip = self.round_trip(own, now)?;
+        let better = self.candidates(now).map(|(_, fitness)| commit_time(fitness)).min()?;
+        let reason = Reason::Slow { sync, round_trip, better };
+        is_clearly_slower(sync + round_trip, better).then_some(reason)
+    }
+
+    fn round_trip(&self, own: Gauges<'_>, now: Instant) -> Option<Duration> {
+        let working = self.peers(now).filter(|peer| !peer.is_disk_failing);
+        own.round_trips.to_majority(working.map(|peer| peer.slot), self.traffic.is_busy())
+    }
+
+    fn is_pausing(&self, now: Instant) -> bool {
+        now < self.was_slow_until || self.reported(now).any(|it| it.was_slow)
+    }
+
+    fn peers(&self, now: Instant) -> impl Iterator<Item = &Peer> {
+        self.peers.iter().flatten().filter(move |it| it.reported_at.until(now) < FITNESS_TIME_MAX)
+    }
+
+    fn reported(&self, now: Instant) -> impl Iterator<Item = Fitness> {
+        self.peers(now).filter_map(|peer| peer.fitness)
+    }
+
+    /// The followers to which the leadership may move without being asked to.
+    fn candidates(&self, now: Instant) -> impl Iterator<Item = (u8, Fitness)> {
+        let sound = self.peers(now).filter(|it| !it.is_disk_failing && !it.has_other_settings);
+        let reporting = sound.filter_map(|peer| Some((peer.slot, peer.fitness?)));
+        reporting.filter(|(_, fitness)| fitness.commit_microseconds.is_some())
+    }
+}
+
+fn commit_time(fitness: Fitness) -> Duration {
+    Duration::from_micros(fitness.commit_microseconds.unwrap_or(u32::MAX).into())
+}
+
+fn is_clearly_slower(time: Duration, other: Duration) -> bool {
+    time > 2 * other + COMMIT_TIME_MARGIN
+}
+
+/// Official clients connect to every node, so a node with fewer connections than another is
+/// probably out of the reach of some.
+fn is_reached(fitness: Fitness, other_count: u32) -> bool {
+    !fitness.is_unreachable
+        && 100 * u64::from(fitness.connection_count)
+            >= CONNECTION_PERCENT_MIN * u64::from(other_count)
+}

@@ -1,0 +1,90 @@
+//! The mutants of the choice of the leader, and of its entries in flight.
+
+use super::list::{ENGINE, Mutant};
+
+pub(super) const OF_LEADERS: &[Mutant] = &[
+    Mutant {
+        name: "unreachable-leader-leads-on",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "self.unreachable_time >= UNREACHABLE_TIME_MAX",
+        wrong: "false",
+    },
+    Mutant {
+        name: "reached-leader-steps-down",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "self.traffic.observe(sessions)",
+        wrong: "self.traffic.observe(sessions) && self.is_unreachable",
+    },
+    Mutant {
+        name: "slow-leader-steps-down-at-once",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "self.slow_time >= SLOW_TIME_MAX",
+        wrong: "true",
+    },
+    Mutant {
+        name: "slow-leaders-do-not-pause",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "self.is_pausing(now)",
+        wrong: "false",
+    },
+    Mutant {
+        name: "step-down-of-an-operator-undone",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "!follower.declines",
+        wrong: "true",
+    },
+    Mutant {
+        name: "unreachable-node-leads-again",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "!fitness.is_unreachable",
+        wrong: "true",
+    },
+    Mutant {
+        name: "busy-leader-seems-far",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "self.traffic.is_busy()",
+        wrong: "false",
+    },
+    Mutant {
+        name: "successor-has-other-settings",
+        package: ENGINE,
+        file: "cluster/node/members.rs",
+        right: "self.compared.differs_for_clients(slot)",
+        wrong: "false",
+    },
+    Mutant {
+        name: "best-successor-not-awaited",
+        package: ENGINE,
+        file: "cluster/node/drive.rs",
+        right: "log.is_best_successor_behind()",
+        wrong: "false",
+    },
+    Mutant {
+        name: "old-syncs-count",
+        package: ENGINE,
+        file: "cluster/disk/sync_times.rs",
+        right: "end.until(now) < RECENT_SYNC_AGE_MAX",
+        wrong: "true",
+    },
+    Mutant {
+        name: "entries-leave-in-a-bunch",
+        package: ENGINE,
+        file: "cluster/leader/proposals.rs",
+        right: "now >= due",
+        wrong: "true",
+    },
+    Mutant {
+        name: "bytes-in-flight-unbounded",
+        package: ENGINE,
+        file: "cluster/leader/proposals.rs",
+        right: "self.in_flight_size_bytes() + size_bytes",
+        wrong: "0",
+    },
+];
