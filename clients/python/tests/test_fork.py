@@ -190,6 +190,10 @@ def test_a_fork_waits_for_the_look_up_of_a_greenlet(ticketing_server: DevServer)
     run_program("-m", "gevent.monkey", FORKING, "fork_waits_for_a_look_up")
 
 
+def test_a_subprocess_of_gevent_does_not_wait_for_a_look_up(ticketing_server: DevServer) -> None:
+    run_program("-m", "gevent.monkey", FORKING, "subprocess_does_not_wait_for_a_look_up")
+
+
 def run_program(*arguments: str) -> None:
     """Run Python, which must succeed without a word on standard error, as must its forks."""
     done = subprocess.run(

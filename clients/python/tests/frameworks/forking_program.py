@@ -8,6 +8,7 @@ import os
 import signal
 import socket
 import ssl
+import subprocess
 import sys
 import threading
 import time
@@ -203,6 +204,25 @@ def fork_waits_for_a_numeric_look_up() -> None:
 
 def fork_gives_up_on_a_look_up_that_hangs() -> None:
     assert not fork_during_a_look_up(0, 3 * PATIENCE, 0.1)
+
+
+def subprocess_does_not_wait_for_a_look_up() -> None:
+    """For gevent, where a wait would run other greenlets in the middle of the hooks of a fork."""
+    began = threading.Event()
+    may_end = threading.Event()
+
+    def look_up() -> bool:
+        with fork.fork_guard().look_up():
+            began.set()
+            return may_end.wait(PATIENCE)
+
+    vars(fork)["FORK_WAIT_SECONDS_MAX"] = 2 * PATIENCE
+    with ThreadPoolExecutor() as pool:
+        has_outlasted_the_command = pool.submit(look_up)
+        assert began.wait(PATIENCE)
+        subprocess.run(["true"], check=True)
+        may_end.set()
+        assert has_outlasted_the_command.result()
 
 
 def proof_keeps_the_lock_of_the_interpreter() -> None:

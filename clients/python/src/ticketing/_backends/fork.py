@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 import threading
+import traceback
 from collections.abc import Iterator
 from typing import Final, TypeAlias
 
@@ -47,6 +49,16 @@ class Owner:
         return self.process == current_process()
 
 
+def _is_starting_subprocess() -> bool:
+    """Whether the caller is gevent's subprocess, which unlike Python's runs the hooks of a fork.
+
+    Its child executes another program, so it need not wait. A wait would let another greenlet fork,
+    which would block the whole thread on a lock that another module's hook still holds.
+    """
+    frames = traceback.walk_stack(sys._getframe())
+    return any(frame.f_globals.get("__name__") == "gevent.subprocess" for frame, _ in frames)
+
+
 class ForkGuard:
     """Makes a fork wait for the threads of this process's brokers.
 
@@ -85,7 +97,7 @@ class ForkGuard:
         called_at = monotonic()
         self._forking.acquire()
         self.step.acquire()
-        while self._look_ups:
+        while self._look_ups and not _is_starting_subprocess():
             left = min(self._look_ups[-1], called_at) + FORK_WAIT_SECONDS_MAX - monotonic()
             if left <= 0:
                 break
