@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use ticketing_test_servers::{Process, Status, free_address, wait_until};
 
-const TOKEN: &str = "the-token-for-this-test";
+pub(crate) const TOKEN: &str = "the-token-for-this-test";
 const TOKEN_HEX: &str = "7468652d746f6b656e2d666f722d746869732d74657374";
 
 /// A server with a certificate of its own.
@@ -45,15 +45,30 @@ impl Server {
 
     /// Stops the process, if there is one, and starts another one at the same address.
     pub(crate) fn restart(&mut self) -> Result<(), String> {
+        self.restart_as(Command::new(&self.program))
+    }
+
+    /// The same with a limit on open files.
+    pub(crate) fn restart_with_files(&mut self, count_max: usize) -> Result<(), String> {
+        let mut command = Command::new("sh");
+        command.args(["-c", &format!("ulimit -n {count_max} && exec \"$0\"")]).arg(&self.program);
+        self.restart_as(command)
+    }
+
+    pub(crate) fn certificate(&self) -> PathBuf {
+        self.home.join("cert.pem")
+    }
+
+    fn restart_as(&mut self, mut command: Command) -> Result<(), String> {
         if let Some(process) = self.process.take() {
             process.stop(Duration::from_secs(10))?;
         }
         let process = Process::start(
-            Command::new(&self.program)
+            command
                 .env_clear()
                 .env("TICKETING_LISTEN", self.address.to_string())
                 .env("TICKETING_TOKEN", TOKEN)
-                .env("TICKETING_TLS_CERT", self.home.join("cert.pem"))
+                .env("TICKETING_TLS_CERT", self.certificate())
                 .env("TICKETING_TLS_KEY", self.home.join("key.pem"))
                 .env("TICKETING_ADMIN_SOCKET", self.home.join("admin"))
                 .stderr(Stdio::null()),
@@ -82,7 +97,7 @@ impl Server {
             .args(["ping", "--count", "1000000", "--interval", "3ms"])
             .env("TICKETING_ADDRESSES", self.address.to_string())
             .env("TICKETING_TOKEN", TOKEN)
-            .env("TICKETING_TLS_CA", self.home.join("cert.pem"))
+            .env("TICKETING_TLS_CA", self.certificate())
             .stdout(Stdio::piped())
             .spawn()
             .map_err(|error| format!("ticketing ping: {error}"))?;
@@ -104,7 +119,7 @@ impl Server {
             .stdout(Stdio::null())
             .spawn()
             .map_err(|error| format!("conformance-driver: {error}"))?;
-        let ca = self.home.join("cert.pem");
+        let ca = self.certificate();
         let options = format!("addrs={} mode=single token={TOKEN_HEX}", self.address);
         let mut commands = child.stdin.take().expect("piped");
         for number in 0..count {

@@ -1,5 +1,6 @@
 //! The scenarios.
 
+mod crowd;
 mod disks;
 mod endings;
 mod hostile;
@@ -62,6 +63,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("observers", observers::observers),
     scenario("tls-hellos", strangers::hellos),
     scenario("tls-restart", strangers::restart_with_tls),
+    scenario("tls-crowd", crowd::crowd).long(),
     scenario("memory", memory::memory),
     scenario("planned-stop", leader::planned_stop),
     scenario("kill-leader", leader::kill_leader),

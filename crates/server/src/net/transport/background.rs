@@ -13,8 +13,12 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
 use tokio::sync::{Notify, oneshot};
 
-/// Threads of low priority. Sources take turns in their queue. The threads end when this is
-/// dropped.
+/// Most steps of begun handshakes in a row while a new handshake waits. A client needs one or two
+/// such steps, but a stranger can cause one with each byte.
+const BEGUN_STEP_COUNT_MAX: usize = 4;
+
+/// Threads of low priority. Handshakes that have begun go before new ones, so that they finish and
+/// free their places. Sources take turns in both queues. The threads end when this is dropped.
 pub(crate) struct Background(Arc<Jobs>);
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -27,13 +31,17 @@ struct Jobs {
 
 #[derive(Default)]
 struct State {
-    queue: FairQueue<Job>,
+    new: FairQueue<Job>,
+    begun: FairQueue<Job>,
+    /// Steps of begun handshakes that may still go before the next new one.
+    begun_left_count: usize,
     is_closed: bool,
 }
 
 /// A job that is removed from the queue if its result is no longer wanted.
 struct Queued<'a> {
     jobs: &'a Jobs,
+    has_begun: bool,
     turn: Turn,
 }
 
@@ -61,6 +69,7 @@ impl Background {
     async fn run<T: Send + 'static>(
         &self,
         source: Source,
+        has_begun: bool,
         compute: impl FnOnce() -> T + Send + 'static,
     ) -> T {
         let (sender, result) = oneshot::channel();
@@ -68,9 +77,9 @@ impl Background {
             // Fails if the connection was closed in the meantime.
             let _ = sender.send(compute());
         };
-        let turn = self.0.lock().queue.push(source, Box::new(job));
+        let turn = self.0.lock().queue(has_begun).push(source, Box::new(job));
         self.0.changed.notify_one();
-        let _queued = Queued { jobs: &self.0, turn };
+        let _queued = Queued { jobs: &self.0, has_begun, turn };
         result.await.expect("every job in the queue is run")
     }
 }
@@ -85,9 +94,11 @@ impl Drop for Background {
 impl Jobs {
     fn work(&self) {
         loop {
-            let is_idle = |state: &mut State| state.queue.is_empty() && !state.is_closed;
+            let is_idle = |state: &mut State| {
+                state.new.is_empty() && state.begun.is_empty() && !state.is_closed
+            };
             let waited = self.changed.wait_while(self.lock(), is_idle);
-            let job = waited.unwrap_or_else(PoisonError::into_inner).queue.pop();
+            let job = waited.unwrap_or_else(PoisonError::into_inner).pop();
             let Some(job) = job else { return };
             job();
         }
@@ -98,9 +109,26 @@ impl Jobs {
     }
 }
 
+impl State {
+    const fn queue(&mut self, has_begun: bool) -> &mut FairQueue<Job> {
+        if has_begun { &mut self.begun } else { &mut self.new }
+    }
+
+    fn pop(&mut self) -> Option<Job> {
+        if (self.begun.is_empty() || self.begun_left_count == 0)
+            && let Some(job) = self.new.pop()
+        {
+            self.begun_left_count = BEGUN_STEP_COUNT_MAX;
+            return Some(job);
+        }
+        self.begun_left_count = self.begun_left_count.saturating_sub(1);
+        self.begun.pop()
+    }
+}
+
 impl Drop for Queued<'_> {
     fn drop(&mut self) {
-        let job = self.jobs.lock().queue.remove(self.turn);
+        let job = self.jobs.lock().queue(self.has_begun).remove(self.turn);
         // The lock is free again before the job closes its socket.
         drop(job);
     }
@@ -110,6 +138,7 @@ impl Drop for Queued<'_> {
 /// that owns it only waits.
 pub(crate) struct Offloaded<T> {
     future: Option<Pin<Box<dyn Future<Output = T> + Send>>>,
+    has_begun: bool,
     wakeup: Arc<Wakeup>,
 }
 
@@ -124,7 +153,7 @@ impl Wake for Wakeup {
 
 impl<T: Send + 'static> Offloaded<T> {
     pub(crate) fn new(future: impl Future<Output = T> + Send + 'static) -> Self {
-        Self { future: Some(Box::pin(future)), wakeup: Arc::default() }
+        Self { future: Some(Box::pin(future)), has_begun: false, wakeup: Arc::default() }
     }
 
     /// Polls the future once on one of the threads. `None` if it has to wait for I/O. Must not be
@@ -136,7 +165,8 @@ impl<T: Send + 'static> Offloaded<T> {
             let polled = future.as_mut().poll(&mut Context::from_waker(&waker));
             (future, polled)
         };
-        let (future, polled) = threads.run(source, poll).await;
+        let (future, polled) = threads.run(source, self.has_begun, poll).await;
+        self.has_begun = true;
         match polled {
             Poll::Ready(result) => Some(result),
             Poll::Pending => {
@@ -190,8 +220,8 @@ mod tests {
     async fn a_job_leaves_the_queue_with_its_connection() {
         let threads = Background::start("test", 1).expect("a thread");
         let (go, wait) = channel::<()>();
-        let busy = threads.run(source(), move || wait.recv());
-        let queued = threads.run(source(), || panic!("this connection is gone"));
+        let busy = threads.run(source(), false, move || wait.recv());
+        let queued = threads.run(source(), true, || panic!("this connection is gone"));
         let mut context = Context::from_waker(Waker::noop());
         let (mut busy, mut queued) = (Box::pin(busy), Box::pin(queued));
         assert!(busy.as_mut().poll(&mut context).is_pending());
@@ -199,6 +229,31 @@ mod tests {
         drop(queued);
         go.send(()).expect("the job waits");
         busy.await.expect("sent");
-        threads.run(source(), || {}).await;
+        threads.run(source(), true, || {}).await;
+    }
+
+    #[test]
+    fn begun_handshakes_go_first_but_do_not_starve_new_ones() {
+        let threads = Background::start("test", 0).expect("no thread is needed");
+        let (sender, steps) = channel();
+        let handshake = |_| {
+            let (sender, mut step) = (sender.clone(), 'n');
+            let endless = std::future::poll_fn(move |context| {
+                sender.send(std::mem::replace(&mut step, 'b')).expect("the test listens");
+                context.waker().wake_by_ref();
+                Poll::<()>::Pending
+            });
+            Box::pin(Offloaded::new(endless).complete(&threads, source()))
+        };
+        let mut handshakes: Vec<_> = (0..3).map(handshake).collect();
+        let mut context = Context::from_waker(Waker::noop());
+        for _ in 0..17 {
+            assert!(
+                handshakes.iter_mut().all(|each| each.as_mut().poll(&mut context).is_pending())
+            );
+            let job = threads.0.lock().pop().expect("each has a step to do");
+            job();
+        }
+        assert_eq!(steps.try_iter().collect::<String>(), "nbbbbnbbbbnbbbbbb");
     }
 }

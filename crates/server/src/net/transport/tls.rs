@@ -56,10 +56,12 @@ pub(crate) async fn accept(
     });
     let source = place.source();
     loop {
-        if let Some(result) = place.wait_for_server(handshake.step(threads, source)).await {
-            return result;
+        let stream = place.wait_for_server(handshake.step(threads, source)).await.transpose()?;
+        // With a quick peer the first step is also the last, and the proof is still to come.
+        place.note_signature(state_place_count);
+        if let Some(stream) = stream {
+            return Ok(stream);
         }
-        place.grow_to(state_place_count);
         place.wait(handshake.ready()).await?;
     }
 }

@@ -1,5 +1,9 @@
 //! Connections that have not authenticated yet. Their number and memory are limited, and a new one
 //! displaces another one. So strangers cannot keep clients out, whether they are silent or busy.
+//!
+//! Connections whose TLS greeting the server has signed form a group of their own, and the larger
+//! group loses a connection. In a crowd nearly all wait for a signature, so the few that have one
+//! can finish. If strangers greet and fall silent, the signed group grows larger and gives way.
 
 use super::source::Source;
 use crate::os::memory;
@@ -29,6 +33,7 @@ pub(crate) struct UnauthenticatedConnections {
 pub(crate) struct Place {
     connections: Arc<UnauthenticatedConnections>,
     source: Source,
+    is_signed: bool,
     standing: Standing,
     time_left: Duration,
 }
@@ -38,9 +43,16 @@ pub(crate) type Displaced = oneshot::Receiver<Infallible>;
 
 #[derive(Debug, Default)]
 struct Places {
+    last_step: u64,
+    /// Without TLS, all connections stay here.
+    unsigned: Group,
+    signed: Group,
+}
+
+#[derive(Debug, Default)]
+struct Group {
     connection_count: usize,
     used_count: usize,
-    last_step: u64,
     sources: BTreeMap<Source, OfSource>,
     /// The last one loses a connection first.
     ranks: BTreeMap<Rank, Source>,
@@ -95,24 +107,24 @@ impl UnauthenticatedConnections {
         has_memory: impl FnOnce() -> bool,
     ) -> Option<(Place, Displaced)> {
         let mut places = self.lock();
-        let is_full = places.connection_count >= self.count_max
-            || places.used_count >= self.place_count_max
+        let is_full = places.connection_count() >= self.count_max
+            || places.used_count() >= self.place_count_max
             || !has_memory();
-        if is_full && !places.make_room_for(source) {
+        if is_full && !places.larger_group().make_room_for(source) {
             return None;
         }
         let (sender, displaced) = oneshot::channel();
         let standing = Standing::Idle(places.step());
-        places.change(source, |of_source| {
+        places.unsigned.change(source, |of_source| {
             of_source.insert(standing, Entry { place_count: 1, _displaced: sender });
         });
         let (connections, time_left) = (Arc::clone(self), self.time_max);
-        Some((Place { connections, source, standing, time_left }, displaced))
+        Some((Place { connections, source, is_signed: false, standing, time_left }, displaced))
     }
 
     /// Displaces one connection to free its descriptor. Returns `false` if there is none.
     pub(crate) fn displace_one(&self) -> bool {
-        self.lock().displace_one()
+        self.lock().larger_group().displace_one()
     }
 
     pub(crate) fn displace_all(&self) {
@@ -145,21 +157,27 @@ impl Place {
         result
     }
 
-    /// Takes this many places from now on, and displaces others for them.
-    pub(crate) fn grow_to(&mut self, place_count: usize) {
-        let mut places = self.connections.lock();
-        places.change(self.source, |of_source| {
-            if let Some(entry) = of_source.remove(self.standing) {
-                of_source.insert(self.standing, Entry { place_count, ..entry });
-            }
-        });
-        while places.used_count > self.connections.place_count_max && places.displace_one() {}
+    /// Joins the signed connections. Takes this many places from now on, and displaces others for
+    /// them.
+    pub(crate) fn note_signature(&mut self, place_count: usize) {
+        if std::mem::replace(&mut self.is_signed, true) {
+            return;
+        }
+        let (mut places, source, standing) = (self.connections.lock(), self.source, self.standing);
+        if let Some(entry) = places.unsigned.change(source, |of_source| of_source.remove(standing))
+        {
+            let entry = Entry { place_count, ..entry };
+            places.signed.change(source, |of_source| of_source.insert(standing, entry));
+        }
+        while places.used_count() > self.connections.place_count_max
+            && places.larger_group().displace_one()
+        {}
     }
 
     fn stand(&mut self, standing: impl FnOnce(u64) -> Standing) {
         let mut places = self.connections.lock();
         let before = std::mem::replace(&mut self.standing, standing(places.step()));
-        places.change(self.source, |of_source| {
+        places.group(self.is_signed).change(self.source, |of_source| {
             // There is no entry if the connection was displaced, and its task is about to end.
             if let Some(entry) = of_source.remove(before) {
                 of_source.insert(self.standing, entry);
@@ -171,7 +189,9 @@ impl Place {
 impl Drop for Place {
     fn drop(&mut self) {
         let mut places = self.connections.lock();
-        places.change(self.source, |of_source| of_source.remove(self.standing));
+        places
+            .group(self.is_signed)
+            .change(self.source, |of_source| of_source.remove(self.standing));
     }
 }
 
@@ -179,6 +199,31 @@ impl Places {
     fn step(&mut self) -> u64 {
         self.last_step += 1;
         self.last_step
+    }
+
+    const fn connection_count(&self) -> usize {
+        self.unsigned.connection_count + self.signed.connection_count
+    }
+
+    const fn used_count(&self) -> usize {
+        self.unsigned.used_count + self.signed.used_count
+    }
+
+    const fn group(&mut self, is_signed: bool) -> &mut Group {
+        if is_signed { &mut self.signed } else { &mut self.unsigned }
+    }
+
+    fn larger_group(&mut self) -> &mut Group {
+        self.group(self.signed.size() > self.unsigned.size())
+    }
+}
+
+impl Group {
+    /// The connections of the largest source count first, so that a flood from one source displaces
+    /// its own connections in whichever group they are.
+    fn size(&self) -> (usize, usize) {
+        let largest = self.ranks.last_key_value().map_or(0, |((count, _), _)| *count);
+        (largest, self.connection_count)
     }
 
     fn make_room_for(&mut self, newcomer: Source) -> bool {
@@ -303,12 +348,85 @@ mod tests {
         let connections = Arc::new(limited);
         let mut silent = [(); 3].map(|()| connections.enter(source(1)).expect("a free place"));
         let mut large = connections.enter(source(2)).expect("a free place");
-        large.0.grow_to(3);
+        large.0.note_signature(3);
         assert_eq!(silent.each_mut().map(is_displaced), [true, true, false]);
         drop((silent, large));
         let places = connections.lock();
-        assert_eq!((places.used_count, places.connection_count), (0, 0));
-        assert!(places.sources.is_empty() && places.ranks.is_empty());
+        assert_eq!((places.used_count(), places.connection_count()), (0, 0));
+        for group in [&places.unsigned, &places.signed] {
+            assert!(group.sources.is_empty() && group.ranks.is_empty());
+        }
+    }
+
+    /// A connection that has sent its TLS greeting, unless it is refused.
+    fn greet(
+        connections: &Arc<UnauthenticatedConnections>,
+        from: Source,
+    ) -> Option<(Place, Displaced)> {
+        let mut connection = connections.enter(from)?;
+        connection.0.stand(|step| Standing::Busy(Reverse(step)));
+        Some(connection)
+    }
+
+    fn signed(connections: &Arc<UnauthenticatedConnections>, from: Source) -> (Place, Displaced) {
+        let mut connection = greet(connections, from).expect("a place");
+        connection.0.stand(Standing::Idle);
+        connection.0.note_signature(3);
+        connection
+    }
+
+    /// All connections have the same source, or each has its own.
+    const SPREADS: [fn(u8) -> Source; 2] = [|_| source(0), source];
+
+    #[test]
+    fn a_crowd_displaces_no_signed_handshake_whether_it_has_greeted_or_not() {
+        for from in SPREADS {
+            let connections = connections(8);
+            let mut first = [0, 1, 2, 3].map(|n| signed(&connections, from(n)));
+            let _silent: Vec<_> = (4..50).map(|n| connections.enter(from(n))).collect();
+            let _greeting: Vec<_> = (50..99).map(|n| greet(&connections, from(n))).collect();
+            assert!(!first.iter_mut().any(is_displaced));
+            assert_eq!(connections.lock().connection_count(), 8);
+        }
+    }
+
+    #[test]
+    fn a_signed_handshake_takes_its_memory_from_the_end_of_the_queue() {
+        for from in SPREADS {
+            let (places, time_max) = (Mutex::default(), Duration::from_secs(5));
+            let limited =
+                UnauthenticatedConnections { places, count_max: 9, place_count_max: 5, time_max };
+            let connections = Arc::new(limited);
+            let mut queue = [0, 1, 2, 3].map(|n| greet(&connections, from(n)).expect("a place"));
+            assert!(!is_displaced(&mut signed(&connections, from(4))));
+            assert_eq!(queue.each_mut().map(is_displaced), [false, false, true, true]);
+        }
+    }
+
+    #[test]
+    fn connections_that_greet_and_fall_silent_give_way_in_the_order_of_their_silence() {
+        for from in SPREADS {
+            let connections = connections(5);
+            let mut silent = [0, 1, 2, 3, 4].map(|n| signed(&connections, from(n)));
+            let mut clients = [
+                signed(&connections, from(5)),
+                connections.enter(from(6)).expect("a place"),
+                greet(&connections, from(7)).expect("a place"),
+            ];
+            let _next = signed(&connections, from(8));
+            assert_eq!(silent.each_mut().map(is_displaced), [true, true, true, true, false]);
+            assert!(!clients.iter_mut().any(is_displaced));
+        }
+    }
+
+    #[test]
+    fn signatures_do_not_protect_the_source_with_the_most_connections() {
+        let connections = connections(5);
+        let mut clients = [1, 2, 3].map(|n| connections.enter(source(n)).expect("a free place"));
+        let mut flood = [(); 2].map(|()| signed(&connections, source(4)));
+        let _newcomer = connections.enter(source(5)).expect("a place of the flood");
+        assert_eq!(flood.each_mut().map(is_displaced), [true, false]);
+        assert!(!clients.iter_mut().any(is_displaced));
     }
 
     #[tokio::test]

@@ -1,0 +1,135 @@
+//! More TLS clients connect at once than the server has places for handshakes. Signatures limit the
+//! rate of handshakes, so the share of them that lets a client in is the share of the best rate.
+
+use crate::Plan;
+use crate::strangers::{Server, TOKEN};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::thread::{scope, sleep};
+use std::time::Duration;
+use ticketing_test_servers::{Login, connect, wait_until};
+
+/// The server's limit on open files, and the handshakes that it has room for then.
+const FILE_COUNT_MAX: usize = 1_024;
+const PLACE_COUNT: usize = 104;
+const CLIENT_COUNT: usize = 3 * PLACE_COUNT;
+/// A crowd stays until the server has signed so many greetings of its clients.
+const SIGNATURE_COUNT: usize = 4 * PLACE_COUNT;
+/// How long a client takes to answer a signature.
+const ROUND_TRIP: Duration = Duration::from_millis(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// Time limit for a crowd, and for each answer.
+const TIME_MAX: Duration = Duration::from_secs(120);
+
+type Stream = StreamOwned<ClientConnection, TcpStream>;
+
+pub(super) fn crowd(program: &Path, _: Plan) -> Result<String, String> {
+    let mut server = Server::start(program, "crowd", 4_096)?;
+    server.restart_with_files(FILE_COUNT_MAX)?;
+    let clients = Clients::of(&server).map_err(|error| format!("the certificate: {error}"))?;
+    clients.come_after_strangers().map_err(|error| format!("after silent strangers: {error}"))?;
+    Ok([clients.come_at_once(0)?, clients.come_at_once(PLACE_COUNT)?].join("; "))
+}
+
+struct Clients {
+    address: SocketAddr,
+    config: Arc<ClientConfig>,
+}
+
+impl Clients {
+    fn of(server: &Server) -> Result<Self, Box<dyn Error>> {
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(server.certificate())?)?;
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()?
+            .with_root_certificates(roots)
+            .with_no_client_auth();
+        Ok(Self { address: server.address, config: Arc::new(config) })
+    }
+
+    /// Strangers at the client's address greet, fall silent and take all places. The client gets in
+    /// at its first attempt, although more of them arrive during its handshake.
+    fn come_after_strangers(&self) -> io::Result<()> {
+        let strangers = |count| (0..count).map(|_| self.greet()).collect::<io::Result<Vec<_>>>();
+        let _before = strangers(PLACE_COUNT)?;
+        let client = self.greet()?;
+        let _meanwhile = strangers(2)?;
+        finish(client)
+    }
+
+    /// All clients connect again and again, beside strangers that greet and fall silent.
+    fn come_at_once(&self, stranger_count: usize) -> Result<String, String> {
+        let [refused, signed, finished] = [0; 3].map(AtomicUsize::new);
+        let is_over = AtomicBool::new(false);
+        let client = || {
+            let Ok(stream) = self.greet() else {
+                refused.fetch_add(1, Relaxed);
+                return;
+            };
+            let is_in = finish(stream).is_ok();
+            // While the crowd leaves, any server finishes its handshakes.
+            if !is_over.load(Relaxed) {
+                signed.fetch_add(1, Relaxed);
+                finished.fetch_add(usize::from(is_in), Relaxed);
+            }
+        };
+        let stranger = || {
+            // Whichever way the server ends the connection, the stranger comes back.
+            let _ = self.greet().and_then(|mut stream| io::copy(&mut stream.sock, &mut io::sink()));
+        };
+        let repeat = |number: usize| {
+            // The attempts are spread evenly, as a client's random pauses would spread them.
+            sleep(RETRY_PAUSE.mul_f64(number as f64 / CLIENT_COUNT as f64));
+            while !is_over.load(Relaxed) {
+                if number < CLIENT_COUNT {
+                    client()
+                } else {
+                    stranger()
+                }
+                sleep(RETRY_PAUSE);
+            }
+        };
+        scope(|scope| {
+            for number in 0..CLIENT_COUNT + stranger_count {
+                scope.spawn(move || repeat(number));
+            }
+            wait_until(TIME_MAX, || signed.load(Relaxed) >= SIGNATURE_COUNT);
+            is_over.store(true, Relaxed);
+        });
+        let [refused, signed, finished] = [refused, signed, finished].map(AtomicUsize::into_inner);
+        let figures = format!(
+            "beside {stranger_count} strangers, {finished} of {signed} signed handshakes finished, \
+             and {refused} were refused before a signature"
+        );
+        if finished <= signed.max(SIGNATURE_COUNT) / 2 {
+            return Err(format!("{figures}; more than half of {SIGNATURE_COUNT} must finish"));
+        }
+        Ok(figures)
+    }
+
+    /// Sends a greeting, and returns when the signed answer has arrived.
+    fn greet(&self) -> io::Result<Stream> {
+        let tls = ClientConnection::new(Arc::clone(&self.config), self.address.ip().into());
+        let (mut tls, mut socket) =
+            (tls.map_err(io::Error::other)?, connect(self.address, TIME_MAX)?);
+        tls.write_tls(&mut socket)?;
+        match socket.peek(&mut [0])? {
+            0 => Err(ErrorKind::UnexpectedEof.into()),
+            _ => Ok(StreamOwned::new(tls, socket)),
+        }
+    }
+}
+
+fn finish(stream: Stream) -> io::Result<()> {
+    sleep(ROUND_TRIP);
+    Login::single(Some(TOKEN)).authenticate(stream).map(drop)
+}
