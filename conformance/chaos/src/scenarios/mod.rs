@@ -1,5 +1,6 @@
 //! The scenarios.
 
+mod costs;
 mod crowd;
 mod disks;
 mod endings;
@@ -81,6 +82,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
     scenario("hostile", hostile::hostile),
     scenario("small-node", small_node::small_node),
     scenario("far-apart", distance::far_apart),
+    scenario("grant-costs", costs::costs).needs(Need::Compiler).long(),
     scenario("partition", partition::partition).needs(Need::Namespaces),
 ];
 
