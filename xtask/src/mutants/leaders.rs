@@ -18,6 +18,13 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
         wrong: "self.traffic.observe(sessions) && self.is_unreachable",
     },
     Mutant {
+        name: "stray-client-moves-the-leader",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "follower.is_redirecting && «has_more»",
+        wrong: "true",
+    },
+    Mutant {
         name: "slow-leader-steps-down-at-once",
         package: ENGINE,
         file: "cluster/leader/policy.rs",

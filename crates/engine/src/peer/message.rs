@@ -77,6 +77,8 @@ pub(crate) struct Fitness {
     pub(crate) connection_count: u32,
     /// Whether it has sent clients away since its last report.
     pub(crate) is_redirecting: bool,
+    /// Whether some wanted to release, renew or withdraw, and so have reached a leader before.
+    pub(crate) redirects_holders: bool,
     /// Whether it has stepped down because no client reached it, and none has since.
     pub(crate) is_unreachable: bool,
     /// Whether it should not take over for speed alone, as after an operator's `step-down`.

@@ -133,6 +133,8 @@ pub(crate) struct Fitness {
     pub(crate) declines: bool,
     #[prost(bool, tag = "6")]
     pub(crate) was_slow: bool,
+    #[prost(bool, tag = "7")]
+    pub(crate) redirects_holders: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

@@ -1,12 +1,13 @@
 //! What clients have done at this node lately, from the counters of its sessions.
 
 use crate::limits::BUSY_INPUT_SIZE_BYTES;
+use crate::requests::counters::Unavailable;
 use crate::requests::sessions::Sessions;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Counts {
     input_size_bytes: u64,
-    unserved_count: u64,
+    unserved: Unavailable,
 }
 
 #[derive(Debug, Default)]
@@ -23,18 +24,22 @@ impl Traffic {
     pub(crate) fn observe(&mut self, sessions: &Sessions) -> bool {
         let Sessions { input_size_bytes, unavailable, .. } = *sessions;
         let is_reached = input_size_bytes > self.latest.input_size_bytes;
-        let unserved_count = unavailable.acquires + unavailable.releases + unavailable.renewals;
-        self.latest = Counts { input_size_bytes, unserved_count };
+        self.latest = Counts { input_size_bytes, unserved: unavailable };
         self.connection_count = sessions.open_count() as u32;
         is_reached
     }
 
-    /// Ends the period of a report. Returns whether clients were sent away in it.
-    pub(crate) fn end_period(&mut self) -> bool {
+    /// Ends the period of a report. Returns the requests that were sent away in it.
+    pub(crate) fn end_period(&mut self) -> Unavailable {
         let before = std::mem::replace(&mut self.reported, self.latest);
         let size_bytes = self.latest.input_size_bytes - before.input_size_bytes;
         self.is_busy = size_bytes > BUSY_INPUT_SIZE_BYTES;
-        self.latest.unserved_count > before.unserved_count
+        let (latest, before) = (self.latest.unserved, before.unserved);
+        Unavailable {
+            acquires: latest.acquires - before.acquires,
+            releases: latest.releases - before.releases,
+            renewals: latest.renewals - before.renewals,
+        }
     }
 
     pub(crate) const fn connection_count(&self) -> u32 {

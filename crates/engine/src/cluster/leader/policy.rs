@@ -101,10 +101,13 @@ impl Policy {
     pub(crate) fn report(&mut self, own: Gauges<'_>, now: Instant) -> Fitness {
         let sync = own.journal.map(|it| it.recent_syncs().expected().max(it.delay(now)));
         let commit = self.round_trip(own, now).map(|time| time + sync.unwrap_or_default());
+        let unserved = self.traffic.end_period();
+        let redirects_holders = unserved.releases + unserved.renewals > 0;
         Fitness {
             commit_microseconds: commit.map(|time| time.as_micros().try_into().unwrap_or(u32::MAX)),
             connection_count: self.traffic.connection_count(),
-            is_redirecting: self.traffic.end_period(),
+            is_redirecting: redirects_holders || unserved.acquires > 0,
+            redirects_holders,
             is_unreachable: self.is_unreachable,
             declines: now < self.declines_until,
             was_slow: now < self.was_slow_until,
@@ -163,8 +166,12 @@ impl Policy {
 
     fn cures(&self, reason: Reason, follower: Fitness) -> bool {
         match reason {
-            // An outage is worse than a return to a node that an operator has had step down.
-            Reason::Unreachable => follower.is_redirecting,
+            // This leader's clients may be cut off, or only quiet. A stray client must not take the
+            // leadership from the latter. But an outage outweighs an operator's `step-down`.
+            Reason::Unreachable => {
+                let has_more = follower.connection_count > self.traffic.connection_count();
+                follower.redirects_holders || follower.is_redirecting && has_more
+            }
             Reason::Slow { sync, round_trip, .. } => {
                 !follower.declines
                     && is_reached(follower, self.traffic.connection_count())

@@ -41,6 +41,7 @@ const ROUND_STEP: u64 = 1 << 32;
 
 /// What the caller has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::large_enum_variant, reason = "actions are rare, and most of them are messages")]
 pub(crate) enum Action {
     /// Start the log as one of the first members.
     Bootstrap { group: u64, node: NodeId, voters: Vec<NodeId>, beginning: Beginning },

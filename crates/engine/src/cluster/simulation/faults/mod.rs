@@ -27,6 +27,11 @@ impl Simulation {
         self.is_faulting = true;
         self.world.after(first, Event::Fault);
         self.run(duration);
+        self.end_faults();
+    }
+
+    /// All faults but the firewall end by themselves.
+    fn end_faults(&mut self) {
         self.is_faulting = false;
         self.conditions.walled_slot = None;
     }

@@ -45,7 +45,7 @@ impl Simulation {
             operator.watch(self);
             operator.act(self);
         }
-        self.is_faulting = false;
+        self.end_faults();
         self.settle_with(|simulation| {
             operator.watch(simulation);
             if operator.command.is_none() && simulation.draining_count() > 0 {

@@ -2,8 +2,9 @@
 
 use crate::cluster::node::Node;
 use crate::cluster::simulation::world::Simulation;
+use crate::cluster::simulation::world::caller::KEY;
 use crate::requests::Engine;
-use crate::requests::tests::acquire;
+use crate::requests::tests::{acquire, renew};
 use ticketing_lock_core::Instant;
 
 const SECOND: u64 = 1_000_000;
@@ -114,6 +115,23 @@ fn a_leader_stays_while_one_client_reaches_it() {
     for number in 1..8 {
         let _ = simulation.turn_of(leader, session, &acquire(number, 0, 1, "key"));
         simulation.stays_for(SECOND);
+    }
+}
+
+#[test]
+fn a_quiet_leader_gives_way_to_its_own_holder_but_not_to_a_stray_client() {
+    for is_holder in [false, true] {
+        let mut simulation = Simulation::even(2, 3);
+        simulation.finish_clients();
+        let [leader, follower, _] = simulation.roles();
+        let (token, session) =
+            (simulation.try_key().expect("free"), simulation.connect_to(follower));
+        let frame = if is_holder { renew(1, token, KEY) } else { acquire(1, 0, 1, KEY) };
+        for _ in 0..30 {
+            let _ = simulation.turn_of(follower, session, &frame);
+            simulation.run(SECOND / 10);
+        }
+        assert_eq!(simulation.leader(), Some(if is_holder { follower } else { leader }));
     }
 }
 
