@@ -237,6 +237,7 @@ fn moves_for_speed_are_a_minute_apart_but_an_outage_does_not_wait() {
         simulation.disk(leader).latency_max = FAST_SYNC;
         leader = next;
     }
+    simulation.stays_for(SECOND);
     simulation.wall_off(leader);
     simulation.moves_within(3 * SECOND);
 }

@@ -11,8 +11,8 @@ const JITTER_MICROSECONDS: u64 = 1_000;
 const CALLER_COUNT: u64 = 64;
 const REQUEST_COUNT: u64 = 30 * CALLER_COUNT;
 
-/// The median time of a request, in percent of the least. Requests come at a steady rate, or from
-/// callers that each wait for their reply.
+/// The time within which nine of ten requests are answered, in percent of the least. They come at a
+/// steady rate, or from callers that each wait for their reply.
 fn percent_of_least(round_trip: u64, is_steady: bool) -> u64 {
     let mut simulation = Simulation::even(1, 3);
     simulation.finish_clients();
@@ -41,7 +41,7 @@ fn percent_of_least(round_trip: u64, is_steady: bool) -> u64 {
         simulation.run(step);
     }
     times.sort_unstable();
-    100 * times[times.len() / 2] / least
+    100 * times[times.len() * 9 / 10] / least
 }
 
 #[test]
