@@ -248,5 +248,6 @@ fn a_cluster_that_is_restored_from_a_backup_repeats_no_token() {
     while simulation.granted_count() == before {
         simulation.run(100);
     }
-    assert!(simulation.records.newest_token() > newest);
+    // Few tokens may have followed the backup, so only a leap shows that the clock has lifted them.
+    assert!(simulation.records.newest_token() > newest + 10_000);
 }
