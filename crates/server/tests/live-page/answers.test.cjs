@@ -88,7 +88,7 @@ for (const [name, changes, title, text] of [
   ["a stall", { samples: samples({ ...NO_GRANTS, is_stalled: true }) }, "The leader is stalled", /disks/],
   ["a slow commit", { samples: [...samples(), sample({ ...NO_GRANTS, is_stalled: true })] }, "All is well"],
   ["only redirects", REDIRECTED, "Clients do not reach the leader", /slot 0.*step-down/],
-  ["a leader without clients", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients do not reach the leader", /here/],
+  ["no client", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients do not reach the leader", /here/],
   ["redirects into a line", { ...REDIRECTED, waiters: 3 }, "All is well"],
   ["a grant after redirects", { ...REDIRECTED, samples: [...REDIRECTED.samples, sample({ redirects: 2 })] }, "All is well"],
   ["only failed logins", LOCKED_OUT, "Clients are locked out", /tokens/],
