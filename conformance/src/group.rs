@@ -44,6 +44,8 @@ pub(crate) enum Group {
     Lease,
     /// Long holds.
     Hold,
+    /// Long waits.
+    Wait,
     /// What a broker reports to its listener.
     Events,
     /// Checks of inputs, and capacity limits.
@@ -57,7 +59,7 @@ pub(crate) enum Group {
 
 impl Group {
     /// All groups, in the order of the report.
-    pub(crate) const ALL: [Self; 25] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::Handshake,
         Self::ClientName,
         Self::Request,
@@ -78,6 +80,7 @@ impl Group {
         Self::Inputs,
         Self::Lease,
         Self::Hold,
+        Self::Wait,
         Self::Events,
         Self::Limits,
         Self::Tls,
@@ -87,7 +90,7 @@ impl Group {
 
     /// Whether its scenarios wait for seconds and do little.
     pub(crate) const fn mostly_waits(self) -> bool {
-        matches!(self, Self::Outage | Self::Silence | Self::Reach | Self::Hold)
+        matches!(self, Self::Outage | Self::Silence | Self::Reach | Self::Hold | Self::Wait)
     }
 
     pub(crate) const fn name(self) -> &'static str {
@@ -112,6 +115,7 @@ impl Group {
             Self::Inputs => "inputs",
             Self::Lease => "lease",
             Self::Hold => "hold",
+            Self::Wait => "wait",
             Self::Events => "events",
             Self::Limits => "limits",
             Self::Tls => "tls",

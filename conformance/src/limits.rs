@@ -31,6 +31,10 @@ pub(crate) const LOG_LINE_COUNT_MAX: usize = 6;
 pub(crate) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(10);
 /// Client: an acquire without an answer is indeterminate this long after its wait.
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
+/// Client: the longest wait of one request.
+pub(crate) const ROUND_SECONDS_MAX: u8 = 255;
+/// Client: a long wait without a connection checks this often whether its token is refused.
+pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
 /// Client: a release call ends after this time.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
 /// Client: a release without an answer is sent again after this time.

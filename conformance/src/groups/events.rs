@@ -18,10 +18,10 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 /// How often each event was reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Counts {
-    connected: u64,
-    disconnected: u64,
+    pub(super) connected: u64,
+    pub(super) disconnected: u64,
     pub(super) acquired: u64,
-    acquire_failed: u64,
+    pub(super) acquire_failed: u64,
     pub(super) released: u64,
 }
 
@@ -57,7 +57,7 @@ pub(super) async fn settled(broker: &Broker) -> Check<Counts> {
 }
 
 /// Waits until the counts are as expected.
-async fn expect(broker: &Broker, expected: Counts) -> Check {
+pub(super) async fn expect(broker: &Broker, expected: Counts) -> Check {
     let end = clock::now() + STEP_LIMIT;
     loop {
         let seen = counts(broker).await?;

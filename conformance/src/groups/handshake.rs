@@ -200,7 +200,7 @@ async fn refusal_explained(context: TestContext, token: &'static str) -> Check {
     Ok(())
 }
 
-async fn refuse_token(conn: &mut Conn, server: &MockServer) -> Check {
+pub(super) async fn refuse_token(conn: &mut Conn, server: &MockServer) -> Check {
     conn.write(&server.identity.hello(0, &NONCE)).await?;
     take_proof(server, conn).await?;
     conn.write(&[0]).await?;

@@ -1,7 +1,7 @@
 //! Group `limits`: invalid inputs, which are refused before anything is sent, capacity limits, and
 //! the rules of the driver contract.
 
-use crate::failure::{Check, Failure, hex};
+use crate::failure::{Check, Failure, fail, hex};
 use crate::frame::{Identity, Request, answer};
 use crate::mock_server::MockServer;
 use crate::scenario::{Broker, Group, Scenario, TestContext, options_of};
@@ -42,6 +42,8 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-cancelled", cancelled_apart));
     all.push(Scenario::new(Group::Limits, "pending-limit-older-server", pending_cancelled));
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-releases", releases_apart));
+    all.push(Scenario::new(Group::Limits, "pending-limit-names-its-option", pending_explained));
+    all.push(Scenario::new(Group::Limits, "Timeout-names-the-key", timeout_explained));
     all.push(Scenario::new(Group::Limits, "driver-bad-command", bad_command));
     all
 }
@@ -202,6 +204,39 @@ async fn releases_apart(context: TestContext) -> Check {
     release.expect("released").await?;
     server.reply_success(&waiting_request, 8).await?;
     waiting.granted(8).await.map(drop)
+}
+
+async fn pending_explained(context: TestContext) -> Check {
+    let (mut server, broker) = context.connected(Identity::single(), "pending=1").await?;
+    let _waiting = broker.acquire("61", 60_000, 30);
+    server.request_of('A').await?;
+    let mut call = broker.send("acquire", "key=62 wait_ms=9000 lease=30 explain=yes");
+    call.explains("ClientCapacity", &["or raise its limit with "]).await.map(drop)
+}
+
+async fn timeout_explained(context: TestContext) -> Check {
+    const TEXT: &str = "the lock was not granted within the wait; wait longer or try again; \
+                        ticketing-server locks shows who holds the key";
+    const CONTROLS: [char; 4] = ['\u{1b}', '\u{7f}', '\u{9b}', '\u{202e}'];
+    /// Their text is fixed. The driver of C++ uses callbacks.
+    const WITHOUT_KEY: [&str; 4] = ["go", "rust", "c", "cpp"];
+    let (mut server, broker) = context.single().await?;
+    let with_controls = format!("key=61{}", hex(String::from_iter(CONTROLS).as_bytes()));
+    for (verb, keys, end) in [
+        ("acquire", "key=61", r#" "a""#),
+        ("acquire-set", "keys=61,62", r#"s "a", "b""#),
+        ("acquire", &with_controls, r#" "a\"#),
+    ] {
+        let mut call = broker.send(verb, &format!("{keys} wait_ms=9000 lease=30 explain=yes"));
+        let request = server.request().await?;
+        server.reply(request.conn, &answer('T', request.id())).await?;
+        let end = if WITHOUT_KEY.contains(&&*context.language) { "" } else { end };
+        let message = call.explains("Timeout", &[&format!("{TEXT}{end}")]).await?;
+        if message.contains(CONTROLS) {
+            return fail("a message without control characters", format!("{message:?}"));
+        }
+    }
+    Ok(())
 }
 
 async fn bad_command(context: TestContext) -> Check {

@@ -83,7 +83,7 @@ pub(super) fn note_of(request: &Request) -> Check<Note> {
     request.note.map_or_else(|| fail("a note before the acquire", request.describe()), Ok)
 }
 
-fn without_note(request: &Request) -> Check {
+pub(super) fn without_note(request: &Request) -> Check {
     request.note.map_or(Ok(()), |note| fail("no note", format!("{note:?}")))
 }
 

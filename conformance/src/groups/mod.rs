@@ -23,6 +23,7 @@ mod routing;
 mod silence;
 mod tls;
 mod unwanted;
+mod wait;
 mod withdraw;
 
 use crate::delay;
@@ -56,6 +57,7 @@ pub(crate) fn all(vectors: &Vectors) -> Vec<Scenario> {
         inputs::scenarios(vectors),
         lease::scenarios(),
         hold::scenarios(),
+        wait::scenarios(),
         events::scenarios(),
         limits::scenarios(vectors),
         tls::scenarios(vectors),

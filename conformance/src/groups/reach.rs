@@ -2,19 +2,23 @@
 
 use super::{routing, timing};
 use crate::clock;
-use crate::conn::Cut;
+use crate::conn::{Conn, Cut};
 use crate::driver::Pending;
-use crate::failure::{Check, same};
-use crate::frame::{Identity, answer, answer_byte};
+use crate::failure::{Check, fail, same};
+use crate::frame::{Identity, PROOF_SIZE_BYTES, answer, answer_byte};
 use crate::limits::{HINTED_PAUSE_MIN, QUIET_TIME};
 use crate::mock_server::MockServer;
 use crate::scenario::{Broker, Group, Scenario, TestContext};
 use crate::warm_up::{move_on, probe, warm_up};
+use rustls::version::TLS13;
 use std::time::Duration;
 
 const EXPLAINED: &str = "key=61 wait_ms=1000 lease=30 explain=yes";
 const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the client's first \
                             byte; in this protocol the server speaks first";
+const SERVER_FULL: &str = "the server closed the connection without a result; it has reached its \
+                           connection limit or is stopping: check its log";
+const STILL_CONNECTING: &str = "the wait ended while the connection was still being made";
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     let group = Group::Reach;
@@ -37,6 +41,18 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         }),
         Scenario::new(group, "reachable-leader-that-refuses", leader_refuses),
         Scenario::new(group, "no-hello", no_hello),
+        Scenario::new(group, "connection-limit", |context| server_full(context, false, false)),
+        Scenario::new(group, "connection-limit-tls", |context| server_full(context, true, false)),
+        Scenario::new(group, "connection-limit-tls-close-notify", |context| {
+            server_full(context, true, true)
+        }),
+        Scenario::new(group, "still-connecting-in-tls-handshake", slow_tls),
+        Scenario::new(group, "still-connecting-before-verdict", |context| {
+            slow_verdict(context, false)
+        }),
+        Scenario::new(group, "still-connecting-before-verdict-tls", |context| {
+            slow_verdict(context, true)
+        }),
     ]
 }
 
@@ -195,4 +211,77 @@ async fn no_hello(context: TestContext) -> Check {
     let broker = context.open_on(&server, "").await?;
     let _conns = [server.accept(0).await?, server.accept(0).await?];
     broker.send("acquire", EXPLAINED).explains("NotConnected", &[SPEAKS_FIRST]).await.map(drop)
+}
+
+fn tls_option(context: &TestContext) -> String {
+    format!("tls=ca:{}", context.authority().ca_file().display())
+}
+
+async fn unconnected(context: &TestContext, has_tls: bool) -> Check<(MockServer, Broker)> {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let mut options = String::new();
+    if has_tls {
+        server = server.with_tls(context.authority().acceptor(&["127.0.0.1"], &TLS13)?);
+        options = tls_option(context);
+    }
+    let broker = context.open_on(&server, &options).await?;
+    Ok((server, broker))
+}
+
+/// Returns the next connection once it waits for its verdict.
+async fn after_proof(server: &mut MockServer) -> Check<Conn> {
+    let mut conn = server.accept(0).await?;
+    conn.write(&server.identity.hello(0, &conn.nonce)).await?;
+    conn.take("the proof", PROOF_SIZE_BYTES).await?;
+    Ok(conn)
+}
+
+/// Checks that a call names its cause with these parts, and blames neither TLS nor the address.
+async fn names_only(broker: &Broker, parts: &[&str]) -> Check {
+    let message = broker.send("acquire", EXPLAINED).explains("NotConnected", parts).await?;
+    if message.contains("TLS") || message.contains("check the address") {
+        return fail("a message that blames neither TLS nor the address", message);
+    }
+    Ok(())
+}
+
+/// The server closes each connection after the proof.
+async fn server_full(context: TestContext, has_tls: bool, notifies: bool) -> Check {
+    /// A call that ends in the middle of a handshake may name another cause.
+    const CALL_COUNT_MAX: usize = 5;
+    let (mut server, broker) = unconnected(&context, has_tls).await?;
+    let turn_away = async {
+        loop {
+            let mut conn = after_proof(&mut server).await?;
+            if notifies {
+                conn.half_close().await?;
+            }
+            conn.cut(Cut::Close);
+        }
+    };
+    let calls = async {
+        for _ in 1..CALL_COUNT_MAX {
+            if names_only(&broker, &[SERVER_FULL]).await.is_ok() {
+                return Ok(());
+            }
+        }
+        names_only(&broker, &[SERVER_FULL]).await
+    };
+    tokio::select! {
+        check = turn_away => check,
+        check = calls => check,
+    }
+}
+
+async fn slow_tls(context: TestContext) -> Check {
+    let mut server = MockServer::listen(Identity::single()).await?;
+    let broker = context.open_on(&server, &tls_option(&context)).await?;
+    let _conns = [server.accept(0).await?, server.accept(0).await?];
+    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"]).await
+}
+
+async fn slow_verdict(context: TestContext, has_tls: bool) -> Check {
+    let (mut server, broker) = unconnected(&context, has_tls).await?;
+    let _conns = [after_proof(&mut server).await?, after_proof(&mut server).await?];
+    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"]).await
 }

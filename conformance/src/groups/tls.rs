@@ -149,7 +149,24 @@ async fn judge(mut server: MockServer, broker: &Broker, is_accepted: bool) -> Ch
             return fail("a refused certificate", failure.seen);
         }
     }
-    broker.send("ready", "timeout_ms=300").expect("error NotConnected").await.map(drop)
+    let mut ready = broker.send("ready", "timeout_ms=300 explain=yes");
+    let message = ready.explains("NotConnected", &[]).await?;
+    if has_debug_text(&message) {
+        return fail("a sentence without a library's debug text", message);
+    }
+    Ok(())
+}
+
+/// Finds a printed value such as `Other(Reason)` or `Expired { time: 1 }`.
+fn has_debug_text(message: &str) -> bool {
+    let opens_value = |part: &[u8]| {
+        part[0].is_ascii_lowercase() && part[1] == b'(' && part[2].is_ascii_uppercase()
+    };
+    let opens_fields = |(at, _)| {
+        let name: &str = message[..at].rsplit(' ').next().unwrap_or_default();
+        name.starts_with(char::is_uppercase)
+    };
+    message.as_bytes().windows(3).any(opens_value) || message.match_indices(" { ").any(opens_fields)
 }
 
 /// A client with TLS never falls back to plain TCP.
