@@ -13,7 +13,7 @@ import (
 // AcquireOptions are the times of an acquire. Lease is required.
 type AcquireOptions struct {
 	// Wait is the longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one
-	// immediate try.
+	// immediate try. For a longer time, set WaitMax.
 	Wait time.Duration
 	// Lease is the time after which the lock ends unless it was released: 1 to 250 s, whole seconds. It
 	// must cover the work, but not the time in the queue.
@@ -25,6 +25,10 @@ type AcquireOptions struct {
 	// longer than this. Whole seconds, from Lease to 30 days; 0 is a plain lock. Lease then need not cover
 	// the work. The server must allow long holds, otherwise the error is ErrHoldRefused.
 	HoldMax time.Duration
+	// WaitMax makes the call a long wait, which replaces Wait: the broker keeps asking for this long, also
+	// through an outage, and the call keeps its place in the queue. At most 7 days, rounded up to whole
+	// seconds; with 0, Wait applies.
+	WaitMax time.Duration
 }
 
 // terms are valid options.
@@ -33,12 +37,16 @@ type terms struct {
 	lease   time.Duration // Whole seconds.
 	budget  time.Duration
 	holdMax time.Duration // Whole seconds. 0 for a plain lock.
+
+	isLongWait bool
 }
 
 func (o AcquireOptions) check() (terms, error) {
 	switch {
 	case o.Wait < 0 || o.Wait > waitMax:
-		return terms{}, invalidf("wait %v: it must be 0 to %d s", o.Wait, wire.WaitSecondsMax)
+		return terms{}, invalidf("wait %v: it must be 0 to %d s; to wait longer, set WaitMax instead", o.Wait, wire.WaitSecondsMax)
+	case o.WaitMax < 0 || o.WaitMax > longWaitMax:
+		return terms{}, invalidf("WaitMax %v: it must be 0 to 7 days", o.WaitMax)
 	case o.Lease < leaseMin || o.Lease > leaseMax || o.Lease%time.Second != 0:
 		return terms{}, invalidf("lease %v: it must be %d to %d whole seconds",
 			o.Lease, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
@@ -47,8 +55,8 @@ func (o AcquireOptions) check() (terms, error) {
 	case o.HoldMax != 0 && (o.HoldMax < o.Lease || o.HoldMax > holdMaxMax || o.HoldMax%time.Second != 0):
 		return terms{}, invalidf("HoldMax %v: it must be whole seconds, from the lease of %v to 30 days", o.HoldMax, o.Lease)
 	}
-	wait := (o.Wait + time.Second - 1) / time.Second * time.Second
-	return terms{wait: wait, lease: o.Lease, budget: o.Budget, holdMax: o.HoldMax}, nil
+	wait := (either(o.WaitMax, o.Wait) + time.Second - 1) / time.Second * time.Second
+	return terms{wait: wait, lease: o.Lease, budget: o.Budget, holdMax: o.HoldMax, isLongWait: o.WaitMax > 0}, nil
 }
 
 func (t terms) checkTimeLeft(left time.Duration) error {
@@ -61,7 +69,7 @@ func (t terms) checkTimeLeft(left time.Duration) error {
 // Acquire waits in the key's queue until the lock is granted. A key is 1 to 128 bytes of UTF-8
 // without space, LF and CR. If ctx ends first, the error is ErrCancelled, and the request is
 // withdrawn in the background. The server is not asked to wait longer than until the deadline of ctx.
-// The Err variables say what each error means for the lock.
+// The Err variables say what each error means for the lock. For a key that comes from data, see KeyForName.
 //
 // The lock is not reentrant: a second Acquire of its holder waits in the queue too.
 func (b *Broker) Acquire(ctx context.Context, key string, options AcquireOptions) (*Ticket, error) {
@@ -113,10 +121,12 @@ type acquireCall struct {
 	answers  chan *request
 	pause    pause
 
+	tokenChecks <-chan time.Time // Nil unless the call is a long wait.
+
 	endsWithContext  bool // The deadline is the context's, because that is before the end of the wait.
 	wasUsable        bool
 	firstSentAt      uint64      // On the hint clock. 0 until then.
-	refusal          wire.Reply  // The last answer, if it was M, NoLeader or NotActive.
+	refusal          wire.Reply  // The last answer, if it was B, M, NoLeader or NotActive.
 	silentConnection *connection // Of the last attempt, if that was lost because its connection was closed as silent.
 }
 
@@ -149,6 +159,11 @@ func (c *acquireCall) run(ctx context.Context) (*Ticket, error) {
 	if ctx.Err() != nil {
 		return nil, cancelled(ctx)
 	}
+	if c.terms.isLongWait {
+		ticker := time.NewTicker(c.broker.settings.timing.tokenCheck)
+		defer ticker.Stop()
+		c.tokenChecks = ticker.C
+	}
 	for {
 		ticket, next, err := c.attempt(ctx)
 		if next == finished {
@@ -177,8 +192,8 @@ type nextStep uint8
 
 const (
 	finished   nextStep = iota
-	retryNow            // Nothing was sent, or it was withdrawn.
-	retryLater          // The server refused because it is not the leader.
+	retryNow            // Nothing was sent, it was withdrawn, or a round of a long wait has ended.
+	retryLater          // The server refused because it is not the leader, or is too busy for a long wait.
 )
 
 // attempt sends the request and waits for the answer.
@@ -190,6 +205,7 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 			Keys:  c.keys,
 		},
 		firstSentAt: c.firstSentAt,
+		isLongWait:  c.terms.isLongWait,
 		answers:     c.answers,
 	}
 	if c.terms.wait > 0 {
@@ -214,6 +230,10 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 				c.timer.Reset(left)
 			default:
 				return nil, finished, c.giveUp(s, r, ErrIndeterminate, ErrIndeterminate)
+			}
+		case <-c.tokenChecks:
+			if err := c.broker.router.checkToken(); err != nil {
+				return nil, finished, c.giveUp(s, r, err, fmt.Errorf("%w (%v)", ErrIndeterminate, wire.ErrRefused))
 			}
 		case <-ctx.Done():
 			cause := cancelled(ctx)
@@ -244,6 +264,10 @@ func (c *acquireCall) submit(ctx context.Context, r *request) (*session, error) 
 		}
 		select {
 		case <-place.woken:
+		case <-c.tokenChecks:
+			if err := c.broker.router.checkToken(); err != nil {
+				return nil, err
+			}
 		case <-c.timer.C:
 			return nil, c.waitEnded(ctx)
 		case <-ctx.Done():
@@ -291,12 +315,18 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 	case wire.Granted, wire.GrantedSet:
 		return c.granted(ctx, r)
 	case wire.TimedOut:
+		if c.terms.isLongWait {
+			c.refusal, c.silentConnection, c.pause = wire.Reply{}, nil, newPause(&c.broker.settings.timing)
+			return nil, retryNow, nil
+		}
 		if c.endsWithContext && !time.Now().Before(c.deadline) {
 			return nil, finished, cancelled(ctx)
 		}
 		return nil, finished, ErrTimeout
 	case wire.Busy:
-		return nil, finished, ErrBusy
+		if !c.terms.isLongWait || !r.hasHint {
+			return nil, finished, ErrBusy
+		}
 	case wire.Refused:
 		if !isNotServing(r.reply) {
 			return nil, finished, rejected(Code(r.reply.Code), c.keys)
@@ -344,6 +374,8 @@ func (c *acquireCall) waitEnded(ctx context.Context) error {
 		return c.broker.router.unreachable()
 	case c.silentConnection != nil:
 		return fmt.Errorf("%w: the connection to %s went silent; wait longer or try again", ErrNotConnected, c.silentConnection.address)
+	case c.refusal.Op == wire.Busy:
+		return ErrBusy
 	case c.refusal.Op != wire.Moved && c.refusal.Op != wire.Refused:
 		return ErrTimeout
 	case c.broker.router.find(nil) == nil:

@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"unicode"
@@ -52,6 +54,25 @@ func trustedPool(text []byte) (roots *x509.CertPool, found bool) {
 		}
 	}
 	return roots, found
+}
+
+// withCertificateRemedy adds what to do if a TLS handshake has failed because of the server's certificate.
+func withCertificateRemedy(err error) error {
+	var invalid x509.CertificateInvalidError
+	var remedy string
+	switch {
+	case errors.As(err, new(x509.HostnameError)):
+		remedy = "connect to a name in the certificate's subjectAltName, set the TLS server name to such a name, " +
+			"or issue the certificate for this name"
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		remedy = "renew the certificate, or correct this machine's clock"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		remedy = "give the client the CA file of the authority that signed the server's certificate, " +
+			"or give the server a valid certificate from an authority that the client trusts"
+	default:
+		return err
+	}
+	return fmt.Errorf("%w; %s", err, remedy)
 }
 
 // readStart works for a pipe or a device too, which has no size.

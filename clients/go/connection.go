@@ -31,25 +31,28 @@ type connection struct {
 const noHelloHint = "the server may expect TLS, or a proxy may wait for the client's first byte; " +
 	"in this protocol the server speaks first"
 
+const stillConnectingHint = "the wait ended while the connection was still being made, so wait longer if the server is far away"
+
 // trouble says why the connection is not usable.
 func (c *connection) trouble() error {
+	before := c.lastFailure.Load()
 	var now error
 	switch {
 	case c.dialer.isLookingUp.Load():
 		now = fmt.Errorf("the name %s is still being looked up", c.dialer.host)
-	case c.awaitsFirstByte.Load():
+	case before == nil && c.awaitsFirstByte.Load():
+		return errors.New("no hello yet: " + noHelloHint + "; " + stillConnectingHint)
+	case before == nil:
+		return errors.New("no answer yet; " + stillConnectingHint)
+	case c.awaitsFirstByte.Load() && !errors.Is(*before, wire.ErrNoVerdict): // A full server has sent its hello before.
 		now = errors.New("no hello yet: " + noHelloHint)
-	}
-	before := c.lastFailure.Load()
-	switch {
-	case now != nil && before != nil:
-		return fmt.Errorf("%w (before: %w)", now, *before)
-	case now != nil:
-		return now
-	case before != nil:
+	default:
 		return *before
 	}
-	return errors.New("no answer yet; check the address, and that both sides use TLS or neither")
+	if before == nil {
+		return now
+	}
+	return fmt.Errorf("%w (before: %w)", now, *before)
 }
 
 func (c *connection) run(ctx context.Context) {
@@ -162,7 +165,7 @@ func (c *connection) handshake(conn net.Conn) (nonce wire.Nonce, err error) {
 	}
 	if secured, ok := conn.(*tls.Conn); ok {
 		if err := secured.Handshake(); err != nil {
-			return nonce, fmt.Errorf("TLS: %w", err)
+			return nonce, fmt.Errorf("TLS: %w", withCertificateRemedy(err))
 		}
 	}
 	var slot uint8

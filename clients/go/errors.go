@@ -16,7 +16,7 @@ var (
 	ErrInvalidInput = errors.New("ticketing: invalid input")
 	// ErrClientCapacity: too many calls are pending on this broker. Nothing was sent.
 	ErrClientCapacity = errors.New("ticketing: too many calls are pending on this broker; " +
-		"wait for some to end or raise its limit")
+		"wait for some to end or raise its limit with WithPendingLimit")
 	// ErrCancelled: the context ended. After Acquire, the lock is not held, and the request is
 	// withdrawn in the background. After Release, the release continues in the background. The error
 	// also matches the context's error (context.Canceled, context.DeadlineExceeded) and its cause
@@ -24,9 +24,10 @@ var (
 	ErrCancelled = errors.New("ticketing: the call was cancelled")
 	// ErrClosed: the broker is closed. Nothing was sent.
 	ErrClosed = errors.New("ticketing: the broker is closed; create a new one")
-	// ErrTimeout: the lock was not granted within Wait. It is not held, and this request can never be
-	// granted.
-	ErrTimeout = errors.New("ticketing: the lock was not granted within the wait; wait longer or try again")
+	// ErrTimeout: the lock was not granted within Wait or WaitMax. It is not held, and this request can
+	// never be granted.
+	ErrTimeout = errors.New("ticketing: the lock was not granted within the wait; wait longer or try again; " +
+		"ticketing-server locks shows who holds the key")
 	// ErrBusy: the server is at capacity. The lock is not held.
 	ErrBusy = errors.New("ticketing: the server is at capacity; try again later or raise its limits")
 	// ErrNotConnected: no server could be reached. The lock is not held.

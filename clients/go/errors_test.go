@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -42,6 +43,16 @@ func TestOtherErrorsAreNotRetryableWhateverTheyCarry(t *testing.T) {
 	for _, err := range []error{nil, io.EOF, ErrNotHeld, cancelled(ctx), errors.Join(ErrLeaseEnded, ErrTimeout)} {
 		if IsRetryable(err) {
 			t.Errorf("%v is retryable", err)
+		}
+	}
+}
+
+func TestErrorsNameTheRemedyAsGoSpellsIt(t *testing.T) {
+	_, wait := unconnected(t).Acquire(background, "k", AcquireOptions{Wait: 2 * waitMax, Lease: leaseMin})
+	_, key := unconnected(t).Acquire(background, "a b", terms10)
+	for name, err := range map[string]error{"WaitMax": wait, "KeyForName": key, "WithPendingLimit": ErrClientCapacity} {
+		if !strings.Contains(fmt.Sprint(err), name) {
+			t.Errorf("%v does not name %s", err, name)
 		}
 	}
 }

@@ -39,6 +39,8 @@ const (
 	// readerDelayMax is how long the reader of a running program may need to see bytes that have arrived.
 	readerDelayMax = 50 * time.Millisecond
 
+	// longWaitMax is the largest bound of a long wait.
+	longWaitMax = 7 * 24 * time.Hour
 	// holdMaxMax is the largest bound of a long hold.
 	holdMaxMax = 30 * 24 * time.Hour
 	// renewalsPerLeaseCount is how often a long hold renews its lease within the length of one.
@@ -66,6 +68,7 @@ type timing struct {
 	sessionLong      time.Duration // After a session of this length, the back-off starts again.
 	immediateFind    time.Duration // How long an acquire with wait 0 may search for a server.
 	answerGrace      time.Duration // How long after its wait an acquire may be unanswered. A probe has no wait.
+	tokenCheck       time.Duration // How often a long wait checks whether its token is refused.
 	probe            time.Duration // How old the latest proof about an unanswered acquire may become.
 	releaseWindow    time.Duration // How long a release is pending, and a withdrawal without a caller.
 	releaseAttempt   time.Duration // How long an attempt of a release or a withdrawal may be unanswered.
@@ -89,6 +92,7 @@ var timingDefault = timing{
 	sessionLong:      time.Second,
 	immediateFind:    5 * time.Second,
 	answerGrace:      5 * time.Second,
+	tokenCheck:       5 * time.Second,
 	probe:            time.Second,
 	releaseWindow:    5 * time.Second,
 	releaseAttempt:   2 * time.Second,

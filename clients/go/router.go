@@ -132,6 +132,14 @@ func (r *router) unreachable() error {
 	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(r.connections))
 }
 
+// checkToken returns ErrUnauthorized if no connection is usable and the token was refused.
+func (r *router) checkToken() error {
+	if r.refused.Load() && r.find(nil) == nil {
+		return unauthorized(r.settings.token)
+	}
+	return nil
+}
+
 // troubles says why these connections are not usable, each cause once.
 func troubles(connections []*connection) error {
 	var all error

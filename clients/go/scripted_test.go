@@ -105,7 +105,7 @@ func (p *peer) expectClosed() {
 var fast = timing{
 	lookup: testTimeout, nextAddress: testTimeout, connect: testTimeout, handshake: testTimeout,
 	backoffMin: time.Millisecond, backoffMax: 8 * time.Millisecond, sessionLong: time.Hour,
-	immediateFind: testTimeout, answerGrace: testTimeout, probe: testTimeout,
+	immediateFind: testTimeout, answerGrace: testTimeout, tokenCheck: testTimeout, probe: testTimeout,
 	releaseWindow: testTimeout, releaseAttempt: testTimeout,
 	backgroundWindow: testTimeout, backgroundPause: testTimeout, silence: testTimeout, suspicion: testTimeout, stallGrace: testTimeout,
 	retryMin: time.Millisecond, retryMax: time.Millisecond,

@@ -26,11 +26,12 @@ const (
 // fields that change.
 type request struct {
 	wire.Request
-	deadline       time.Time // Of an acquire with a wait: Wait is the time left until then.
+	deadline       time.Time // Of an acquire with a wait: Wait is the time left until then, up to waitMax.
 	sentAt         time.Time // Just before it was written to the socket.
 	notGrantedAt   time.Time // Of an answered acquire: it was granted after this time.
 	firstSentAt    uint64    // Of an acquire with a wait, on the hint clock. 0 until its call has sent one.
 	state          requestState
+	isLongWait     bool
 	isWithdrawal   bool
 	isLaterRenewal bool // Every refusal counts as NotActive, because another node may still accept it.
 	isHint         bool // A queue position hint. Its answer means nothing.
@@ -40,6 +41,7 @@ type request struct {
 	id             uint64
 	offset         int             // Of the frame in its batch.
 	answers        chan<- *request // Gets the request when it has ended.
+	onGiveUp       func()          // Of a lost request of a long wait: it shortens the withdrawal.
 
 	end   requestEnd
 	reply wire.Reply
@@ -193,7 +195,15 @@ func (s *session) endWait(r *request) (state requestState, due time.Time) {
 	if state == stateQueued {
 		r.state = stateDone
 	}
-	return state, s.due(r)
+	return state, s.graceEnd(r)
+}
+
+// graceEnd returns until when a caller waits for the answer to an acquire, or for its withdrawal.
+func (s *session) graceEnd(r *request) time.Time {
+	if r.deadline.Sub(r.sentAt) > waitMax { // Further rounds would follow.
+		return r.deadline.Add(s.connection.broker.settings.timing.answerGrace)
+	}
+	return s.due(r)
 }
 
 func (s *session) due(r *request) time.Time {
@@ -258,7 +268,7 @@ func (s *session) takeBatch() []byte {
 				r.finish(lostUnsent)
 				continue
 			}
-			r.Wait = uint8((left + time.Second - 1) / time.Second)
+			r.Wait = uint8((min(left, waitMax) + time.Second - 1) / time.Second)
 			batch = s.keepPlace(batch, r, now)
 		}
 		r.state = stateSent

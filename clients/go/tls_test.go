@@ -129,6 +129,7 @@ func refuses(t *testing.T, server authority, config *tls.Config) error {
 
 func TestWrongCAIsRefused(t *testing.T) {
 	err := refuses(t, newAuthority(t), trust(t, newAuthority(t)))
+	expectCause(t, err, "give the client the CA file")
 	var unknown x509.UnknownAuthorityError
 	if !errors.As(err, &unknown) {
 		t.Fatal(err)
@@ -148,10 +149,18 @@ func TestWrongHostNameIsRefused(t *testing.T) {
 	config := trust(t, own)
 	config.ServerName = "elsewhere.example"
 	err := refuses(t, own, config)
+	expectCause(t, err, "set the TLS server name")
 	var wrong x509.HostnameError
 	if !errors.As(err, &wrong) {
 		t.Fatal(err)
 	}
+}
+
+func TestExpiredCertificateIsRefused(t *testing.T) {
+	own := newAuthority(t)
+	config := trust(t, own)
+	config.Time = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	expectCause(t, refuses(t, own, config), "renew the certificate")
 }
 
 func TestInvalidCAFiles(t *testing.T) {

@@ -21,6 +21,9 @@ func (s *session) giveUp(r *request) requestState {
 	if state == stateSent {
 		s.withdraw(r)
 	}
+	if r.onGiveUp != nil {
+		r.onGiveUp()
+	}
 	return state
 }
 
@@ -63,12 +66,23 @@ func (s *session) withdrawLost(r *request) {
 	call := newReleaseCall(broker, []string{wire.WithdrawalKey(s.nonce)}, r.id)
 	call.isWithdrawal = true
 	if !r.isAbandoned {
-		call.deadline = s.due(r)
+		call.deadline = s.graceEnd(r)
+	}
+	awaited := context.Background()
+	if r.isLongWait {
+		awaited, r.onGiveUp = context.WithCancel(awaited)
 	}
 	go func() {
 		defer broker.exitRelease()
 		end := lostSent
-		result, _ := call.run(context.Background())
+		result, finished := call.run(awaited)
+		if r.isLongWait {
+			call.began = time.Now() // The wait may have outlasted the time for background retries.
+		}
+		if !finished {
+			call.deadline = call.began.Add(broker.settings.timing.releaseWindow)
+			result, _ = call.run(context.Background())
+		}
 		if result == nil {
 			end = lostUnsent
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 )
 
 const (
@@ -32,6 +33,9 @@ var (
 	ErrHelloSlot = errors.New("handshake: the server's slot is outside the cluster; " + modeRemedy)
 	ErrVerdict   = errors.New("handshake: unknown result; " +
 		"use a client and a server of the same protocol version")
+	// ErrNoVerdict means that the connection ended after the proof.
+	ErrNoVerdict = errors.New("the server closed the connection without a result; " +
+		"it has reached its connection limit or is stopping: check its log")
 	// ErrRefused means that the server refused the token.
 	ErrRefused = errors.New("the server refused the token")
 )
@@ -102,8 +106,10 @@ func (id Identity) Handshake(conn io.ReadWriter, token []byte, claim func(slot u
 		return Nonce{}, fmt.Errorf("handshake: sending the proof: %w; %s", err, tlsRemedy)
 	}
 	var verdict [1]byte
-	if _, err := io.ReadFull(conn, verdict[:]); err != nil {
+	if _, err := io.ReadFull(conn, verdict[:]); errors.Is(err, os.ErrDeadlineExceeded) {
 		return Nonce{}, fmt.Errorf("handshake: reading the verdict: %w; look at the server's log", err)
+	} else if err != nil {
+		return Nonce{}, fmt.Errorf("handshake: reading the verdict: %w; %w", err, ErrNoVerdict)
 	}
 	switch verdict[0] {
 	case accepted:

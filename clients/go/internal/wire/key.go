@@ -13,7 +13,8 @@ func CheckKey(key string) error {
 		!strings.ContainsAny(key, " \n\r") && utf8.ValidString(key) {
 		return nil
 	}
-	return fmt.Errorf("key %q (%d bytes): a key is %d to %d bytes of UTF-8 without space, LF and CR",
+	return fmt.Errorf("key %q (%d bytes): a key is %d to %d bytes of UTF-8 without space, LF and CR; "+
+		"KeyForName turns a name into a valid key",
 		key[:min(len(key), KeySizeBytesMax)], len(key), KeySizeBytesMin, KeySizeBytesMax)
 }
 

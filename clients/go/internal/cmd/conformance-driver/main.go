@@ -147,8 +147,8 @@ func (d *driver) command(line string) {
 var known = map[string]string{
 	"open":        " addrs mode fingerprint token tls server_name name pending events explain ",
 	"ready":       " broker timeout_ms explain ",
-	"acquire":     " broker key wait_ms lease budget_ms hold_max explain ",
-	"acquire-set": " broker keys wait_ms lease budget_ms hold_max explain ",
+	"acquire":     " broker key wait_ms lease budget_ms hold_max wait_max_ms explain ",
+	"acquire-set": " broker keys wait_ms lease budget_ms hold_max wait_max_ms explain ",
 	"cancel":      " target ",
 	"release":     " ticket ",
 	"lease-end":   " ticket ",
@@ -388,7 +388,14 @@ func terms(options map[string]string) (ticketing.AcquireOptions, error) {
 			return ticketing.AcquireOptions{}, err
 		}
 	}
+	waitMax := 0
+	if _, ok := options["wait_max_ms"]; ok {
+		if waitMax, err = number(options, "wait_max_ms"); err != nil {
+			return ticketing.AcquireOptions{}, err
+		}
+	}
 	return ticketing.AcquireOptions{
+		WaitMax: time.Duration(waitMax) * time.Millisecond,
 		HoldMax: time.Duration(holdMax) * time.Second,
 		Wait:    time.Duration(wait) * time.Millisecond,
 		Lease:   time.Duration(lease) * time.Second,
