@@ -2,7 +2,6 @@ package ticketing;
 
 import java.nio.ByteBuffer;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 
 /** An acquire. It is sent again only if the server certainly did not accept it or has withdrawn it. */
 final class Acquire {
@@ -49,13 +48,14 @@ final class Acquire {
     private Phase phase = Phase.PAUSING;
     private long retryPause = Limits.RETRY_PAUSE_MIN.toNanos();
     private boolean everUsable;
-    /** The last answer, if it was {@code M}, {@code NoLeader} or {@code NotActive}. */
-    private Reply leaderless;
+    /** The last answer, if it was {@code M}, {@code NoLeader} or {@code NotActive}, or in a long wait {@code B}. */
+    private Reply refusal;
     /** The reason if the last attempt was lost with a silent connection. */
     private String silence;
 
     private Line.Place place;
     private Attempt attempt;
+    private Release withdrawal;
     private Grant grant;
     private Timers.Timer timer;
 
@@ -96,7 +96,7 @@ final class Acquire {
         synchronized (this) {
             if (phase == Phase.PAUSING) {
                 place = router.line.join(number, this::send);
-                arm(deadline - System.nanoTime(), this::check);
+                arm(deadline - System.nanoTime());
             }
         }
     }
@@ -119,7 +119,7 @@ final class Acquire {
                 phase = Phase.ATTEMPTING;
                 next = new Attempt();
                 attempt = next;
-                arm(left, this::check);
+                arm(left);
             }
         }
         if (next != null) {
@@ -188,6 +188,25 @@ final class Acquire {
         }
     }
 
+    /** Ends a long wait whose token is refused, because it would otherwise try for days. */
+    private void checkLongWait() {
+        TicketingException failure = null;
+        synchronized (this) {
+            boolean needsConnection = phase == Phase.PAUSING || phase == Phase.WITHDRAWING;
+            if (needsConnection && router.refused() && !router.anyUsable()) {
+                failure = phase == Phase.PAUSING ? router.unauthorized() : new TicketingException.Indeterminate();
+                done();
+            } else if (phase == Phase.WITHDRAWING) {
+                arm(Limits.TOKEN_CHECK_PAUSE.toNanos());
+            }
+        }
+        if (failure != null) {
+            fail(failure);
+        } else {
+            check();
+        }
+    }
+
     /** Runs when the wait or the time for an answer may be over. */
     private void check() {
         TicketingException failure = null;
@@ -198,7 +217,7 @@ final class Acquire {
             long now = System.nanoTime();
             if (phase == Phase.ATTEMPTING && attempt.state() == Request.State.SENT) {
                 if (attempt.graceEnd() - now > 0) {
-                    arm(attempt.graceEnd() - now, this::check);
+                    arm(attempt.graceEnd() - now);
                     return;
                 }
                 done();
@@ -207,7 +226,7 @@ final class Acquire {
                 done();
                 failure = waitOver();
             } else {
-                arm(Math.max(deadline - now, Limits.RETRY_PAUSE_MIN.toNanos()), this::check);
+                arm(Math.max(deadline - now, Limits.RETRY_PAUSE_MIN.toNanos()));
                 return;
             }
         }
@@ -221,7 +240,7 @@ final class Acquire {
 
     /** Withdraws a request whose connection has ended. */
     private void withdrawLost(Attempt lost) {
-        CompletableFuture<ReleaseOutcome> withdrawal;
+        Release begun;
         synchronized (this) {
             long end = lost.graceEnd();
             if (phase == Phase.DONE) {
@@ -230,10 +249,14 @@ final class Acquire {
             } else {
                 phase = Phase.WITHDRAWING;
                 silence = lost.session().silence();
+                if (options.isLongWait()) {
+                    arm(Limits.TOKEN_CHECK_PAUSE.toNanos());
+                }
             }
-            withdrawal = releaser.withdrawLost(lost, end);
+            begun = releaser.withdrawLost(lost, end);
+            withdrawal = begun;
         }
-        withdrawal.whenComplete((outcome, failure) -> withdrawn(outcome == ReleaseOutcome.RELEASED));
+        begun.result.whenComplete((outcome, failure) -> withdrawn(outcome == ReleaseOutcome.RELEASED));
     }
 
     /** Runs when the withdrawal of a lost request has ended. */
@@ -323,16 +346,21 @@ final class Acquire {
 
     /** Handles a reply that does not grant the lock. Returns the failure, or {@code null} for another attempt. */
     private TicketingException refused(Reply reply) {
-        if (reply.leaderless()) {
-            leaderless = reply;
-            silence = null;
+        silence = null;
+        if (reply.op() == 'T' && options.isLongWait()) {
+            refusal = null;
+            retryPause = Limits.RETRY_PAUSE_MIN.toNanos();
+            return retryOrFail(0);
+        }
+        if (reply.leaderless() || reply.op() == 'B' && options.isLongWait() && attempt.isResent) {
+            refusal = reply;
             long pause = retryPause;
             retryPause = Math.min(pause * 2, Limits.RETRY_PAUSE_MAX.toNanos());
             return retryOrFail(pause);
         }
         done();
         return switch (reply.op()) {
-            case 'T' -> new TicketingException.Timeout();
+            case 'T' -> new TicketingException.Timeout(keys);
             case 'B' -> new TicketingException.Busy();
             default -> TicketingException.Rejected.of(reply.detail(), keys);
         };
@@ -347,18 +375,23 @@ final class Acquire {
             return waitOver();
         }
         place = router.line.rejoin(number, pauseNanos, this::send);
-        arm(left, this::check);
+        arm(left);
         return null;
     }
 
-    private void arm(long nanos, Runnable task) {
+    private void arm(long nanos) {
         if (timer != null) {
             timer.cancel();
         }
-        timer = timers.after(nanos, task);
+        timer = options.isLongWait()
+                ? timers.after(Math.min(nanos, Limits.TOKEN_CHECK_PAUSE.toNanos()), this::checkLongWait)
+                : timers.after(nanos, this::check);
     }
 
     private void done() {
+        if (phase == Phase.WITHDRAWING && options.isLongWait()) {
+            withdrawal.expireSoon();
+        }
         phase = Phase.DONE;
         if (place != null) {
             router.line.leave(place);
@@ -378,16 +411,19 @@ final class Acquire {
         if (silence != null) {
             return new TicketingException.NotConnected(silence);
         }
-        if (everUsable && leaderless == null) {
-            return new TicketingException.Timeout();
+        if (everUsable && refusal == null) {
+            return new TicketingException.Timeout(keys);
+        }
+        if (refusal != null && refusal.op() == 'B') {
+            return new TicketingException.Busy();
         }
         // Without a connection the last answer is out of date, and would hide the cause.
-        boolean answerCounts = leaderless != null && router.anyUsable();
+        boolean answerCounts = refusal != null && router.anyUsable();
         if (!answerCounts && router.refused()) {
             return router.unauthorized();
         }
-        if (leaderless != null && leaderless.op() == 'M' && leaderless.detail() != Reply.NO_SLOT) {
-            String reason = router.unreachable(leaderless.detail());
+        if (refusal != null && refusal.op() == 'M' && refusal.detail() != Reply.NO_SLOT) {
+            String reason = router.unreachable(refusal.detail());
             if (reason != null) {
                 return new TicketingException.NotConnected(reason);
             }
@@ -397,6 +433,7 @@ final class Acquire {
 
     private final class Attempt extends Request {
         private volatile int waitSent;
+        private volatile boolean isResent;
 
         Attempt() {
             super(Acquire.this.keys.size() == 1 ? RequestKind.ACQUIRE : RequestKind.ACQUIRE_SET);
@@ -414,8 +451,9 @@ final class Acquire {
         void encode(ByteBuffer batch, long requestId, long now) {
             if (options.waitSeconds() != 0) {
                 long left = Math.max(1, (deadline - now + 999_999_999L) / 1_000_000_000L);
-                waitSent = (int) Math.min(left, options.waitSeconds());
-                if (first == 0) {
+                waitSent = (int) Math.min(left, Math.min(options.waitSeconds(), Limits.WAIT_SECONDS_MAX));
+                isResent = first != 0;
+                if (!isResent) {
                     first = router.notes.first(now);
                 }
             }
@@ -423,7 +461,8 @@ final class Acquire {
         }
 
         long graceEnd() {
-            return sentAt() + waitSent * 1_000_000_000L + Limits.ANSWER_GRACE.toNanos();
+            long waitEnd = options.isLongWait() ? deadline : sentAt() + waitSent * 1_000_000_000L;
+            return waitEnd + Limits.ANSWER_GRACE.toNanos();
         }
 
         @Override

@@ -6,12 +6,14 @@ import java.util.Objects;
 /** Wait, lease, work budget and longest hold of an acquire. Immutable. */
 public final class AcquireOptions {
     private final int waitSeconds;
+    private final boolean isLongWait;
     private final int leaseSeconds;
     private final Duration budget;
     private final int holdSeconds;
 
-    private AcquireOptions(int waitSeconds, int leaseSeconds, Duration budget, int holdSeconds) {
+    private AcquireOptions(int waitSeconds, boolean isLongWait, int leaseSeconds, Duration budget, int holdSeconds) {
         this.waitSeconds = waitSeconds;
+        this.isLongWait = isLongWait;
         this.leaseSeconds = leaseSeconds;
         this.budget = budget;
         this.holdSeconds = holdSeconds;
@@ -22,7 +24,8 @@ public final class AcquireOptions {
      *
      * <p>The lease must be as long as the work needs. The time in the queue costs at most about 2 s of it.
      *
-     * @param wait longest time in the queue: 0 to 255 s, rounded up to whole seconds; 0 is one immediate try
+     * @param wait longest time in the queue: 0 to 255 s, rounded up to whole seconds; 0 is one immediate try. For a
+     *     longer time, use {@link #withWaitMax}
      * @param lease time after which the lock ends unless it is released: 1 to 250 s, whole seconds only
      * @return the options
      * @throws TicketingException.InvalidInput if a value is out of range
@@ -31,8 +34,8 @@ public final class AcquireOptions {
         Objects.requireNonNull(wait, "wait");
         Objects.requireNonNull(lease, "lease");
         if (wait.isNegative() || wait.compareTo(Duration.ofSeconds(Limits.WAIT_SECONDS_MAX)) > 0) {
-            throw new TicketingException.InvalidInput(
-                    "wait " + wait + ": it must be 0 to " + Limits.WAIT_SECONDS_MAX + " s");
+            throw new TicketingException.InvalidInput("wait " + wait + ": it must be 0 to " + Limits.WAIT_SECONDS_MAX
+                    + " s; for a longer wait, use withWaitMax, or waitMax in Kotlin");
         }
         long leaseSeconds = lease.toSeconds();
         if (lease.toNanosPart() != 0
@@ -41,8 +44,23 @@ public final class AcquireOptions {
             throw new TicketingException.InvalidInput("lease " + lease + ": it must be " + Limits.LEASE_SECONDS_MIN
                     + " to " + Limits.LEASE_SECONDS_MAX + " whole seconds");
         }
-        int waitSeconds = (int) wait.plusNanos(999_999_999).toSeconds();
-        return new AcquireOptions(waitSeconds, (int) leaseSeconds, Duration.ZERO, 0);
+        return new AcquireOptions(roundedUp(wait), false, (int) leaseSeconds, Duration.ZERO, 0);
+    }
+
+    /**
+     * Replaces the wait with a long wait: the broker keeps asking for the lock for up to this time, even through an
+     * outage, and the call keeps its place in the queue.
+     *
+     * @param waitMax from 0 to 7 days, rounded up to whole seconds; 0 is one immediate try
+     * @return the changed options
+     * @throws TicketingException.InvalidInput if the value is out of range
+     */
+    public AcquireOptions withWaitMax(Duration waitMax) {
+        Objects.requireNonNull(waitMax, "waitMax");
+        if (waitMax.isNegative() || waitMax.compareTo(Duration.ofSeconds(Limits.LONG_WAIT_SECONDS_MAX)) > 0) {
+            throw new TicketingException.InvalidInput("waitMax " + waitMax + ": it must be from 0 to 7 days");
+        }
+        return new AcquireOptions(roundedUp(waitMax), !waitMax.isZero(), leaseSeconds, budget, holdSeconds);
     }
 
     /**
@@ -59,7 +77,7 @@ public final class AcquireOptions {
             throw new TicketingException.InvalidInput(
                     "work budget " + budget + ": it must be from 0 to less than the lease of " + leaseSeconds + " s");
         }
-        return new AcquireOptions(waitSeconds, leaseSeconds, budget, holdSeconds);
+        return new AcquireOptions(waitSeconds, isLongWait, leaseSeconds, budget, holdSeconds);
     }
 
     /**
@@ -77,7 +95,7 @@ public final class AcquireOptions {
             throw new TicketingException.InvalidInput("longest hold " + holdMax
                     + ": it must be whole seconds, from the lease of " + leaseSeconds + " s to 30 days");
         }
-        return new AcquireOptions(waitSeconds, leaseSeconds, budget, (int) seconds);
+        return new AcquireOptions(waitSeconds, isLongWait, leaseSeconds, budget, (int) seconds);
     }
 
     /** 0 without a long hold. */
@@ -85,6 +103,11 @@ public final class AcquireOptions {
         return holdSeconds;
     }
 
+    boolean isLongWait() {
+        return isLongWait;
+    }
+
+    /** The wait of the whole call. */
     int waitSeconds() {
         return waitSeconds;
     }
@@ -100,5 +123,9 @@ public final class AcquireOptions {
      */
     public Duration budget() {
         return budget;
+    }
+
+    private static int roundedUp(Duration wait) {
+        return (int) wait.plusNanos(999_999_999).toSeconds();
     }
 }

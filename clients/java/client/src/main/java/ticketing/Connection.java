@@ -31,6 +31,9 @@ final class Connection {
         void silent(Connection connection, long since);
     }
 
+    private static final String STILL_CONNECTING =
+            "the wait ended while the connection was still being made; wait longer";
+
     private final Endpoint endpoint;
     private final BrokerOptions options;
     private final Timers timers;
@@ -81,7 +84,13 @@ final class Connection {
             return "the name is still being looked up; if the lookup stays slow, check the name servers";
         }
         Link current = link;
-        return current != null && current.awaitsPlainHello() ? "no hello yet: " + Link.NO_HELLO_HINT : null;
+        // A full server has sent its hello before, so it does not expect TLS.
+        boolean lacksHello = current != null && current.awaitsPlainHello() && !Link.NO_VERDICT.equals(lastFailure);
+        String hint = lacksHello ? "no hello yet: " + Link.NO_HELLO_HINT : null;
+        if (lastFailure != null || session != null) {
+            return hint;
+        }
+        return hint == null ? STILL_CONNECTING : STILL_CONNECTING + "; " + hint;
     }
 
     /** Why the connection is not usable. */
@@ -89,9 +98,7 @@ final class Connection {
         String awaited = awaited();
         String failure = lastFailure;
         if (failure == null) {
-            return awaited != null
-                    ? awaited
-                    : "no answer yet; check the address, and that both sides use TLS or neither";
+            return awaited != null ? awaited : STILL_CONNECTING;
         }
         return awaited == null ? failure : failure + "; now " + awaited;
     }
@@ -198,6 +205,6 @@ final class Connection {
         }
         return failure instanceof ConnectionFault
                 ? failure.getMessage()
-                : failure + "; check the address, the server and the TLS settings";
+                : failure + "; check the address, the server and the TLS settings" + CertificateAdvice.after(failure);
     }
 }

@@ -29,7 +29,7 @@ final class Keys {
             String start = key.substring(0, Math.min(key.length(), Limits.KEY_SIZE_BYTES_MAX));
             throw new TicketingException.InvalidInput("key \"" + escaped(start) + "\" (" + bytes.length
                     + " bytes): a key is 1 to " + Limits.KEY_SIZE_BYTES_MAX
-                    + " bytes of UTF-8 without space, LF and CR");
+                    + " bytes of UTF-8 without space, LF and CR; LockNames.key turns any name into a key");
         }
         return bytes;
     }
@@ -54,6 +54,11 @@ final class Keys {
     /** The keys for a message. */
     static String shown(List<byte[]> keys) {
         return escaped(texts(keys).toString());
+    }
+
+    /** The keys for a sentence, each in quotes. */
+    static String quoted(List<byte[]> keys) {
+        return "\"" + escaped(String.join("\", \"", texts(keys))) + "\"";
     }
 
     /** Escapes the characters that could control a terminal, forge a line of a log or reorder the text. */

@@ -27,6 +27,9 @@ final class Limits {
     static final int FINGERPRINT_SIZE_BYTES = 32;
     // end
 
+    /** Longest time of a long wait: 7 days. */
+    static final int LONG_WAIT_SECONDS_MAX = 7 * 24 * 60 * 60;
+
     /** Longest hold: 30 days. */
     static final int HOLD_SECONDS_MAX = 30 * 24 * 60 * 60;
 
@@ -89,6 +92,9 @@ final class Limits {
 
     /** Time to wait for the answer to a probe, and to an acquire beyond the wait that was sent. */
     static final Duration ANSWER_GRACE = Duration.ofSeconds(5);
+
+    /** A long wait without a connection checks this often whether its token is refused. */
+    static final Duration TOKEN_CHECK_PAUSE = Duration.ofSeconds(5);
 
     /** Time for an acquire with wait 0 to find a server that accepts it. */
     static final Duration IMMEDIATE = Duration.ofSeconds(5);

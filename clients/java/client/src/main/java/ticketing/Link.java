@@ -18,6 +18,8 @@ import jdk.net.ExtendedSocketOptions;
 final class Link {
     static final String NO_HELLO_HINT = "the server may expect TLS, or a proxy may wait for the client's first byte; "
             + "in this protocol the server speaks first";
+    static final String NO_VERDICT = "the server closed the connection without a result; "
+            + "it has reached its connection limit or is stopping: check its log";
 
     /** Checks the slot in a hello. */
     interface SlotCheck {
@@ -149,7 +151,15 @@ final class Link {
         byte[] proof = Handshake.prove(hello, expected, options.token());
         slotCheck.check(slot());
         output.write(proof);
-        Handshake.checkVerdict(in.readUnsignedByte());
+        Handshake.checkVerdict(readVerdict(in));
+    }
+
+    private static int readVerdict(DataInputStream in) throws ConnectionFault {
+        try {
+            return in.readUnsignedByte();
+        } catch (IOException closed) {
+            throw new ConnectionFault(NO_VERDICT);
+        }
     }
 
     static void closeQuietly(Socket socket) {

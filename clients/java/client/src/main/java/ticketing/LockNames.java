@@ -6,7 +6,7 @@ import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Objects;
 
-/** Turns the lock names of frameworks into keys, by the rule that the adapters of all languages share. */
+/** Turns any name, such as a path or a URL, into a key, by the rule that the adapters of all languages share. */
 public final class LockNames {
     /** Leaves room for the {@code #min} of a minimum hold's marker. */
     private static final int KEY_SIZE_BYTES_MAX = 124;
@@ -21,7 +21,9 @@ public final class LockNames {
      * %25} and {@code %23}. A result of more than 124 bytes is cut to at most 59, and followed by {@code #} and the
      * SHA-256 of the whole in hexadecimal digits.
      *
-     * @param name any text, with the adapter's prefix
+     * <p>This changes some valid keys too, so all programs that use such a key must adopt the function together.
+     *
+     * @param name any text. For the lock of an adapter, it begins with the adapter's prefix
      * @return a key of at most 124 bytes
      * @throws TicketingException.InvalidInput if the name is empty or not valid Unicode
      */

@@ -26,7 +26,7 @@ class Release {
     private final RequestKind kind;
     private final List<byte[]> keys;
     private final long token;
-    private final long deadline;
+    private volatile long deadline;
 
     // Guarded by this.
     private Phase phase = Phase.AWAITED;
@@ -39,7 +39,6 @@ class Release {
     /** The attempts that a server may have carried out, or still may. */
     private int openAttempts;
 
-    private long firstStepAt;
     private long lastStepAt;
     private Timers.Timer timer;
 
@@ -73,7 +72,9 @@ class Release {
         Connection connection;
         Attempt request;
         synchronized (this) {
-            if (phase == Phase.UNWANTED && attempt > 0 && now - firstStepAt >= Limits.UNWANTED_WINDOW.toNanos()) {
+            // Of the time before the deadline, only the last 5 s count, because a caller may have waited for days.
+            long age = now - deadline + Limits.RELEASE_WINDOW.toNanos();
+            if (phase == Phase.UNWANTED && attempt > 0 && age >= Limits.UNWANTED_WINDOW.toNanos()) {
                 stop();
             }
             if (phase == Phase.OVER) {
@@ -86,9 +87,6 @@ class Release {
             }
             last = connection;
             lastStepAt = now;
-            if (attempt == 0) {
-                firstStepAt = now;
-            }
             request = new Attempt(++attempt, connection);
             arm(connection == null ? nextPause() : Limits.RELEASE_ATTEMPT.toNanos(), now);
             if (connection != null) {
@@ -99,6 +97,12 @@ class Release {
         if (connection != null) {
             connection.submit(request);
         }
+    }
+
+    /** Moves a distant deadline to 5 s from now, because the caller has stopped waiting. */
+    void expireSoon() {
+        long now = System.nanoTime();
+        deadline = now + Math.min(deadline - now, Limits.RELEASE_WINDOW.toNanos());
     }
 
     /** Fails the result, and goes on if the broker has room for that. Returns false if this has happened before. */

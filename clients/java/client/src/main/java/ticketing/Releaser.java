@@ -65,10 +65,12 @@ final class Releaser {
     }
 
     /** Withdraws an acquire whose connection has ended, over other connections. RELEASED confirms it. */
-    CompletableFuture<ReleaseOutcome> withdrawLost(Request acquire, long deadline) {
+    Release withdrawLost(Request acquire, long deadline) {
         List<byte[]> keys = acquire.session().withdrawalKeys();
         RequestKind kind = RequestKind.WITHDRAWAL;
-        return begin(new Release(router, timers, unwantedPermits, kind, keys, acquire.id(), deadline));
+        Release withdrawal = new Release(router, timers, unwantedPermits, kind, keys, acquire.id(), deadline);
+        begin(withdrawal);
+        return withdrawal;
     }
 
     /** Waits up to 5 s until no release and no withdrawal is pending. Then it refuses new ones and ends the others. */

@@ -41,7 +41,9 @@ record ServerIdentity(String name) {
                 throw new CertificateException("its subjectAltName lacks " + name);
             }
         } catch (CertificateException fault) {
-            throw new SSLHandshakeException("the server's certificate is not valid: " + fault.getMessage());
+            var refusal = new SSLHandshakeException("the server's certificate is not valid: " + fault.getMessage());
+            refusal.initCause(fault);
+            throw refusal;
         }
     }
 

@@ -76,7 +76,8 @@ public abstract sealed class TicketingException extends RuntimeException {
         public ClientCapacity() {
             super(
                     ErrorCode.CLIENT_CAPACITY,
-                    "too many calls are pending on this broker; wait for some to end or raise its limit",
+                    "too many calls are pending on this broker; wait for some to end or raise its limit "
+                            + "with BrokerOptions.withPendingCountMax",
                     null);
         }
     }
@@ -219,10 +220,16 @@ public abstract sealed class TicketingException extends RuntimeException {
     /** The lock was not granted within the wait. It is not held, and this request can never be granted. */
     public static final class Timeout extends TicketingException {
         private static final long serialVersionUID = 1L;
+        private static final String MESSAGE = "the lock was not granted within the wait; wait longer or try again; "
+                + "ticketing-server locks shows who holds the key";
 
         /** Creates the exception, for a fake broker or ticket. */
         public Timeout() {
-            super(ErrorCode.TIMEOUT, "the lock was not granted within the wait; wait longer or try again", null);
+            super(ErrorCode.TIMEOUT, MESSAGE, null);
+        }
+
+        Timeout(List<byte[]> keys) {
+            super(ErrorCode.TIMEOUT, MESSAGE + (keys.size() > 1 ? "s " : " ") + Keys.quoted(keys), null);
         }
     }
 
@@ -276,9 +283,8 @@ public abstract sealed class TicketingException extends RuntimeException {
                 return new Rejected(rejectionCode);
             }
             boolean isSet = keys.size() > 1;
-            return new Rejected(rejectionCode, "the server refused the " + (isSet ? "keys" : "key") + " \""
-                    + Keys.escaped(String.join("\", \"", Keys.texts(keys)))
-                    + "\": the rights of this client token do not cover " + (isSet ? "all of them" : "it")
+            return new Rejected(rejectionCode, "the server refused the " + (isSet ? "keys " : "key ") + Keys.quoted(keys)
+                    + ": the rights of this client token do not cover " + (isSet ? "all of them" : "it")
                     + "; check the application's prefixes in the server's rights file");
         }
 

@@ -31,8 +31,10 @@ public final class ConformanceDriver {
                     "open",
                     Set.of("addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events")),
             Map.entry("ready", Set.of("broker", "timeout_ms")),
-            Map.entry("acquire", Set.of("broker", "key", "wait_ms", "lease", "budget_ms", "hold_max")),
-            Map.entry("acquire-set", Set.of("broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max")),
+            Map.entry("acquire", Set.of("broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
+            Map.entry(
+                    "acquire-set",
+                    Set.of("broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
             Map.entry("cancel", Set.of("target")),
             Map.entry("release", Set.of("ticket")),
             Map.entry("lease-end", Set.of("ticket")),
@@ -160,6 +162,9 @@ public final class ConformanceDriver {
         AcquireOptions times = AcquireOptions.of(
                 Duration.ofMillis(Long.parseLong(options.get("wait_ms"))),
                 Duration.ofSeconds(Long.parseLong(options.get("lease"))));
+        if (options.containsKey("wait_max_ms")) {
+            times = times.withWaitMax(Duration.ofMillis(Long.parseLong(options.get("wait_max_ms"))));
+        }
         if (options.containsKey("budget_ms")) {
             times = times.withBudget(Duration.ofMillis(Long.parseLong(options.get("budget_ms"))));
         }

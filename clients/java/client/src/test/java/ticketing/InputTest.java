@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
@@ -39,6 +40,13 @@ class InputTest {
     @Test
     void aCaFileIsReadOnlyUpToItsLimit() {
         assertRefused("/dev/zero: it is larger than 4 MiB", () -> TlsOptions.caFile(Path.of("/dev/zero")));
+    }
+
+    @Test
+    void theErrorOfALimitNamesTheWayBeyondIt() {
+        assertRefused("withWaitMax", () -> AcquireOptions.of(Duration.ofSeconds(256), Duration.ofSeconds(30)));
+        assertRefused("LockNames.key", () -> Keys.checked("uploads/Q3 report.pdf"));
+        assertTrue(new TicketingException.ClientCapacity().getMessage().endsWith("BrokerOptions.withPendingCountMax"));
     }
 
     @Test

@@ -79,7 +79,7 @@ class TlsTest {
         assertEquals(0, process.waitFor(), output);
     }
 
-    /** Acquires a lock over TLS. Returns "ok", or "refused" if the client refused the certificate. */
+    /** Acquires a lock over TLS. Returns "ok", or the message if the client refused the certificate. */
     private static String attempt(TlsOptions tls, String version) throws Exception {
         SSLServerSocket listener = listener();
         listener.setEnabledProtocols(new String[] {version});
@@ -94,11 +94,15 @@ class TlsTest {
                     return "ok";
                 } catch (TicketingException.NotConnected notYet) {
                     if (notYet.getMessage().contains("SSLHandshakeException")) {
-                        return "refused";
+                        return notYet.getMessage();
                     }
                 }
             }
         }
+    }
+
+    private static void assertRemedy(String part, String message) {
+        assertTrue(message.contains(part), message);
     }
 
     private static SSLServerSocket listener() throws IOException {
@@ -120,14 +124,14 @@ class TlsTest {
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherAuthorityIsRefused(String version) throws Exception {
-        assertEquals("refused", attempt(authority("other"), version));
-        assertEquals("refused", attempt(TlsOptions.systemRoots(), version));
+        assertRemedy("authority", attempt(authority("other"), version));
+        assertRemedy("authority", attempt(TlsOptions.systemRoots(), version));
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"TLSv1.2", "TLSv1.3"})
     void anotherHostNameIsRefused(String version) throws Exception {
-        assertEquals("refused", attempt(authority("ca").serverName("elsewhere.test"), version));
+        assertRemedy("set the server name", attempt(authority("ca").serverName("elsewhere.test"), version));
     }
 
     @ParameterizedTest

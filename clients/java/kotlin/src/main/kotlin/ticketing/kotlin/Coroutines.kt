@@ -46,6 +46,24 @@ public fun acquireOptions(
 ): AcquireOptions = acquireOptions(wait, lease, budget).withHoldMax(holdMax.toJavaDuration())
 
 /**
+ * The options of a long wait: the broker keeps asking for the lock, and the call keeps its place in the queue.
+ *
+ * @param holdMax longest time of a long hold, if the lock is to be renewed
+ * @param waitMax replaces [wait]: from 0 to 7 days, rounded up to whole seconds
+ * @throws TicketingException.InvalidInput if a value is out of range
+ */
+public fun acquireOptions(
+    wait: Duration = Duration.ZERO,
+    lease: Duration,
+    budget: Duration = Duration.ZERO,
+    holdMax: Duration? = null,
+    waitMax: Duration,
+): AcquireOptions {
+    val options = acquireOptions(wait, lease, budget).withWaitMax(waitMax.toJavaDuration())
+    return if (holdMax == null) options else options.withHoldMax(holdMax.toJavaDuration())
+}
+
+/**
  * Acquires the lock on one key, suspending. If the coroutine is cancelled, the request is withdrawn in the background,
  * and the lock is not held.
  *

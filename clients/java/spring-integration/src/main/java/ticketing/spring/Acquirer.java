@@ -19,6 +19,9 @@ final class Acquirer {
 
     private static final Duration TURN_PAUSE_MAX = Duration.ofMillis(100);
 
+    /** Any time above this needs a long wait. */
+    private static final Duration SHORT_WAIT_MAX = Duration.ofSeconds(255);
+
     private final Broker broker;
     private final Duration lease;
     private final Duration holdMax;
@@ -82,7 +85,7 @@ final class Acquirer {
         while (true) {
             Duration wait = Duration.ofNanos(Math.min(left(waitNanos, begunAt), waitMax.toNanos()));
             try {
-                return broker.acquire(key, AcquireOptions.of(wait, lease).withHoldMax(holdMax));
+                return broker.acquire(key, options(wait).withHoldMax(holdMax));
             } catch (TicketingException.ClientCapacity full) {
                 if (left(turnWait, begunAt) == 0) {
                     throw full;
@@ -93,6 +96,12 @@ final class Acquirer {
                 throw new TicketingException.Cancelled("interrupted while the broker was full");
             }
         }
+    }
+
+    private AcquireOptions options(Duration wait) {
+        return wait.compareTo(SHORT_WAIT_MAX) > 0
+                ? AcquireOptions.of(Duration.ZERO, lease).withWaitMax(wait)
+                : AcquireOptions.of(wait, lease);
     }
 
     private static long left(long nanos, long begunAt) {

@@ -19,7 +19,7 @@ final class Holdings {
     static final Duration LEASE_DEFAULT = Duration.ofSeconds(30);
 
     /** The longest wait of one acquire. */
-    static final Duration WAIT_MAX = Duration.ofSeconds(255);
+    static final Duration WAIT_MAX = Duration.ofDays(7);
 
     /** The longest hold of a broker. */
     private static final Duration HOLD_MAX = Duration.ofDays(30);

@@ -37,6 +37,7 @@ import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.ErrorLog;
 import ticketing.RealServer;
+import ticketing.RoundsServer;
 import ticketing.StalledServer;
 import ticketing.TicketingException;
 
@@ -108,6 +109,15 @@ class LockRegistryTest {
                 return "done";
             }));
             assertTrue(log.isEmpty());
+        }
+    }
+
+    @Test
+    void aWaitAbove255SecondsKeepsItsPlace() throws Exception {
+        try (RoundsServer endless = new RoundsServer(); RoundsServer bounded = new RoundsServer()) {
+            new TicketingLockRegistry(endless.broker(), HOUR).obtain("rounds").lock();
+            assertTrue(new TicketingLockRegistry(bounded.broker(), HOUR).obtain("rounds").tryLock(5, TimeUnit.MINUTES));
+            assertTrue(endless.keptThePlace() && bounded.keptThePlace());
         }
     }
 

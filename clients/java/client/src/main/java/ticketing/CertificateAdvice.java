@@ -1,0 +1,36 @@
+package ticketing;
+
+import java.security.cert.CertPathBuilderException;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateExpiredException;
+import java.security.cert.CertificateNotYetValidException;
+import java.util.regex.Pattern;
+
+/** Says what to do about a refused certificate, because Java's own messages have no remedy. */
+final class CertificateAdvice {
+    /** Java has no class of exception for a wrong name. */
+    private static final Pattern WRONG_NAME = Pattern.compile("No subject alternative|No name matching|subjectAltName");
+
+    private CertificateAdvice() {}
+
+    /** The text that follows the description of a failure. It is empty unless a certificate was refused. */
+    static String after(Throwable failure) {
+        if (!(failure.getCause() instanceof CertificateException refusal)) {
+            return "";
+        }
+        for (Throwable cause = refusal; cause != null; cause = cause.getCause()) {
+            if (cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException) {
+                return ": a certificate has expired or is not valid yet; renew it, or check this machine's clock";
+            }
+            if (cause instanceof CertPathBuilderException) {
+                return ": no trusted authority vouches for the server's certificate; "
+                        + "put the authority that issued it in the CA file, and let the server send its whole chain";
+            }
+        }
+        return WRONG_NAME.matcher(refusal.toString()).find()
+                ? ": the server's certificate is for another name; "
+                        + "connect to a name in the certificate, or set the server name"
+                : ": the server's certificate is refused; "
+                        + "give the server a certificate for servers, issued by an authority that this client trusts";
+    }
+}
