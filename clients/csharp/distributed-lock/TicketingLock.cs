@@ -46,7 +46,8 @@ namespace Ticketing.DistributedLock
 
         private async Task<IDistributedSynchronizationHandle> Demand(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken) =>
             await Try(timeout, isBlocking, cancellationToken).ConfigureAwait(false)
-            ?? throw new TimeoutException($"the lock \"{Name}\" was not granted within {timeout}; wait longer or try again");
+            ?? throw new TimeoutException(
+                $"the lock \"{Name}\" was not granted within {timeout}; wait longer or try again; ticketing-server locks shows who holds the key");
 
         private async Task<IDistributedSynchronizationHandle?> Try(TimeSpan timeout, bool isBlocking, CancellationToken cancellationToken)
         {

@@ -5,10 +5,13 @@ using System.Threading.Tasks;
 
 namespace Ticketing.DistributedLock
 {
-    /// <summary>Waits for a key for any time, although a request waits for whole seconds, and for at most 255.</summary>
+    /// <summary>Waits for a key for any time, although an acquire waits for whole seconds, and for at most 7 days.</summary>
     internal sealed class Waiter
     {
-        private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(255);
+        private static readonly TimeSpan WaitMax = TimeSpan.FromDays(7);
+
+        /// <summary>Any time above this needs a long wait.</summary>
+        private static readonly TimeSpan ShortWaitMax = TimeSpan.FromSeconds(255);
 
         private readonly IBroker broker;
         private readonly TimeSpan lease;
@@ -45,7 +48,7 @@ namespace Ticketing.DistributedLock
             return await Try(key, TimeSpan.Zero, isBlocking, cancellationToken).ConfigureAwait(false);
         }
 
-        /// <summary>Makes one request. Returns <c>null</c> if its wait ends without a grant.</summary>
+        /// <summary>Makes one acquire. Returns <c>null</c> if its wait ends without a grant.</summary>
         private async Task<ITicket?> Try(string key, TimeSpan left, bool isBlocking, CancellationToken cancellationToken)
         {
             using var over = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -86,7 +89,8 @@ namespace Ticketing.DistributedLock
 
         private AcquireOptions Options(TimeSpan wait)
         {
-            var options = new AcquireOptions(wait, lease);
+            AcquireOptions options =
+                wait > ShortWaitMax ? new AcquireOptions(TimeSpan.Zero, lease).WithWaitMax(wait) : new AcquireOptions(wait, lease);
             return holdMax is TimeSpan bound ? options.WithHoldMax(bound) : options;
         }
     }

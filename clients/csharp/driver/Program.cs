@@ -19,8 +19,8 @@ namespace Ticketing.Conformance
         {
             ["open"] = new[] { "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain" },
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
-            ["acquire"] = new[] { "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain" },
-            ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain" },
+            ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
+            ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
             ["cancel"] = new[] { "target" },
             ["release"] = new[] { "ticket" },
             ["lease-end"] = new[] { "ticket" },
@@ -154,6 +154,11 @@ namespace Ticketing.Conformance
             TimeSpan budget = options.TryGetValue("budget_ms", out string? ms) ? Milliseconds(ms) : TimeSpan.Zero;
             TimeSpan lease = TimeSpan.FromSeconds(long.Parse(options["lease"], CultureInfo.InvariantCulture));
             var times = new AcquireOptions(Milliseconds(options["wait_ms"]), lease, budget);
+            if (options.TryGetValue("wait_max_ms", out string? waitMax))
+            {
+                times = times.WithWaitMax(Milliseconds(waitMax));
+            }
+
             if (options.TryGetValue("hold_max", out string? holdMax))
             {
                 times = times.WithHoldMax(TimeSpan.FromSeconds(long.Parse(holdMax, CultureInfo.InvariantCulture)));

@@ -18,6 +18,7 @@ namespace Ticketing
         private readonly TimeSpan deadline;
         private readonly long number;
         private readonly Bell bell = new Bell();
+        private readonly LongWait? longWait;
         private SemaphoreSlim? permits;
         private bool keepsPermit;
         private volatile bool wasUsable;
@@ -26,8 +27,8 @@ namespace Ticketing
         /// <summary>When the next attempt is due; <c>null</c> for the first.</summary>
         private TimeSpan? dueAt;
 
-        /// <summary>The last answer, if it was <c>M</c>, <c>NoLeader</c> or <c>NotActive</c>.</summary>
-        private Reply? leaderless;
+        /// <summary>The last answer, if it was <c>M</c>, <c>NoLeader</c> or <c>NotActive</c>, or in a long wait <c>B</c>.</summary>
+        private Reply? refusal;
 
         /// <summary>The reason if the last attempt was lost with a silent session.</summary>
         private string? silence;
@@ -61,6 +62,7 @@ namespace Ticketing
             number = router.Line.NextNumber();
             deadline = Clock.Now
                 + (options.WaitSeconds == 0 ? Limits.Immediate : TimeSpan.FromSeconds(options.WaitSeconds));
+            longWait = options.IsLongWait ? new LongWait(router, bell) : null;
         }
 
         /// <summary>The long hold of the grant, if the options ask for one.</summary>
@@ -97,6 +99,7 @@ namespace Ticketing
             finally
             {
                 bell.Dispose();
+                longWait?.Dispose();
                 // A request that an older server may keep in its queue keeps the permit.
                 if (!keepsPermit)
                 {
@@ -111,7 +114,8 @@ namespace Ticketing
             while (attempt.Result is null)
             {
                 TimeSpan left = (attempt.IsQueued ? deadline : attempt.GraceEnd) - Clock.Now;
-                if (left > TimeSpan.Zero && !IsInterrupted)
+                bool endsEarly = IsInterrupted || longWait?.IsRefused == true;
+                if (left > TimeSpan.Zero && !endsEarly)
                 {
                     return left;
                 }
@@ -122,7 +126,7 @@ namespace Ticketing
                     // ThrowIfOver() finds the reason.
                     attempt.EndWait(End.Unsent);
                 }
-                else if (IsInterrupted || Clock.Now >= attempt.GraceEnd)
+                else if (endsEarly || Clock.Now >= attempt.GraceEnd)
                 {
                     GiveUp(attempt);
                 }
@@ -151,8 +155,7 @@ namespace Ticketing
                 return attempt.GrantOf(attempt.Answer);
             }
 
-            HandleRefusal(attempt.Answer);
-            dueAt = attempt.AnsweredAt + retryPauses.Next();
+            dueAt = attempt.AnsweredAt + HandleRefusal(attempt);
             return null;
         }
 
@@ -184,7 +187,7 @@ namespace Ticketing
             }
 
             TimeSpan end = isAwaited ? attempt.GraceEnd : Clock.Now + Limits.ReleaseWindow;
-            bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end);
+            bool isConfirmed = await releaser.WithdrawLost(attempt, attempt.Session.Nonce, end, longWait?.Ended ?? default);
             attempt.EndWait(isConfirmed ? End.Unsent : End.Lost);
         }
 
@@ -239,20 +242,25 @@ namespace Ticketing
             throw IsInterrupted ? Unanswered() : new InsufficientLeaseException();
         }
 
-        /// <summary>Returns if the server is not the leader: the attempt is repeated. Throws otherwise.</summary>
-        private void HandleRefusal(Reply reply)
+        /// <summary>Returns the pause before the next attempt. Throws if the answer ends the call.</summary>
+        private TimeSpan HandleRefusal(Attempt attempt)
         {
-            if (reply.IsNotLeader)
+            Reply reply = attempt.Answer;
+            silence = null;
+            if (reply.IsNotLeader || (reply.Op == 'B' && options.IsLongWait && attempt.IsResent))
             {
-                leaderless = reply;
-                silence = null;
-                return;
+                refusal = reply;
+                return retryPauses.Next();
             }
 
             switch (reply.Op)
             {
+                case 'T' when options.IsLongWait:
+                    refusal = null;
+                    retryPauses = new Pauses(Limits.RetryPauseMin, Limits.RetryPauseMax);
+                    return TimeSpan.Zero;
                 case 'T':
-                    throw new LockTimeoutException();
+                    throw new LockTimeoutException(keys);
                 case 'B':
                     throw new BusyException();
                 default:
@@ -269,6 +277,11 @@ namespace Ticketing
             }
 
             caller.ThrowIfCancellationRequested();
+            if (longWait?.IsRefused == true)
+            {
+                throw new UnauthorizedException(router.TokenHasColon);
+            }
+
             if (Clock.Now >= deadline)
             {
                 throw WaitEnded();
@@ -282,19 +295,24 @@ namespace Ticketing
                 return new NotConnectedException(silence);
             }
 
-            if (wasUsable && leaderless is null)
+            if (wasUsable && refusal is null)
             {
-                return new LockTimeoutException();
+                return new LockTimeoutException(keys);
+            }
+
+            if (refusal is { Op: 'B' })
+            {
+                return new BusyException();
             }
 
             // Without a connection the last answer is out of date, and would hide the cause.
-            bool answerCounts = leaderless != null && router.AnyUsable;
+            bool answerCounts = refusal != null && router.AnyUsable;
             if (!answerCounts && router.Refused)
             {
                 return new UnauthorizedException(router.TokenHasColon);
             }
 
-            if (leaderless is { Op: 'M' } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)
+            if (refusal is { Op: 'M' } moved && moved.Detail != Reply.NoSlot && router.Unreachable(moved.Detail) is { } reason)
             {
                 return new NotConnectedException(reason);
             }
@@ -330,7 +348,11 @@ namespace Ticketing
             /// <summary>Set before the result is <see cref="End.Answered"/>.</summary>
             internal Reply Answer { get; private set; }
 
-            internal TimeSpan GraceEnd => SentAt + TimeSpan.FromSeconds(waitSent) + Limits.AnswerGrace;
+            /// <summary>Whether the call had sent a request before this one.</summary>
+            internal bool IsResent { get; private set; }
+
+            internal TimeSpan GraceEnd =>
+                (acquire.options.IsLongWait ? acquire.deadline : SentAt + TimeSpan.FromSeconds(waitSent)) + Limits.AnswerGrace;
 
             /// <summary>Sends it as soon as it is due and has a session. The first attempt of a call has no time.</summary>
             internal void Begin(TimeSpan? dueAt)
@@ -373,7 +395,8 @@ namespace Ticketing
             {
                 if (acquire.options.WaitSeconds != 0)
                 {
-                    waitSent = (byte)Math.Max(1, Math.Ceiling((acquire.deadline - now).TotalSeconds));
+                    waitSent = (byte)Math.Clamp(Math.Ceiling((acquire.deadline - now).TotalSeconds), 1, Limits.WaitSecondsMax);
+                    IsResent = acquire.first != 0;
                     acquire.first = acquire.first == 0 ? acquire.router.Notes.First(now) : acquire.first;
                 }
 

@@ -61,6 +61,15 @@ namespace Ticketing
             Configured(new BrokerOptions().WithEnvironment(), configure);
 
         /// <summary>
+        /// Turns any name, such as a path or a URL, into a key. It escapes space, LF, CR, <c>%</c> and <c>#</c>, and shortens a
+        /// long name with its hash. This changes some valid keys too, so all programs that use such a key must adopt it together.
+        /// </summary>
+        /// <param name="name">Any text.</param>
+        /// <returns>A key of at most 124 bytes, which is the same in the clients of all languages.</returns>
+        /// <exception cref="InvalidInputException">The name is empty or not valid Unicode.</exception>
+        public static string KeyForName(string name) => Keys.ForName(name ?? throw new ArgumentNullException(nameof(name)));
+
+        /// <summary>
         /// Waits until a connection is usable. Acquires do not need this call: they wait for a connection themselves.
         /// </summary>
         /// <param name="timeout">The longest time to wait.</param>

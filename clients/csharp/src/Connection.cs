@@ -33,12 +33,12 @@ namespace Ticketing
         internal Session? Session => session is { HasEnded: false } open ? open : null;
 
         /// <summary>What the attempt to connect waits for, <c>null</c> if that tells nothing.</summary>
-        internal string? Awaited => dialer.Awaited;
+        internal string? Awaited => Session is null ? dialer.Awaited(lastFailure) : null;
 
         /// <summary>Why the connection is not usable.</summary>
         internal string Obstacle => (lastFailure, Awaited) switch
         {
-            (null, null) => "no answer yet; check the address, and that both sides use TLS or neither",
+            (null, null) => Dialer.StillConnecting,
             (null, string awaited) => awaited,
             (string failure, null) => failure,
             (string failure, string awaited) => $"{failure}; now {awaited}",

@@ -83,6 +83,8 @@ namespace Ticketing
     /// </summary>
     internal sealed class Dialer
     {
+        internal const string StillConnecting = "the wait ended while the connection was still being made; wait longer";
+
         // .NET has these options, but .NET Standard 2.1 has no names for them.
         private const SocketOptionName TcpKeepAliveTime = (SocketOptionName)3;
         private const SocketOptionName TcpKeepAliveRetryCount = (SocketOptionName)16;
@@ -90,6 +92,9 @@ namespace Ticketing
 
         private const string NoHelloHint =
             "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks first";
+
+        private const string NoVerdict =
+            "the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
 
         private readonly Endpoint endpoint;
         private readonly Settings settings;
@@ -109,11 +114,16 @@ namespace Ticketing
             this.checkSlot = checkSlot;
         }
 
-        /// <summary>What the attempt to connect waits for, <c>null</c> if that tells nothing.</summary>
-        internal string? Awaited =>
-            lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
-            : awaitsPlainHello ? "no hello yet: " + NoHelloHint
-            : null;
+        /// <summary>What the attempt to connect waits for, <c>null</c> if that tells nothing. The first follows no failure.</summary>
+        internal string? Awaited(string? lastFailure)
+        {
+            // A full server has sent its hello before, so it does not expect TLS.
+            string? hint = awaitsPlainHello && lastFailure != NoVerdict ? "no hello yet: " + NoHelloHint : null;
+            return lookup.IsUnderWay ? "the name is still being looked up; if the lookup stays slow, check the name servers"
+                : lastFailure != null ? hint
+                : hint is null ? StillConnecting
+                : $"{StillConnecting}; {hint}";
+        }
 
         internal Link Dial(CancellationToken closing)
         {
@@ -237,9 +247,7 @@ namespace Ticketing
             byte[] proof = Handshake.Prove(hello, settings.Identity, settings.Token);
             checkSlot(Handshake.Slot(hello));
             stream.Write(proof);
-            var verdict = new byte[1];
-            ReadExactly(stream, verdict);
-            Handshake.CheckVerdict(verdict[0]);
+            Handshake.CheckVerdict(ReadVerdict(stream));
             return new Link(socket, stream, Handshake.Nonce(hello), Handshake.Slot(hello));
         }
 
@@ -268,6 +276,20 @@ namespace Ticketing
 
                     throw;
                 }
+            }
+        }
+
+        private static byte ReadVerdict(Stream stream)
+        {
+            try
+            {
+                var verdict = new byte[1];
+                ReadExactly(stream, verdict);
+                return verdict[0];
+            }
+            catch (IOException closed)
+            {
+                throw new IOException(NoVerdict, closed);
             }
         }
 

@@ -97,7 +97,7 @@ namespace Ticketing
         public ClientCapacityException()
             : base(
                 ErrorCode.ClientCapacity,
-                "too many calls are pending on this broker; wait for some to end or raise its limit")
+                "too many calls are pending on this broker; wait for some to end or raise its limit with BrokerOptions.PendingCountMax")
         {
         }
     }
@@ -219,9 +219,17 @@ namespace Ticketing
     /// <summary>The lock was not granted within the wait. This request will not be granted later.</summary>
     public sealed class LockTimeoutException : TicketingException
     {
+        private const string Text =
+            "the lock was not granted within the wait; wait longer or try again; ticketing-server locks shows who holds the key";
+
         /// <summary>Creates the exception, for a fake broker or ticket.</summary>
         public LockTimeoutException()
-            : base(ErrorCode.Timeout, "the lock was not granted within the wait; wait longer or try again")
+            : base(ErrorCode.Timeout, Text)
+        {
+        }
+
+        internal LockTimeoutException(byte[][] keys)
+            : base(ErrorCode.Timeout, Text + (keys.Length == 1 ? " " : "s ") + Keys.Quoted(keys))
         {
         }
     }
@@ -286,7 +294,7 @@ namespace Ticketing
             + "check the token's rights to the key, and the server's version";
 
         private static string WithoutRights(byte[][] keys) =>
-            $"the server refused the {(keys.Length == 1 ? "key" : "keys")} \"{Keys.Escaped(string.Join("\", \"", Keys.Names(keys)))}\": "
+            $"the server refused the {(keys.Length == 1 ? "key" : "keys")} {Keys.Quoted(keys)}: "
             + $"the rights of this client token do not cover {(keys.Length == 1 ? "it" : "all of them")}; "
             + "check the application's prefixes in the server's rights file";
     }

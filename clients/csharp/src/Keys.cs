@@ -1,5 +1,7 @@
 using System;
 using System.Collections.Generic;
+using System.Linq;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.RegularExpressions;
 
@@ -33,7 +35,7 @@ namespace Ticketing
                 string start = key.Substring(0, Math.Min(key.Length, Limits.KeySizeBytesMax));
                 throw new InvalidInputException(
                     $"key \"{Escaped(start)}\" ({bytes.Length} bytes): a key is 1 to {Limits.KeySizeBytesMax} bytes of UTF-8 "
-                    + "without space, LF and CR");
+                    + "without space, LF and CR; Broker.KeyForName turns any name into a key");
             }
 
             return bytes;
@@ -64,6 +66,29 @@ namespace Ticketing
             return result;
         }
 
+        /// <summary>Returns the key for a name, by the rule that the clients of all languages share.</summary>
+        internal static string ForName(string name)
+        {
+            string key = Regex.Replace(name, "[ \n\r%#]", match => $"%{(int)match.Value[0]:X2}");
+            byte[] bytes = NameBytes(key);
+            if (bytes.Length <= Limits.NameKeySizeBytesMax)
+            {
+                return key;
+            }
+
+            int headSize = Limits.NameHeadSizeBytesMax;
+            while (ContinuesACharacter(bytes[headSize]))
+            {
+                headSize--;
+            }
+
+            using var hash = SHA256.Create();
+            return Strict.GetString(bytes, 0, headSize) + "#" + string.Concat(hash.ComputeHash(bytes).Select(next => $"{next:x2}"));
+        }
+
+        /// <summary>Returns the keys for a message, each in quotes.</summary>
+        internal static string Quoted(byte[][] keys) => "\"" + Escaped(string.Join("\", \"", Names(keys))) + "\"";
+
         /// <summary>Returns checked keys as strings.</summary>
         internal static IReadOnlyList<string> Names(byte[][] keys) => Array.ConvertAll(keys, Strict.GetString);
 
@@ -72,6 +97,20 @@ namespace Ticketing
         /// </summary>
         internal static string Escaped(string text) =>
             Regex.Replace(text, @"[\p{Cc}\u061C\u200E\u200F\u202A-\u202E\u2066-\u2069]", match => $"\\u{(int)match.Value[0]:x4}");
+
+        private static bool ContinuesACharacter(byte next) => (next & 0xC0) == 0x80;
+
+        private static byte[] NameBytes(string name)
+        {
+            try
+            {
+                return name.Length > 0 ? Strict.GetBytes(name) : throw new InvalidInputException("the lock's name is empty; give one");
+            }
+            catch (EncoderFallbackException cause)
+            {
+                throw new InvalidInputException("the lock's name has a lone surrogate; give valid Unicode", cause);
+            }
+        }
 
         private sealed class Bytewise : IComparer<byte[]>
         {

@@ -30,6 +30,15 @@ namespace Ticketing
         internal const int FingerprintSizeBytes = 32;
         // end
 
+        /// <summary>Longest key for a name. It leaves room for the suffix of a minimum hold's key.</summary>
+        internal const int NameKeySizeBytesMax = 124;
+
+        /// <summary>How much of a longer name stays readable before its hash.</summary>
+        internal const int NameHeadSizeBytesMax = 59;
+
+        /// <summary>Longest time of a long wait: 7 days.</summary>
+        internal const int LongWaitSecondsMax = 7 * 86_400;
+
         /// <summary>Longest hold: 30 days.</summary>
         internal const int HoldSecondsMax = 30 * 86_400;
 
@@ -101,6 +110,9 @@ namespace Ticketing
         /// a probe.
         /// </summary>
         internal static readonly TimeSpan AnswerGrace = TimeSpan.FromSeconds(5);
+
+        /// <summary>A long wait without a connection checks this often whether its token is refused.</summary>
+        internal static readonly TimeSpan TokenCheckPause = TimeSpan.FromSeconds(5);
 
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>
         internal static readonly TimeSpan Immediate = TimeSpan.FromSeconds(5);

@@ -139,7 +139,7 @@ namespace Ticketing
         {
             if (wait < TimeSpan.Zero || wait > TimeSpan.FromSeconds(Limits.WaitSecondsMax))
             {
-                throw new InvalidInputException($"wait {wait}: it must be 0 to {Limits.WaitSecondsMax} s");
+                throw new InvalidInputException($"wait {wait}: it must be 0 to {Limits.WaitSecondsMax} s; for a longer wait, use WithWaitMax");
             }
 
             if (lease.Ticks % TimeSpan.TicksPerSecond != 0
@@ -156,12 +156,15 @@ namespace Ticketing
                     $"work budget {budget}: it must be from 0 to less than the lease of {lease}");
             }
 
-            WaitSeconds = (byte)((wait.Ticks + TimeSpan.TicksPerSecond - 1) / TimeSpan.TicksPerSecond);
+            WaitSeconds = RoundedUp(wait);
             LeaseSeconds = (byte)(lease.Ticks / TimeSpan.TicksPerSecond);
             Budget = budget;
         }
 
-        internal byte WaitSeconds { get; }
+        /// <summary>The wait of the whole call.</summary>
+        internal int WaitSeconds { get; private set; }
+
+        internal bool IsLongWait { get; private set; }
 
         internal byte LeaseSeconds { get; }
 
@@ -187,8 +190,32 @@ namespace Ticketing
                     $"holdMax {holdMax}: it must be whole seconds, from the lease of {lease} to 30 days");
             }
 
-            return new AcquireOptions(TimeSpan.FromSeconds(WaitSeconds), lease, Budget) { HoldMax = holdMax };
+            var copy = (AcquireOptions)MemberwiseClone();
+            copy.HoldMax = holdMax;
+            return copy;
         }
+
+        /// <summary>
+        /// Returns a copy with a long wait in place of the wait: the broker keeps asking for the lock for up to this time, even
+        /// through an outage, and the call keeps its place in the queue.
+        /// </summary>
+        /// <param name="waitMax">From 0 to 7 days, rounded up to whole seconds. 0 is one immediate try.</param>
+        /// <returns>The new options.</returns>
+        /// <exception cref="InvalidInputException">The value is out of range.</exception>
+        public AcquireOptions WithWaitMax(TimeSpan waitMax)
+        {
+            if (waitMax < TimeSpan.Zero || waitMax > TimeSpan.FromSeconds(Limits.LongWaitSecondsMax))
+            {
+                throw new InvalidInputException($"waitMax {waitMax}: it must be from 0 to 7 days");
+            }
+
+            var copy = (AcquireOptions)MemberwiseClone();
+            copy.WaitSeconds = RoundedUp(waitMax);
+            copy.IsLongWait = waitMax > TimeSpan.Zero;
+            return copy;
+        }
+
+        private static int RoundedUp(TimeSpan wait) => (int)((wait.Ticks + TimeSpan.TicksPerSecond - 1) / TimeSpan.TicksPerSecond);
     }
 
     internal sealed class Endpoint

@@ -23,7 +23,6 @@ namespace Ticketing
         private readonly Router router;
         private readonly byte[][] keys;
         private readonly ulong token;
-        private readonly TimeSpan begunAt = Clock.Now;
         private readonly bool isWithdrawal;
         private readonly Bell bell = new Bell();
         private readonly object gate = new object();
@@ -112,7 +111,8 @@ namespace Ticketing
         /// <summary>Goes on after <see cref="Repeat"/> has ended without an answer.</summary>
         internal async Task RepeatSlowly()
         {
-            deadline = begunAt + Limits.UnwantedWindow;
+            // Of the time before the deadline, only the last 5 s count, because a caller may have waited for days.
+            deadline += Limits.UnwantedWindow - Limits.ReleaseWindow;
             retryPauses = new Pauses(Limits.UnwantedPause, Limits.UnwantedPause);
             if (latest?.HasEnded == false)
             {
@@ -125,6 +125,16 @@ namespace Ticketing
             }
 
             await Repeat();
+        }
+
+        /// <summary>Moves a distant deadline to 5 s from now, because the caller has stopped waiting.</summary>
+        internal void ExpireSoon()
+        {
+            lock (gate)
+            {
+                TimeSpan soon = Clock.Now + Limits.ReleaseWindow;
+                deadline = soon < deadline ? soon : deadline;
+            }
         }
 
         /// <summary>Sends no more attempts.</summary>

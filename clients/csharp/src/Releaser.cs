@@ -1,4 +1,5 @@
 using System;
+using System.Threading;
 using System.Threading.Tasks;
 
 namespace Ticketing
@@ -55,13 +56,14 @@ namespace Ticketing
 
         /// <summary>
         /// Withdraws an acquire over other sessions after its own has ended. Returns whether that is confirmed.
+        /// Once <paramref name="abandoned"/> is cancelled, the withdrawal moves to the background within 5 s.
         /// </summary>
-        internal async Task<bool> WithdrawLost(Request acquire, byte[] nonce, TimeSpan deadline)
+        internal async Task<bool> WithdrawLost(Request acquire, byte[] nonce, TimeSpan deadline, CancellationToken abandoned)
         {
             try
             {
                 byte[][] keys = Protocol.WithdrawalKeys(nonce);
-                return await Run(keys, acquire.Id, deadline, true) == ReleaseOutcome.Released;
+                return await Run(keys, acquire.Id, deadline, true, null, abandoned) == ReleaseOutcome.Released;
             }
             catch (TicketingException)
             {
@@ -73,14 +75,19 @@ namespace Ticketing
         internal static void IgnoreFailure(Task task) =>
             task.ContinueWith(done => _ = done.Exception, TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously);
 
-        private async Task<ReleaseOutcome> Run(byte[][] keys, ulong token, TimeSpan deadline, bool isWithdrawal, Action? repeated = null)
+        private async Task<ReleaseOutcome> Run(
+            byte[][] keys, ulong token, TimeSpan deadline, bool isWithdrawal, Action? repeated, CancellationToken abandoned = default)
         {
             work.Begin();
             var release = new Release(router, keys, token, deadline, isWithdrawal);
             bool goesOn = false;
             try
             {
-                await release.Repeat();
+                using (abandoned.Register(awaited => ((Release)awaited).ExpireSoon(), release))
+                {
+                    await release.Repeat();
+                }
+
                 if (release.Outcome() is { } outcome)
                 {
                     if (release.HasUnknownAttempt)

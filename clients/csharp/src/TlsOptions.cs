@@ -176,6 +176,9 @@ namespace Ticketing
 
         private static string Problem(X509Chain chain) =>
             "the server's certificate is not trusted: "
-            + string.Join("; ", chain.ChainStatus.Select(status => status.StatusInformation.Trim()));
+            + string.Join("; ", chain.ChainStatus.Select(status => status.StatusInformation.Trim()))
+            + (chain.ChainStatus.Any(status => status.Status.HasFlag(X509ChainStatusFlags.NotTimeValid))
+                ? "; renew the certificate, or check this machine's clock"
+                : "; give the server a certificate for servers with its whole chain, and put the authority that issued it in the CA file");
     }
 }

@@ -199,13 +199,34 @@ namespace Ticketing.Tests
         }
 
         [TestCase(-1)]
-        [TestCase(3_600_000)]
-        public async Task ALongWaitIsRepeated(int milliseconds)
+        [TestCase(int.MaxValue)]
+        public async Task AWaitAboveSevenDaysIsRepeated(int milliseconds)
         {
             var broker = new Refusing();
             IDistributedLock job = new TicketingLockProvider(broker, Minute).CreateLock("job");
             await Fails(ErrorCode.Busy, () => job.AcquireAsync(TimeSpan.FromMilliseconds(milliseconds)).AsTask());
-            Assert.That(broker.Waits, Is.EqualTo(new[] { 255, 255, 255 }));
+            Assert.That(broker.Waits, Is.EqualTo(new[] { 604_800, 604_800, 604_800 }));
+        }
+
+        [TestCase(-1)]
+        [TestCase(300_500)]
+        public void AWaitAbove255SecondsKeepsItsPlace(int milliseconds)
+        {
+            var refusals = new ConcurrentQueue<char>("TB");
+            ScriptedServer scripted = Serve(request =>
+            {
+                if (request.Op == 'A' && refusals.TryDequeue(out char refusal))
+                {
+                    request.Peer.Reply(refusal, request.RequestId);
+                }
+                else
+                {
+                    ScriptedServer.GrantAll()(request);
+                }
+            });
+            address = scripted.Address;
+            Host(Minute, Minute).Acquire(TimeSpan.FromMilliseconds(milliseconds)).Dispose();
+            Assert.That(scripted.Notes, Has.Count.AtLeast(2));
         }
 
         [Test]

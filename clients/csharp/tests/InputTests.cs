@@ -1,3 +1,4 @@
+using System;
 using System.Text;
 using NUnit.Framework;
 
@@ -32,6 +33,14 @@ namespace Ticketing.Tests
         [Test]
         public void ACaFileIsReadOnlyUpToItsLimit() =>
             Refuses("/dev/zero: it is larger than 4 MiB", () => TlsOptions.CaFile("/dev/zero"));
+
+        [Test]
+        public void TheErrorOfALimitNamesTheWayBeyondIt()
+        {
+            Refuses("WithWaitMax", () => new AcquireOptions(TimeSpan.FromSeconds(256), TimeSpan.FromSeconds(30)));
+            Refuses("Broker.KeyForName", () => Keys.Checked("uploads/Q3 report.pdf"));
+            Assert.That(new ClientCapacityException().Message, Does.EndWith(nameof(BrokerOptions.PendingCountMax)));
+        }
 
         [Test]
         public void AKeyInAMessageIsEscaped() =>

@@ -59,7 +59,7 @@ namespace Ticketing.Tests
             string unsigned = "TLS: no authority of the CA file signed the server's certificate; ";
             Assert.That(await Attempt(TlsOptions.CaFile(Pem("other"))), Does.StartWith("NotConnected").And.Contains(unsigned));
             string untrusted = "TLS: the server's certificate is not trusted: ";
-            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.Contains(untrusted));
+            Assert.That(await Attempt(TlsOptions.SystemRoots()), Does.StartWith("NotConnected").And.Contains(untrusted).And.Contains("CA file"));
         }
 
         [Test]
