@@ -18,6 +18,7 @@ sys.path.insert(0, str(Path(__file__).parent / "src"))
 
 import ticketing
 
+TERMS = ("wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")
 KNOWN = {
     "open": {
         "explain",
@@ -32,8 +33,8 @@ KNOWN = {
         "events",
     },
     "ready": {"explain", "broker", "timeout_ms"},
-    "acquire": {"explain", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max"},
-    "acquire-set": {"explain", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max"},
+    "acquire": {"explain", "broker", "key", *TERMS},
+    "acquire-set": {"explain", "broker", "keys", *TERMS},
     "cancel": {"target"},
     "release": {"ticket"},
     "drop": {"ticket"},
@@ -166,6 +167,7 @@ def terms(options: Options) -> dict[str, Any]:
         "lease": int(options["lease"]),
         "budget": int(options.get("budget_ms", "0")) / 1000,
         "hold_max": int(options["hold_max"]) if "hold_max" in options else None,
+        "wait_max": int(options["wait_max_ms"]) / 1000 if "wait_max_ms" in options else None,
     }
 
 

@@ -314,9 +314,10 @@ class World:
         lease: float = 30,
         budget: float = 0,
         hold_max: int | None = None,
+        wait_max: float | None = None,
     ) -> Acquire:
         """Start an acquire."""
-        terms = check_terms(wait, lease, budget, hold_max)
+        terms = check_terms(wait, lease, budget, hold_max, wait_max)
         call = Acquire(self.engine, check_keys(keys), terms, self.now)
         self.engine.acquire(call, self.now)
         self.pump()

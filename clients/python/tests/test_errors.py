@@ -14,7 +14,7 @@ import pytest
 
 import ticketing
 from scripted import QuickAsyncBroker, QuickBroker, serve
-from support import VECTORS, World
+from support import VECTORS, World, settings
 from ticketing import RejectedError, RejectionCode, TicketingError
 
 
@@ -49,6 +49,29 @@ def test_errors_and_domains_that_an_earlier_release_pickled_still_load(release: 
 
 def test_an_earlier_release_finds_the_class_of_a_pickled_domain() -> None:
     assert b"cticketing\nDomain\n" in pickle.dumps(ticketing.Domain(), protocol=0)
+
+
+@pytest.mark.parametrize(
+    ("keys", "end"), [(["é"], 'key "é"'), (['a"', "b\x1b", "c\\"], r'keys "a\"", "b\x1b", "c\\"')]
+)
+def test_a_timeout_names_its_keys(keys: list[str], end: str) -> None:
+    world = World().up()
+    call = world.acquire(*keys)
+    connection, request = world.one()
+    world.reply(connection, "T", request.request_id)
+    assert str(call.outcome).endswith(f"ticketing-server locks shows who holds the {end}")
+
+
+def test_a_full_broker_names_its_option() -> None:
+    world = World(settings(pending_limit=1))
+    world.acquire("k")
+    assert str(world.acquire("k").outcome).endswith("raise its limit with pending_limit")
+
+
+def test_a_bad_key_names_the_function_that_makes_a_good_one() -> None:
+    with pytest.raises(ticketing.InvalidInputError, match="key_for_name"):
+        World().acquire("uploads/Q3 report.pdf")
+    assert ticketing.key_for_name("uploads/Q3 report.pdf") == "uploads/Q3%20report.pdf"
 
 
 class Local:

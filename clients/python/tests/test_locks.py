@@ -54,7 +54,8 @@ def test_one_of_two_locks_holds_a_name(ticketing_broker: Broker) -> None:
     [
         (-1, [(0, 0)]),
         (5, [(0, 5)]),
-        (600, [(0, 255), (0, 255), (0, 90)]),
+        (600, [(0, 600)]),
+        (604_890, [(0, 604_800), (0, 90)]),
         (1.6, [(0, 1), (0.25, 0), (0.25, 0)]),
     ],
 )
@@ -71,10 +72,54 @@ def test_a_wait_is_split_into_requests(
     assert tries == expected
 
 
+@pytest.mark.usefixtures("ticketing_server")
+@pytest.mark.parametrize(("seconds", "wait_max"), [(255, None), (256, 256), (None, 604_800)])
+def test_only_a_wait_above_255_s_is_a_long_wait(seconds: int | None, wait_max: int | None) -> None:
+    asked = []
+
+    class Watched(Broker):
+        def acquire_set(self, keys: Any, **terms: Any) -> Any:
+            asked.append(terms.get("wait_max"))
+            return super().acquire_set(keys, **terms)
+
+    class AsyncWatched(AsyncBroker):
+        def acquire_set(self, keys: Any, **terms: Any) -> Any:
+            asked.append(terms.get("wait_max"))
+            return super().acquire_set(keys, **terms)
+
+    async def main() -> None:
+        async with AsyncWatched.from_env() as broker:
+            async with AsyncLock(broker, "a", 60, blocking_timeout=seconds):
+                pass
+
+    with Watched.from_env() as broker, Lock(broker, "b", 60, blocking_timeout=seconds):
+        asyncio.run(main())
+    assert asked == [wait_max, wait_max]
+
+
+@pytest.mark.usefixtures("ticketing_server")
+def test_a_subclass_without_wait_max_still_serves_a_wait_without_an_end() -> None:
+    class Earlier(Broker):
+        def acquire_set(self, keys: Any, *, wait: int, lease: int, hold_max: Any) -> Any:  # type: ignore[override]
+            return super().acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
+
+    with Earlier.from_env() as broker, Lock(broker, "k", 60) as lock:
+        assert lock.owned()
+
+
+def test_a_number_names_the_same_lock_as_its_text(ticketing_broker: Broker) -> None:
+    for number, text in ((0, "0"), (-42, "-42"), (1.0, "1.0")):
+        with Lock(ticketing_broker, number, 60, prefix="user:") as lock:
+            assert lock.name is number
+            assert not Lock(ticketing_broker, f"user:{text}", 60).acquire(blocking=False)
+    with pytest.raises(ticketing.InvalidInputError, match="not True"):
+        Lock(ticketing_broker, True, 60)
+
+
 def test_a_wait_without_an_end_is_repeated_and_costs_no_time_of_the_timeout(
     ticketing_broker: Broker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(locks, "WAIT_SECONDS_MAX", 1)
+    monkeypatch.setattr(locks, "LONG_WAIT_SECONDS_MAX", 1)
     assert Lock(ticketing_broker, "k", 2.5).acquire()  # It is dropped, and holds on.
     gc.collect()
     began = time.monotonic()

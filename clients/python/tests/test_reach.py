@@ -95,6 +95,19 @@ def test_a_server_that_does_not_speak_first(seconds: float) -> None:
     assert "a proxy may wait for the client's first byte" in str(call.outcome)
 
 
+def test_a_full_server_is_named_even_while_the_next_attempt_awaits_its_hello() -> None:
+    world = World()
+    for connection in world.connections:
+        connection.connected(connection.epoch, world.now)
+        world.feed(connection, hello())
+        world.cut(connection)
+        world.pass_time(0.125)
+        connection.connected(connection.epoch, world.now)
+    call = world.ready(1)
+    world.pass_time(1)
+    assert str(call.outcome).endswith("its connection limit or is stopping: check its log")
+
+
 def test_a_slow_look_up_has_its_own_time_and_is_not_repeated() -> None:
     world = World(resolves=False)
     first, second = world.connections

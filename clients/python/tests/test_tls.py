@@ -69,15 +69,20 @@ def refuses(authority: Authority, reason: str, **settings: object) -> None:
 
 
 def test_a_wrong_ca_is_refused(own: Authority, other: Authority) -> None:
-    refuses(own, "certificate verify failed", ssl=other.ca)
+    refuses(own, "certificate verify failed.*give its CA file", ssl=other.ca)
 
 
 def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
-    refuses(own, "certificate verify failed", ssl=True)
+    refuses(own, "certificate verify failed.*give its CA file", ssl=True)
 
 
 def test_a_wrong_host_name_is_refused(own: Authority) -> None:
-    refuses(own, "Hostname mismatch", ssl=own.ca, server_hostname="elsewhere.example")
+    refuses(
+        own,
+        "Hostname mismatch.*as server_hostname",
+        ssl=own.ca,
+        server_hostname="elsewhere.example",
+    )
 
 
 @pytest.mark.parametrize(

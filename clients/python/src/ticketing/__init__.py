@@ -9,6 +9,7 @@ class says whether the lock is held. After IndeterminateError, do not enter the 
 An error's attribute retryable says whether another attempt is safe and may succeed.
 """
 
+from ._adapting import key_for_name
 from ._api.aio import AsyncBroker, AsyncTicket
 from ._api.blocking import Broker, Cancellation, Ticket
 from ._config.settings import Domain
@@ -58,4 +59,5 @@ __all__ = [
     "TicketingError",
     "TimeoutError",
     "UnauthorizedError",
+    "key_for_name",
 ]

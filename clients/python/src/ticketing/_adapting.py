@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import inspect
 import logging
 import math
 import re
 import time
-from functools import partial
-from typing import Final, Generic, NamedTuple, TypeVar
+from collections.abc import Callable
+from functools import lru_cache, partial
+from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 from ._api.aio import AsyncBroker, AsyncTicket
 from ._api.blocking import Broker, Ticket
@@ -24,7 +26,7 @@ from ._core.request import Promise
 from ._core.retry import Answer
 from ._core.timers import TimerOwner
 from ._errors import ClientCapacityError, InvalidInputError, RejectedError
-from ._limits import HOLD_SECONDS_MAX, KEY_SIZE_BYTES_MAX
+from ._limits import HOLD_SECONDS_MAX, KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX
 
 T = TypeVar("T", bound=BaseTicket)
 
@@ -37,6 +39,19 @@ _HEAD_SIZE_BYTES_MAX: Final = 59
 #: How long a call with a shorter wait tries while its broker is at the pending limit.
 _TURN_SECONDS_MIN: Final = 5
 _TURN_PAUSE_SECONDS: Final = 0.1
+
+
+def key_for_name(name: str) -> str:
+    """Return a valid key for any name, such as a path or a URL, as the adapters of all clients do.
+
+    It also changes valid keys that contain % or #, or have more than 124 bytes. All users of such a
+    key must adopt it together, because they would otherwise take different locks.
+
+    Raises:
+        InvalidInputError: the name is empty, or is not valid Unicode.
+
+    """
+    return key_of("", name)
 
 
 def key_of(prefix: str, name: str) -> str:
@@ -80,13 +95,29 @@ class LockRequest(NamedTuple):
         return waited >= max(self.wait, _TURN_SECONDS_MIN)
 
 
+def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
+    """Return the arguments that make an acquire wait so long, or as long as this broker can."""
+    if wait > WAIT_SECONDS_MAX and _takes_wait_max(broker.__class__.acquire_set):
+        return {"wait": WAIT_SECONDS_MAX, "wait_max": wait}
+    return {"wait": min(wait, WAIT_SECONDS_MAX)}
+
+
+@lru_cache
+def _takes_wait_max(acquire: Callable[..., object]) -> bool:
+    """The method of a subclass that was written for an earlier release lacks this argument."""
+    parameters = inspect.signature(acquire).parameters.values()
+    return any(one.name == "wait_max" or one.kind is one.VAR_KEYWORD for one in parameters)
+
+
 def acquire_in_turn(broker: Broker, request: LockRequest) -> Ticket:
     """Acquire, and wait while the broker is at its pending limit, which the originals lack."""
     keys, wait, lease, hold_max = request
     began = monotonic()
     while True:
         try:
-            return broker.acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
+            return broker.acquire_set(
+                keys, lease=lease, hold_max=hold_max, **_waiting(broker, wait)
+            )
         except ClientCapacityError:
             if request.gives_up_after(monotonic() - began):
                 raise
@@ -100,7 +131,9 @@ async def acquire_in_turn_async(broker: AsyncBroker, request: LockRequest) -> As
     began = monotonic()
     while True:
         try:
-            return await broker.acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
+            return await broker.acquire_set(
+                keys, lease=lease, hold_max=hold_max, **_waiting(broker, wait)
+            )
         except ClientCapacityError:
             if request.gives_up_after(monotonic() - began):
                 raise

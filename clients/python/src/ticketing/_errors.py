@@ -29,7 +29,10 @@ class ClientCapacityError(TicketingError):
     """Too many acquires are pending on this broker. Nothing was sent."""
 
     retryable = True
-    _message = "too many calls are pending on this broker; wait for some to end or raise its limit"
+    _message = (
+        "too many calls are pending on this broker; wait for some to end or raise its limit "
+        "with pending_limit"
+    )
 
 
 class CancelledError(TicketingError):
@@ -54,7 +57,10 @@ class TimeoutError(TicketingError, builtins.TimeoutError):
     """
 
     retryable = True
-    _message = "the lock was not granted within the wait; wait longer or try again"
+    _message = (
+        "the lock was not granted within the wait; wait longer or try again; "
+        "ticketing-server locks shows who holds the key"
+    )
 
 
 class BusyError(TicketingError):
@@ -191,9 +197,18 @@ def rejected(code: int, keys: tuple[bytes, ...]) -> RejectedError:
     return error
 
 
+def timed_out(keys: tuple[bytes, ...]) -> TimeoutError:
+    """Return the error for keys that were not granted within the wait."""
+    plural = "" if len(keys) == 1 else "s"
+    return TimeoutError(f"{TimeoutError._message}{plural} {', '.join(map(_quoted, keys))}")
+
+
 def _quoted(key: bytes) -> str:
     """Return a key in double quotes, with the escapes of repr()."""
-    escaped = ('\\"' if character == '"' else repr(character)[1:-1] for character in key.decode())
+    text = key.decode()
+    if text.isprintable() and '"' not in text and "\\" not in text:
+        return f'"{text}"'  # A program that polls a key gets many timeouts.
+    escaped = ('\\"' if character == '"' else repr(character)[1:-1] for character in text)
     return f'"{"".join(escaped)}"'
 
 

@@ -29,6 +29,8 @@ TOKEN_SIZE_BYTES_MAX: Final = 4096
 FINGERPRINT_SIZE_BYTES: Final = 32
 # end
 
+#: Longest wait_max: 7 days.
+LONG_WAIT_SECONDS_MAX: Final = 7 * 86_400
 #: Longest hold: 30 days.
 HOLD_SECONDS_MAX: Final = 30 * 86_400
 #: Renewals of a long hold in the time of one lease.
@@ -97,6 +99,8 @@ class Timing:
     probe_pause: float = 1.0
     #: Time to wait for an answer beyond the wait that was sent, and for one to a probe.
     answer_grace: float = 5.0
+    #: Time between two checks for a refused token, while a long wait needs a connection.
+    token_check: float = 5.0
     #: Time for all attempts of a release, from the call, and of a withdrawal without a caller.
     release_window: float = 5.0
     #: Time to wait for an answer before the release is sent again.

@@ -15,7 +15,7 @@ import math
 import os
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
-from contextvars import ContextVar
+from contextvars import Context, ContextVar
 from typing import Any, Final, ParamSpec, TypeVar, overload
 
 from ._adapting import (
@@ -310,7 +310,7 @@ class run_once:  # noqa: N801 - It is used as a decorator.
         def ended() -> None:
             if self._marker.hold_max and monotonic() < limit.ends_at:
                 log_loss(marker)
-            marker.abandon()
+            Context().run(marker.abandon)  # A timer of the loop may have any call's context.
 
         marker.on_lease_end(ended)
 

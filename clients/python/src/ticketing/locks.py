@@ -12,7 +12,7 @@ import threading
 import time
 from collections.abc import Iterator
 from types import SimpleNamespace, TracebackType
-from typing import Final, Generic, Literal, NamedTuple, NoReturn, TypeVar
+from typing import Any, Final, Generic, Literal, NamedTuple, NoReturn, TypeVar, cast
 from weakref import WeakKeyDictionary, WeakSet
 
 from ._adapting import (
@@ -32,7 +32,7 @@ from ._clocks import monotonic
 from ._config.settings import check_terms
 from ._core.request import Promise
 from ._errors import ClosedError, HoldRefusedError, InvalidInputError, TimeoutError
-from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, WAIT_SECONDS_MAX
+from ._limits import HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, LONG_WAIT_SECONDS_MAX
 
 __all__ = ["AsyncLock", "Lock", "LockError", "LockNotOwnedError"]
 
@@ -102,6 +102,13 @@ class _Acquisition(Held[T]):
         return True
 
 
+def _as_text(name: Any) -> Any:
+    """Write a number as redis-py does. Any other name is left for key_of() to check."""
+    if isinstance(name, int) and not isinstance(name, bool):
+        return repr(int(name))
+    return repr(float(name)) if isinstance(name, float) else name
+
+
 class _BaseLock(Generic[B, T]):
     """The part of the two locks that does not wait."""
 
@@ -110,7 +117,7 @@ class _BaseLock(Generic[B, T]):
     def __init__(
         self,
         broker: B,
-        name: str,
+        name: str | float,
         timeout: float | None = None,
         sleep: float = 0.1,
         blocking: bool = True,
@@ -126,7 +133,7 @@ class _BaseLock(Generic[B, T]):
 
         Args:
             broker: takes the place of the Redis client.
-            name: any text. The key is made of it as in all adapters.
+            name: any text, or a number. The key is made of it as in all adapters.
             timeout: time after which the lock is freed. None, 0 or more than 250 s need a server
                 that allows long holds.
             sleep: pause between tries in the last second of a wait. Before that, the call queues.
@@ -149,8 +156,8 @@ class _BaseLock(Generic[B, T]):
                 f"{type(broker).__name__}"
             )
         self._broker: B = broker
-        self._key = key_of(prefix, name)
-        self.name = name
+        self._key = key_of(prefix, _as_text(name))
+        self.name = cast(Any, name)  # A union would fail the type checks of programs that use text.
         self.timeout = timeout
         self.sleep = sleep
         self.blocking = blocking
@@ -226,10 +233,10 @@ class _BaseLock(Generic[B, T]):
         if math.isnan(left):
             raise InvalidInputError("blocking_timeout is nan: give a number of seconds, or None")
         end = monotonic() + left
-        yield 0, int(min(max(left, 0), WAIT_SECONDS_MAX))
+        yield 0, int(min(max(left, 0), LONG_WAIT_SECONDS_MAX))
         while (left := end - monotonic()) >= min(sleep, 1):
             # The server waits only for whole seconds.
-            yield (sleep, 0) if left < 1 else (0, int(min(left, WAIT_SECONDS_MAX)))
+            yield (sleep, 0) if left < 1 else (0, int(min(left, LONG_WAIT_SECONDS_MAX)))
 
     def _request(self, wait: int) -> LockRequest:
         return LockRequest((self._key,), wait, *self._terms(wait))

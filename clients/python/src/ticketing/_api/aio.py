@@ -52,7 +52,7 @@ class AsyncTicket(BaseTicket):
         backend = self._backend
         backend.check_caller()
         future: asyncio.Future[bool | TicketingError] = backend.loop.create_future()
-        self._begin_release(future, monotonic())
+        self._begin_release(future, backend.engine.caller_context(), monotonic())
         backend.pump_soon()
         try:
             return unwrap(await future)
@@ -139,10 +139,11 @@ class AsyncBroker(BaseBroker):
         self,
         key: str,
         *,
-        wait: float,
+        wait: float | None = None,
         lease: float,
         budget: float = 0,
         hold_max: float | None = None,
+        wait_max: float | None = None,
     ) -> _Acquire:
         """Acquire the lock on one key. Use it with await or async with.
 
@@ -151,50 +152,54 @@ class AsyncBroker(BaseBroker):
         held.
 
         Args:
-            key: 1 to 128 bytes of UTF-8 without space, LF and CR.
+            key: 1 to 128 bytes of UTF-8 without space, LF and CR. See key_for_name().
             wait: longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one
-                immediate try.
+                immediate try. A call needs either wait or wait_max.
             lease: time after which the lock ends unless it is released: 1 to 250 s, whole seconds
                 only. Time in the queue costs at most 2 s of it.
             budget: least time that the work needs, shorter than the lease. A lock granted with less
                 time left is released and reported as InsufficientLeaseError.
             hold_max: keeps the lock for up to this time by renewing its lease: whole seconds,
                 from the lease to 30 days. The server must allow long holds.
+            wait_max: replaces wait, and may be up to 7 days, rounded up to whole seconds. The call
+                keeps its place in the queue, and outlasts outages.
 
         Raises:
             TicketingError: the class of the error says whether the lock is held.
 
         """
-        return _Acquire(self._acquire(_check_one, key, wait, lease, budget, hold_max))
+        return _Acquire(self._acquire(_check_one, key, wait, lease, budget, hold_max, wait_max))
 
     def acquire_set(
         self,
         keys: Iterable[str],
         *,
-        wait: float,
+        wait: float | None = None,
         lease: float,
         budget: float = 0,
         hold_max: float | None = None,
+        wait_max: float | None = None,
     ) -> _Acquire:
         """Acquire the locks on 1 to 16 keys under one token: all or none, without deadlocks.
 
         The order of the keys does not matter, and duplicates are ignored. See acquire().
         """
-        return _Acquire(self._acquire(check_keys, keys, wait, lease, budget, hold_max))
+        return _Acquire(self._acquire(check_keys, keys, wait, lease, budget, hold_max, wait_max))
 
     async def _acquire(
         self,
         check: Callable[[T], tuple[bytes, ...]],
         keys: T,
-        wait: float,
+        wait: float | None,
         lease: float,
         budget: float,
         hold_max: float | None,
+        wait_max: float | None,
     ) -> AsyncTicket:
         backend = self._backend
         backend.check_caller()
         checked = check(keys)
-        terms = check_terms(wait, lease, budget, hold_max)
+        terms = check_terms(wait, lease, budget, hold_max, wait_max)
         future: asyncio.Future[Grant | TicketingError] = backend.loop.create_future()
         now = monotonic()
         call = backend.engine.new_acquire(checked, terms, future, now)

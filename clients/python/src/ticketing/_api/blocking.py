@@ -66,7 +66,8 @@ class Ticket(BaseTicket):
         backend = self._backend
         backend.check_caller()
         waiter: Waiter[bool | TicketingError] = Waiter()
-        backend.submit(lambda: self._begin_release(waiter, monotonic()))
+        context = backend.engine.caller_context()
+        backend.submit(lambda: self._begin_release(waiter, context, monotonic()))
         timing = self._broker._timing
         return waiter.wait(timing.release_window + timing.caller_margin, ReleaseUnconfirmedError)
 
@@ -157,10 +158,11 @@ class Broker(BaseBroker):
         self,
         key: str,
         *,
-        wait: float,
+        wait: float | None = None,
         lease: float,
         budget: float = 0,
         hold_max: float | None = None,
+        wait_max: float | None = None,
         cancellation: Cancellation | None = None,
     ) -> Ticket:
         """Acquire the lock on one key.
@@ -170,15 +172,17 @@ class Broker(BaseBroker):
         background, and the lock is not held.
 
         Args:
-            key: 1 to 128 bytes of UTF-8 without space, LF and CR.
+            key: 1 to 128 bytes of UTF-8 without space, LF and CR. See key_for_name().
             wait: longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one
-                immediate try.
+                immediate try. A call needs either wait or wait_max.
             lease: time after which the lock ends unless it is released: 1 to 250 s, whole seconds
                 only. Time in the queue costs at most 2 s of it.
             budget: least time that the work needs, shorter than the lease. A lock granted with less
                 time left is released and reported as InsufficientLeaseError.
             hold_max: keeps the lock for up to this time by renewing its lease: whole seconds,
                 from the lease to 30 days. The server must allow long holds.
+            wait_max: replaces wait, and may be up to 7 days, rounded up to whole seconds. The call
+                keeps its place in the queue, and outlasts outages.
             cancellation: lets another thread cancel the call with CancelledError.
 
         Raises:
@@ -186,16 +190,19 @@ class Broker(BaseBroker):
 
         """
         keys = (check_key(key),)
-        return self._acquire(keys, check_terms(wait, lease, budget, hold_max), cancellation)
+        return self._acquire(
+            keys, check_terms(wait, lease, budget, hold_max, wait_max), cancellation
+        )
 
     def acquire_set(
         self,
         keys: Iterable[str],
         *,
-        wait: float,
+        wait: float | None = None,
         lease: float,
         budget: float = 0,
         hold_max: float | None = None,
+        wait_max: float | None = None,
         cancellation: Cancellation | None = None,
     ) -> Ticket:
         """Acquire the locks on 1 to 16 keys under one token: all or none, without deadlocks.
@@ -203,7 +210,9 @@ class Broker(BaseBroker):
         The order of the keys does not matter, and duplicates are ignored. See acquire().
         """
         checked = check_keys(keys)
-        return self._acquire(checked, check_terms(wait, lease, budget, hold_max), cancellation)
+        return self._acquire(
+            checked, check_terms(wait, lease, budget, hold_max, wait_max), cancellation
+        )
 
     def _acquire(
         self, keys: tuple[bytes, ...], terms: Terms, cancellation: Cancellation | None

@@ -6,6 +6,7 @@ import inspect
 import logging
 import warnings
 from collections.abc import Callable
+from contextvars import Context
 from typing import NoReturn
 
 from .._backends import Backend
@@ -93,7 +94,8 @@ class BaseTicket:
 
     def abandon(self) -> None:
         """Release the lock in the background, without waiting for the outcome. Thread-safe."""
-        self._post(lambda: self._begin_release(None, monotonic()))
+        context = self._backend.engine.caller_context()
+        self._post(lambda: self._begin_release(None, context, monotonic()))
 
     # In the engine's thread.
 
@@ -112,7 +114,9 @@ class BaseTicket:
             self._lease_end.add(callback)
             engine.watch_lease(self._lease_end, monotonic())
 
-    def _begin_release(self, promise: Promise[bool | TicketingError] | None, now: float) -> None:
+    def _begin_release(
+        self, promise: Promise[bool | TicketingError] | None, context: Context | None, now: float
+    ) -> None:
         """Release the lock. Calls during a release share its outcome."""
         call = self._release
         if call is not None and not call.failed:
@@ -124,7 +128,9 @@ class BaseTicket:
             call.supersede()
         if self._lease_end is not None:
             self._lease_end.cancel()
-        self._release = engine.release(self._keys, grant.token, grant.received_at, now, promise)
+        self._release = engine.release(
+            self._keys, grant.token, grant.received_at, now, promise, context
+        )
         self._release.follows_failure = call is not None
 
     # In any thread.

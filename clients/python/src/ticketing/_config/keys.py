@@ -21,7 +21,7 @@ def check_key(key: str) -> bytes:
         raise InvalidInputError(
             f"key {key[: limits.KEY_SIZE_BYTES_MAX]!r} ({len(raw)} bytes): a key is "
             f"{limits.KEY_SIZE_BYTES_MIN} to {limits.KEY_SIZE_BYTES_MAX} bytes of UTF-8 without "
-            "space, LF and CR"
+            "space, LF and CR; ticketing.key_for_name makes a key of any name that is not empty"
         )
     return raw
 

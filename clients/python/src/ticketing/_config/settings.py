@@ -235,23 +235,49 @@ class Terms(NamedTuple):
     budget: float
     #: The bound of a long hold, or 0.
     hold_max: int
+    #: Whether the wait is a wait_max, for which the call asks in rounds.
+    is_long_wait: bool = False
 
 
-def check_terms(wait: float, lease: float, budget: float, hold_max: float | None = None) -> Terms:
+def check_terms(
+    wait: float | None,
+    lease: float,
+    budget: float,
+    hold_max: float | None = None,
+    wait_max: float | None = None,
+) -> Terms:
     """Check the times of an acquire. Rounds the wait up."""
     try:
-        return _check_terms(wait, lease, budget, hold_max)
+        return _check_terms(wait, lease, budget, hold_max, wait_max)
     except TypeError as error:
         raise InvalidInputError(
-            f"wait, lease, budget and hold_max must be numbers: {error}"
+            f"wait_max, wait, lease, budget and hold_max must be numbers: {error}"
         ) from None
 
 
+def _check_wait(wait: float | None, wait_max: float | None) -> int:
+    """Return the whole wait of a call."""
+    if wait is not None and not 0 <= wait <= limits.WAIT_SECONDS_MAX:
+        raise InvalidInputError(
+            f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s; "
+            "use wait_max to wait longer"
+        )
+    seconds = wait if wait_max is None else wait_max
+    if seconds is None:
+        raise InvalidInputError("an acquire needs wait or wait_max; give one of them in seconds")
+    if not 0 <= seconds <= limits.LONG_WAIT_SECONDS_MAX:
+        raise InvalidInputError(
+            f"wait_max {wait_max} s: it must be 0 to {limits.LONG_WAIT_SECONDS_MAX} s (7 days)"
+        )
+    return math.ceil(seconds)
+
+
 @functools.lru_cache  # Most calls of a program use the same few times.
-def _check_terms(wait: float, lease: float, budget: float, hold_max: float | None) -> Terms:
+def _check_terms(
+    wait: float | None, lease: float, budget: float, hold_max: float | None, wait_max: float | None
+) -> Terms:
     # Comparisons with NaN are false, so NaN is refused.
-    if not 0 <= wait <= limits.WAIT_SECONDS_MAX:
-        raise InvalidInputError(f"wait {wait} s: it must be 0 to {limits.WAIT_SECONDS_MAX} s")
+    whole_wait = _check_wait(wait, wait_max)
     if not limits.LEASE_SECONDS_MIN <= lease <= limits.LEASE_SECONDS_MAX or lease % 1:
         raise InvalidInputError(
             f"lease {lease} s: it must be {limits.LEASE_SECONDS_MIN} to "
@@ -266,4 +292,4 @@ def _check_terms(wait: float, lease: float, budget: float, hold_max: float | Non
             f"hold_max {hold_max} s: it must be whole seconds, from the lease of {lease} s to "
             f"{limits.HOLD_SECONDS_MAX} s (30 days)"
         )
-    return Terms(math.ceil(wait), int(lease), float(budget), int(hold_max or 0))
+    return Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))

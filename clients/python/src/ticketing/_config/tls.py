@@ -16,6 +16,32 @@ _CERTIFICATE = re.compile(
     rb"-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END (?:X509 )?CERTIFICATE-----"
 )
 
+# OpenSSL's codes X509_V_ERR_*, for which Python has no names.
+_WRONG_DATES = (9, 10)
+_UNKNOWN_AUTHORITY = (2, 7, 18, 19, 20, 21)
+_WRONG_NAME = (62, 64)
+
+
+def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
+    """Say why the server's certificate was refused, and what to do."""
+    code = getattr(error, "verify_code", None)  # Only the errors that OpenSSL reports have it.
+    if code in _WRONG_DATES:
+        return (
+            "the server's certificate or its authority is not valid now, so renew it or correct "
+            "this machine's clock"
+        )
+    if code in _UNKNOWN_AUTHORITY:
+        return (
+            "no trusted authority has signed the server's certificate, so give its CA file as ca "
+            "in the URL or as ssl"
+        )
+    if code in _WRONG_NAME:
+        return (
+            "the server's certificate is for another name, so give that name as server_name in "
+            "the URL or as server_hostname"
+        )
+    return "give the server a certificate for TLS servers, from an authority that may issue it"
+
 
 def trusting(path: str | os.PathLike[str]) -> ssl.SSLContext:
     """Return a context that trusts the certificates of a file, and no others."""

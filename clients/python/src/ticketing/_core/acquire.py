@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from contextvars import Context
 from typing import Protocol
 
 from .. import _wire as wire
@@ -17,18 +18,20 @@ from .._errors import (
     NotConnectedError,
     RejectedError,
     TicketingError,
-    TimeoutError,
     rejected,
     stalled,
+    timed_out,
 )
+from .._limits import WAIT_SECONDS_MAX
 from .connection import Connection
 from .lease import Grant, Moment
 from .renewal import Hold
 from .request import Pauses, Promise, Request, was_not_taken
-from .retry import Answer
+from .retry import Answer, RetryLoop
 from .router import Router
 from .session import Session
 from .timers import Timers
+from .token_check import TokenCheck
 from .withdrawal import Withdrawals
 
 
@@ -41,12 +44,20 @@ class AcquireOwner(Protocol):
     def new_hold(self, key: bytes, token: int, terms: Terms, now: float) -> Hold:
         """Return the long hold of a grant that has just come."""
 
-    def release(self, keys: tuple[bytes, ...], token: int, granted_at: float, now: float) -> object:
+    def release(
+        self,
+        keys: tuple[bytes, ...],
+        token: int,
+        granted_at: float,
+        now: float,
+        *,
+        context: Context | None,
+    ) -> object:
         """Release a grant that no caller gets."""
 
 
 class AcquireCall:
-    """An acquire. It is sent again only if the server has not accepted it or has withdrawn it."""
+    """An acquire. It is sent again only after a definite answer or a confirmed withdrawal."""
 
     __slots__ = (
         "_answer_due",
@@ -61,11 +72,16 @@ class AcquireCall:
         "_router",
         "_terms",
         "_timers",
+        "_token_check",
+        "_was_busy",
+        "_was_resent",
         "_went_silent",
+        "_withdrawal",
         "_withdrawals",
         "began_at",
         "called_at",
         "connection",
+        "context",
         "grant",
         "keys",
         "request_id",
@@ -88,6 +104,7 @@ class AcquireCall:
         terms: Terms,
         promise: Promise[Grant | TicketingError],
         now: float,
+        context: Context | None = None,
     ) -> None:
         """Create a call with checked arguments. The promise gets the outcome."""
         self._owner = owner
@@ -97,6 +114,8 @@ class AcquireCall:
         self.keys = keys
         self._terms = terms
         self.called_at = now
+        #: The caller's context, if there is a listener.
+        self.context = context
         #: The end of the time in which a request can be sent.
         self._deadline = now + (terms.wait or timers.timing.immediate_find)
         #: None after the end of the call. An error is not kept: it refers to its caller, which
@@ -116,6 +135,13 @@ class AcquireCall:
         #: The address of the last attempt, if its connection was closed as silent.
         self._went_silent: Address | None = None
         self._pauses: Pauses | None = None
+        # Only a long wait needs the rest.
+        self._was_resent = False
+        #: Whether the last answer was BUSY.
+        self._was_busy = False
+        self._token_check: TokenCheck | None = None
+        #: The withdrawal of a lost request. It has no deadline until the call ends.
+        self._withdrawal: RetryLoop | None = None
 
     def begin(self, now: float) -> None:
         """Start the call. It may end at once."""
@@ -128,7 +154,10 @@ class AcquireCall:
         connection = self._router.choose()
         if connection is None:
             self._router.wait(self)
+            self._begin_token_checks(now)
             return
+        if self._token_check is not None:
+            self._end_token_checks()
         self._found_connection = True
         connection.submit(self)
 
@@ -144,10 +173,13 @@ class AcquireCall:
             if left <= wait - 1:
                 wait = math.ceil(left)
         self._answer_due = now + wait + self._timers.timing.answer_grace
+        if self._terms.is_long_wait:
+            wait = min(wait, WAIT_SECONDS_MAX)
         hint = b""
         if not self._enqueue_time:
             self._enqueue_time = self._router.next_enqueue_time(now)
         elif wait:
+            self._was_resent = True
             hint = session.position_hint(self._enqueue_time, self._router.hint_time(now))
         frame = hint + session.acquire(self, wait, self._terms.lease, self.keys)
         self.session = session
@@ -157,7 +189,7 @@ class AcquireCall:
     def answered(
         self, session: Session[Request], op: int, value: int, since: Moment, now: float
     ) -> None:
-        """End the call, or retry it if the node is not the leader."""
+        """End the call, unless the node is not the leader or a long wait has time left."""
         if self._promise is None:
             self._answered_late(op, value, now)
             return
@@ -167,21 +199,31 @@ class AcquireCall:
         elif op in wire.ACQUIRES:
             self._granted(Grant(value, since, self._terms.lease, now, self._timers.clocks), now)
         elif was_not_taken(op, value):
-            self._named_leader = value if op == wire.MOVED else wire.NO_SLOT
-            self._went_silent = None
+            self._remember_answer(named_leader=value if op == wire.MOVED else wire.NO_SLOT)
+            self._retry(now)
+        elif op == wire.TIMED_OUT and self._terms.is_long_wait:
+            self._remember_answer()
+            self._pauses = None
+            self._retry_at_once(now)
+        elif op == wire.BUSY and self._terms.is_long_wait and self._was_resent:
+            self._remember_answer(was_busy=True)
             self._retry(now)
         elif op == wire.TIMED_OUT:
-            self._finish(TimeoutError(), now)
+            self._finish(timed_out(self.keys), now)
         elif op == wire.BUSY:
             self._finish(BusyError(), now)
         else:
             self._finish(rejected(value, self.keys), now)
 
+    def _remember_answer(self, *, named_leader: int | None = None, was_busy: bool = False) -> None:
+        """Let the last answer alone decide the error, if the wait ends before the next attempt."""
+        self._named_leader, self._was_busy, self._went_silent = named_leader, was_busy, None
+
     def _answered_late(self, op: int, value: int, now: float) -> None:
         """Release a grant that no caller waits for."""
         self._withdrawals.forget(self)
         if op in wire.ACQUIRES:
-            self._owner.release(self.keys, value, now, now)
+            self._owner.release(self.keys, value, now, now, context=self.context)
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """Retry at once if no byte was sent. Otherwise withdraw the request first."""
@@ -191,15 +233,18 @@ class AcquireCall:
         )
         if session is None:
             self._retry_at_once(now)
-            return
-        if self._promise is not None:
-            until = self._answer_due
-        else:
+        elif self._promise is None:
             until = now + self._timers.timing.release_window
-        self._withdrawals.withdraw_lost(self, session, until, now)
+            self._withdrawals.withdraw_lost(self, session, until, now)
+        elif self._terms.is_long_wait:
+            self._withdrawal = self._withdrawals.withdraw_lost(self, session, math.inf, now)
+            self._begin_token_checks(now)
+        else:
+            self._withdrawals.withdraw_lost(self, session, self._answer_due, now)
 
     def withdrawn(self, confirmed: bool, now: float) -> None:
         """Handle the end of the withdrawal after a lost connection."""
+        self._withdrawal = None
         if self._promise is None:
             return
         if confirmed:
@@ -250,7 +295,10 @@ class AcquireCall:
 
     def _give_up(self, error: TicketingError, now: float) -> None:
         """End the call without an answer."""
-        if self.session is not None:
+        if self._withdrawal is not None:
+            until = min(now + self._timers.timing.release_window, self._answer_due)
+            self._withdrawal.limit(until, now)
+        elif self.session is not None:
             self._withdrawals.withdraw(self)
         elif self._hold is not None:
             self._release(self._hold, now)
@@ -273,6 +321,20 @@ class AcquireCall:
         else:
             self.dispatch(now)
 
+    def _begin_token_checks(self, now: float) -> None:
+        if self._terms.is_long_wait and self._token_check is None:
+            self._token_check = TokenCheck(self._router, self._timers, self._token_refused)
+            self._token_check.plan(now)
+
+    def _end_token_checks(self) -> None:
+        assert self._token_check is not None
+        self._timers.cancel(self._token_check)
+        self._token_check = None
+
+    def _token_refused(self, now: float) -> None:
+        is_unsent = self.session is None
+        self._give_up(self._router.unreachable() if is_unsent else IndeterminateError(), now)
+
     def _begin_hold(self, token: int, now: float) -> None:
         self.connection = None
         self._timers.cancel(self)
@@ -294,7 +356,7 @@ class AcquireCall:
 
     def _release(self, grant: Grant, now: float) -> None:
         grant.stop()
-        self._owner.release(self.keys, grant.token, grant.received_at, now)
+        self._owner.release(self.keys, grant.token, grant.received_at, now, context=self.context)
 
     def has_time_left(self, grant: Grant, now: float) -> bool:
         """Whether the work may begin. The caller asks again, because it may resume much later."""
@@ -320,12 +382,14 @@ class AcquireCall:
             )
         if self._named_leader is not None:
             return self._router.leaderless(self._named_leader)
-        return TimeoutError()
+        return BusyError() if self._was_busy else timed_out(self.keys)
 
     def _finish(self, outcome: Grant | TicketingError, now: float) -> None:
         self.connection = self._hold = None
         self._router.stop_waiting(self)
         self._timers.cancel(self)
+        if self._token_check is not None:
+            self._end_token_checks()
         self.end(outcome, now)
 
     def end(self, outcome: Grant | TicketingError, now: float) -> None:

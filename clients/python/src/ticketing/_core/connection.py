@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 from collections import deque
 from collections.abc import Callable
 from enum import Enum
@@ -9,6 +10,7 @@ from typing import Any, Protocol, TypeAlias
 
 from .. import _wire as wire
 from .._config.settings import Address, Settings
+from .._config.tls import certificate_remedy
 from .._limits import ADDRESS_COUNT_MAX, BATCH_SIZE_BYTES_MAX, OUTSTANDING_MAX, Timing
 from .liveness import LivenessCheck
 from .outbox import Action, Outbox
@@ -24,6 +26,14 @@ _SERVER_SPEAKS_FIRST = (
     "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol "
     "the server speaks first"
 )
+_STILL_CONNECTING = (
+    "the wait ended while the connection was still being made; wait longer, or check the address "
+    "and the network"
+)
+_NO_VERDICT = (
+    "the server closed the connection without a result; it has reached its connection limit or is "
+    "stopping: check its log"
+)
 
 
 def loss(error: Exception | None) -> str:
@@ -34,9 +44,10 @@ def loss(error: Exception | None) -> str:
 
 def connect_failure(error: Exception) -> str:
     """Describe a failed attempt to connect."""
-    return (
-        f"{str(error) or type(error).__name__}; check the address, the server and the TLS settings"
-    )
+    remedy = "check the address, the server and the TLS settings"
+    if isinstance(error, ssl.SSLCertVerificationError):
+        remedy += f": {certificate_remedy(error)}"
+    return f"{str(error) or type(error).__name__}; {remedy}"
 
 
 def connect_timeout(timing: Timing) -> str:
@@ -157,7 +168,13 @@ class Connection:
         """What the current attempt to connect waits for, if that may be the cause of an error."""
         if self.phase is Phase.LOOK_UP:
             return f"the name {self.address.host} is still being looked up; check the resolver"
-        return f"no hello yet; {_SERVER_SPEAKS_FIRST}" if self._awaits_plain_hello() else ""
+        delays = []
+        # A server that was full has already shown that it does not expect TLS.
+        if self._awaits_plain_hello() and self.failure != _NO_VERDICT:
+            delays.append(f"no hello yet; {_SERVER_SPEAKS_FIRST}")
+        if self.phase in (Phase.CONNECTING, Phase.HANDSHAKE) and not self.failure:
+            delays.append(_STILL_CONNECTING)
+        return "; ".join(delays)
 
     def is_silent(self, since: float) -> bool:
         """Whether the connection is usable and has received nothing after that time."""
@@ -227,7 +244,8 @@ class Connection:
     def lost(self, epoch: int, reason: str, now: float) -> None:
         """Handle a failed or lost connection."""
         if epoch == self.epoch and self.phase not in (Phase.IDLE, Phase.BACKOFF):
-            self._ended(reason, now)
+            lacks_verdict = self.session is not None and self.session.awaits_verdict
+            self._ended(_NO_VERDICT if lacks_verdict else reason, now)
 
     def expired(self, now: float) -> None:
         """Handle the end of the back-off, or a connection attempt that takes too long."""

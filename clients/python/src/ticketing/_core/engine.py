@@ -11,6 +11,7 @@ from __future__ import annotations
 import logging
 import random
 from collections.abc import Callable
+from contextvars import Context, copy_context
 from typing import Final
 
 from .._config.settings import Settings, Terms
@@ -59,6 +60,7 @@ class Engine:
         self.timers: Final = Timers(timing, clocks)
         self.outbox: Final[Outbox[Connection]] = Outbox()
         self._pending_limit = settings.pending_limit
+        self._has_listener = settings.listener is not None
         self._events = Events(settings.listener)
         self._router = Router(settings, self.timers, self.outbox, self._events, jitter)
         self._background = BackgroundRetries()
@@ -90,6 +92,10 @@ class Engine:
         """The long holds whose leases are renewed."""
         return list(self._holds)  # One atomic step, while the engine may change the set.
 
+    def caller_context(self) -> Context | None:
+        """Return the context in which the listener gets the events of the caller's call."""
+        return copy_context() if self._has_listener else None
+
     def new_acquire(
         self,
         keys: tuple[bytes, ...],
@@ -98,8 +104,9 @@ class Engine:
         now: float,
     ) -> AcquireCall:
         """Return a call for acquire(). Its wait counts from now."""
+        context = self.caller_context()
         return AcquireCall(
-            self, self._router, self.timers, self._withdrawals, keys, terms, promise, now
+            self, self._router, self.timers, self._withdrawals, keys, terms, promise, now, context
         )
 
     # For the backend and the API.
@@ -125,10 +132,11 @@ class Engine:
         granted_at: float,
         now: float,
         promise: Promise[bool | TicketingError] | None = None,
+        context: Context | None = None,
     ) -> ReleaseCall:
         """Start a release. A closing broker still carries it out, and a closed one does not."""
         loop = RetryLoop(self._router, self.timers, keys, token)
-        call = ReleaseCall(self, loop, self._background, keys, granted_at)
+        call = ReleaseCall(self, loop, self._background, keys, granted_at, context)
         call.join(promise)
         if self._closed:
             call.end(ClosedError(self._cause), now)
@@ -206,12 +214,12 @@ class Engine:
     def acquire_ended(self, call: AcquireCall, outcome: Grant | TicketingError, now: float) -> None:
         """Remove an acquire that has ended."""
         self._acquires.discard(call)
-        self._events.acquire_ended(call.keys, outcome, now - call.called_at)
+        self._events.acquire_ended(call.keys, outcome, now - call.called_at, call.context)
 
     def release_ended(self, call: ReleaseCall, outcome: bool | TicketingError, now: float) -> None:
         """Remove a release that has ended."""
         self._releases.discard(call)
-        self._events.release_ended(call.keys, outcome, now - call.granted_at)
+        self._events.release_ended(call.keys, outcome, now - call.granted_at, call.context)
         if self._closing:
             self._end_if_drained(now)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from contextvars import Context
 from functools import partial
 
 from .._config.keys import decoded
@@ -19,36 +20,48 @@ class Events:
 
     def __init__(self, listener: Listener | None) -> None:
         self._listener = listener
-        self._queue: deque[Callable[[], None]] = deque()
+        self._queue: deque[tuple[Context | None, Callable[[], None]]] = deque()
 
     def connected(self, address: Address) -> None:
         """Record a connection that has become usable."""
         if self._listener is not None:
-            self._queue.append(partial(self._listener.connected, str(address)))
+            self._add(None, partial(self._listener.connected, str(address)))
 
     def disconnected(self, address: Address, reason: str) -> None:
         """Record a lost connection or a failed attempt to connect."""
         if self._listener is not None:
-            self._queue.append(partial(self._listener.disconnected, str(address), reason))
+            self._add(None, partial(self._listener.disconnected, str(address), reason))
 
-    def acquire_ended(self, keys: tuple[bytes, ...], outcome: object, seconds: float) -> None:
+    def acquire_ended(
+        self, keys: tuple[bytes, ...], outcome: object, seconds: float, context: Context | None
+    ) -> None:
         """Record the grant or the error of an acquire."""
         listener = self._listener
         if listener is None:
             return
         if isinstance(outcome, TicketingError):
-            self._queue.append(partial(listener.acquire_failed, decoded(keys), outcome, seconds))
+            self._add(context, partial(listener.acquire_failed, decoded(keys), outcome, seconds))
         else:
-            self._queue.append(partial(listener.acquired, decoded(keys), seconds))
+            self._add(context, partial(listener.acquired, decoded(keys), seconds))
 
     def release_ended(
-        self, keys: tuple[bytes, ...], outcome: bool | TicketingError, seconds: float
+        self,
+        keys: tuple[bytes, ...],
+        outcome: bool | TicketingError,
+        seconds: float,
+        context: Context | None,
     ) -> None:
         """Record the outcome of a release."""
         if self._listener is not None:
-            self._queue.append(partial(self._listener.released, decoded(keys), outcome, seconds))
+            self._add(context, partial(self._listener.released, decoded(keys), outcome, seconds))
 
     def report(self, caught: type[BaseException]) -> None:
         """Call the listener. These of its exceptions are logged."""
         while self._queue:
-            run(self._queue.popleft(), caught)
+            context, event = self._queue.popleft()
+            # In an event loop, the current context is that of whichever call woke the engine.
+            (Context() if context is None else context.copy()).run(run, event, caught)
+
+    def _add(self, context: Context | None, event: Callable[[], None]) -> None:
+        """Keep an event with the context of the call that has caused it, if a call has."""
+        self._queue.append((context, event))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextvars import Context
 from typing import Protocol
 
 from .._errors import ReleaseUnconfirmedError, TicketingError
@@ -24,6 +25,7 @@ class ReleaseCall:
         "_loop",
         "_owner",
         "_waiters",
+        "context",
         "follows_failure",
         "granted_at",
         "keys",
@@ -37,6 +39,7 @@ class ReleaseCall:
         background: BackgroundRetries,
         keys: tuple[bytes, ...],
         granted_at: float,
+        context: Context | None,
     ) -> None:
         """Create a release with the loop that sends it."""
         self._owner = owner
@@ -44,6 +47,8 @@ class ReleaseCall:
         self._background = background
         self.keys = keys
         self.granted_at = granted_at
+        #: The first caller's context. It is dropped at the end, because it may refer to tickets.
+        self.context = context
         #: True if the lock was released, False if it was no longer held. An error is not kept: it
         #: refers to its callers, which refer to the ticket.
         self.outcome: bool | None = None
@@ -99,3 +104,4 @@ class ReleaseCall:
             if not promise.done():
                 promise.set_result(outcome)
         self._owner.release_ended(self, outcome, now)
+        self.context = None

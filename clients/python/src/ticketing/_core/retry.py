@@ -108,6 +108,12 @@ class RetryLoop:
         self._deadline = deadline
         self.dispatch(now)
 
+    def limit(self, deadline: float, now: float) -> None:
+        """Give a running loop an earlier deadline. Its time in the background counts from now."""
+        self.began_at = now
+        self._deadline = deadline
+        self._timers.bring_forward(self, deadline)
+
     def continue_in_background(self, ended: Ended, now: float) -> None:
         """Run again after the deadline, with longer pauses."""
         self._ended = ended

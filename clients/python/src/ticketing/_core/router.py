@@ -19,7 +19,6 @@ from .session import Session
 from .timers import Timers
 
 _LOGGER = logging.getLogger("ticketing")
-_NO_ANSWER = "no answer yet; check the address, and that both sides use TLS or neither"
 
 
 class WaitingCall(Protocol):
@@ -153,6 +152,10 @@ class Router:
         """Whether a connection is usable."""
         return any(connection.phase is Phase.USABLE for connection in self.connections)
 
+    def is_locked_out(self) -> bool:
+        """Whether the token was refused, and no connection is usable."""
+        return self._refused and not self.any_usable()
+
     # What the connections learn.
 
     def claim(self, connection: Connection, slot: int) -> None:
@@ -240,7 +243,7 @@ class Router:
             if connection.delay
         )
         reasons = dict.fromkeys(filter(None, (self._last_failure, *delays)))
-        return NotConnectedError(f"no server could be reached: {'; '.join(reasons) or _NO_ANSWER}")
+        return NotConnectedError(f"no server could be reached: {'; '.join(reasons)}")
 
     def leaderless(self, slot: int) -> TicketingError:
         """Return the error of a call whose last answer named this leader, or NO_SLOT."""
@@ -257,7 +260,7 @@ class Router:
         reasons = dict.fromkeys(
             text for connection in missing for text in (connection.failure, connection.delay)
         )
-        reason = "; ".join(filter(None, reasons)) or _NO_ANSWER
+        reason = "; ".join(filter(None, reasons))
         return NotConnectedError(
             f"the leader (slot {slot}) at {addresses} cannot be reached: {reason}"
         )

@@ -80,6 +80,11 @@ class Session(Generic[T]):
         """Whether the server has sent nothing yet."""
         return not (self.accepted or self._input)
 
+    @property
+    def awaits_verdict(self) -> bool:
+        """Whether the server has sent its hello, but has not answered the proof."""
+        return bool(self.withdrawal_key) and not self.accepted
+
     def handshake(self, data: bytes) -> bytes:
         """Handle received bytes until the handshake is done. Returns the bytes to send.
 

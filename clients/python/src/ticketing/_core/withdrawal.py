@@ -100,11 +100,11 @@ class Withdrawals:
 
     def withdraw_lost(
         self, acquire: SentAcquire, lost: Session[Request], deadline: float, now: float
-    ) -> None:
+    ) -> RetryLoop | None:
         """Withdraw an acquire over other connections, because its session has ended."""
         self.forget(acquire)
         if self._closed:
-            return
+            return None
         keys = (lost.withdrawal_key,)
         loop = RetryLoop(self._router, self._timers, keys, acquire.request_id, withdraws=True)
 
@@ -116,6 +116,7 @@ class Withdrawals:
 
         self._pending.add(loop)
         loop.begin(ended, deadline, now)
+        return loop
 
     def forget(self, acquire: SentAcquire) -> None:
         """Stop counting an acquire that has left the server's queue."""

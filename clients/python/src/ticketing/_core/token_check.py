@@ -1,0 +1,37 @@
+"""Keeps a long wait from trying a refused token for days. BEHAVIOUR.md, "Long waits"."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Final
+
+from .router import Router
+from .timers import Timers
+
+#: The checks of many calls happen together this often, because each wake-up looks at all deadlines.
+_STEPS_PER_SECOND: Final = 8
+
+
+class TokenCheck:
+    """Checks at intervals whether the servers refuse the token, while a call needs a connection."""
+
+    __slots__ = ("_refused", "_router", "_timers")
+
+    def __init__(self, router: Router, timers: Timers, refused: Callable[[float], None]) -> None:
+        """Create it with the function that ends the call."""
+        self._router = router
+        self._timers = timers
+        self._refused = refused
+
+    def plan(self, now: float) -> None:
+        """Plan the next check."""
+        at = now + self._timers.timing.token_check
+        self._timers.set(self, math.ceil(at * _STEPS_PER_SECOND) / _STEPS_PER_SECOND)
+
+    def expired(self, now: float) -> None:
+        """End the call, or check again later."""
+        if self._router.is_locked_out():
+            self._refused(now)
+        else:
+            self.plan(now)
