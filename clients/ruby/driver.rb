@@ -11,8 +11,8 @@ class Driver
   KNOWN = {
     "open" => %w[addrs mode fingerprint token tls server_name name pending events explain],
     "ready" => %w[broker timeout_ms explain],
-    "acquire" => %w[broker key wait_ms lease budget_ms hold_max explain],
-    "acquire-set" => %w[broker keys wait_ms lease budget_ms hold_max explain],
+    "acquire" => %w[broker key wait_ms wait_max_ms lease budget_ms hold_max explain],
+    "acquire-set" => %w[broker keys wait_ms wait_max_ms lease budget_ms hold_max explain],
     "cancel" => %w[target],
     "release" => %w[ticket],
     "lease-end" => %w[ticket],
@@ -144,6 +144,7 @@ class Driver
     { wait: Rational(Integer(options.fetch("wait_ms"), 10), 1000),
       lease: Integer(options.fetch("lease"), 10),
       budget: Rational(Integer(options.fetch("budget_ms", "0"), 10), 1000),
+      wait_max: options["wait_max_ms"]&.then { |milliseconds| Rational(Integer(milliseconds, 10), 1000) },
       hold_max: options["hold_max"]&.then { |seconds| Integer(seconds, 10) } }
   end
 

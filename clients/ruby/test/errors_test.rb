@@ -1,8 +1,8 @@
 # frozen_string_literal: true
 
-require "support"
+require "world"
 
-# All clients agree on the errors after which a program may try again.
+# All clients agree on the errors after which a program may try again, and on what they name.
 class ErrorsTest < Minitest::Test
   CASES = JSON.parse(File.read(File.join(Server::VECTORS, "inputs/errors.json")))
 
@@ -12,5 +12,21 @@ class ErrorsTest < Minitest::Test
       [kind.name, (kind == Ticketing::RejectedError ? kind.new(6) : kind.new).retryable?]
     end
     assert_equal(CASES.to_h { |entry| ["Ticketing::#{entry["error"]}Error", entry["retryable"]] }, answers)
+  end
+
+  def test_a_timeout_names_its_keys
+    world = World.single
+    { ["k"] => 'key "k"', ["a", "b\e"] => 'keys "a", "b\e"' }.each do |keys, named|
+      call = world.acquire(*keys)
+      connection, request = world.one
+      world.reply(connection, "T", request.request_id)
+      assert_includes call.outcome.message, "ticketing-server locks shows who holds the #{named}"
+    end
+  end
+
+  def test_a_full_broker_names_its_option
+    world = World.single(pending_limit: 1)
+    world.acquire("k")
+    assert_includes world.acquire("k").outcome.message, "raise its limit with pending_limit"
   end
 end

@@ -29,6 +29,20 @@ class ReachTest < Minitest::Test
     assert_same world.connections[1], world.one[0]
   end
 
+  def test_a_full_server_is_named_even_while_the_next_attempt_awaits_its_hello
+    world = World.new
+    world.connections.each do |connection|
+      connection.connected(connection.epoch, world.now)
+      world.feed(connection, Server.hello)
+      world.cut(connection)
+      world.pass(0.125)
+      connection.connected(connection.epoch, world.now)
+    end
+    call = world.ready(1)
+    world.pass(1)
+    assert_match(/its connection limit or is stopping: check its log\z/, call.outcome.message)
+  end
+
   def test_two_addresses_of_one_slot
     world = cluster
     first, second, = world.connections

@@ -38,7 +38,7 @@ class TlsTest < Minitest::Test
       context
     end
     accepts(:TLS1_3, own.call)
-    refuses(/hostname/i, tls: own.call, server_name: "elsewhere.example")
+    refuses(/hostname.*as server_name/i, tls: own.call, server_name: "elsewhere.example")
   end
 
   def refuses(reason, **settings)
@@ -63,11 +63,11 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_wrong_ca_is_refused
-    refuses(/certificate verify failed/, tls: OTHER.ca)
+    refuses(/certificate verify failed.*give its CA file/, tls: OTHER.ca)
   end
 
   def test_a_private_ca_is_not_a_system_root
-    refuses(/certificate verify failed/, tls: true)
+    refuses(/certificate verify failed.*give its CA file/, tls: true)
   end
 
   def test_a_wrong_host_name_is_refused
@@ -75,7 +75,7 @@ class TlsTest < Minitest::Test
   end
 
   def test_a_wrong_address_is_refused
-    refuses(/hostname/i, tls: OWN.ca, server_name: "127.0.0.2")
+    refuses(/hostname.*as server_name/i, tls: OWN.ca, server_name: "127.0.0.2")
   end
 
   def test_invalid_ca_files

@@ -172,8 +172,8 @@ class World
     all.first
   end
 
-  def acquire(*keys, wait: 10, lease: 30, budget: 0, hold_max: nil)
-    terms = Ticketing::Settings.check_terms(wait, lease, budget, hold_max)
+  def acquire(*keys, wait: 10, lease: 30, budget: 0, hold_max: nil, wait_max: nil)
+    terms = Ticketing::Settings.check_terms(wait, lease, budget, hold_max, wait_max)
     call = Ticketing::AcquireCall.new(Ticketing::Settings.check_keys(keys), terms)
     call.call(@engine, @now)
     pump

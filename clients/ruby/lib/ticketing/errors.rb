@@ -13,7 +13,8 @@ module Ticketing
 
   # Too many calls are pending on this broker. Nothing was sent.
   class ClientCapacityError < Error
-    MESSAGE = "too many calls are pending on this broker; wait for some to end or raise its limit"
+    MESSAGE = "too many calls are pending on this broker; wait for some to end or raise its limit " \
+              "with pending_limit"
     private_constant :MESSAGE
 
     def initialize(message = MESSAGE) = super
@@ -34,7 +35,15 @@ module Ticketing
 
   # The lock was not granted within the wait. It is not held, and this request can never be granted.
   class TimeoutError < Error
-    def initialize(message = "the lock was not granted within the wait; wait longer or try again") = super
+    MESSAGE = "the lock was not granted within the wait; wait longer or try again; " \
+              "ticketing-server locks shows who holds the key"
+    private_constant :MESSAGE
+
+    # Returns the error that names these keys.
+    # @api private
+    def self.of(keys) = new("#{MESSAGE}#{"s" unless keys.one?} #{Settings.shown(keys)[1...-1]}")
+
+    def initialize(message = MESSAGE) = super
 
     def retryable? = true
   end

@@ -28,6 +28,8 @@ module Ticketing
     FINGERPRINT_SIZE_BYTES = 32
     # end
 
+    # Longest wait_max: 7 days.
+    LONG_WAIT_SECONDS_MAX = 7 * 86_400
     # Longest hold: 30 days.
     HOLD_SECONDS_MAX = 30 * 86_400
     # Renewals of a long hold in the time of one lease.
@@ -84,6 +86,7 @@ module Ticketing
     :session_long, # After a session of this length, the back-off starts again.
     :immediate_find, # How long an acquire with wait 0 may search for a server.
     :answer_grace, # How long after its wait an acquire may be unanswered, and a probe on a silent connection.
+    :token_check, # Time between two checks for a refused token, while a long wait needs a connection.
     :release_window, # How long after the call a release is retried, or a withdrawal without a caller.
     :release_attempt, # How long an attempt of a release may be unanswered.
     :probe, # After this time, a connection with a waiting acquire must prove again that it is not granted.
@@ -105,6 +108,6 @@ module Ticketing
     immediate_find: 5.0, answer_grace: 5.0, release_window: 5.0, release_attempt: 2.0,
     probe: 1.0, retry_min: 0.01, retry_max: 0.1, close_drain: 5.0,
     look_up: 30.0, connect_stagger: 0.25, background_window: 600.0, background_pause: 1.0,
-    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0
+    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0, token_check: 5.0
   ).freeze
 end

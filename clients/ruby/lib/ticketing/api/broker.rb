@@ -108,19 +108,21 @@ module Ticketing
     # background.
     #
     # @param key [String] 1-128 bytes of UTF-8 without space, LF and CR
-    # @param wait [Numeric] longest time in the queue, 0-255 s, rounded up to whole seconds. 0 is
-    #   one immediate try
+    # @param wait [Numeric, nil] longest time in the queue, 0-255 s, rounded up to whole seconds. 0 is
+    #   one immediate try. A call needs either wait or wait_max
     # @param lease [Numeric] seconds after which the lock ends unless it was released, 1-250, whole
     #   seconds. It must cover the work, not the wait
     # @param budget [Numeric] least seconds that the work needs, less than the lease. A grant with
     #   less time left is released and reported as InsufficientLeaseError
     # @param hold_max [Numeric, nil] keeps the lock for up to this time by renewing its lease: whole
     #   seconds, from the lease to 30 days. The server must allow long holds
+    # @param wait_max [Numeric, nil] replaces wait, and may be up to 7 days, rounded up to whole seconds.
+    #   The call keeps its place in the queue, and outlasts outages
     # @yieldparam ticket [Ticket]
     # @return [Ticket, Object]
     # @raise [Error] the subclass says what is known about the lock
-    def acquire(key, wait:, lease:, budget: 0, hold_max: nil, &work)
-      obtain([Settings.check_key(key)], Settings.check_terms(wait, lease, budget, hold_max), &work)
+    def acquire(key, lease:, wait: nil, budget: 0, hold_max: nil, wait_max: nil, &work)
+      obtain([Settings.check_key(key)], Settings.check_terms(wait, lease, budget, hold_max, wait_max), &work)
     end
 
     # Acquires 1-16 keys under one token: all of them or none. Order and duplicates do not matter.
@@ -128,8 +130,8 @@ module Ticketing
     #
     # @param keys [Enumerable<String>]
     # @return [Ticket, Object]
-    def acquire_set(keys, wait:, lease:, budget: 0, hold_max: nil, &work)
-      obtain(Settings.check_keys(keys), Settings.check_terms(wait, lease, budget, hold_max), &work)
+    def acquire_set(keys, lease:, wait: nil, budget: 0, hold_max: nil, wait_max: nil, &work)
+      obtain(Settings.check_keys(keys), Settings.check_terms(wait, lease, budget, hold_max, wait_max), &work)
     end
 
     # Waits until a connection is usable, for at most that many seconds.

@@ -104,10 +104,16 @@ module Ticketing
       result = @io.connect_nonblock(exception: false)
       return @wants = result if result.is_a?(Symbol)
 
-      # OpenSSL verifies the chain. The name is verified here, because the context may not do it.
-      @io.post_connection_check(name) unless @settings.tls.verify_mode == OpenSSL::SSL::VERIFY_NONE
+      check_name unless @settings.tls.verify_mode == OpenSSL::SSL::VERIFY_NONE
       opened(@io)
       read(now)
+    end
+
+    # OpenSSL verifies the chain. The name is verified here, because the context may not do it.
+    def check_name
+      @io.post_connection_check(name)
+    rescue OpenSSL::SSL::SSLError => e
+      raise e.exception("#{e.message}; #{Reasons::WRONG_NAME}")
     end
 
     def opened(io)
@@ -128,6 +134,7 @@ module Ticketing
     end
 
     def failed(reason, now)
+      reason += "; #{Reasons.certificate(@io.verify_result)}" if reason.include?("certificate verify failed")
       return lost("TLS: #{reason}", now) if @state == :securing
 
       lost("connection lost: #{reason}; check that the server is running and reachable", now)

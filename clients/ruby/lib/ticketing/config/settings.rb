@@ -23,9 +23,10 @@ module Ticketing
     end
   end
 
-  # The times of an acquire: wait and lease in whole seconds, budget in seconds.
+  # The times of an acquire: wait and lease in whole seconds, budget in seconds. long_wait is true if the
+  # wait is a wait_max, for which the call asks in rounds.
   # @api private
-  Terms = Struct.new(:wait, :lease, :budget, :hold_max)
+  Terms = Struct.new(:wait, :lease, :budget, :hold_max, :long_wait)
 
   # Valid settings of a broker, and checks for the arguments of calls.
   # @api private
@@ -73,19 +74,19 @@ module Ticketing
 
     class << self
       # @return [Terms] with the wait rounded up
-      def check_terms(wait, lease, budget, hold_max = nil)
+      def check_terms(wait, lease, budget, hold_max = nil, wait_max = nil)
+        wait = 0 if wait.nil? && wait_max
         unless real?(wait) && real?(lease) && real?(budget)
-          raise InvalidInputError, "wait, lease and budget: give numbers of seconds"
+          raise InvalidInputError,
+                "wait, lease and budget: give numbers of seconds; wait_max can replace wait"
         end
 
         check_wait(wait)
+        wait = check_wait_max(wait_max) unless wait_max.nil?
         check_lease(lease)
-        unless budget >= 0 && budget < lease # False for NaN.
-          raise InvalidInputError,
-                "work budget #{budget} s: it must be from 0 to less than the lease of #{lease} s"
-        end
-
-        Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease))
+        check_budget(budget, lease)
+        Terms.new(wait.ceil, lease.to_i, budget.to_f, hold_max.nil? ? nil : check_hold_max(hold_max, lease),
+                  wait_max&.positive?)
       end
 
       # @return [String] the bytes of a token without a final line end, or none
@@ -160,7 +161,22 @@ module Ticketing
       def check_wait(wait)
         return if wait >= 0 && wait <= Limits::WAIT_SECONDS_MAX
 
-        raise InvalidInputError, "wait #{wait} s: it must be 0 to #{Limits::WAIT_SECONDS_MAX} s"
+        raise InvalidInputError, "wait #{wait} s: it must be 0 to #{Limits::WAIT_SECONDS_MAX} s; " \
+                                 "use wait_max to wait longer"
+      end
+
+      def check_wait_max(seconds)
+        return seconds if real?(seconds) && seconds >= 0 && seconds <= Limits::LONG_WAIT_SECONDS_MAX
+
+        raise InvalidInputError,
+              "wait_max #{seconds.inspect}: it must be 0 to #{Limits::LONG_WAIT_SECONDS_MAX} s (7 days)"
+      end
+
+      def check_budget(budget, lease)
+        return if budget >= 0 && budget < lease # False for NaN.
+
+        raise InvalidInputError,
+              "work budget #{budget} s: it must be from 0 to less than the lease of #{lease} s"
       end
 
       def check_hold_max(seconds, lease)

@@ -11,13 +11,11 @@ module Ticketing
       super()
       @keys = keys
       @terms = terms
-      @timer = @context = @request = @pause = nil
+      @timer = @context = @request = @pause = @long_wait = @setbacks = nil
       @withdrawing = false # A request was lost after it was sent.
       @hold = nil # A long hold whose first renewal has no answer yet.
-      @was_usable = false
+      @was_usable = @was_resent = false
       @enqueued_at = nil # When the request was first sent, in microseconds. The queue is in this order.
-      @named_leader = nil # The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
-      @went_silent = nil # The address of the last attempt, if its connection was closed as silent.
     end
 
     # Starts the call in an engine.
@@ -44,13 +42,15 @@ module Ticketing
       @context = context
       context.pending.add_acquire(self)
       @deadline = now + (@terms.wait.zero? ? @context.timing.immediate_find : @terms.wait)
+      @long_wait = LongWait.new(context, self, @deadline) if @terms.long_wait
       @context.timers.set(self, @deadline)
       dispatch(now)
     end
 
     # Sends the request, or waits for a usable connection.
-    def dispatch(_now)
+    def dispatch(now)
       connection = @context.router.choose
+      connection ? @long_wait&.stop(now) : @long_wait&.watch(now)
       return @context.router.wait(self) unless connection
 
       @was_usable = true
@@ -65,10 +65,11 @@ module Ticketing
         return if left <= 0
 
         # Rounding errors may make the sum of two floats larger than the wait.
-        request.wait = [left.ceil, @terms.wait].min
+        request.wait = [left.ceil, @terms.wait, Limits::WAIT_SECONDS_MAX].min
       end
       clock = @context.queue_clock
       hint = session.hint(@enqueued_at, clock.hint_time(now)) if @enqueued_at && !@terms.wait.zero?
+      @was_resent = true if hint
       @enqueued_at ||= clock.enqueue_time(now)
       frame = session.acquire(request, request.wait, @terms.lease, @keys)
       hint ? hint << frame : frame
@@ -76,10 +77,9 @@ module Ticketing
 
     # Ends the call with the reply, or tries again.
     def answered(request, reply, now)
-      @request = @went_silent = nil
-      if Replies.retryable?(reply)
-        @named_leader = reply.op == Wire::MOVED ? reply.value : Wire::NO_SLOT
-        try_again(now)
+      @request = nil
+      if Replies.retryable?(reply) || (@long_wait && keeps_waiting?(reply))
+        try_again(reply, now)
       elsif Replies.grant?(reply)
         return begin_hold(reply.value, now) if @terms.hold_max
 
@@ -105,11 +105,13 @@ module Ticketing
     # Tries again at once if the server did not receive the request. Otherwise withdraws it first.
     def lost(request, sent, now)
       @request = nil
-      @went_silent = request.connection.went_silent? ? request.connection.address : nil
+      setbacks.lost(request.connection)
       return continue(now) unless sent
 
       @withdrawing = true
       @context.timers.cancel(self)
+      return @long_wait.withdraw(request, now) if @long_wait
+
       Withdrawal.new(@context, request, self).begin(answer_due_at(request), now)
     end
 
@@ -158,15 +160,32 @@ module Ticketing
       left.positive? && left >= @terms.budget
     end
 
+    # Ends the call without an answer. A request that was sent is withdrawn.
+    def give_up(error, now)
+      if @request&.state == :sent
+        AbandonedAcquire.new(@context, @keys).begin(@request)
+      else
+        @request&.discard
+        @hold&.release(now)
+      end
+      finish(error, now)
+    end
+
     private
 
     def overdue
       @enqueued_at ? IndeterminateError.new : super
     end
 
+    # Most calls have none, so they do without this object.
+    def setbacks = @setbacks ||= Setbacks.new
+
+    # Whether a long wait goes on after this answer, which would end any other call.
+    def keeps_waiting?(reply) = reply.op == Wire::TIMED_OUT || (reply.op == Wire::BUSY && @was_resent)
+
     def refusal(reply)
       case reply.op
-      when Wire::TIMED_OUT then TimeoutError.new
+      when Wire::TIMED_OUT then TimeoutError.of(@keys)
       when Wire::BUSY then BusyError.new
       when Wire::REFUSED then RejectedError.of(reply.value, @keys)
       else IndeterminateError.new
@@ -183,18 +202,7 @@ module Ticketing
     end
 
     def answer_due_at(request)
-      request.sent_at + request.wait + @context.timing.answer_grace
-    end
-
-    # Ends the call without an answer. A request that was sent is withdrawn.
-    def give_up(error, now)
-      if @request&.state == :sent
-        AbandonedAcquire.new(@context, @keys).begin(@request)
-      else
-        @request&.discard
-        @hold&.release(now)
-      end
-      finish(error, now)
+      @long_wait ? @long_wait.answer_due_at : request.sent_at + request.wait + @context.timing.answer_grace
     end
 
     # Tries again if there is time left.
@@ -206,11 +214,18 @@ module Ticketing
       end
     end
 
-    def try_again(now)
+    def try_again(reply, now)
+      setbacks.answered(reply)
+      return next_round(now) if reply.op == Wire::TIMED_OUT
       return finish(wait_ended, now) if now >= @deadline
 
       @pause ||= Pause.new(@context.timing)
       @context.timers.set(self, [now + @pause.next, @deadline].min)
+    end
+
+    def next_round(now)
+      @pause = nil
+      continue(now)
     end
 
     def begin_hold(token, now)
@@ -238,20 +253,14 @@ module Ticketing
 
     # The outcome if the wait ends while no request is outstanding.
     def wait_ended
-      return @context.router.unreachable unless @was_usable
-
-      if @went_silent
-        NotConnectedError.new("the connection to #{@went_silent} went silent; check the server and the " \
-                              "network, or wait longer")
-      else
-        @named_leader ? @context.router.leaderless(@named_leader) : TimeoutError.new
-      end
+      @was_usable ? setbacks.error(@context.router, @keys) : @context.router.unreachable
     end
 
     def finish(outcome, now)
       @context.pending.remove_acquire(self)
       @context.router.stop_waiting(self)
       @context.timers.cancel(self)
+      @long_wait&.stop(now)
       report(outcome, now)
       end_with(outcome)
     end

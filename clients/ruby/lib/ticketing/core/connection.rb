@@ -63,8 +63,11 @@ module Ticketing
     # What the current attempt to connect waits for, if that may be the cause of an error.
     def delay
       return Reasons::LOOKING_UP if @phase == :look_up
+      # A server that was full has already shown that it does not expect TLS.
+      return if usable? || @failure.equal?(Reasons::NO_VERDICT)
+      return @failure ? Reasons::AWAITING_HELLO : Reasons::AWAITING_FIRST_HELLO if awaits_plain_hello?
 
-      Reasons::AWAITING_HELLO if awaits_plain_hello?
+      Reasons::CONNECTING unless @failure
     end
 
     def connect(now)
@@ -118,7 +121,7 @@ module Ticketing
       return if epoch != @epoch || @phase == :idle || @phase == :backoff
 
       @send_queue.unsend(untaken)
-      ended(reason, now)
+      ended(@session&.awaits_verdict? ? Reasons::NO_VERDICT : reason, now)
     end
 
     # Handles the end of the back-off, or a connection that takes too long.

@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "openssl"
+
 module Ticketing
   # Why a connection has no connection.
   # @api private
@@ -8,10 +10,39 @@ module Ticketing
                           "in this protocol the server speaks first"
     LOOKING_UP = "the name is still being looked up; check the resolver"
     AWAITING_HELLO = "no hello yet; #{SERVER_SPEAKS_FIRST}".freeze
+    CONNECTING = "the wait ended while the connection was still being made; wait longer, or check the " \
+                 "address and the network"
+    AWAITING_FIRST_HELLO = "#{AWAITING_HELLO}; #{CONNECTING}".freeze
+    NO_VERDICT = "the server closed the connection without a result; it has reached its connection limit " \
+                 "or is stopping: check its log"
     NO_NAME = "the lookup of the name took more than 30 s; check the resolver"
     NO_CONNECTION = "no connection within 5 s; check the address and the firewalls in between"
     NO_HELLO = "no handshake within 10 s; #{SERVER_SPEAKS_FIRST}".freeze
     NO_HANDSHAKE = "no handshake within 10 s; check that both sides use TLS or neither"
     SILENT = "the server stopped answering; check that it is running and reachable"
+    WRONG_NAME = "the server's certificate is for another name, so give that name as server_name"
+
+    UNKNOWN_AUTHORITY = [
+      OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT, OpenSSL::X509::V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
+      OpenSSL::X509::V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT, OpenSSL::X509::V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
+      OpenSSL::X509::V_ERR_CERT_SIGNATURE_FAILURE, OpenSSL::X509::V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE
+    ].freeze
+    # Not every build of Ruby has a name for this code of OpenSSL.
+    HOSTNAME_MISMATCH = 62
+    private_constant :UNKNOWN_AUTHORITY, :HOSTNAME_MISMATCH
+
+    # Says why OpenSSL has refused the server's certificate, and what to do.
+    def self.certificate(verify_result)
+      case verify_result
+      when OpenSSL::X509::V_ERR_CERT_NOT_YET_VALID, OpenSSL::X509::V_ERR_CERT_HAS_EXPIRED
+        "the server's certificate or its authority is not valid now, so renew it or correct this " \
+        "machine's clock"
+      when *UNKNOWN_AUTHORITY
+        "no trusted authority has signed the server's certificate, so give its CA file as ca in the URL " \
+        "or as tls"
+      when HOSTNAME_MISMATCH then WRONG_NAME
+      else "give the server a certificate for TLS servers, from an authority that may issue it"
+      end
+    end
   end
 end

@@ -55,6 +55,15 @@ module Ticketing
       dispatch(now)
     end
 
+    # Sets an earlier deadline, if it still runs. Its time in the background then counts from now.
+    def limit(deadline, now)
+      return unless running?
+
+      @began_at = now
+      @deadline = deadline
+      @context.timers.set(self, deadline) if deadline < @timer.at
+    end
+
     # Makes no more attempts, and ignores their answers.
     def stop
       @context.pending.remove_background_retry(self) if @state == :background

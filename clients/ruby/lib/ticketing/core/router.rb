@@ -5,9 +5,6 @@ module Ticketing
   # usable. Requests stay on one connection as long as it serves them, so that they keep their order. No I/O.
   # @api private
   class Router
-    NO_ANSWER = "no answer yet; check the address, and that both sides use TLS or neither"
-    private_constant :NO_ANSWER
-
     # events is nil without a listener. The parts are the keywords of a Connection.
     def initialize(settings, events, **parts)
       @token_has_colon = settings.token.include?(":")
@@ -72,6 +69,11 @@ module Ticketing
 
     def any_usable?
       @connections.any?(&:usable?)
+    end
+
+    # Whether the token was refused, and no connection is usable.
+    def locked_out?
+      @refused && !any_usable?
     end
 
     # Gives a connection the slot of its hello, unless a usable connection has it.
@@ -174,7 +176,7 @@ module Ticketing
     end
 
     def joined(reasons)
-      reasons.any? ? reasons.compact.uniq.join("; ") : NO_ANSWER
+      reasons.compact.uniq.join("; ")
     end
   end
 end

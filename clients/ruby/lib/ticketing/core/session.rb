@@ -45,6 +45,11 @@ module Ticketing
       !@accepted && @input.empty?
     end
 
+    # Whether the server has sent its hello, but has not answered the proof.
+    def awaits_verdict?
+      !@accepted && @input.bytesize >= Wire::HELLO_SIZE_BYTES
+    end
+
     # An older server cannot withdraw the acquires of a closed connection.
     def may_be_suspected?
       !@is_older

@@ -22,6 +22,10 @@ module Ticketing
       @attempts.start(deadline, now)
     end
 
+    def running? = @attempts.running?
+
+    def limit(deadline, now) = @attempts.limit(deadline, now)
+
     # Ends the withdrawal because the broker has closed.
     def close(now) = @attempts.close(now)
 

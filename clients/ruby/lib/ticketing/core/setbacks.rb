@@ -1,0 +1,35 @@
+# frozen_string_literal: true
+
+module Ticketing
+  # What has kept an acquire from its lock so far. It decides the error if the wait ends between two attempts.
+  # @api private
+  class Setbacks
+    def initialize
+      @named_leader = nil # The slot in the last MOVED, or NO_SLOT after NoLeader and NotActive.
+      @was_busy = false
+      @went_silent = nil # The address of the last attempt, if its connection was closed as silent.
+    end
+
+    # Records an answer after which the call tries again. Earlier ones no longer count.
+    def answered(reply)
+      @named_leader = @went_silent = nil
+      @named_leader = reply.op == Wire::MOVED ? reply.value : Wire::NO_SLOT if Replies.retryable?(reply)
+      @was_busy = reply.op == Wire::BUSY
+    end
+
+    def lost(connection)
+      @went_silent = connection.went_silent? ? connection.address : nil
+    end
+
+    def error(router, keys)
+      if @went_silent
+        NotConnectedError.new("the connection to #{@went_silent} went silent; check the server and the " \
+                              "network, or wait longer")
+      elsif @named_leader
+        router.leaderless(@named_leader)
+      else
+        @was_busy ? BusyError.new : TimeoutError.of(keys)
+      end
+    end
+  end
+end
