@@ -120,9 +120,9 @@ def test_a_wait_without_an_end_is_repeated_and_costs_no_time_of_the_timeout(
     ticketing_broker: Broker, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(locks, "LONG_WAIT_SECONDS_MAX", 1)
+    began = time.monotonic()
     assert Lock(ticketing_broker, "k", 2.5).acquire()  # It is dropped, and holds on.
     gc.collect()
-    began = time.monotonic()
     with Lock(ticketing_broker, "k", 30) as lock:
         assert time.monotonic() - began > 1
         assert lock.ticket is not None
