@@ -27,8 +27,7 @@ _SERVER_SPEAKS_FIRST = (
     "the server speaks first"
 )
 _STILL_CONNECTING = (
-    "the wait ended while the connection was still being made; wait longer, or check the address "
-    "and the network"
+    "the wait ended while the connection was still being made; wait longer, or check the network"
 )
 _NO_VERDICT = (
     "the server closed the connection without a result; it has reached its connection limit or is "

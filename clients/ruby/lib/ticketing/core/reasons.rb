@@ -10,8 +10,7 @@ module Ticketing
                           "in this protocol the server speaks first"
     LOOKING_UP = "the name is still being looked up; check the resolver"
     AWAITING_HELLO = "no hello yet; #{SERVER_SPEAKS_FIRST}".freeze
-    CONNECTING = "the wait ended while the connection was still being made; wait longer, or check the " \
-                 "address and the network"
+    CONNECTING = "the wait ended while the connection was still being made; wait longer, or check the network"
     AWAITING_FIRST_HELLO = "#{AWAITING_HELLO}; #{CONNECTING}".freeze
     NO_VERDICT = "the server closed the connection without a result; it has reached its connection limit " \
                  "or is stopping: check its log"
