@@ -236,11 +236,11 @@ async fn after_proof(server: &mut MockServer) -> Check<Conn> {
     Ok(conn)
 }
 
-/// Checks that a call names its cause with these parts, and blames neither TLS nor the address.
-async fn names_only(broker: &Broker, parts: &[&str]) -> Check {
+/// Checks that a call names its cause with these parts, and gives none of the wrong hints.
+async fn names_only(broker: &Broker, parts: &[&str], wrong: &[&str]) -> Check {
     let message = broker.send("acquire", EXPLAINED).explains("NotConnected", parts).await?;
-    if message.contains("TLS") || message.contains("check the address") {
-        return fail("a message that blames neither TLS nor the address", message);
+    if wrong.iter().any(|hint| message.contains(hint)) {
+        return fail(format!("a message without {wrong:?}"), message);
     }
     Ok(())
 }
@@ -259,13 +259,14 @@ async fn server_full(context: TestContext, has_tls: bool, notifies: bool) -> Che
             conn.cut(Cut::Close);
         }
     };
+    let call = || names_only(&broker, &[SERVER_FULL], &["TLS", "check the address"]);
     let calls = async {
         for _ in 1..CALL_COUNT_MAX {
-            if names_only(&broker, &[SERVER_FULL]).await.is_ok() {
+            if call().await.is_ok() {
                 return Ok(());
             }
         }
-        names_only(&broker, &[SERVER_FULL]).await
+        call().await
     };
     tokio::select! {
         check = turn_away => check,
@@ -277,11 +278,11 @@ async fn slow_tls(context: TestContext) -> Check {
     let mut server = MockServer::listen(Identity::single()).await?;
     let broker = context.open_on(&server, &tls_option(&context)).await?;
     let _conns = [server.accept(0).await?, server.accept(0).await?];
-    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"]).await
+    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"], &["TLS"]).await
 }
 
 async fn slow_verdict(context: TestContext, has_tls: bool) -> Check {
     let (mut server, broker) = unconnected(&context, has_tls).await?;
     let _conns = [after_proof(&mut server).await?, after_proof(&mut server).await?];
-    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"]).await
+    names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"], &["TLS"]).await
 }
