@@ -8,6 +8,7 @@ mod key;
 pub(crate) mod line;
 mod proxy;
 mod restarts;
+mod rounds;
 mod server;
 
 use crate::cluster_process::ClusterProcess;

@@ -1,5 +1,6 @@
-//! A proxy that cuts connections, delays their requests or lets them go silent.
+//! A proxy that cuts connections, delays or changes their requests or lets them go silent.
 
+use super::rounds::{self, Rounds};
 use crate::failure::Check;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,6 +14,14 @@ use tokio::task::JoinHandle;
 const PIECE_SIZE_BYTES: usize = 256;
 const PIECE_PAUSES_MS: [u64; 4] = [0, 30, 1, 10];
 
+/// How a proxy forwards requests.
+#[derive(Clone)]
+enum Manner {
+    Plain,
+    Uneven,
+    Rounds(watch::Sender<Rounds>),
+}
+
 /// Listens on a loopback address until it is dropped.
 pub(super) struct Proxy {
     pub(super) address: SocketAddr,
@@ -24,15 +33,23 @@ pub(super) struct Proxy {
 impl Proxy {
     /// Forwards all connections to `server`.
     pub(super) async fn start(server: SocketAddr) -> Check<Self> {
-        Self::listen(server, false).await
+        Self::listen(server, Manner::Plain).await
     }
 
     /// The same, with another delay for each few requests.
     pub(super) async fn start_uneven(server: SocketAddr) -> Check<Self> {
-        Self::listen(server, true).await
+        Self::listen(server, Manner::Uneven).await
     }
 
-    async fn listen(server: SocketAddr, is_uneven: bool) -> Check<Self> {
+    /// The same, with short rounds for a long wait.
+    pub(super) async fn start_with_rounds(
+        server: SocketAddr,
+        rounds: watch::Sender<Rounds>,
+    ) -> Check<Self> {
+        Self::listen(server, Manner::Rounds(rounds)).await
+    }
+
+    async fn listen(server: SocketAddr, manner: Manner) -> Check<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let address = listener.local_addr()?;
         let connections = Arc::<Mutex<Vec<JoinHandle<()>>>>::default();
@@ -42,7 +59,7 @@ impl Proxy {
         let listening = tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
                 let forwarding =
-                    tokio::spawn(forward(client, server, is_uneven, silences.subscribe()));
+                    tokio::spawn(forward(client, server, manner.clone(), silences.subscribe()));
                 opened.lock().unwrap_or_else(PoisonError::into_inner).push(forwarding);
             }
         });
@@ -82,7 +99,7 @@ impl Drop for Proxy {
 async fn forward(
     mut client: TcpStream,
     server: SocketAddr,
-    is_uneven: bool,
+    manner: Manner,
     mut silence: watch::Receiver<()>,
 ) {
     let Ok(mut server) = TcpStream::connect(server).await else { return };
@@ -90,9 +107,10 @@ async fn forward(
         return;
     }
     let forwarding = async {
-        match is_uneven {
-            true => forward_unevenly(&mut client, &mut server).await,
-            false => copy_bidirectional(&mut client, &mut server).await.map(drop),
+        match &manner {
+            Manner::Rounds(state) => rounds::forward(&mut client, &mut server, state).await,
+            Manner::Uneven => forward_unevenly(&mut client, &mut server).await,
+            Manner::Plain => copy_bidirectional(&mut client, &mut server).await.map(drop),
         }
     };
     tokio::select! {

@@ -6,6 +6,7 @@ mod holds;
 mod order;
 mod pauses;
 mod queue;
+mod waits;
 
 use super::drivers;
 use super::proxy::Proxy;
@@ -56,6 +57,7 @@ pub(crate) async fn judge(
     if choice.has_line {
         let stopped = Programs::warm(drivers(languages)?).await?;
         parts.extend(line_parts(all.clone(), stopped, choice));
+        parts.extend(waits::parts(&all, choice.previous));
     }
     parts.retain(|(name, _)| name.contains(choice.name));
     if parts.is_empty() {
@@ -69,7 +71,11 @@ pub(crate) async fn judge(
             results.push((name, work.await));
         }
     } else {
-        results = side_by_side(parts).await;
+        // The long waits are little work, so the other parts need not start later for them.
+        let (waits, others) =
+            parts.into_iter().partition(|(name, _)| name.starts_with(waits::NAME));
+        let (others, waits) = tokio::join!(side_by_side(others), side_by_side(waits));
+        results.extend(others.into_iter().chain(waits));
     }
     watch.abort();
     Ok(results)

@@ -28,7 +28,7 @@ pub(super) enum Fault {
 
 /// Calls that are closer together than the delay of a note can swap. A note passes through
 /// several threads, and a busy machine may delay each.
-fn tolerance(fault: Instant) -> Duration {
+pub(super) fn tolerance(fault: Instant) -> Duration {
     delay::worst_since(fault) * DELAY_COUNT_MAX
 }
 

@@ -13,7 +13,8 @@ use ticketing_test_servers::Status;
 use tokio::task::JoinSet;
 
 pub(super) const KEY: &str = "6c696e65";
-const WAIT_MS: u64 = 120_000;
+const WAIT: &str = "wait_ms=120000";
+pub(super) const LONG_WAIT: &str = "wait_ms=0 wait_max_ms=3600000";
 const POLL: Duration = Duration::from_millis(5);
 
 /// Each waiter releases the lock by itself.
@@ -25,6 +26,8 @@ pub(super) struct Queue {
     waiters: JoinSet<Check<(usize, u64)>>,
     hold: Duration,
     lease_seconds: u32,
+    /// The options for the wait of each call.
+    wait: &'static str,
 }
 
 /// The waiters' places, in the order of their grants.
@@ -54,7 +57,11 @@ pub(super) async fn status_shows(socket: &Path, name: &str, value: usize) -> Che
 impl Queue {
     pub(super) fn new(hold: Duration, lease_seconds: u32) -> Self {
         let (arrivals, languages, waiters) = Default::default();
-        Self { arrivals, languages, waiters, hold, lease_seconds }
+        Self { arrivals, languages, waiters, hold, lease_seconds, wait: WAIT }
+    }
+
+    pub(super) fn with_long_waits(self) -> Self {
+        Self { wait: LONG_WAIT, ..self }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -69,7 +76,8 @@ impl Queue {
         spacing: Duration,
     ) -> Check {
         for client in clients {
-            let call = client.broker.acquire(KEY, WAIT_MS, self.lease_seconds);
+            let words = format!("key={KEY} {} lease={}", self.wait, self.lease_seconds);
+            let call = client.broker.send("acquire", &words);
             let begun = call.at;
             self.waiters.spawn(self.take_turn(client, call));
             self.languages.push(client.language.clone());
