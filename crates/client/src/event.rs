@@ -1,7 +1,7 @@
 //! What a broker tells its listener. BEHAVIOUR.md, "Events".
 
+use crate::config::keys::Keys;
 use crate::error::Error;
-use crate::keys::Keys;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;

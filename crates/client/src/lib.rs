@@ -27,69 +27,40 @@
 #![deny(missing_docs)]
 #![forbid(unsafe_code)]
 
-mod acquire;
-mod address;
-mod attempts;
-mod backoff;
-mod broker;
-mod builder;
-mod call;
-mod client_name;
-mod clock;
-mod connect;
-mod dial;
-mod directory;
-mod domain;
-mod environment;
+mod api;
+mod calls;
+mod config;
+mod connection;
 mod error;
 mod event;
-mod evidence;
-mod farewell;
-mod frame;
-mod hold;
-mod keys;
 mod lease;
 mod limits;
-mod note;
 #[doc(hidden)]
 pub mod operator;
-mod options;
-mod output;
-mod pace;
-mod pool;
-mod release;
-mod renewal;
+mod protocol;
+mod router;
 mod session;
-mod settings;
 mod shared;
-mod silence;
-mod span;
-mod stand_in;
 mod sync;
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod ticket;
-mod tls;
-mod unwanted;
-mod url;
-mod withdrawal;
-mod worker;
+mod time;
 
-pub use broker::Broker;
-pub use builder::BrokerBuilder;
-pub use domain::{Domain, Fingerprint};
+pub use api::broker::Broker;
+pub use api::builder::BrokerBuilder;
+pub use api::ticket::{Ticket, TicketSet};
+pub use config::domain::{Domain, Fingerprint};
 #[doc(hidden)]
-pub use environment::split_addresses;
+pub use config::environment::split_addresses;
+pub use config::options::AcquireOptions;
+pub use config::tls::Tls;
+#[doc(hidden)]
+pub use config::url::{url_paths, url_without_token};
 pub use error::Error;
 pub use event::{Event, ReleaseOutcome};
 pub use limits::{HOLD_MAX_LONGEST, PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX};
-pub use options::AcquireOptions;
-pub use ticket::{Ticket, TicketSet};
 pub use ticketing_wire_codec::ErrorCode;
-pub use tls::Tls;
-#[doc(hidden)]
-pub use url::{url_paths, url_without_token};
 
 /// The README's examples compile.
 #[cfg(doctest)]

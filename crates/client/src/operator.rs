@@ -1,12 +1,12 @@
 //! For the commands of `ticketing-server`: connections that prove an operator's token. They share
 //! the URL, TLS and the handshake with brokers, and leave all that follows to the caller.
 
-use crate::builder::BrokerBuilder;
-use crate::client_name::Name;
-use crate::connect::{ConnectError, Target, Transport, connect};
-use crate::dial::Resolver;
+use crate::api::builder::BrokerBuilder;
+use crate::config::client_name::Name;
+use crate::connection::connect::{ConnectError, Target, Transport, connect};
+use crate::connection::dial::Resolver;
 use crate::error::Error;
-use crate::pool::Pool;
+use crate::router::pool::Pool;
 use ticketing_auth::operator_fingerprint;
 use ticketing_wire_codec::ReplyRules;
 use ticketing_wire_codec::limits::SLOT_MAX;

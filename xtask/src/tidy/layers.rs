@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const PAGE: &str = "ARCHITECTURE.md";
 /// The crates whose sections have a table of layers, the highest first.
-const LAYERED: [&str; 2] = ["engine", "server"];
+const LAYERED: [&str; 3] = ["client", "engine", "server"];
 const LAYERS_HEAD: &str = "| layer | job |";
 const EXCEPTIONS_HEAD: &str = "| crate | file | is imported by |";
 

@@ -18,13 +18,14 @@ mod urls;
 mod withdrawal;
 mod writes;
 
+use crate::connection::memory::MemoryDialer;
+use crate::time::fake_wall::WALL_LEAD;
 use crate::{AcquireOptions, Broker, BrokerBuilder, Error, Fingerprint, Ticket};
-use std::cell::Cell;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use ticketing_auth::ClientToken;
 use ticketing_test_models::servers::{self, PATIENCE, Peer};
 use ticketing_wire_codec::{Reply, RequestId, Withdrawal};
-use tokio::io::{DuplexStream, duplex};
+use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -34,37 +35,6 @@ ticketing_test_models::reset_surroundings!();
 /// Buffer size of an in-memory connection in each direction.
 const BUFFER_SIZE_BYTES: usize = 64 * 1024;
 const FINGERPRINT: [u8; 32] = [7; 32];
-
-thread_local! {
-    static WALL_ORIGIN: Instant = Instant::now();
-    /// By how much the wall clock is ahead, as after a suspension.
-    static WALL_LEAD: Cell<Duration> = const { Cell::new(Duration::ZERO) };
-}
-
-/// The wall clock of these tests. It follows the paused clock.
-pub(crate) fn wall() -> SystemTime {
-    SystemTime::UNIX_EPOCH + WALL_ORIGIN.with(Instant::elapsed) + WALL_LEAD.get()
-}
-
-/// Opens in-memory connections instead of TCP ones.
-#[derive(Clone, Debug)]
-pub(crate) struct MemoryDialer {
-    port: u16,
-    buffer_size_bytes: usize,
-    dialed: mpsc::UnboundedSender<(u16, DuplexStream)>,
-}
-
-impl MemoryDialer {
-    pub(crate) fn to(&self, port: u16) -> Self {
-        Self { port, ..self.clone() }
-    }
-
-    pub(crate) fn dial(&self) -> Result<DuplexStream, String> {
-        let (ours, theirs) = duplex(self.buffer_size_bytes);
-        self.dialed.send((self.port, theirs)).map_err(|_| "connection refused".to_owned())?;
-        Ok(ours)
-    }
-}
 
 /// Receives the connections to all servers of a test. After it is dropped, connecting fails.
 struct Network {

@@ -1,7 +1,7 @@
 //! URLs and variables: the table that all clients share, and properties of the parser.
 
-use crate::environment::Environment;
-use crate::settings::{Settings, TokenSource};
+use crate::config::environment::Environment;
+use crate::config::settings::{Settings, TokenSource};
 use crate::{Broker, BrokerBuilder, Error, Fingerprint, Tls, url_without_token};
 use proptest::collection::vec;
 use proptest::prelude::*;

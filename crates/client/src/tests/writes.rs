@@ -1,13 +1,13 @@
 //! When a session writes, and what happens if its socket fails.
 
-use crate::call::{Call, Operation, Outcome};
-use crate::clock;
-use crate::domain::Domain;
+use crate::config::domain::Domain;
+use crate::config::keys::Keys;
 use crate::event::Listener;
-use crate::keys::Keys;
-use crate::pool::Pool;
+use crate::protocol::call::{Call, Operation, Outcome};
+use crate::router::pool::Pool;
 use crate::session::{Session, SessionOptions};
 use crate::shared::Shared;
+use crate::time::clock;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;

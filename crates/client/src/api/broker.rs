@@ -1,0 +1,138 @@
+//! The broker, which owns the connections.
+
+use crate::api::ticket::{Ticket, TicketSet};
+use crate::calls::acquire::acquire;
+use crate::config::domain::Domain;
+use crate::config::keys::Keys;
+use crate::config::options::AcquireOptions;
+use crate::error::Error;
+use crate::router::pool::Stage;
+use crate::shared::{Anchor, Shared};
+use crate::time::clock;
+use crate::time::pace::Pace;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A client of one lock server or one cluster.
+///
+/// Clones are cheap and share the connections. A broker connects in the background and reconnects
+/// until it is closed, so it survives a restart of the server. It closes when [`Broker::close`] is
+/// called, or when its last clone and its last ticket are dropped.
+#[derive(Clone)]
+pub struct Broker {
+    anchor: Arc<Anchor>,
+}
+
+impl Broker {
+    pub(crate) fn new(anchor: Anchor) -> Self {
+        Self { anchor: Arc::new(anchor) }
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.anchor.shared
+    }
+
+    /// The fencing domain of this broker's tokens.
+    pub fn domain(&self) -> Domain {
+        self.anchor.shared.domain
+    }
+
+    /// Waits up to `limit` until a connection is usable. An acquire does this by itself.
+    ///
+    /// # Errors
+    /// [`Error::NotConnected`] or [`Error::Unauthorized`] if no connection is usable by then,
+    /// [`Error::Closed`] if the broker is closed.
+    pub async fn ready(&self, limit: Duration) -> Result<(), Error> {
+        let pool = &self.anchor.shared.pool;
+        let _pace = Pace::begin(clock::now());
+        // `limit` may be too large to add.
+        let deadline = clock::now().checked_add(limit);
+        let deadline = deadline.unwrap_or_else(|| clock::now() + Duration::from_secs(86_400 * 365));
+        if !pool.wait_usable(Stage::Open, deadline).await {
+            return Err(pool.unreachable());
+        }
+        if pool.stage() == Stage::Open { Ok(()) } else { Err(Error::Closed) }
+    }
+
+    /// Acquires the lock on one key. Requests for a key are granted in the order they arrive.
+    ///
+    /// A key is 1 to 128 bytes of UTF-8 without space, LF and CR. Locks are not re-entrant.
+    /// Dropping the future cancels the acquire: the request is withdrawn in the background, and the
+    /// lock is not held.
+    ///
+    /// ```no_run
+    /// use std::time::Duration;
+    /// use ticketing_client::{AcquireOptions, Broker, Error};
+    ///
+    /// # async fn example() -> Result<(), Error> {
+    /// let broker = Broker::builder().address("127.0.0.1:5225").build()?;
+    /// let options = AcquireOptions::new().wait(Duration::from_secs(5));
+    /// let ticket = match broker.acquire("order-1234", options).await {
+    ///     Ok(ticket) => ticket,
+    ///     Err(Error::Timeout) => return Ok(()), // Another process holds the lock.
+    ///     Err(error) => return Err(error),
+    /// };
+    /// // update … where fence <= ticket.token()
+    /// ticket.release().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// Each variant of [`Error`] says whether the lock is held. After [`Error::Indeterminate`],
+    /// do not enter the critical section.
+    pub async fn acquire(
+        &self,
+        key: impl AsRef<[u8]>,
+        options: AcquireOptions,
+    ) -> Result<Ticket, Error> {
+        let keys = Keys::one(key.as_ref())?;
+        let grant = acquire(&self.anchor.shared, keys, options.check()?).await?;
+        Ok(Ticket::new(Arc::clone(&self.anchor), grant))
+    }
+
+    /// Acquires the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+    ///
+    /// The order of the keys does not matter, and duplicates are ignored.
+    ///
+    /// ```no_run
+    /// use ticketing_client::{AcquireOptions, Broker, Error};
+    ///
+    /// # async fn example(broker: Broker) -> Result<(), Error> {
+    /// let accounts = ["account-77", "account-12"];
+    /// let tickets = broker.acquire_set(accounts, AcquireOptions::new()).await?;
+    /// assert_eq!(tickets.keys().next(), Some("account-12"));
+    /// tickets.release().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// As [`Broker::acquire`].
+    pub async fn acquire_set(
+        &self,
+        keys: impl IntoIterator<Item = impl AsRef<[u8]>>,
+        options: AcquireOptions,
+    ) -> Result<TicketSet, Error> {
+        let keys = Keys::set(keys)?;
+        let grant = acquire(&self.anchor.shared, keys, options.check()?).await?;
+        Ok(TicketSet::new(Arc::clone(&self.anchor), grant))
+    }
+
+    /// Closes the broker: refuses new calls, withdraws pending acquires, waits up to 5 s for that
+    /// and for pending releases, and closes the connections. It can be called more than once.
+    ///
+    /// Pending acquires fail at once: with [`Error::Indeterminate`] if the request may have been
+    /// sent, otherwise with [`Error::Closed`]. A long hold is not renewed any more, and its
+    /// [`lease_end`](Ticket::lease_end) comes with the last confirmed lease.
+    pub async fn close(&self) {
+        self.anchor.shared.close().await;
+    }
+}
+
+impl fmt::Debug for Broker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Broker").field("domain", &self.domain()).finish_non_exhaustive()
+    }
+}

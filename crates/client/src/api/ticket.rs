@@ -1,0 +1,200 @@
+//! Held locks.
+
+use crate::calls::acquire::Grant;
+use crate::calls::release::release;
+use crate::config::domain::Domain;
+use crate::config::keys::Keys;
+use crate::error::Error;
+use crate::event::ReleaseOutcome;
+use crate::shared::Anchor;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fmt, mem};
+use tokio::sync::Mutex;
+
+/// A held lock on one key.
+///
+/// Release it with [`Ticket::release`]. Dropping it releases the lock in the background, without
+/// reporting the outcome. A ticket keeps the broker open.
+#[must_use = "dropping a ticket releases the lock"]
+pub struct Ticket {
+    held: Arc<Held>,
+}
+
+/// A held lock on a set of keys, under one token. See [`Ticket`].
+#[must_use = "dropping a ticket releases the lock"]
+pub struct TicketSet {
+    held: Arc<Held>,
+}
+
+/// The common part of both tickets. The future of a release shares it.
+struct Held {
+    anchor: Arc<Anchor>,
+    grant: Grant,
+    /// Locked during a release, so that other calls wait for its result.
+    release: Mutex<Release>,
+}
+
+/// The last release of a ticket.
+enum Release {
+    /// There was none.
+    None,
+    /// If its future was dropped, it continues in the background.
+    Begun,
+    Ended(Result<ReleaseOutcome, Error>),
+}
+
+macro_rules! ticket_methods {
+    ($name:ident) => {
+        impl $name {
+            pub(crate) fn new(anchor: Arc<Anchor>, grant: Grant) -> Self {
+                Self { held: Arc::new(Held { anchor, grant, release: Mutex::new(Release::None) }) }
+            }
+
+            /// The fencing token, larger than every token granted before in the same
+            /// [`domain`](Self::domain). Send it with every protected write. The database must
+            /// refuse a token below the highest it has seen, in the same transaction.
+            pub fn token(&self) -> u64 {
+                self.held.grant.token.get()
+            }
+
+            /// The fencing domain of the token.
+            pub fn domain(&self) -> Domain {
+                self.held.anchor.shared.domain
+            }
+
+            /// The time from which the holder must not rely on the lock, on this machine's
+            /// monotonic clock. The lease ends at the server no earlier, and at most about 2 s
+            /// later, however long the request waited.
+            ///
+            /// That clock may stop while the machine is suspended. If the wall clock shows this,
+            /// the time moves earlier by as much. So ask for it again instead of keeping it.
+            ///
+            /// In a [long hold](crate::AcquireOptions::hold_max) it moves later with each confirmed
+            /// renewal, and to the present if the lock is lost. Once it has passed, it stays so.
+            ///
+            /// [`lease_end`](Self::lease_end) waits for this time.
+            pub fn valid_before(&self) -> Instant {
+                self.held.grant.lease.valid_before().into_std()
+            }
+
+            /// The time left until [`valid_before`](Self::valid_before), or zero.
+            pub fn remaining(&self) -> Duration {
+                self.held.grant.lease.remaining()
+            }
+
+            /// Waits for the end of the lease, which is at [`valid_before`](Self::valid_before). In
+            /// `tokio::select!`, this stops the work in time. The future can outlive the ticket.
+            pub fn lease_end(&self) -> impl Future<Output = ()> + Send + use<> {
+                self.held.grant.lease.end()
+            }
+
+            /// Holds the lock while the work runs, and then releases it. The work is not stopped at
+            /// the end of the lease.
+            ///
+            /// # Errors
+            /// The error of the work, or [`Error::LeaseEnded`] if the work ended after the lease.
+            pub async fn hold_while<T, E: From<Error>>(
+                self,
+                work: impl Future<Output = Result<T, E>>,
+            ) -> Result<T, E> {
+                let result = work.await;
+                let is_late = self.remaining().is_zero();
+                // If this fails, dropping the ticket tries again. The work is done all the same.
+                let _ = self.release().await;
+                match result {
+                    Ok(_) if is_late => Err(Error::LeaseEnded.into()),
+                    result => result,
+                }
+            }
+
+            /// Releases the lock and waits up to 5 s for a definite answer.
+            ///
+            /// If the future is dropped, the release continues in the background. A released ticket
+            /// can be released again: that returns the same answer and sends nothing. The future
+            /// can outlive the ticket, as in `tokio::spawn(ticket.release())`.
+            ///
+            /// # Errors
+            /// [`Error::ReleaseUnconfirmed`] after 5 s without a definite answer.
+            /// [`Error::Rejected`] or [`Error::Closed`] if the lock was not released. After each of
+            /// them, `release` can be called again. After the first, an open broker also goes on
+            /// trying, for up to 10 minutes. Otherwise the lock ends with its lease.
+            pub fn release(
+                &self,
+            ) -> impl Future<Output = Result<ReleaseOutcome, Error>> + Send + use<> {
+                let held = Arc::clone(&self.held);
+                async move { held.release().await }
+            }
+        }
+
+        impl fmt::Debug for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.debug_struct(stringify!($name))
+                    .field("keys", &self.held.grant.keys)
+                    .field("token", &self.token())
+                    .field("remaining", &self.remaining())
+                    .finish_non_exhaustive()
+            }
+        }
+    };
+}
+
+ticket_methods!(Ticket);
+ticket_methods!(TicketSet);
+
+impl Ticket {
+    /// The key.
+    pub fn key(&self) -> &str {
+        match &self.held.grant.keys {
+            Keys::One(key) => key,
+            Keys::Set(_) => unreachable!("made from one key"),
+        }
+    }
+}
+
+impl TicketSet {
+    /// The keys, ascending bytewise and without duplicates.
+    pub fn keys(&self) -> impl ExactSizeIterator<Item = &str> + Clone {
+        self.held.grant.keys.iter()
+    }
+}
+
+impl Held {
+    async fn release(&self) -> Result<ReleaseOutcome, Error> {
+        self.grant.lease.stop();
+        let (mut last, has_waited) = match self.release.try_lock() {
+            Ok(last) => (last, false),
+            Err(_) => (self.release.lock().await, true),
+        };
+        if let Release::Ended(result) = &*last
+            && (has_waited || result.is_ok())
+        {
+            return result.clone();
+        }
+        self.take_over(&last);
+        *last = Release::Begun;
+        let Grant { keys, token, granted_at, .. } = &self.grant;
+        let result = release(&self.anchor.shared, keys.clone(), *token, *granted_at).await;
+        *last = Release::Ended(result.clone());
+        result
+    }
+
+    /// Stops an earlier release that goes on in the background.
+    fn take_over(&self, last: &Release) {
+        if !matches!(last, Release::None) {
+            self.anchor.shared.unwanted.stop(&self.grant.keys, self.grant.token);
+        }
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        self.grant.lease.stop();
+        let last = mem::replace(self.release.get_mut(), Release::Begun);
+        if matches!(last, Release::None | Release::Ended(Err(_))) {
+            self.take_over(&last);
+            let Grant { keys, token, granted_at, .. } = &self.grant;
+            self.anchor.shared.release_in_background(keys.clone(), *token, *granted_at);
+        }
+    }
+}

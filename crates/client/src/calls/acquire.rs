@@ -1,0 +1,229 @@
+//! An acquire. It is sent again only if the server certainly did not accept it or has withdrawn it.
+//! Guarantees `safe-retry` and `honest-doubt`.
+
+use crate::calls::renewal::Renewals;
+use crate::config::keys::Keys;
+use crate::config::options::Terms;
+use crate::error::Error;
+use crate::event::Event;
+use crate::lease::Lease;
+use crate::lease::span::Span;
+use crate::limits::SEARCH_WINDOW;
+use crate::protocol::call::{Abandoned, Call, Operation, Outcome};
+use crate::shared::Shared;
+use crate::sync::Permit;
+use crate::time::backoff::Backoff;
+use crate::time::clock::{self, Instant, Moment};
+use crate::time::pace::Pace;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::time::Duration;
+use ticketing_wire_codec::{ErrorCode, Reply, Slot, Token};
+use tokio::time::{sleep_until, timeout_at};
+
+pub(crate) struct Grant {
+    pub(crate) keys: Keys,
+    pub(crate) token: Token,
+    pub(crate) granted_at: Instant,
+    pub(crate) lease: Lease,
+}
+
+/// The meaning of a reply.
+enum Answer {
+    Granted(Token),
+    /// The node did nothing because it is not the leader. Try again.
+    NotLeading(NotLeading),
+    Failed(Error),
+}
+
+#[derive(Clone, Copy)]
+struct NotLeading {
+    /// The leader that the node named.
+    leader: Option<Slot>,
+}
+
+/// The caller's side of the call. If it is dropped before the caller has the grant, for example by
+/// cancelling, the request is withdrawn or the grant released.
+struct Waiter<'a> {
+    shared: &'a Arc<Shared>,
+    call: Arc<Call>,
+    begun_at: Instant,
+    /// Why there is no ticket. `None` once the listener has been told of a grant.
+    error: Option<Error>,
+    /// A grant that the caller does not have yet, and when it came.
+    grant: Option<(Token, Instant)>,
+    /// Lets `close` wait for the release of that grant.
+    permit: Option<Permit>,
+}
+
+impl Waiter<'_> {
+    /// Takes a grant, unless its long hold is not confirmed or it has too little time left
+    /// (guarantee `known-deadline`).
+    async fn accept(
+        &mut self,
+        token: Token,
+        decided_after: Moment,
+        terms: Terms,
+    ) -> Result<Grant, Error> {
+        let (keys, granted_at) = (self.call.keys.clone(), clock::now());
+        self.grant = Some((token, granted_at));
+        let length = Duration::from_secs(terms.lease_seconds.into());
+        let lease = match terms.hold_max {
+            None => Lease::Plain(Span::new(decided_after, length)),
+            Some(hold_max) => {
+                self.permit = self.shared.unfinished.try_take();
+                let renewals =
+                    Renewals { shared: Arc::clone(self.shared), keys: keys.clone(), token };
+                // The box keeps the future of a plain acquire small.
+                Lease::Long(Box::pin(renewals.begin(length, hold_max)).await?)
+            }
+        };
+        check_time_left(&lease, terms.budget)?;
+        if self.shared.listener.is_set() {
+            tell(self.shared, &keys, self.begun_at, None);
+            self.error = None;
+            // The listener is the program's code, and may have taken any time.
+            check_time_left(&lease, terms.budget)?;
+        }
+        self.grant = None;
+        Ok(Grant { keys, token, granted_at, lease })
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        if let Some((token, granted_at)) = self.grant {
+            self.shared.release_in_background(self.call.keys.clone(), token, granted_at);
+        }
+        match self.call.abandon() {
+            Abandoned::Grant(token) => {
+                self.shared.release_in_background(self.call.keys.clone(), token, clock::now());
+            }
+            Abandoned::Nothing => {}
+            Abandoned::Parked(number) => self.shared.pool.unpark(number),
+            Abandoned::Sent(withdrawal) => {
+                self.shared.withdraw(&self.call, &withdrawal);
+            }
+        }
+        if let Some(error) = &self.error {
+            tell(self.shared, &self.call.keys, self.begun_at, Some(error));
+        }
+    }
+}
+
+/// Gives a lease up that is too short for the work.
+fn check_time_left(lease: &Lease, budget: Duration) -> Result<(), Error> {
+    let remaining = lease.remaining();
+    if remaining < budget || remaining.is_zero() {
+        lease.stop();
+        return Err(Error::InsufficientLease);
+    }
+    Ok(())
+}
+
+/// Tells the listener how a call has ended.
+fn tell(shared: &Shared, keys: &Keys, begun_at: Instant, error: Option<&Error>) {
+    shared.listener.tell(|| {
+        let (keys, waited) = (keys.listed(), clock::now() - begun_at);
+        match error {
+            None => Event::Acquired { keys, waited },
+            Some(error) => Event::AcquireFailed { keys, error, waited },
+        }
+    });
+}
+
+pub(crate) async fn acquire(
+    shared: &Arc<Shared>,
+    keys: Keys,
+    terms: Terms,
+) -> Result<Grant, Error> {
+    let begun_at = clock::now();
+    let Some(permit) = shared.pending.try_take() else {
+        tell(shared, &keys, begun_at, Some(&Error::ClientCapacity));
+        return Err(Error::ClientCapacity);
+    };
+    let _pace = Pace::begin(begun_at);
+    let is_immediate = terms.wait_seconds == 0;
+    let window =
+        if is_immediate { SEARCH_WINDOW } else { Duration::from_secs(terms.wait_seconds.into()) };
+    let deadline = begun_at + window;
+    let operation = Operation::Acquire { is_immediate, lease_seconds: terms.lease_seconds };
+    let call = Arc::new(Call::new(keys, operation, deadline, Some(permit)));
+    let error = Some(Error::Cancelled);
+    let mut waiter = Waiter { shared, call, begun_at, error, grant: None, permit: None };
+    let mut backoff = Backoff::retry();
+    let mut last_answer = None;
+    let result = loop {
+        if !shared.pool.submit_acquire(&waiter.call) {
+            break Err(Error::Closed);
+        }
+        match outcome(&waiter.call).await {
+            Outcome::Unsent => {}
+            Outcome::Unanswered => break Err(Error::Indeterminate),
+            Outcome::Answered { reply, decided_after } => match interpret(reply) {
+                Answer::Granted(token) => break waiter.accept(token, decided_after, terms).await,
+                Answer::Failed(error) => break Err(error),
+                Answer::NotLeading(answer) => {
+                    last_answer = Some(answer);
+                    pause(&mut backoff, deadline).await;
+                }
+            },
+        }
+        if clock::now() >= deadline {
+            break Err(wait_ended(shared, &waiter.call, last_answer));
+        }
+    };
+    if waiter.error.is_some() {
+        waiter.error = result.as_ref().err().cloned();
+    }
+    result
+}
+
+/// Waits for the end of an attempt. It needs a timer only while no connection has the call.
+async fn outcome(call: &Call) -> Outcome {
+    loop {
+        if let Some(outcome) = poll_fn(|cx| call.poll_unless_parked(cx)).await {
+            return outcome;
+        }
+        match timeout_at(call.deadline, poll_fn(|cx| call.poll_outcome(cx))).await {
+            Ok(outcome) => return outcome,
+            Err(_) if call.is_parked() => return Outcome::Unsent,
+            Err(_) => {}
+        }
+    }
+}
+
+/// Returns the error if the wait ends between attempts.
+fn wait_ended(shared: &Shared, call: &Call, last_answer: Option<NotLeading>) -> Error {
+    let (pool, history) = (&shared.pool, call.history());
+    let leader = last_answer.and_then(|answer| answer.leader);
+    if let Some(error) = leader.and_then(|slot| pool.leader_unreachable(slot.get().into())) {
+        return error;
+    }
+    match (history.silent_lane, last_answer) {
+        (Some(lane), _) => pool.went_silent(lane),
+        (None, Some(_)) if pool.is_usable() => Error::NoLeader,
+        (None, None) if history.was_queued => Error::Timeout,
+        // Without a connection the last answer is out of date, and would hide the cause.
+        (None, _) => pool.unreachable(),
+    }
+}
+
+fn interpret(reply: Reply) -> Answer {
+    match reply {
+        Reply::Granted { token, .. } | Reply::GrantedSet { token, .. } => Answer::Granted(token),
+        Reply::TimedOut { .. } => Answer::Failed(Error::Timeout),
+        Reply::Busy { .. } => Answer::Failed(Error::Busy),
+        Reply::Moved { leader, .. } => Answer::NotLeading(NotLeading { leader }),
+        Reply::Refused { code: ErrorCode::NoLeader | ErrorCode::NotActive, .. } => {
+            Answer::NotLeading(NotLeading { leader: None })
+        }
+        Reply::Refused { code, .. } => Answer::Failed(Error::Rejected(code)),
+        // The session passes no other reply to an acquire.
+        _ => Answer::Failed(Error::Indeterminate),
+    }
+}
+
+async fn pause(backoff: &mut Backoff, deadline: Instant) {
+    sleep_until(deadline.min(clock::now() + backoff.next())).await;
+}

@@ -1,0 +1,230 @@
+//! Sends a request until it has a definite answer. Releases, withdrawals and renewals are safe to
+//! repeat, because they name their grant.
+
+use crate::config::keys::Keys;
+use crate::error::Error;
+use crate::event::ReleaseOutcome;
+use crate::limits::{RELEASE_ATTEMPT, RELEASE_WINDOW, SILENT_ATTEMPT_COUNT_MAX};
+use crate::protocol::call::{Call, Operation, Outcome};
+use crate::router::pool::{LaneSet, Stage, Submission};
+use crate::shared::Shared;
+use crate::time::backoff::Backoff;
+use crate::time::clock::{self, Instant};
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use ticketing_wire_codec::Reply;
+use tokio::time::timeout_at;
+
+/// An attempt on a connection.
+struct Attempt {
+    call: Arc<Call>,
+    lane: usize,
+}
+
+/// The attempts of one request. Dropping them sends nothing more.
+pub(crate) struct Attempts {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) keys: Keys,
+    operation: Operation,
+    deadline: Instant,
+    backoff: Backoff,
+    /// When the latest attempt began.
+    attempted_at: Instant,
+    latest: Option<Attempt>,
+    /// Earlier attempts without an answer in time. A late answer still counts.
+    silent: Vec<Attempt>,
+}
+
+/// How the attempts ended.
+pub(crate) enum End {
+    /// A renewal gets the same answers as a release.
+    Answered(Result<ReleaseOutcome, Error>),
+    /// The broker has closed.
+    Closed { was_tried: bool },
+    /// The deadline has passed.
+    Late,
+}
+
+enum AttemptResult {
+    /// The broker has closed.
+    Closed,
+    Definite(Result<ReleaseOutcome, Error>),
+    /// The latest attempt failed or got no definite answer.
+    Failed,
+    /// No answer came in time.
+    NoAnswer,
+    /// The latest attempt was not sent.
+    Unsent,
+}
+
+impl Attempts {
+    pub(crate) fn new(
+        shared: &Arc<Shared>,
+        keys: Keys,
+        operation: Operation,
+        now: Instant,
+        deadline: Instant,
+    ) -> Self {
+        Self {
+            shared: Arc::clone(shared),
+            keys,
+            operation,
+            deadline,
+            backoff: Backoff::retry(),
+            attempted_at: now,
+            latest: None,
+            silent: Vec::new(),
+        }
+    }
+
+    pub(crate) async fn run(&mut self) -> End {
+        let mut was_tried = false;
+        loop {
+            match self.attempt().await {
+                AttemptResult::Closed => return End::Closed { was_tried },
+                AttemptResult::Definite(answer) => return End::Answered(answer),
+                _ => was_tried = true,
+            }
+            self.attempted_at = clock::now();
+            if self.attempted_at >= self.deadline {
+                return End::Late;
+            }
+        }
+    }
+
+    /// Goes on after `run`, with other pauses and until a later deadline.
+    pub(crate) async fn resume(&mut self, backoff: Backoff, deadline: Instant) {
+        (self.backoff, self.deadline) = (backoff, deadline);
+        if !matches!(self.pause().await, AttemptResult::Definite(_)) {
+            self.attempted_at = clock::now();
+            self.run().await;
+        }
+    }
+
+    /// Makes one attempt, or waits for a usable connection.
+    async fn attempt(&mut self) -> AttemptResult {
+        // If the future that made the latest attempt was dropped, the connection may have woken it
+        // before, and does so only once.
+        let is_resumed = self.latest.is_some();
+        let submission = match &self.latest {
+            Some(attempt) => Submission::Queued(attempt.lane),
+            None => self.submit(),
+        };
+        match submission {
+            Submission::Closed => AttemptResult::Closed,
+            Submission::NoneUsable => {
+                let (shared, deadline) = (Arc::clone(&self.shared), self.deadline);
+                tokio::select! {
+                    result = self.wait_for_answer(deadline) => result,
+                    _ = shared.pool.wait_usable(Stage::Draining, deadline) => {
+                        AttemptResult::NoAnswer
+                    }
+                }
+            }
+            Submission::Queued(_) => {
+                let quick_answer = if is_resumed { None } else { self.quick_answer().await };
+                let answer = match quick_answer {
+                    Some(answer) => answer,
+                    None => self.wait_for_answer(self.attempted_at + RELEASE_ATTEMPT).await,
+                };
+                match answer {
+                    AttemptResult::Failed => self.pause().await,
+                    AttemptResult::NoAnswer => {
+                        if self.silent.len() == SILENT_ATTEMPT_COUNT_MAX {
+                            self.silent.remove(0);
+                        }
+                        self.silent.extend(self.latest.take());
+                        AttemptResult::NoAnswer
+                    }
+                    result => result,
+                }
+            }
+        }
+    }
+
+    fn submit(&mut self) -> Submission {
+        let mut avoid = LaneSet::default();
+        for attempt in &self.silent {
+            avoid.insert(attempt.lane);
+        }
+        // Attempts must not pile up behind a full socket.
+        let deadline = self.deadline.min(self.attempted_at + RELEASE_WINDOW);
+        let call = Arc::new(Call::new(self.keys.clone(), self.operation, deadline, None));
+        let submission = self.shared.pool.submit_release(&call, avoid);
+        if let Submission::Queued(lane) = submission {
+            self.latest = Some(Attempt { call, lane });
+        }
+        submission
+    }
+
+    async fn pause(&mut self) -> AttemptResult {
+        let pause = self.backoff.next();
+        self.wait_for_answer(clock::now() + pause).await
+    }
+
+    /// Waits without a timer, because most answers come soon. The connection wakes this future in
+    /// time for one. Then it returns `None`.
+    async fn quick_answer(&mut self) -> Option<AttemptResult> {
+        let mut is_woken = false;
+        let poll = |cx: &mut Context<'_>| match self.poll_answers(cx) {
+            Poll::Pending if is_woken => Poll::Ready(None),
+            Poll::Pending => {
+                is_woken = true;
+                Poll::Pending
+            }
+            Poll::Ready(answer) => Poll::Ready(Some(answer)),
+        };
+        poll_fn(poll).await
+    }
+
+    /// Waits for an answer to any attempt, until the given time or the deadline.
+    async fn wait_for_answer(&mut self, until: Instant) -> AttemptResult {
+        let until = until.min(self.deadline);
+        timeout_at(until, poll_fn(|cx| self.poll_answers(cx)))
+            .await
+            .unwrap_or(AttemptResult::NoAnswer)
+    }
+
+    fn poll_answers(&mut self, cx: &mut Context<'_>) -> Poll<AttemptResult> {
+        let mut index = 0;
+        while let Some(attempt) = self.silent.get(index) {
+            match attempt.call.poll_outcome(cx).map(|outcome| interpret(outcome, self.operation)) {
+                Poll::Pending => index += 1,
+                Poll::Ready(result @ AttemptResult::Definite(_)) => return Poll::Ready(result),
+                Poll::Ready(_) => drop(self.silent.swap_remove(index)),
+            }
+        }
+        let Some(latest) = &self.latest else {
+            return Poll::Pending;
+        };
+        latest.call.poll_outcome(cx).map(|outcome| {
+            self.latest = None;
+            interpret(outcome, self.operation)
+        })
+    }
+}
+
+fn interpret(outcome: Outcome, operation: Operation) -> AttemptResult {
+    let reply = match outcome {
+        Outcome::Answered { reply, .. } => reply,
+        Outcome::Unanswered => return AttemptResult::Failed,
+        Outcome::Unsent => return AttemptResult::Unsent,
+    };
+    match reply {
+        Reply::Released { .. } | Reply::ReleasedSet { .. } => {
+            AttemptResult::Definite(Ok(ReleaseOutcome::Released))
+        }
+        Reply::NotHeld { .. } => AttemptResult::Definite(Ok(ReleaseOutcome::NotHeld)),
+        Reply::Refused { code, .. } if operation.goes_elsewhere(code) => AttemptResult::Failed,
+        Reply::Refused { code, .. } => AttemptResult::Definite(Err(Error::Rejected(code))),
+        // `M` and `I`. The session has checked that the reply fits a release.
+        _ => AttemptResult::Failed,
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        self.call.abandon();
+    }
+}

@@ -1,0 +1,166 @@
+//! A release. It is sent until the server gives a definite answer. Its call ends after 5 s, and it
+//! goes on in the background.
+
+use crate::calls::attempts::{Attempts, End};
+use crate::config::keys::Keys;
+use crate::error::Error;
+use crate::event::{Event, ReleaseOutcome};
+use crate::limits::{RELEASE_WINDOW, UNWANTED_WINDOW};
+use crate::protocol::call::Operation;
+use crate::router::pool::Stage;
+use crate::shared::{Shared, closed};
+use crate::sync::Permit;
+use crate::time::backoff::Backoff;
+use crate::time::clock::{self, Instant};
+use crate::time::pace::Pace;
+use std::sync::Arc;
+use ticketing_wire_codec::Token;
+
+/// A release or a withdrawal in progress.
+pub(crate) struct Job {
+    attempts: Attempts,
+    token: Token,
+    /// `None` for a withdrawal.
+    granted_at: Option<Instant>,
+    begun_at: Instant,
+    /// Whether the server has given a definite answer, or the time for it is over.
+    is_over: bool,
+    /// Lets `close` wait for the end.
+    permit: Option<Permit>,
+}
+
+/// A release that its caller waits for. If the caller is dropped, the release continues.
+/// Guarantee `unwanted-grants`.
+struct Foreground(Option<Job>);
+
+pub(crate) async fn release(
+    shared: &Arc<Shared>,
+    keys: Keys,
+    token: Token,
+    granted_at: Instant,
+) -> Result<ReleaseOutcome, Error> {
+    let mut foreground = Foreground(Some(Job::release(shared, keys, token, granted_at)));
+    let job = foreground.0.as_mut().expect("just put there");
+    let outcome = job.run().await;
+    // After an error, the ticket can be released again, also by dropping it.
+    job.is_over = true;
+    foreground.0.take().expect("still there").end(&outcome);
+    outcome
+}
+
+impl Shared {
+    /// Releases a lock without reporting the outcome.
+    pub(crate) fn release_in_background(
+        self: &Arc<Self>,
+        keys: Keys,
+        token: Token,
+        granted_at: Instant,
+    ) {
+        Job::release(self, keys, token, granted_at).finish_in_background();
+    }
+}
+
+impl Job {
+    /// Withdraws an acquire.
+    pub(crate) fn withdrawal(
+        shared: &Arc<Shared>,
+        keys: Keys,
+        token: Token,
+        deadline: Instant,
+    ) -> Self {
+        Self::new(shared, keys, token, clock::now(), deadline)
+    }
+
+    fn release(shared: &Arc<Shared>, keys: Keys, token: Token, granted_at: Instant) -> Self {
+        let now = clock::now();
+        let mut job = Self::new(shared, keys, token, now, now + RELEASE_WINDOW);
+        job.granted_at = Some(granted_at);
+        job
+    }
+
+    fn new(
+        shared: &Arc<Shared>,
+        keys: Keys,
+        token: Token,
+        now: Instant,
+        deadline: Instant,
+    ) -> Self {
+        Self {
+            attempts: Attempts::new(shared, keys, Operation::Release { token }, now, deadline),
+            token,
+            granted_at: None,
+            begun_at: now,
+            is_over: false,
+            permit: shared.unfinished.try_take(),
+        }
+    }
+
+    fn finish_in_background(mut self) {
+        let shared = Arc::clone(&self.attempts.shared);
+        shared.spawn(|stage| async move {
+            let outcome = self.run().await;
+            self.end(&outcome);
+            drop(stage);
+        });
+    }
+
+    /// Ends the job, or lets it go on without delaying `close` if it is unconfirmed. A saved lease
+    /// does not run while its server is away, so the lease is no reason to stop.
+    pub(crate) fn end(mut self, outcome: &Result<ReleaseOutcome, Error>) {
+        if !matches!(outcome, Err(Error::ReleaseUnconfirmed))
+            || self.attempts.shared.pool.stage() == Stage::Closed
+        {
+            return;
+        }
+        let shared = Arc::clone(&self.attempts.shared);
+        let Some(mut stop) = shared.unwanted.enter(&self.attempts.keys, self.token) else { return };
+        self.permit = None;
+        shared.spawn(|mut stage| async move {
+            // If this fails, the lock ends with its lease.
+            let go_on = self.attempts.resume(Backoff::unwanted(), self.begun_at + UNWANTED_WINDOW);
+            tokio::select! {
+                biased;
+                _ = &mut stop => {}
+                () = closed(&mut stage) => {}
+                () = go_on => {}
+            }
+            self.attempts.shared.unwanted.leave(&self.attempts.keys, self.token, stop);
+        });
+    }
+
+    pub(crate) async fn run(&mut self) -> Result<ReleaseOutcome, Error> {
+        let _pace = Pace::begin(clock::now());
+        let end = self.attempts.run().await;
+        self.is_over |= !matches!(end, End::Closed { .. });
+        let outcome = match end {
+            End::Answered(answer) => answer,
+            End::Closed { was_tried: false } => Err(Error::Closed),
+            End::Closed { was_tried: true } | End::Late => Err(Error::ReleaseUnconfirmed),
+        };
+        if let Some(granted_at) = self.granted_at {
+            self.attempts.shared.listener.tell(|| Event::Released {
+                keys: self.attempts.keys.listed(),
+                outcome: &outcome,
+                held: clock::now() - granted_at,
+            });
+        }
+        outcome
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        if !self.is_over {
+            self.attempts.shared.runtime_ended();
+            self.attempts.shared.farewell.release(&self.attempts.keys, self.token);
+        }
+    }
+}
+
+impl Drop for Foreground {
+    fn drop(&mut self) {
+        if let Some(job) = self.0.take() {
+            job.finish_in_background();
+        }
+    }
+}

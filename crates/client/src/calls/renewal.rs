@@ -1,0 +1,95 @@
+//! Sends the renewals of a long hold. BEHAVIOUR.md, "Long holds".
+
+use crate::calls::attempts::{Attempts, End};
+use crate::config::keys::Keys;
+use crate::error::Error;
+use crate::event::ReleaseOutcome;
+use crate::lease::hold::Hold;
+use crate::limits::{RELEASE_WINDOW, RENEWAL_COUNT_PER_LEASE};
+use crate::protocol::call::Operation;
+use crate::shared::{Shared, Watched};
+use crate::time::clock::{self, Moment};
+use crate::time::pace::Pace;
+use std::sync::Arc;
+use std::time::Duration;
+use ticketing_wire_codec::Token;
+use tokio::time::sleep_until;
+
+/// The grant whose lease is renewed. It keeps neither its ticket nor the broker alive.
+pub(crate) struct Renewals {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) keys: Keys,
+    pub(crate) token: Token,
+}
+
+impl Renewals {
+    /// Asks for the hold with a first renewal. If it is confirmed, the others follow in the
+    /// background until the hold stops.
+    pub(crate) async fn begin(
+        self,
+        lease: Duration,
+        hold_max: Duration,
+    ) -> Result<Arc<Hold>, Error> {
+        let (shared, begin) = (Arc::clone(&self.shared), Moment::now());
+        let operation = Operation::Renew { token: self.token, is_first: true };
+        let deadline = begin.at + RELEASE_WINDOW;
+        let mut attempts = Attempts::new(&shared, self.keys.clone(), operation, begin.at, deadline);
+        let end = tokio::select! {
+            biased;
+            () = shared.pool.closing() => return Err(Error::Indeterminate),
+            end = attempts.run() => end,
+        };
+        match end {
+            End::Answered(Ok(ReleaseOutcome::Released)) => {}
+            End::Answered(Ok(ReleaseOutcome::NotHeld)) => return Err(Error::InsufficientLease),
+            End::Answered(Err(_)) => return Err(Error::HoldRefused),
+            End::Closed { .. } | End::Late => return Err(Error::Indeterminate),
+        }
+        let hold = Arc::new(Hold::new(begin, lease, hold_max));
+        // Another thread would not see a faked clock.
+        if let Some(stand_in) = shared.stand_in.as_ref().filter(|_| !clock::is_faked()) {
+            let (hold, keys, token) = (Arc::clone(&hold), self.keys.clone(), self.token);
+            stand_in(Watched { hold, keys, token }, shared.subscribe());
+        }
+        let kept = Arc::clone(&hold);
+        shared.spawn(|stage| async move {
+            tokio::select! {
+                biased;
+                () = self.shared.pool.closing() => {}
+                () = kept.stopped() => {}
+                () = self.keep(&kept, begin) => {}
+            }
+            kept.stop();
+            drop(stage);
+        });
+        Ok(hold)
+    }
+
+    /// Renews the lease until a renewal fails.
+    async fn keep(&self, hold: &Hold, mut begin: Moment) {
+        loop {
+            sleep_until(begin.at + hold.lease / RENEWAL_COUNT_PER_LEASE).await;
+            begin = Moment::now();
+            if !self.renew(hold, begin).await {
+                return;
+            }
+        }
+    }
+
+    /// Makes one of the later renewals. Returns whether another is needed.
+    pub(crate) async fn renew(&self, hold: &Hold, begin: Moment) -> bool {
+        let _pace = Pace::begin(begin.at);
+        let operation = Operation::Renew { token: self.token, is_first: false };
+        let (keys, deadline) = (self.keys.clone(), hold.valid_before());
+        match Attempts::new(&self.shared, keys, operation, begin.at, deadline).run().await {
+            End::Answered(Ok(ReleaseOutcome::Released)) => hold.confirm(begin),
+            End::Answered(Ok(ReleaseOutcome::NotHeld)) => {
+                hold.lose();
+                false
+            }
+            // The runtime and the stand-in may each have renewed it for the other.
+            End::Late => !hold.remaining().is_zero(),
+            End::Answered(Err(_)) | End::Closed { .. } => false,
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Renews long holds while the program blocks all worker threads of its runtime.
+//!
+//! A renewal takes several turns of the runtime, so work that yields every few seconds is enough
+//! to starve it. The stand-in is a thread that watches the holds of one broker. It opens
+//! connections of its own only when a renewal is late and the runtime does not respond.
+
+use crate::calls::renewal::Renewals;
+use crate::limits::{STAND_IN_LEASE_DIVISOR, STAND_IN_LOOK_COUNT_PER_LEASE};
+use crate::router::pool::Stage;
+use crate::shared::{Shared, Watched, Watcher};
+use crate::time::clock::Moment;
+use std::sync::{Arc, OnceLock};
+use std::{io, thread};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
+
+pub(crate) struct StandIn {
+    spare: Arc<Spare>,
+    /// Leads to the thread, which starts with the first hold.
+    holds: OnceLock<mpsc::UnboundedSender<Watched>>,
+}
+
+/// What the thread knows. It keeps neither a ticket nor the broker alive.
+struct Spare {
+    /// The program's runtime.
+    watched: Handle,
+    connect: Box<dyn Fn(Handle) -> Arc<Shared> + Send + Sync>,
+    connections: OnceLock<Arc<Shared>>,
+}
+
+impl StandIn {
+    /// `connect` opens the broker's connections once more, in another runtime.
+    pub(crate) fn of(
+        runtime: &Handle,
+        connect: impl Fn(Handle) -> Arc<Shared> + Send + Sync + 'static,
+    ) -> Watcher {
+        let (watched, connect) = (runtime.clone(), Box::new(connect));
+        let spare = Arc::new(Spare { watched, connect, connections: OnceLock::new() });
+        let stand_in = Self { spare, holds: OnceLock::new() };
+        Box::new(move |watched, stage| stand_in.watch(watched, stage))
+    }
+
+    /// Watches a hold until it stops. If no thread can be had, only the runtime renews it.
+    fn watch(&self, watched: Watched, stage: watch::Receiver<Stage>) {
+        let holds = self.holds.get_or_init(|| {
+            let ((sender, holds), spare) = (mpsc::unbounded_channel(), Arc::clone(&self.spare));
+            let thread = thread::Builder::new().name("ticketing-renew".into());
+            let _ = thread.spawn(move || spare.run(holds, stage));
+            sender
+        });
+        let _ = holds.send(watched);
+    }
+}
+
+impl Spare {
+    /// Runs until the broker begins to close, or is gone.
+    fn run(
+        self: Arc<Self>,
+        mut holds: mpsc::UnboundedReceiver<Watched>,
+        mut stage: watch::Receiver<Stage>,
+    ) -> io::Result<()> {
+        let accept = async {
+            while let Some(watched) = holds.recv().await {
+                let spare = Arc::clone(&self);
+                tokio::spawn(async move {
+                    tokio::select! {
+                        biased;
+                        () = watched.hold.stopped() => {}
+                        () = spare.keep(&watched) => {}
+                    }
+                });
+            }
+        };
+        Builder::new_current_thread().enable_all().build()?.block_on(async {
+            tokio::select! {
+                () = accept => {}
+                _ = stage.wait_for(|stage| *stage > Stage::Open) => {}
+            }
+            if let Some(connections) = self.connections.get() {
+                connections.close().await;
+            }
+        });
+        Ok(())
+    }
+
+    /// Renews the lease whenever the runtime does not, until a renewal fails or the runtime ends.
+    async fn keep(&self, Watched { hold, keys, token }: &Watched) {
+        let look_period = hold.lease / STAND_IN_LOOK_COUNT_PER_LEASE;
+        loop {
+            let until_late = hold.remaining().saturating_sub(hold.lease / STAND_IN_LEASE_DIVISOR);
+            if !until_late.is_zero() {
+                sleep(until_late).await;
+                continue;
+            }
+            match timeout(look_period, self.watched.spawn(async {})).await {
+                // The runtime runs, so more connections would not help.
+                Ok(Ok(())) => sleep(look_period).await,
+                Ok(Err(_has_ended)) => return,
+                Err(_is_blocked) => {
+                    let shared = self.connections.get_or_init(|| (self.connect)(Handle::current()));
+                    let (shared, keys, token) = (Arc::clone(shared), keys.clone(), *token);
+                    if !(Renewals { shared, keys, token }).renew(hold, Moment::now()).await {
+                        return;
+                    }
+                }
+            }
+        }
+    }
+}

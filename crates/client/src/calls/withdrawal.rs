@@ -1,0 +1,97 @@
+//! Withdrawals of acquires that were sent but not answered. BEHAVIOUR.md, "Withdrawal".
+
+use crate::calls::release::Job;
+use crate::config::keys::Keys;
+use crate::event::ReleaseOutcome;
+use crate::limits::RELEASE_WINDOW;
+use crate::protocol::call::{Call, Operation, Outcome};
+use crate::router::pool::Stage;
+use crate::shared::Shared;
+use crate::sync::Permit;
+use crate::time::clock::{self, Instant};
+use std::sync::Arc;
+use ticketing_wire_codec::{Token, Withdrawal};
+
+impl Call {
+    /// The withdrawal of an acquire.
+    pub(crate) fn withdrawal(
+        acquire: &Withdrawal,
+        deadline: Instant,
+        permit: Option<Permit>,
+    ) -> Self {
+        let (keys, token) = encoded(acquire);
+        Self::new(keys, Operation::Release { token }, deadline, permit)
+    }
+}
+
+/// An acquire whose connection has ended. Its caller may wait until it is withdrawn.
+struct Lost {
+    call: Arc<Call>,
+    outcome: Outcome,
+}
+
+impl Drop for Lost {
+    /// Ends the caller's wait, even if the runtime ends before the withdrawal.
+    fn drop(&mut self) {
+        self.call.lose(self.outcome);
+    }
+}
+
+impl Shared {
+    /// Ends the caller's wait for an acquire that was sent, and withdraws it.
+    pub(crate) fn give_up(&self, call: &Call) {
+        if let Some(acquire) = call.give_up(Outcome::Unanswered) {
+            self.withdraw(call, &acquire);
+        }
+    }
+
+    /// Withdraws an acquire over its own connection, without waiting for the answer.
+    pub(crate) fn withdraw(&self, call: &Call, acquire: &Withdrawal) {
+        let deadline = clock::now() + RELEASE_WINDOW;
+        let withdrawal = Call::withdrawal(acquire, deadline, self.unfinished.try_take());
+        if self.pool.withdraw(&acquire.nonce, &Arc::new(withdrawal)) {
+            call.disregard_answer();
+        }
+    }
+
+    /// Withdraws an acquire whose connection has ended, over other connections. A caller that waits
+    /// can send the request again once the withdrawal is confirmed. Its answer is overdue at
+    /// `overdue_at`, if it still waits.
+    pub(crate) fn withdraw_lost(
+        self: &Arc<Self>,
+        call: Arc<Call>,
+        acquire: &Withdrawal,
+        overdue_at: Option<Instant>,
+    ) {
+        let is_awaited = call.disregard_answer();
+        let deadline = overdue_at.filter(|_| is_awaited);
+        let deadline = deadline.unwrap_or_else(|| clock::now() + RELEASE_WINDOW);
+        let (keys, token) = encoded(acquire);
+        let mut job = Job::withdrawal(self, keys, token, deadline);
+        let mut lost = Lost { call, outcome: Outcome::Unanswered };
+        self.spawn(|mut stage| async move {
+            let closing = async {
+                // An error means that the broker is closed.
+                let _ = stage.wait_for(|stage| *stage > Stage::Open).await;
+                lost.call.give_up(Outcome::Unanswered);
+                std::future::pending().await
+            };
+            let outcome = tokio::select! {
+                outcome = job.run() => outcome,
+                outcome = closing => outcome,
+            };
+            if outcome == Ok(ReleaseOutcome::Released) {
+                lost.outcome = Outcome::Unsent;
+            }
+            drop(lost);
+            job.end(&outcome);
+            drop(stage);
+        });
+    }
+}
+
+/// Returns the keys and the token of the `R` that withdraws an acquire.
+fn encoded(acquire: &Withdrawal) -> (Keys, Token) {
+    let keys = Keys::one(&Withdrawal::key(&acquire.nonce)).expect("a key");
+    (keys, Token::new(acquire.request_id.get()).expect("not 0"))
+}

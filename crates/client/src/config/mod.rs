@@ -1,0 +1,11 @@
+//! Reads and checks what a program gives: settings, keys and options.
+
+pub(crate) mod address;
+pub(crate) mod client_name;
+pub(crate) mod domain;
+pub(crate) mod environment;
+pub(crate) mod keys;
+pub(crate) mod options;
+pub(crate) mod settings;
+pub(crate) mod tls;
+pub(crate) mod url;

@@ -1,0 +1,151 @@
+//! The settings that a URL can give, and the rules for giving them beside one.
+
+use crate::config::address::Address;
+use crate::config::domain::Fingerprint;
+use crate::config::tls::Tls;
+use crate::error::Error;
+use std::path::PathBuf;
+use ticketing_auth::{ClientToken, TokenFault, TokenSet};
+
+/// Where the servers are, and how to connect to them. What is not given is empty.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Settings {
+    /// The text of an invalid address is not kept, because it may be a URL with a token.
+    pub(crate) addresses: Vec<Result<Address, Error>>,
+    pub(crate) fingerprint: Option<Fingerprint>,
+    pub(crate) token: Option<TokenSource>,
+    pub(crate) tls: Option<Tls>,
+    pub(crate) tls_server_name: Option<String>,
+}
+
+/// The source of the token. [`ClientToken`] does not keep the token's bytes.
+#[derive(Clone, Debug)]
+pub(crate) enum TokenSource {
+    File(PathBuf),
+    Read(TokenSet),
+    Value(Result<ClientToken, TokenFault>),
+}
+
+/// What messages call each setting.
+pub(crate) struct Names {
+    pub(crate) url: &'static str,
+    pub(crate) addresses: &'static str,
+    pub(crate) fingerprint: &'static str,
+    pub(crate) token: &'static str,
+    pub(crate) token_file: &'static str,
+    pub(crate) tls: &'static str,
+    pub(crate) tls_ca: &'static str,
+    pub(crate) tls_server_name: &'static str,
+}
+
+pub(crate) const METHODS: Names = Names {
+    url: "the URL",
+    addresses: "`addresses`",
+    fingerprint: "`fingerprint`",
+    token: "`token`",
+    token_file: "`token_file`",
+    tls: "`tls`",
+    tls_ca: "`tls`",
+    tls_server_name: "`tls_server_name`",
+};
+
+pub(crate) const VARIABLES: Names = Names {
+    url: "TICKETING_URL",
+    addresses: "TICKETING_ADDRESSES",
+    fingerprint: "TICKETING_FINGERPRINT",
+    token: "TICKETING_TOKEN",
+    token_file: "TICKETING_TOKEN_FILE",
+    tls: "TICKETING_TLS",
+    tls_ca: "TICKETING_TLS_CA",
+    tls_server_name: "TICKETING_TLS_SERVER_NAME",
+};
+
+pub(crate) const FLAGS: Names = Names {
+    url: "--url (TICKETING_URL)",
+    addresses: "--addresses (TICKETING_ADDRESSES)",
+    fingerprint: "--fingerprint (TICKETING_FINGERPRINT)",
+    token: "TICKETING_TOKEN",
+    token_file: "--token-file (TICKETING_TOKEN_FILE)",
+    tls: "--tls (TICKETING_TLS)",
+    tls_ca: "--tls-ca (TICKETING_TLS_CA)",
+    tls_server_name: "--tls-server-name (TICKETING_TLS_SERVER_NAME)",
+};
+
+impl TokenSource {
+    /// A token that may still have the line end of its file.
+    pub(crate) fn value(token: &[u8]) -> Self {
+        let token = token.strip_suffix(b"\n").unwrap_or(token);
+        let token = token.strip_suffix(b"\r").unwrap_or(token);
+        Self::Value(ClientToken::new(token))
+    }
+
+    fn is_same_as(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::File(ours), Self::File(theirs)) => ours == theirs,
+            (Self::Value(Ok(ours)), Self::Value(Ok(theirs))) => ours.id() == theirs.id(),
+            (Self::Value(Ok(ours)), Self::Read(theirs)) => {
+                theirs.newest_forms().iter().any(|form| form.id() == ours.id())
+            }
+            _ => false,
+        }
+    }
+}
+
+impl Settings {
+    pub(crate) fn valid_addresses(&self) -> Result<Vec<Address>, Error> {
+        self.addresses.iter().cloned().collect()
+    }
+
+    /// Completes the settings of a URL with those that are given beside it.
+    pub(crate) fn completed_by(&self, beside: &Self, names: &Names) -> Result<Self, Error> {
+        if let Some(name) = self.contradiction(beside, names)? {
+            let url = names.url;
+            let problem = format!("{url} and {name} contradict each other; remove one of them");
+            return Err(Error::invalid(problem));
+        }
+        let beside = beside.clone();
+        Ok(Self {
+            addresses: self.addresses.clone(),
+            fingerprint: self.fingerprint.or(beside.fingerprint),
+            token: self.token.clone().or(beside.token),
+            tls: beside.tls.or_else(|| self.tls.clone()),
+            tls_server_name: self.tls_server_name.clone().or(beside.tls_server_name),
+        })
+    }
+
+    /// Returns the name of a setting that contradicts this URL.
+    fn contradiction(&self, beside: &Self, names: &Names) -> Result<Option<&'static str>, Error> {
+        let addresses_differ = !beside.addresses.is_empty()
+            && self.sorted_addresses()? != beside.sorted_addresses()?;
+        let tokens = self.token.as_ref().zip(beside.token.as_ref());
+        let tokens_differ = tokens.is_some_and(|(ours, theirs)| !ours.is_same_as(theirs));
+        let is_token_file = matches!(beside.token, Some(TokenSource::File(_)));
+        let is_ca = matches!(beside.tls, Some(Tls::CaFile(_)));
+        let adds_ca = is_ca && self.tls == Some(Tls::SystemRoots);
+        let name_lacks_tls = beside.tls_server_name.is_some() && self.tls == Some(Tls::Off);
+        let names_differ = differ(&self.tls_server_name, &beside.tls_server_name);
+        let rules = [
+            (addresses_differ, names.addresses),
+            (differ(&self.fingerprint, &beside.fingerprint), names.fingerprint),
+            (tokens_differ, if is_token_file { names.token_file } else { names.token }),
+            (
+                differ(&self.tls, &beside.tls) && !adds_ca,
+                if is_ca { names.tls_ca } else { names.tls },
+            ),
+            (name_lacks_tls || names_differ, names.tls_server_name),
+        ];
+        Ok(rules.into_iter().find_map(|(is_broken, name)| is_broken.then_some(name)))
+    }
+
+    fn sorted_addresses(&self) -> Result<Vec<String>, Error> {
+        let addresses = self.valid_addresses()?.into_iter();
+        let mut texts: Vec<_> = addresses.map(|one| one.to_string().to_lowercase()).collect();
+        texts.sort();
+        Ok(texts)
+    }
+}
+
+/// Whether both are given, and not the same.
+fn differ<T: PartialEq>(ours: &Option<T>, theirs: &Option<T>) -> bool {
+    ours.is_some() && theirs.is_some() && ours != theirs
+}

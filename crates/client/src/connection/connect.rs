@@ -1,0 +1,236 @@
+//! Connecting: TCP, TLS and the protocol's handshake. Protocol, "Connection".
+
+use crate::config::address::Address;
+use crate::config::client_name::Name;
+use crate::config::tls::{CHECK_PROXY, TlsTarget, explain};
+use crate::connection::dial::{Resolver, first_to_connect};
+use crate::limits::{HANDSHAKE_TIMEOUT, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL};
+use crate::router::directory::{SPEAKS_FIRST, Step};
+use crate::router::pool::{Nonce, Pool};
+use crate::time::clock::{self, Instant};
+use crate::time::pace::Pace;
+use socket2::{SockRef, TcpKeepalive};
+use std::io;
+use ticketing_auth::ClientToken;
+use ticketing_wire_codec::limits::{FINGERPRINT_SIZE_BYTES, HELLO_SIZE_BYTES};
+use ticketing_wire_codec::{
+    Hello, HelloFault, Mode, ReplyRules, VERDICT_ACCEPTED, VERDICT_REFUSED, proof_message,
+};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout_at;
+use tokio_rustls::client::TlsStream;
+
+/// The server that a connection belongs to.
+#[derive(Clone)]
+pub(crate) struct Target {
+    pub(crate) address: Address,
+    pub(crate) tls: Option<TlsTarget>,
+    pub(crate) identity: Identity,
+    /// What the client calls itself there. `None` if the name is turned off.
+    pub(crate) client_name: Option<Name>,
+    /// Replaces TCP by an in-memory connection.
+    #[cfg(test)]
+    pub(crate) memory: Option<crate::connection::memory::MemoryDialer>,
+}
+
+/// The expected server and the client's token.
+#[derive(Clone)]
+pub(crate) struct Identity {
+    /// The mode and the slots that the server's hello may contain.
+    pub(crate) rules: ReplyRules,
+    pub(crate) fingerprint: [u8; FINGERPRINT_SIZE_BYTES],
+    /// The forms of the token, in the order in which they are tried.
+    pub(crate) tokens: Vec<ClientToken>,
+}
+
+/// A connection after the handshake.
+pub(crate) enum Transport {
+    #[cfg(test)]
+    Memory(tokio::io::DuplexStream),
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum ConnectError {
+    /// Any other failure.
+    Failed(String),
+    /// The server refused the token.
+    Refused,
+}
+
+/// The remedy if the peer does not complete the handshake.
+const CHECK_TLS: &str = "check that both sides use TLS or neither";
+
+/// Connects and performs the handshake. Tells the pool what its lane waits for.
+///
+/// A refusal is reported only after the last form of the token.
+pub(crate) async fn connect(
+    target: &Target,
+    resolver: &mut Resolver,
+    pool: &Pool,
+    lane: usize,
+) -> Result<(Transport, Nonce), ConnectError> {
+    let _pace = Pace::begin(clock::now());
+    for token in &target.identity.tokens {
+        match connect_with(token, target, resolver, pool, lane).await {
+            Err(ConnectError::Refused) => {}
+            result => return result,
+        }
+    }
+    Err(ConnectError::Refused)
+}
+
+async fn connect_with(
+    token: &ClientToken,
+    target: &Target,
+    resolver: &mut Resolver,
+    pool: &Pool,
+    lane: usize,
+) -> Result<(Transport, Nonce), ConnectError> {
+    let begin_handshake = || Handshake {
+        identity: &target.identity,
+        token,
+        pool,
+        lane,
+        deadline: clock::now() + HANDSHAKE_TIMEOUT,
+    };
+    #[cfg(test)]
+    if let Some(dialer) = &target.memory {
+        let mut stream = dialer.dial()?;
+        let nonce = begin_handshake().plain(&mut stream).await?;
+        return Ok((Transport::Memory(stream), nonce));
+    }
+    pool.waits_for(lane, Step::Lookup);
+    let addresses = resolver.resolve(&target.address).await?;
+    pool.waits_for(lane, Step::Other);
+    let mut stream = first_to_connect(addresses, TcpStream::connect).await?;
+    set_options(&stream)
+        .map_err(|error| format!("cannot set socket options: {error}; try again"))?;
+    let handshake = begin_handshake();
+    let Some(TlsTarget { connector, server_name }) = &target.tls else {
+        let nonce = handshake.plain(&mut stream).await?;
+        return Ok((Transport::Plain(stream), nonce));
+    };
+    let secured = async {
+        let stream = connector.connect(server_name.clone(), stream).await;
+        let mut stream = stream.map_err(|error| explain(&error))?;
+        let first = stream.read_u8().await;
+        let nonce = handshake.finish(&mut stream, first).await?;
+        Ok((Transport::Tls(Box::new(stream)), nonce))
+    };
+    let hangs = |_| too_slow(&format!("{CHECK_TLS}, and that the server does not hang"));
+    timeout_at(handshake.deadline, secured).await.map_err(hangs)?
+}
+
+impl From<String> for ConnectError {
+    fn from(reason: String) -> Self {
+        Self::Failed(reason)
+    }
+}
+
+fn too_slow(remedy: &str) -> String {
+    format!("no handshake within {HANDSHAKE_TIMEOUT:?}; {remedy}")
+}
+
+fn set_options(stream: &TcpStream) -> io::Result<()> {
+    stream.set_nodelay(true)?;
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE).with_interval(KEEPALIVE_INTERVAL);
+    SockRef::from(stream).set_tcp_keepalive(&keepalive)
+}
+
+/// The client's side of the handshake.
+struct Handshake<'a> {
+    identity: &'a Identity,
+    token: &'a ClientToken,
+    pool: &'a Pool,
+    lane: usize,
+    deadline: Instant,
+}
+
+impl Handshake<'_> {
+    async fn plain(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    ) -> Result<Nonce, ConnectError> {
+        self.pool.waits_for(self.lane, Step::Hello);
+        let first = timeout_at(self.deadline, stream.read_u8()).await;
+        let first = first.map_err(|_| too_slow(SPEAKS_FIRST))?;
+        self.pool.waits_for(self.lane, Step::Other);
+        timeout_at(self.deadline, self.finish(stream, first))
+            .await
+            .map_err(|_| too_slow(CHECK_TLS))?
+    }
+
+    /// Performs what follows the first byte of the hello.
+    async fn finish(
+        &self,
+        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+        first: io::Result<u8>,
+    ) -> Result<Nonce, ConnectError> {
+        let failed =
+            |error: io::Error| ConnectError::Failed(format!("handshake: {error}; {CHECK_TLS}"));
+        let mut hello = [0; HELLO_SIZE_BYTES];
+        hello[0] = first.map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => ConnectError::Failed(format!(
+                "handshake: the peer closed the connection without sending anything; {CHECK_PROXY}"
+            )),
+            _ => failed(error),
+        })?;
+        stream.read_exact(&mut hello[1..]).await.map_err(failed)?;
+        let hello = Hello::decode(&hello).map_err(hello_fault)?;
+        let identity = self.identity;
+        match (identity.rules, hello.mode) {
+            (ReplyRules::Single, Mode::Single) => {}
+            (ReplyRules::Cluster { voter_count }, Mode::Cluster { self_slot })
+                if self_slot.get() < voter_count =>
+            {
+                self.pool.claim(self.lane, self_slot.get().into())?
+            }
+            (expected, found) => return Err(mode_mismatch(expected, found).into()),
+        }
+        let proof = self.token.prove(&proof_message(&hello, &identity.fingerprint));
+        stream.write_all(&proof).await.map_err(failed)?;
+        stream.flush().await.map_err(failed)?;
+        let verdict = stream.read_u8().await.map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => ConnectError::Failed(
+                "handshake: the server closed the connection without a result; it has reached its \
+             connection limit or is stopping: check its log"
+                    .into(),
+            ),
+            _ => failed(error),
+        })?;
+        match verdict {
+            VERDICT_ACCEPTED => Ok(hello.nonce),
+            VERDICT_REFUSED => Err(ConnectError::Refused),
+            other => Err(ConnectError::Failed(format!(
+                "handshake: unknown result {other}; use a client and a server of the same protocol \
+             version"
+            ))),
+        }
+    }
+}
+
+fn hello_fault(fault: HelloFault) -> ConnectError {
+    let remedy = match fault {
+        HelloFault::Magic => "check the address, and that both sides use TLS or neither",
+        _ => "use a client and a server of the same protocol version",
+    };
+    ConnectError::Failed(format!("handshake: {fault}; {remedy}"))
+}
+
+fn mode_mismatch(expected: ReplyRules, found: Mode) -> String {
+    let expected = match expected {
+        ReplyRules::Single => "a single server".to_owned(),
+        ReplyRules::Cluster { voter_count } => format!("a node of a cluster of {voter_count}"),
+    };
+    let found = match found {
+        Mode::Single => "a single server".to_owned(),
+        Mode::Cluster { self_slot } => format!("slot {} of a cluster", self_slot.get()),
+    };
+    format!(
+        "handshake: expected {expected}, found {found}; give the addresses of all nodes of a \
+         cluster, with its fingerprint"
+    )
+}

@@ -1,0 +1,104 @@
+//! The time until which a long hold is confirmed. BEHAVIOUR.md, "Long holds".
+//!
+//! The clock is read, compared and `valid_before` moved under one lock. So once anyone has seen the
+//! end of a hold, no late answer brings it back.
+
+use crate::lease::span::Span;
+use crate::limits::SUSPENSION_PERIOD;
+use crate::sync::lock;
+use crate::time::clock::{self, Instant, Moment};
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::timeout;
+
+pub(crate) struct Hold {
+    pub(crate) lease: Duration,
+    state: Mutex<State>,
+    stopping: Notify,
+}
+
+struct State {
+    /// The lease from the beginning of the last confirmed renewal.
+    confirmed: Span,
+    /// `hold_max` from the beginning of the first renewal.
+    bound: Span,
+    /// When a server said that the token holds nothing.
+    lost_at: Option<Instant>,
+    /// Whether renewals have ended for good. Later answers do not count.
+    is_stopped: bool,
+}
+
+impl Hold {
+    /// A hold whose first renewal began at this moment and is confirmed.
+    pub(crate) fn new(begin: Moment, lease: Duration, hold_max: Duration) -> Self {
+        let (confirmed, bound) = (Span::new(begin, lease), Span::new(begin, hold_max));
+        let state = State { confirmed, bound, lost_at: None, is_stopped: hold_max <= lease };
+        Self { lease, state: Mutex::new(state), stopping: Notify::new() }
+    }
+
+    pub(crate) fn valid_before(&self) -> Instant {
+        lock(&self.state).valid_before()
+    }
+
+    pub(crate) fn remaining(&self) -> Duration {
+        lock(&self.state).remaining()
+    }
+
+    /// Handles `G` for the renewal that began at this moment. Returns whether another is needed.
+    pub(crate) fn confirm(&self, begin: Moment) -> bool {
+        let mut state = lock(&self.state);
+        let confirmed = Span::new(begin, self.lease);
+        // The stand-in may have confirmed a later one meanwhile.
+        if state.time_to_renew().is_some() && confirmed.end() >= state.confirmed.end() {
+            state.confirmed = confirmed;
+            state.is_stopped = state.confirmed.end() >= state.bound.end();
+        }
+        !state.is_stopped
+    }
+
+    /// Handles `N`.
+    pub(crate) fn lose(&self) {
+        let mut state = lock(&self.state);
+        if !state.is_stopped {
+            (state.lost_at, state.is_stopped) = (Some(clock::now()), true);
+        }
+        drop(state);
+        self.stopping.notify_waiters();
+    }
+
+    pub(crate) fn stop(&self) {
+        lock(&self.state).is_stopped = true;
+        self.stopping.notify_waiters();
+    }
+
+    /// Waits until renewals have ended for good, which is at `valid_before` at the latest.
+    pub(crate) async fn stopped(&self) {
+        loop {
+            let mut stopping = std::pin::pin!(self.stopping.notified());
+            // Register first, so that no notification is missed.
+            stopping.as_mut().enable();
+            let Some(time) = lock(&self.state).time_to_renew() else { return };
+            // Either way, look again.
+            let _ = timeout(time.min(SUSPENSION_PERIOD), stopping).await;
+        }
+    }
+}
+
+impl State {
+    fn valid_before(&self) -> Instant {
+        let end = self.confirmed.end().min(self.bound.end());
+        self.lost_at.map_or(end, |lost_at| lost_at.min(end))
+    }
+
+    fn remaining(&self) -> Duration {
+        self.valid_before().saturating_duration_since(clock::now())
+    }
+
+    /// Returns for how long a confirmed renewal still counts, or `None` if none ever will.
+    fn time_to_renew(&mut self) -> Option<Duration> {
+        let remaining = self.remaining();
+        self.is_stopped |= remaining.is_zero();
+        (!self.is_stopped).then_some(remaining)
+    }
+}

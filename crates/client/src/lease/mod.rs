@@ -1,0 +1,60 @@
+//! The time until which a holder may rely on its lock. BEHAVIOUR.md, "Lease".
+
+pub(crate) mod hold;
+pub(crate) mod span;
+
+use crate::lease::hold::Hold;
+use crate::lease::span::Span;
+use crate::limits::SUSPENSION_PERIOD;
+use crate::time::clock::{self, Instant};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::sleep_until;
+
+#[derive(Clone)]
+pub(crate) enum Lease {
+    /// The server granted the lock after the span began.
+    Plain(Span),
+    Long(Arc<Hold>),
+}
+
+impl Lease {
+    pub(crate) fn valid_before(&self) -> Instant {
+        match self {
+            Self::Plain(span) => span.end(),
+            Self::Long(hold) => hold.valid_before(),
+        }
+    }
+
+    pub(crate) fn remaining(&self) -> Duration {
+        match self {
+            Self::Plain(span) => span.end().saturating_duration_since(clock::now()),
+            Self::Long(hold) => hold.remaining(),
+        }
+    }
+
+    /// Ends the renewals of a long hold.
+    pub(crate) fn stop(&self) {
+        if let Self::Long(hold) = self {
+            hold.stop();
+        }
+    }
+
+    /// Waits until `valid_before`.
+    pub(crate) fn end(&self) -> impl Future<Output = ()> + Send + use<> {
+        let lease = self.clone();
+        async move {
+            if let Self::Long(hold) = &lease {
+                // After this, `valid_before` moves only as that of a plain lease.
+                hold.stopped().await;
+            }
+            loop {
+                let remaining = lease.remaining();
+                if remaining.is_zero() {
+                    return;
+                }
+                sleep_until(clock::now() + remaining.min(SUSPENSION_PERIOD)).await;
+            }
+        }
+    }
+}

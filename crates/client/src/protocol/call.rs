@@ -1,0 +1,507 @@
+//! The state of a request: `queued → maybe sent → answered | lost`. BEHAVIOUR.md, "Acquire".
+//!
+//! Guarantees `safe-retry` and `honest-doubt` depend on a strict division of transitions, each
+//! made under one lock. The caller queues the call, abandons it and takes its outcome. The
+//! connection that has the call sends it, answers it or loses it. A call belongs to at most one
+//! connection at a time, and to its withdrawal after a connection was lost.
+
+use crate::config::keys::Keys;
+use crate::protocol::note::LineClock;
+use crate::sync::{Permit, lock};
+use crate::time::clock::{Instant, Moment};
+use std::mem;
+use std::num::NonZeroU64;
+use std::sync::{Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker};
+use ticketing_wire_codec::{ErrorCode, Reply, RequestId, RequestKind, Token, Withdrawal};
+
+#[derive(Clone, Copy)]
+pub(crate) enum Operation {
+    Acquire {
+        /// Whether the wait is 0. Then every attempt sends 0.
+        is_immediate: bool,
+        lease_seconds: u8,
+    },
+    Release {
+        token: Token,
+    },
+    /// Renews the lease of a long hold.
+    Renew {
+        token: Token,
+        /// Whether it asks for the hold. Only then is a refusal final.
+        is_first: bool,
+    },
+}
+
+impl Operation {
+    /// Whether another node, or this one later, may accept what was refused with this code.
+    pub(crate) fn goes_elsewhere(self, code: ErrorCode) -> bool {
+        matches!(code, ErrorCode::NoLeader | ErrorCode::NotActive)
+            || matches!(self, Self::Renew { is_first: false, .. })
+    }
+}
+
+/// How an attempt ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Answered {
+        reply: Reply,
+        /// The server decided it after this time.
+        decided_after: Moment,
+    },
+    /// The request may have been sent, and no answer came in time.
+    Unanswered,
+    /// No byte was sent, or the request was withdrawn.
+    Unsent,
+}
+
+/// What the caller must clean up after it has abandoned a call.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Abandoned {
+    /// A grant to be released.
+    Grant(Token),
+    Nothing,
+    /// An acquire with this number, which the pool still has.
+    Parked(u64),
+    /// A request that its connection can still withdraw.
+    Sent(Withdrawal),
+}
+
+/// Whether and how a connection sends a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sending {
+    No,
+    Plain,
+    /// After a note that says when it was first sent.
+    Noted(NonZeroU64),
+}
+
+/// What has happened to an acquire, for its error at the end of the wait.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct History {
+    /// Whether a connection was usable.
+    pub(crate) was_queued: bool,
+    /// The lane of the last attempt, if its connection was closed as silent.
+    pub(crate) silent_lane: Option<usize>,
+}
+
+enum Phase {
+    /// Not on a connection.
+    Idle,
+    /// The pool has it, and gives it to the next usable connection.
+    Parked,
+    Queued,
+    /// If the connection is lost, this phase lasts until the withdrawal has ended.
+    MaybeSent(Withdrawal),
+    Done(Outcome),
+    /// The caller is gone. The connection releases a grant that still arrives.
+    Abandoned,
+}
+
+struct State {
+    phase: Phase,
+    /// Whether the request was sent and its answer matters, even if the caller is gone.
+    is_unanswered: bool,
+    /// Held while the caller waits or the request is unanswered.
+    permit: Option<Permit>,
+    waker: Option<Waker>,
+    /// Orders the acquires of a broker by their beginning.
+    number: Option<u64>,
+    /// When an acquire with a wait was first sent, on the clock of notes.
+    first: Option<NonZeroU64>,
+    history: History,
+}
+
+/// A request, shared by its caller and a connection.
+pub(crate) struct Call {
+    pub(crate) keys: Keys,
+    pub(crate) operation: Operation,
+    /// The request is not sent after this time.
+    pub(crate) deadline: Instant,
+    state: Mutex<State>,
+}
+
+impl Call {
+    pub(crate) fn new(
+        keys: Keys,
+        operation: Operation,
+        deadline: Instant,
+        permit: Option<Permit>,
+    ) -> Self {
+        let state = State {
+            phase: Phase::Idle,
+            is_unanswered: false,
+            permit,
+            waker: None,
+            number: None,
+            first: None,
+            history: History::default(),
+        };
+        Self { keys, operation, deadline, state: Mutex::new(state) }
+    }
+
+    pub(crate) fn kind(&self) -> RequestKind {
+        match (&self.operation, &self.keys) {
+            (Operation::Acquire { .. }, Keys::One(_)) => RequestKind::Acquire,
+            (Operation::Acquire { .. }, Keys::Set(_)) => RequestKind::AcquireSet,
+            (Operation::Release { .. }, Keys::One(_)) => RequestKind::Release,
+            (Operation::Release { .. }, Keys::Set(_)) | (Operation::Renew { .. }, _) => {
+                RequestKind::ReleaseSet
+            }
+        }
+    }
+
+    /// Whether this is the withdrawal of an acquire, which is sent like a release.
+    pub(crate) fn is_withdrawal(&self) -> bool {
+        match (&self.operation, &self.keys) {
+            (Operation::Release { token }, Keys::One(key)) => {
+                Withdrawal::of(*token, key.as_bytes()).is_some()
+            }
+            _ => false,
+        }
+    }
+
+    /// The wait to send now: the rest of the caller's wait, rounded up. Only acquires have one.
+    pub(crate) fn wait_seconds(&self, now: Instant) -> u8 {
+        if !matches!(self.operation, Operation::Acquire { is_immediate: false, .. }) {
+            return 0;
+        }
+        let remaining = self.deadline.saturating_duration_since(now);
+        let seconds = remaining.as_secs() + u64::from(remaining.subsec_nanos() != 0);
+        // It is 256 if the clock has gone back since a call with the longest wait began.
+        u8::try_from(seconds).unwrap_or(u8::MAX)
+    }
+
+    /// Called by the caller before it puts the request into a connection's queue.
+    pub(crate) fn queue(&self) {
+        lock(&self.state).phase = Phase::Queued;
+    }
+
+    /// Called by the pool when the caller of an acquire submits it. It keeps its first number.
+    pub(crate) fn begin_attempt(&self, number: u64) {
+        let mut state = lock(&self.state);
+        state.number.get_or_insert(number);
+        state.phase = Phase::Parked;
+    }
+
+    /// Called by the pool before it puts an acquire into a connection's queue. Returns whether it
+    /// is still to be sent.
+    pub(crate) fn pass_on(&self) -> bool {
+        let mut state = lock(&self.state);
+        let is_unsent = matches!(state.phase, Phase::Parked | Phase::Queued);
+        if is_unsent {
+            state.phase = Phase::Queued;
+            state.history.was_queued = true;
+        }
+        is_unsent
+    }
+
+    /// Called by the pool if no connection is usable. Returns the acquire's number, if it is still
+    /// to be sent.
+    pub(crate) fn park(&self) -> Option<u64> {
+        let mut state = lock(&self.state);
+        matches!(state.phase, Phase::Parked | Phase::Queued)
+            .then(|| state.phase = Phase::Parked)?;
+        state.number
+    }
+
+    pub(crate) fn is_parked(&self) -> bool {
+        matches!(lock(&self.state).phase, Phase::Parked)
+    }
+
+    pub(crate) fn history(&self) -> History {
+        lock(&self.state).history
+    }
+
+    /// Called by the caller to wait for the end of the attempt.
+    pub(crate) fn poll_outcome(&self, cx: &mut Context<'_>) -> Poll<Outcome> {
+        lock(&self.state).poll_outcome(cx)
+    }
+
+    /// Like `poll_outcome`, but returns `None` while no connection watches the deadline.
+    pub(crate) fn poll_unless_parked(&self, cx: &mut Context<'_>) -> Poll<Option<Outcome>> {
+        let mut state = lock(&self.state);
+        if matches!(state.phase, Phase::Parked) {
+            return Poll::Ready(None);
+        }
+        state.poll_outcome(cx).map(Some)
+    }
+
+    /// Called by the caller when it stops waiting.
+    pub(crate) fn abandon(&self) -> Abandoned {
+        let mut state = lock(&self.state);
+        state.waker = None;
+        if !state.is_unanswered {
+            state.permit = None;
+        }
+        match mem::replace(&mut state.phase, Phase::Abandoned) {
+            Phase::Done(Outcome::Answered {
+                reply: Reply::Granted { token, .. } | Reply::GrantedSet { token, .. },
+                ..
+            }) => Abandoned::Grant(token),
+            Phase::MaybeSent(withdrawal) if state.is_unanswered => Abandoned::Sent(withdrawal),
+            Phase::Parked => state.number.map_or(Abandoned::Nothing, Abandoned::Parked),
+            _ => Abandoned::Nothing,
+        }
+    }
+
+    /// Called by the connection before it passes the first byte to the socket. The request gets the
+    /// id in `withdrawal`, or the next one if a note comes first.
+    pub(crate) fn start_sending(
+        &self,
+        now: Instant,
+        mut withdrawal: Withdrawal,
+        line_clock: &LineClock,
+    ) -> Sending {
+        let mut state = lock(&self.state);
+        if !matches!(state.phase, Phase::Queued) {
+            return Sending::No;
+        }
+        if now >= self.deadline {
+            finish(state, Outcome::Unsent);
+            return Sending::No;
+        }
+        let sending = state.first.map_or(Sending::Plain, Sending::Noted);
+        if state.first.is_some() {
+            withdrawal.request_id = following(withdrawal.request_id);
+        } else if matches!(self.operation, Operation::Acquire { is_immediate: false, .. }) {
+            state.first = Some(line_clock.first(now));
+        }
+        state.phase = Phase::MaybeSent(withdrawal);
+        state.is_unanswered = true;
+        state.history.silent_lane = None;
+        sending
+    }
+
+    /// Called by the connection that has the call, if it is closed as silent.
+    pub(crate) fn went_silent(&self, lane: usize) {
+        lock(&self.state).history.silent_lane = Some(lane);
+    }
+
+    /// Called by the connection with the answer, which the server decided after the given time.
+    /// Returns whether the caller takes it. If not, the connection must release a grant.
+    pub(crate) fn answer(&self, reply: Reply, decided_after: Moment) -> bool {
+        let mut state = lock(&self.state);
+        state.is_unanswered = false;
+        if matches!(state.phase, Phase::MaybeSent(_)) {
+            finish(state, Outcome::Answered { reply, decided_after });
+            true
+        } else {
+            return_permit(state);
+            false
+        }
+    }
+
+    /// Called by the connection to let the caller look at the time.
+    pub(crate) fn wake(&self) {
+        let waker = lock(&self.state).waker.take();
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+    }
+
+    /// Called by the connection to end the caller's wait. The answer can still arrive. Returns the
+    /// withdrawal to send if the request may have been sent.
+    pub(crate) fn give_up(&self, outcome: Outcome) -> Option<Withdrawal> {
+        let state = lock(&self.state);
+        let withdrawal = match state.phase {
+            Phase::Queued => None,
+            Phase::MaybeSent(withdrawal) => Some(withdrawal),
+            _ => return None,
+        };
+        finish(state, outcome);
+        withdrawal
+    }
+
+    /// Called when the answer no longer matters, because the request is being withdrawn. Then it is
+    /// pending only while its caller waits. Returns whether the caller does.
+    pub(crate) fn disregard_answer(&self) -> bool {
+        let mut state = lock(&self.state);
+        state.is_unanswered = false;
+        let is_awaited = matches!(state.phase, Phase::MaybeSent(_));
+        return_permit(state);
+        is_awaited
+    }
+
+    /// Called by the connection when no answer can arrive any more.
+    pub(crate) fn lose(&self, outcome: Outcome) {
+        let mut state = lock(&self.state);
+        state.is_unanswered = false;
+        if matches!(state.phase, Phase::Parked | Phase::Queued | Phase::MaybeSent(_)) {
+            finish(state, outcome);
+        } else {
+            return_permit(state);
+        }
+    }
+}
+
+impl State {
+    fn poll_outcome(&mut self, cx: &mut Context<'_>) -> Poll<Outcome> {
+        if let Phase::Done(outcome) = self.phase {
+            self.phase = Phase::Idle;
+            return Poll::Ready(outcome);
+        }
+        match &mut self.waker {
+            Some(waker) => waker.clone_from(cx.waker()),
+            none => *none = Some(cx.waker().clone()),
+        }
+        Poll::Pending
+    }
+}
+
+pub(crate) fn following(request_id: RequestId) -> RequestId {
+    RequestId::new(request_id.get() + 1).expect("counts up from 1")
+}
+
+/// Ends the attempt, and wakes the caller after unlocking the state.
+fn finish(mut state: MutexGuard<'_, State>, outcome: Outcome) {
+    state.phase = Phase::Done(outcome);
+    let waker = state.waker.take();
+    drop(state);
+    if let Some(waker) = waker {
+        waker.wake();
+    }
+}
+
+/// Returns the permit if the caller is gone. Otherwise the caller returns it.
+fn return_permit(mut state: MutexGuard<'_, State>) {
+    if matches!(state.phase, Phase::Abandoned) {
+        state.permit = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::sync::Quota;
+    use crate::time::clock;
+    use std::time::Duration;
+
+    fn call(permit: Option<Permit>) -> Call {
+        let keys = Keys::one(b"k").expect("a key");
+        let operation = Operation::Acquire { is_immediate: false, lease_seconds: 30 };
+        Call::new(keys, operation, clock::now() + Duration::from_secs(5), permit)
+    }
+
+    const WITHDRAWAL: Withdrawal =
+        Withdrawal { request_id: RequestId::new(1).expect("not 0"), nonce: [7; 16] };
+
+    fn send(call: &Call, now: Instant) -> bool {
+        call.start_sending(now, WITHDRAWAL, &LineClock::new()) != Sending::No
+    }
+
+    fn outcome(call: &Call) -> Poll<Outcome> {
+        call.poll_outcome(&mut Context::from_waker(Waker::noop()))
+    }
+
+    fn grant() -> Reply {
+        let (request_id, token) = (RequestId::new(1), Token::new(7));
+        Reply::Granted { request_id: request_id.expect("not 0"), token: token.expect("not 0") }
+    }
+
+    #[test]
+    fn a_request_abandoned_in_the_queue_is_not_sent() {
+        let call = call(None);
+        call.queue();
+        assert_eq!(call.abandon(), Abandoned::Nothing);
+        assert!(!send(&call, clock::now()));
+    }
+
+    #[test]
+    fn a_request_is_not_sent_after_its_deadline() {
+        let call = call(None);
+        call.queue();
+        assert!(!send(&call, call.deadline));
+        assert_eq!(outcome(&call), Poll::Ready(Outcome::Unsent));
+    }
+
+    #[test]
+    fn the_longest_wait_is_sent_as_it_is_even_if_the_clock_goes_back() {
+        let call = call(None);
+        for early in [Duration::ZERO, Duration::from_nanos(1)] {
+            let now = call.deadline - Duration::from_secs(255) - early;
+            assert_eq!(call.wait_seconds(now), 255);
+        }
+    }
+
+    #[test]
+    fn a_grant_is_used_or_released_exactly_once() {
+        let taken = call(None);
+        taken.queue();
+        let sent_at = Moment::now();
+        assert!(send(&taken, sent_at.at) && outcome(&taken).is_pending());
+        assert!(taken.answer(grant(), sent_at));
+        let answered = Outcome::Answered { reply: grant(), decided_after: sent_at };
+        assert_eq!(outcome(&taken), Poll::Ready(answered));
+        assert_eq!(taken.abandon(), Abandoned::Nothing);
+
+        let left = call(None);
+        left.queue();
+        assert!(send(&left, sent_at.at) && left.answer(grant(), sent_at));
+        assert!(matches!(left.abandon(), Abandoned::Grant(token) if token.get() == 7));
+
+        let late = call(None);
+        late.queue();
+        assert!(send(&late, sent_at.at));
+        assert_eq!(late.abandon(), Abandoned::Sent(WITHDRAWAL));
+        assert!(!late.answer(grant(), sent_at), "the connection releases it");
+
+        let overdue = call(None);
+        overdue.queue();
+        assert!(send(&overdue, sent_at.at));
+        assert_eq!(overdue.give_up(Outcome::Unanswered), Some(WITHDRAWAL));
+        assert_eq!(overdue.give_up(Outcome::Unanswered), None, "it is withdrawn once");
+        assert!(!overdue.answer(grant(), sent_at), "the connection releases it");
+        assert_eq!(outcome(&overdue), Poll::Ready(Outcome::Unanswered));
+        assert_eq!(overdue.abandon(), Abandoned::Nothing);
+    }
+
+    #[test]
+    fn a_lost_request_is_pending_until_its_withdrawal_has_ended() {
+        let call = call(None);
+        call.queue();
+        assert!(send(&call, clock::now()));
+        assert!(call.disregard_answer());
+        assert!(outcome(&call).is_pending());
+        call.lose(Outcome::Unsent);
+        assert_eq!(outcome(&call), Poll::Ready(Outcome::Unsent));
+    }
+
+    #[test]
+    fn only_the_connection_that_carried_a_request_can_withdraw_it() {
+        let call = call(None);
+        call.queue();
+        assert!(send(&call, clock::now()));
+        assert!(call.disregard_answer());
+        assert_eq!(call.abandon(), Abandoned::Nothing);
+    }
+
+    #[test]
+    fn the_permit_is_held_until_the_answer_or_the_loss_of_the_connection() {
+        let quota = Quota::new(1);
+        for is_answered in [true, false] {
+            let call = call(quota.try_take());
+            call.queue();
+            assert!(send(&call, clock::now()));
+            call.give_up(Outcome::Unanswered);
+            call.abandon();
+            assert!(quota.try_take().is_none());
+            if is_answered {
+                call.answer(grant(), Moment::now());
+            } else {
+                assert!(!call.disregard_answer());
+            }
+            assert!(quota.try_take().is_some());
+        }
+        let unsent = call(quota.try_take());
+        unsent.queue();
+        unsent.abandon();
+        let withdrawn = call(Some(quota.try_take().expect("returned")));
+        withdrawn.queue();
+        assert!(send(&withdrawn, clock::now()));
+        withdrawn.abandon();
+        assert!(quota.try_take().is_none());
+        assert!(!withdrawn.disregard_answer());
+        assert!(quota.try_take().is_some());
+    }
+}

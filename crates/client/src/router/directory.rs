@@ -1,0 +1,187 @@
+//! What a broker knows about its addresses: their slots, and why they are not connected.
+
+use crate::error::Error;
+use crate::limits::STEP_SLOW;
+use crate::time::clock::{self, Instant};
+
+/// The remedy if a server without TLS sends no hello.
+pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
+    client's first byte; in this protocol the server speaks first";
+
+/// What an attempt to connect waits for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    Lookup,
+    /// The first byte of the hello, without TLS.
+    Hello,
+    Other,
+}
+
+struct Entry {
+    address: String,
+    /// From the last hello.
+    slot: Option<usize>,
+    /// Why the connection last failed.
+    failure: Option<String>,
+    /// The step of the attempt that is under way, and its beginning.
+    step: Option<(Step, Instant)>,
+}
+
+pub(crate) struct Directory {
+    /// One for each lane.
+    entries: Vec<Entry>,
+    /// For each slot, the lane that had it last.
+    owners: Vec<Option<usize>>,
+    /// The lane that failed last.
+    failed_last: Option<usize>,
+    /// Whether the last completed handshake was refused.
+    is_refused: bool,
+}
+
+impl Directory {
+    pub(crate) fn new(addresses: Vec<String>) -> Self {
+        let owners = vec![None; addresses.len()];
+        let entry = |address| Entry { address, slot: None, failure: None, step: None };
+        let entries = addresses.into_iter().map(entry).collect();
+        Self { entries, owners, failed_last: None, is_refused: false }
+    }
+
+    pub(crate) fn address(&self, lane: usize) -> &str {
+        &self.entries[lane].address
+    }
+
+    pub(crate) fn slot(&self, lane: usize) -> Option<usize> {
+        self.entries[lane].slot
+    }
+
+    /// Returns the lane whose last hello had this slot.
+    pub(crate) fn lane(&self, slot: usize) -> Option<usize> {
+        self.owners[slot].filter(|lane| self.slot(*lane) == Some(slot))
+    }
+
+    /// Whether the next attempt of this lane may lead to this slot.
+    pub(crate) fn may_lead_to(&self, lane: usize, slot: usize) -> bool {
+        self.owners[slot] == Some(lane) || self.slot(lane).is_none()
+    }
+
+    /// Records the slot of a hello. It is refused if `holder`, a usable lane, has it.
+    pub(crate) fn claim(
+        &mut self,
+        lane: usize,
+        slot: usize,
+        holder: Option<usize>,
+    ) -> Result<(), String> {
+        self.entries[lane].slot = Some(slot);
+        if let Some(holder) = holder {
+            return Err(format!(
+                "handshake: {} and {} are both slot {slot}; give the address of each node once",
+                self.address(holder),
+                self.address(lane)
+            ));
+        }
+        self.owners[slot] = Some(lane);
+        Ok(())
+    }
+
+    pub(crate) fn waits_for(&mut self, lane: usize, step: Step) {
+        self.entries[lane].step = Some((step, clock::now()));
+    }
+
+    pub(crate) fn connected(&mut self, lane: usize) {
+        self.entries[lane].step = None;
+        self.is_refused = false;
+    }
+
+    /// Records the end of a connection or of an attempt. `is_refused` is set if the server refused
+    /// the token.
+    pub(crate) fn failed(&mut self, lane: usize, reason: &str, is_refused: bool) {
+        let entry = &mut self.entries[lane];
+        (entry.failure, entry.step) = (Some(reason.to_owned()), None);
+        self.failed_last = Some(lane);
+        self.is_refused |= is_refused;
+    }
+
+    pub(crate) const fn is_refused(&self) -> bool {
+        self.is_refused
+    }
+
+    /// Returns the error of a call that found no usable connection.
+    pub(crate) fn unreachable(&self) -> Error {
+        if self.is_refused {
+            return Error::Unauthorized;
+        }
+        let stuck = (0..self.entries.len()).filter(|lane| self.entries[*lane].stuck().is_some());
+        let mut lanes: Vec<usize> = stuck.chain(self.failed_last).collect();
+        if lanes.is_empty() {
+            lanes.extend(0..self.entries.len());
+        }
+        Error::NotConnected { reason: self.reasons(&lanes) }
+    }
+
+    /// Returns the error of a call that was sent on to a slot without a usable connection.
+    pub(crate) fn leader_unreachable(&self, slot: usize, unusable: &[usize]) -> Error {
+        let assumed = self.slot(slot).is_none().then_some(slot);
+        let (addresses, reason) = match self.lane(slot).or(assumed) {
+            Some(lane) => (self.address(lane).to_owned(), self.entries[lane].reason()),
+            None => {
+                let addresses: Vec<_> = unusable.iter().map(|lane| self.address(*lane)).collect();
+                (addresses.join(" or "), self.reasons(unusable))
+            }
+        };
+        let reason = format!("the leader (slot {slot}) at {addresses} cannot be reached: {reason}");
+        Error::NotConnected { reason }
+    }
+
+    fn reasons(&self, lanes: &[usize]) -> String {
+        let mut reasons = Vec::new();
+        for entry in lanes.iter().map(|lane| &self.entries[*lane]) {
+            let reason = format!("{}: {}", entry.address, entry.reason());
+            if !reasons.contains(&reason) {
+                reasons.push(reason);
+            }
+        }
+        reasons.join("; ")
+    }
+}
+
+impl Entry {
+    /// Says what the attempt waits for, if that tells something. Every attempt passes these steps,
+    /// so after a failure only a slow one does.
+    fn stuck(&self) -> Option<String> {
+        let (step, since) = self.step?;
+        if self.failure.is_some() && clock::now() - since < STEP_SLOW {
+            return None;
+        }
+        match step {
+            Step::Lookup => {
+                Some("no answer yet to the lookup of the name; check the name servers".into())
+            }
+            Step::Hello => Some(format!("no answer yet; {SPEAKS_FIRST}")),
+            Step::Other => None,
+        }
+    }
+
+    fn reason(&self) -> String {
+        self.stuck().or_else(|| self.failure.clone()).unwrap_or_else(|| {
+            "no answer yet; check the address, and that both sides use TLS or neither".into()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lookup_is_named_unless_it_would_hide_a_failure() {
+        let mut directory = Directory::new(vec!["a:1".into(); 2]);
+        let text = |directory: &Directory| directory.unreachable().to_string();
+        directory.waits_for(0, Step::Lookup);
+        assert!(text(&directory).contains("a:1: no answer yet to the lookup"));
+        directory.failed(0, "refused", false);
+        directory.waits_for(0, Step::Lookup);
+        assert!(text(&directory).ends_with("reached: a:1: refused"));
+        tokio::time::sleep(STEP_SLOW).await;
+        assert!(text(&directory).contains("lookup"));
+    }
+}

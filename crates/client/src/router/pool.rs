@@ -1,0 +1,398 @@
+//! Chooses a connection for each request: the leader's if it is known, otherwise the one that took
+//! the last request. So calls reach the server in the order in which they began.
+//!
+//! A *lane* is the index of a connection. In a cluster it is the position of its address, which
+//! need not be the node's slot.
+
+use crate::error::Error;
+use crate::protocol::call::{Call, Outcome};
+use crate::router::directory::{Directory, Step};
+use crate::sync::lock;
+use crate::time::clock::Instant;
+use std::collections::BTreeMap;
+use std::mem;
+use std::sync::{Arc, Mutex};
+use ticketing_wire_codec::limits::NONCE_SIZE_BYTES;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::timeout_at;
+
+/// Names a connection. The server's hello contains it.
+pub(crate) type Nonce = [u8; NONCE_SIZE_BYTES];
+
+/// The stages of closing a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    Open,
+    /// New acquires are refused. Releases continue.
+    Draining,
+    /// All background tasks end.
+    Closed,
+}
+
+/// A set of lanes.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct LaneSet(u8);
+
+/// The result of submitting a release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Submission {
+    /// The broker is closed.
+    Closed,
+    /// No connection is usable.
+    NoneUsable,
+    /// The request is in the queue of this lane.
+    Queued(usize),
+}
+
+/// An item in the queue of a connection.
+pub(crate) enum Order {
+    Send(Arc<Call>),
+    /// Another node has named itself as the leader.
+    Suspect,
+    /// Another connection is closed, because it was silent since this time.
+    CloseIfSilentSince(Instant),
+}
+
+/// A usable connection.
+struct Connection {
+    /// Unlimited, so that no release is refused. Each ticket has at most a few requests in it, and
+    /// pending acquires are limited.
+    orders: mpsc::UnboundedSender<Order>,
+    nonce: Nonce,
+    /// Whether the server confirmed the last withdrawal. True until it has answered one.
+    confirms_withdrawals: bool,
+}
+
+struct State {
+    lanes: Vec<Option<Connection>>,
+    directory: Directory,
+    /// The slot last named by `M` or `L`. Single mode has none.
+    leader: Option<usize>,
+    /// Without a leader, requests go to this lane, or to the next usable one.
+    current: usize,
+    /// The acquires that wait for a usable connection, by their numbers.
+    parked: BTreeMap<u64, Arc<Call>>,
+    number_last: u64,
+    stage: Stage,
+}
+
+/// The connections of a broker.
+pub(crate) struct Pool {
+    state: Mutex<State>,
+    /// Notified when a connection becomes usable or the stage changes.
+    changed: Notify,
+    /// For each lane, notified when it may lead to a leader that is named but not connected.
+    named: Box<[Notify]>,
+}
+
+impl LaneSet {
+    pub(crate) fn insert(&mut self, lane: usize) {
+        self.0 |= 1 << lane;
+    }
+
+    fn contains(self, lane: usize) -> bool {
+        self.0 & 1 << lane != 0
+    }
+}
+
+impl Pool {
+    /// Creates a pool without usable connections, with one lane for each address.
+    pub(crate) fn new(addresses: Vec<String>) -> Self {
+        let named = addresses.iter().map(|_| Notify::new()).collect();
+        let state = State {
+            lanes: addresses.iter().map(|_| None).collect(),
+            directory: Directory::new(addresses),
+            leader: None,
+            current: 0,
+            parked: BTreeMap::new(),
+            number_last: 0,
+            stage: Stage::Open,
+        };
+        Self { state: Mutex::new(state), changed: Notify::new(), named }
+    }
+
+    /// Puts an acquire into a connection's queue, or parks it until one is usable. Returns false if
+    /// the broker is closing.
+    pub(crate) fn submit_acquire(&self, call: &Arc<Call>) -> bool {
+        let mut state = lock(&self.state);
+        if state.stage > Stage::Open {
+            return false;
+        }
+        state.number_last += 1;
+        call.begin_attempt(state.number_last);
+        state.forward(call);
+        true
+    }
+
+    /// Removes a parked acquire whose caller has gone.
+    pub(crate) fn unpark(&self, number: u64) {
+        lock(&self.state).parked.remove(&number);
+    }
+
+    /// Puts a release into a connection's queue. Prefers lanes outside `avoid`.
+    pub(crate) fn submit_release(&self, call: &Arc<Call>, avoid: LaneSet) -> Submission {
+        let mut state = lock(&self.state);
+        if state.stage > Stage::Draining {
+            return Submission::Closed;
+        }
+        let Some(lane) = state.choose(avoid) else { return Submission::NoneUsable };
+        call.queue();
+        state.order(lane, Order::Send(Arc::clone(call)));
+        Submission::Queued(lane)
+    }
+
+    /// Puts a withdrawal into the queue of the connection that it names. Returns whether the server
+    /// is expected to confirm it. This holds too if the connection has ended.
+    pub(crate) fn withdraw(&self, nonce: &Nonce, withdrawal: &Arc<Call>) -> bool {
+        let state = lock(&self.state);
+        let mut connections = state.lanes.iter().flatten();
+        connections.find(|connection| connection.nonce == *nonce).is_none_or(|connection| {
+            withdrawal.queue();
+            let order = Order::Send(Arc::clone(withdrawal));
+            connection.orders.send(order).is_ok() && connection.confirms_withdrawals
+        })
+    }
+
+    /// Records whether the server of this connection confirmed a withdrawal.
+    pub(crate) fn withdrawal_answered(&self, lane: usize, is_confirmed: bool) {
+        if let Some(connection) = &mut lock(&self.state).lanes[lane] {
+            connection.confirms_withdrawals = is_confirmed;
+        }
+    }
+
+    /// Waits until a connection is usable or the broker is past `stage_max`. Returns false if the
+    /// deadline passes first.
+    pub(crate) async fn wait_usable(&self, stage_max: Stage, deadline: Instant) -> bool {
+        loop {
+            let mut changed = std::pin::pin!(self.changed.notified());
+            // Register first, so that no notification is missed.
+            changed.as_mut().enable();
+            {
+                let state = lock(&self.state);
+                if state.is_usable() || state.stage > stage_max {
+                    return true;
+                }
+            }
+            if timeout_at(deadline, changed).await.is_err() {
+                return false;
+            }
+        }
+    }
+
+    /// Waits until the broker begins to close.
+    pub(crate) async fn closing(&self) {
+        loop {
+            let mut changed = std::pin::pin!(self.changed.notified());
+            changed.as_mut().enable();
+            if self.stage() > Stage::Open {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    pub(crate) fn is_usable(&self) -> bool {
+        lock(&self.state).is_usable()
+    }
+
+    pub(crate) fn stage(&self) -> Stage {
+        lock(&self.state).stage
+    }
+
+    /// Moves to a stage of closing, unless the pool is already past it.
+    pub(crate) fn advance(&self, stage: Stage) {
+        let mut state = lock(&self.state);
+        state.stage = state.stage.max(stage);
+        let parked = mem::take(&mut state.parked);
+        drop(state);
+        for call in parked.into_values() {
+            call.lose(Outcome::Unsent);
+        }
+        self.changed.notify_waiters();
+    }
+
+    /// Returns the error of a call that found no usable connection.
+    pub(crate) fn unreachable(&self) -> Error {
+        lock(&self.state).directory.unreachable()
+    }
+
+    /// Returns the error of a call that was sent on to this slot, unless the slot is connected.
+    pub(crate) fn leader_unreachable(&self, slot: usize) -> Option<Error> {
+        let state = lock(&self.state);
+        if !state.is_usable() && state.directory.is_refused() {
+            return Some(Error::Unauthorized);
+        }
+        let lanes = 0..state.lanes.len();
+        let unusable: Vec<usize> = lanes.filter(|lane| state.lanes[*lane].is_none()).collect();
+        let error = || state.directory.leader_unreachable(slot, &unusable);
+        state.usable_lane(slot).is_none().then(error)
+    }
+
+    /// Returns the error of a call whose last attempt was lost with a silent connection.
+    pub(crate) fn went_silent(&self, lane: usize) -> Error {
+        let reason = format!(
+            "the connection to {} went silent; check the server and the network, or wait longer",
+            lock(&self.state).directory.address(lane)
+        );
+        Error::NotConnected { reason }
+    }
+
+    /// Records the progress of an attempt to connect.
+    pub(crate) fn waits_for(&self, lane: usize, step: Step) {
+        lock(&self.state).directory.waits_for(lane, step);
+    }
+
+    /// Records the slot of a hello. Fails if a usable connection has it.
+    pub(crate) fn claim(&self, lane: usize, slot: usize) -> Result<(), String> {
+        lock(&self.state).claim(lane, slot)
+    }
+
+    /// Adds a connection after its handshake. Fails if another one has taken its slot meanwhile.
+    pub(crate) fn connected(
+        &self,
+        lane: usize,
+        orders: mpsc::UnboundedSender<Order>,
+        nonce: Nonce,
+    ) -> Result<(), String> {
+        let mut state = lock(&self.state);
+        if let Some(slot) = state.directory.slot(lane) {
+            state.claim(lane, slot)?;
+        }
+        state.lanes[lane] = Some(Connection { orders, nonce, confirms_withdrawals: true });
+        state.directory.connected(lane);
+        for call in mem::take(&mut state.parked).into_values() {
+            state.forward(&call);
+        }
+        drop(state);
+        self.changed.notify_waiters();
+        Ok(())
+    }
+
+    /// Removes a connection that has ended. `unsent` empties its queue. The acquires in it move on
+    /// before a later call can overtake them.
+    pub(crate) fn disconnected(
+        &self,
+        lane: usize,
+        reason: &str,
+        unsent: impl FnOnce() -> Vec<Arc<Call>>,
+    ) {
+        let mut state = lock(&self.state);
+        state.lanes[lane] = None;
+        state.directory.failed(lane, reason, false);
+        state.pass_over(lane);
+        let is_open = state.stage == Stage::Open;
+        let (moved, lost): (Vec<_>, Vec<_>) =
+            unsent().into_iter().partition(|call| is_open && call.kind().is_acquire());
+        for call in &moved {
+            state.forward(call);
+        }
+        drop(state);
+        // The caller of a parked acquire needs a timer.
+        moved.iter().for_each(|call| call.wake());
+        lost.iter().for_each(|call| call.lose(Outcome::Unsent));
+    }
+
+    /// Records a failed attempt to connect. `is_refused` is set if the server refused the token.
+    pub(crate) fn connect_failed(&self, lane: usize, reason: &str, is_refused: bool) {
+        lock(&self.state).directory.failed(lane, reason, is_refused);
+    }
+
+    /// Closes the other connections that have received nothing since this time.
+    pub(crate) fn close_silent(&self, lane: usize, since: Instant) {
+        lock(&self.state).order_others(lane, || Order::CloseIfSilentSince(since));
+    }
+
+    /// Handles `NoLeader` and `NotActive`.
+    pub(crate) fn not_leading(&self, lane: usize) {
+        lock(&self.state).pass_over(lane);
+    }
+
+    /// Handles `M`. `leader` is `None` if the server knows no leader.
+    pub(crate) fn moved(&self, lane: usize, leader: Option<usize>) {
+        let mut state = lock(&self.state);
+        state.pass_over(lane);
+        self.set_leader(&mut state, leader);
+    }
+
+    /// Handles `L`.
+    pub(crate) fn leader_changed(&self, lane: usize, leader: Option<usize>) {
+        let mut state = lock(&self.state);
+        self.set_leader(&mut state, leader);
+        if leader.is_some() && leader == state.directory.slot(lane) {
+            state.order_others(lane, || Order::Suspect);
+        }
+    }
+
+    fn set_leader(&self, state: &mut State, leader: Option<usize>) {
+        state.leader = leader;
+        let Some(slot) = leader.filter(|slot| state.usable_lane(*slot).is_none()) else { return };
+        for (lane, named) in self.named.iter().enumerate() {
+            if state.directory.may_lead_to(lane, slot) {
+                named.notify_waiters();
+            }
+        }
+    }
+
+    /// Waits until a server names a leader to which this lane may lead.
+    pub(crate) async fn named(&self, lane: usize) {
+        self.named[lane].notified().await;
+    }
+}
+
+impl State {
+    fn is_usable(&self) -> bool {
+        self.lanes.iter().any(Option::is_some)
+    }
+
+    fn usable_lane(&self, slot: usize) -> Option<usize> {
+        self.directory.lane(slot).filter(|lane| self.lanes[*lane].is_some())
+    }
+
+    fn claim(&mut self, lane: usize, slot: usize) -> Result<(), String> {
+        self.directory.claim(lane, slot, self.usable_lane(slot))
+    }
+
+    /// Returns the lane for the next request, if possible one outside `avoid`.
+    fn choose(&mut self, avoid: LaneSet) -> Option<usize> {
+        let leader = self.leader.and_then(|slot| self.usable_lane(slot));
+        let in_turn = (self.current..self.lanes.len()).chain(0..self.current);
+        let mut usable =
+            leader.into_iter().chain(in_turn.filter(|lane| self.lanes[*lane].is_some()));
+        let first = usable.next()?;
+        let other = avoid.contains(first).then(|| usable.find(|lane| !avoid.contains(*lane)));
+        self.current = other.flatten().unwrap_or(first);
+        Some(self.current)
+    }
+
+    /// Lets the next lane take over from this one.
+    fn pass_over(&mut self, lane: usize) {
+        if self.leader == self.directory.slot(lane) {
+            self.leader = None;
+        }
+        if self.current == lane {
+            self.current = (lane + 1) % self.lanes.len();
+        }
+    }
+
+    /// Queues or parks an acquire, unless its caller has gone.
+    fn forward(&mut self, call: &Arc<Call>) {
+        match self.choose(LaneSet::default()) {
+            Some(lane) if call.pass_on() => self.order(lane, Order::Send(Arc::clone(call))),
+            Some(_) => {}
+            None => self.parked.extend(call.park().map(|number| (number, Arc::clone(call)))),
+        }
+    }
+
+    fn order(&self, lane: usize, order: Order) {
+        if let Some(connection) = &self.lanes[lane] {
+            // A session keeps its receiver until its connection is removed.
+            let _ = connection.orders.send(order);
+        }
+    }
+
+    fn order_others(&self, lane: usize, order: impl Fn() -> Order) {
+        for other in (0..self.lanes.len()).filter(|other| *other != lane) {
+            self.order(other, order());
+        }
+    }
+}

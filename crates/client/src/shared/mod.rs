@@ -1,0 +1,139 @@
+//! The state shared by a broker's callers, connections and background releases.
+
+pub(crate) mod farewell;
+mod unwanted;
+
+use crate::config::domain::Domain;
+use crate::config::keys::Keys;
+use crate::event::Listener;
+use crate::lease::hold::Hold;
+use crate::limits::CLOSE_WINDOW;
+use crate::protocol::note::LineClock;
+use crate::router::pool::{Pool, Stage};
+use crate::shared::farewell::Farewell;
+use crate::shared::unwanted::Unwanted;
+use crate::sync::Quota;
+use crate::time::clock;
+use crate::time::pace::Pace;
+use std::sync::Arc;
+use ticketing_wire_codec::Token;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+pub(crate) struct Shared {
+    pub(crate) domain: Domain,
+    pub(crate) pool: Pool,
+    /// Limits the pending acquires.
+    pub(crate) pending: Arc<Quota>,
+    /// Counts the releases and withdrawals in progress, so that `close` can wait for them.
+    pub(crate) unfinished: Arc<Quota>,
+    pub(crate) unwanted: Unwanted,
+    pub(crate) line_clock: LineClock,
+    pub(crate) farewell: Farewell,
+    pub(crate) listener: Listener,
+    pub(crate) stand_in: Option<Watcher>,
+    /// Every background task holds a receiver. `close` waits until all are dropped.
+    stage: watch::Sender<Stage>,
+    runtime: Handle,
+}
+
+/// Gives a hold to the thread that renews it while the runtime is blocked.
+pub(crate) type Watcher = Box<dyn Fn(Watched, watch::Receiver<Stage>) + Send + Sync>;
+
+/// A long hold with its grant.
+pub(crate) struct Watched {
+    pub(crate) hold: Arc<Hold>,
+    pub(crate) keys: Keys,
+    pub(crate) token: Token,
+}
+
+/// Keeps the broker open. Every broker handle and ticket shares it, and dropping the last one
+/// closes the broker.
+pub(crate) struct Anchor {
+    pub(crate) shared: Arc<Shared>,
+}
+
+impl Shared {
+    pub(crate) fn new(
+        domain: Domain,
+        pool: Pool,
+        pending_count: usize,
+        listener: Listener,
+        stand_in: Option<Watcher>,
+        runtime: Handle,
+    ) -> Self {
+        Self {
+            domain,
+            pool,
+            pending: Quota::new(pending_count),
+            unfinished: Quota::new(usize::MAX),
+            unwanted: Unwanted::default(),
+            line_clock: LineClock::new(),
+            farewell: Farewell::default(),
+            listener,
+            stand_in,
+            stage: watch::Sender::new(Stage::Open),
+            runtime,
+        }
+    }
+
+    /// Starts a background task. `close` waits until it has dropped its receiver.
+    pub(crate) fn spawn<F>(&self, task: impl FnOnce(watch::Receiver<Stage>) -> F)
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.runtime.spawn(task(self.subscribe()));
+    }
+
+    /// Returns a receiver for work in the background. `close` waits until it is dropped.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Stage> {
+        self.stage.subscribe()
+    }
+
+    pub(crate) async fn close(&self) {
+        let _pace = Pace::begin(clock::now());
+        self.advance(Stage::Draining);
+        // Locks that are not released in time end with their lease.
+        let _ = timeout(CLOSE_WINDOW, self.unfinished.empty()).await;
+        // If the runtime has ended meanwhile, the connections must stay open for the farewell.
+        if self.pool.stage() != Stage::Closed {
+            self.advance(Stage::Closed);
+        }
+        self.stage.closed().await;
+    }
+
+    /// Closes the connections without waiting for releases.
+    pub(crate) fn close_at_once(&self) {
+        self.advance(Stage::Closed);
+    }
+
+    /// Refuses all calls, because the runtime has dropped a task.
+    pub(crate) fn runtime_ended(&self) {
+        self.pool.advance(Stage::Closed);
+    }
+
+    fn advance(&self, stage: Stage) {
+        self.pool.advance(stage);
+        self.stage.send_if_modified(|known| {
+            let is_later = *known < stage;
+            *known = stage.max(*known);
+            is_later
+        });
+    }
+}
+
+/// Waits until the broker is closed.
+pub(crate) async fn closed(stage: &mut watch::Receiver<Stage>) {
+    // An error means that the sender is gone, so the broker is closed too.
+    let _ = stage.wait_for(|stage| *stage == Stage::Closed).await;
+}
+
+impl Drop for Anchor {
+    fn drop(&mut self) {
+        if self.shared.pool.stage() < Stage::Closed {
+            let shared = Arc::clone(&self.shared);
+            self.shared.runtime.spawn(async move { shared.close().await });
+        }
+    }
+}

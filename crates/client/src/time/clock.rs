@@ -1,0 +1,46 @@
+//! The only file that reads a clock. The monotonic one is Tokio's, which tests can pause.
+
+use std::time::{Duration, SystemTime};
+pub(crate) use tokio::time::Instant;
+
+/// A time on both clocks. The monotonic one may stop while the machine is suspended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Moment {
+    pub(crate) at: Instant,
+    wall: SystemTime,
+}
+
+pub(crate) fn now() -> Instant {
+    Instant::now()
+}
+
+/// Whether a test has paused or moved the clock of the current runtime.
+#[expect(clippy::disallowed_methods, reason = "this file reads the clocks")]
+pub(crate) fn is_faked() -> bool {
+    let (before, now, after) = (std::time::Instant::now(), now(), std::time::Instant::now());
+    !(before..=after).contains(&now.into_std())
+}
+
+impl Moment {
+    pub(crate) fn now() -> Self {
+        let at = now();
+        Self { at, wall: wall() }
+    }
+
+    /// Returns how much more the wall clock has advanced since then than the monotonic one.
+    pub(crate) fn missed(&self) -> Duration {
+        // The clocks are read in the opposite order of `now`, so that a thread that is preempted
+        // between them does not take that for a suspension.
+        let on_wall = wall().duration_since(self.wall).unwrap_or_default();
+        on_wall.saturating_sub(now() - self.at)
+    }
+}
+
+#[cfg(not(test))]
+#[expect(clippy::disallowed_methods, reason = "this file reads the clocks")]
+fn wall() -> SystemTime {
+    SystemTime::now()
+}
+
+#[cfg(test)]
+use crate::time::fake_wall::wall;
