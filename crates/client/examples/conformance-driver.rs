@@ -290,6 +290,9 @@ impl Driver {
         if let Some(millis) = options.optional_number("budget_ms")? {
             terms = terms.budget(Duration::from_millis(millis));
         }
+        if let Some(millis) = options.optional_number("wait_max_ms")? {
+            terms = terms.wait_max(Duration::from_millis(millis));
+        }
         if let Some(seconds) = options.optional_number("hold_max")? {
             terms = terms.hold_max(Duration::from_secs(seconds));
         }

@@ -22,7 +22,10 @@ pub enum Error {
     /// The broker has too many pending acquires.
     ///
     /// The lock is not held: nothing was sent.
-    #[error("too many calls are pending on this broker; wait for some to end or raise its limit")]
+    #[error(
+        "too many calls are pending on this broker; wait for some to end or raise its limit with \
+         BrokerBuilder::pending_limit"
+    )]
     ClientCapacity,
     /// The broker is closed.
     ///
@@ -92,10 +95,14 @@ pub enum Error {
     /// minutes, and the release can be called again.
     #[error("no answer to the release within 5 s; the lock ends with its lease at the latest")]
     ReleaseUnconfirmed,
-    /// The lock was not granted within the wait.
+    /// The lock was not granted within the wait. Locks are not re-entrant, so the holder may be
+    /// this program itself.
     ///
     /// It is not held, and this request will not be granted later.
-    #[error("the lock was not granted within the wait; wait longer or try again")]
+    #[error(
+        "the lock was not granted within the wait; wait longer or try again; ticketing-server \
+         locks shows who holds the key"
+    )]
     Timeout,
     /// The server refused the token, or its cluster has another fingerprint. One proof covers both,
     /// so the client cannot tell which.

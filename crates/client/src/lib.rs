@@ -53,13 +53,14 @@ pub use api::ticket::{Ticket, TicketSet};
 pub use config::domain::{Domain, Fingerprint};
 #[doc(hidden)]
 pub use config::environment::split_addresses;
+pub use config::lock_name::key_for_name;
 pub use config::options::AcquireOptions;
 pub use config::tls::Tls;
 #[doc(hidden)]
 pub use config::url::{url_paths, url_without_token};
 pub use error::Error;
 pub use event::{Event, ReleaseOutcome};
-pub use limits::{HOLD_MAX_LONGEST, PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX};
+pub use limits::{HOLD_MAX_LONGEST, PENDING_COUNT_DEFAULT, PENDING_COUNT_MAX, WAIT_MAX_LONGEST};
 pub use ticketing_wire_codec::ErrorCode;
 
 /// The README's examples compile.

@@ -11,6 +11,8 @@ pub const PENDING_COUNT_MAX: usize = 16_384;
 pub(crate) const SETTING_SIZE_BYTES_MAX: usize = 64 << 10;
 /// Longest bound of a long hold: 30 days.
 pub const HOLD_MAX_LONGEST: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// Longest bound of a long wait: 7 days.
+pub const WAIT_MAX_LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// Renewals of a long hold within one lease.
 pub(crate) const RENEWAL_COUNT_PER_LEASE: u32 = 3;
@@ -47,6 +49,8 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(100);
 pub(crate) const SEARCH_WINDOW: Duration = Duration::from_secs(5);
 /// Time to wait for an answer beyond the wait that was sent, and for the answer to a probe.
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
+/// Time between two checks of a long wait for a refused token.
+pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
 /// Time between two probes for the sake of the lease, and until a connection first looks at a
 /// request without an answer.
 pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);

@@ -57,7 +57,9 @@ impl Broker {
 
     /// Acquires the lock on one key. Requests for a key are granted in the order they arrive.
     ///
-    /// A key is 1 to 128 bytes of UTF-8 without space, LF and CR. Locks are not re-entrant.
+    /// A key is 1 to 128 bytes of UTF-8 without space, LF and CR. For a key that comes from data,
+    /// use [`key_for_name`](crate::key_for_name). Locks are not re-entrant.
+    ///
     /// Dropping the future cancels the acquire: the request is withdrawn in the background, and the
     /// lock is not held.
     ///

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::event::Event;
 use crate::lease::Lease;
 use crate::lease::span::Span;
-use crate::limits::SEARCH_WINDOW;
+use crate::limits::{SEARCH_WINDOW, TOKEN_CHECK_PERIOD};
 use crate::protocol::call::{Abandoned, Call, Operation, Outcome};
 use crate::shared::Shared;
 use crate::sync::Permit;
@@ -19,7 +19,7 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 use ticketing_wire_codec::{ErrorCode, Reply, Slot, Token};
-use tokio::time::{sleep_until, timeout_at};
+use tokio::time::{sleep_until, timeout, timeout_at};
 
 pub(crate) struct Grant {
     pub(crate) keys: Keys,
@@ -31,15 +31,19 @@ pub(crate) struct Grant {
 /// The meaning of a reply.
 enum Answer {
     Granted(Token),
-    /// The node did nothing because it is not the leader. Try again.
-    NotLeading(NotLeading),
+    /// A round of a long wait has timed out, and time is left for the next.
+    RoundOver,
+    /// The node did nothing. Try again after a pause.
+    Declined(Declined),
     Failed(Error),
 }
 
 #[derive(Clone, Copy)]
-struct NotLeading {
-    /// The leader that the node named.
-    leader: Option<Slot>,
+enum Declined {
+    /// The node is not the leader. It may have named the leader.
+    NotLeading { leader: Option<Slot> },
+    /// The server has no room for a long wait that asks again.
+    Busy,
 }
 
 /// The caller's side of the call. If it is dropped before the caller has the grant, for example by
@@ -143,11 +147,11 @@ pub(crate) async fn acquire(
         return Err(Error::ClientCapacity);
     };
     let _pace = Pace::begin(begun_at);
-    let is_immediate = terms.wait_seconds == 0;
+    let Terms { wait_seconds, wait_kind, lease_seconds, .. } = terms;
     let window =
-        if is_immediate { SEARCH_WINDOW } else { Duration::from_secs(terms.wait_seconds.into()) };
+        if wait_seconds == 0 { SEARCH_WINDOW } else { Duration::from_secs(wait_seconds.into()) };
     let deadline = begun_at + window;
-    let operation = Operation::Acquire { is_immediate, lease_seconds: terms.lease_seconds };
+    let operation = Operation::Acquire { wait_kind, lease_seconds };
     let call = Arc::new(Call::new(keys, operation, deadline, Some(permit)));
     let error = Some(Error::Cancelled);
     let mut waiter = Waiter { shared, call, begun_at, error, grant: None, permit: None };
@@ -157,13 +161,22 @@ pub(crate) async fn acquire(
         if !shared.pool.submit_acquire(&waiter.call) {
             break Err(Error::Closed);
         }
-        match outcome(&waiter.call).await {
+        let Some(outcome) = outcome(shared, &waiter.call).await else {
+            // A request that is not parked may have been sent, and cannot be withdrawn now.
+            let is_unsent = waiter.call.is_parked();
+            break Err(if is_unsent { Error::Unauthorized } else { Error::Indeterminate });
+        };
+        match outcome {
             Outcome::Unsent => {}
             Outcome::Unanswered => break Err(Error::Indeterminate),
-            Outcome::Answered { reply, decided_after } => match interpret(reply) {
+            Outcome::Answered { reply, decided_after } => match interpret(reply, &waiter.call) {
                 Answer::Granted(token) => break waiter.accept(token, decided_after, terms).await,
                 Answer::Failed(error) => break Err(error),
-                Answer::NotLeading(answer) => {
+                Answer::RoundOver => {
+                    last_answer = None;
+                    backoff.reset();
+                }
+                Answer::Declined(answer) => {
                     last_answer = Some(answer);
                     pause(&mut backoff, deadline).await;
                 }
@@ -179,29 +192,39 @@ pub(crate) async fn acquire(
     result
 }
 
-/// Waits for the end of an attempt. It needs a timer only while no connection has the call.
-async fn outcome(call: &Call) -> Outcome {
+/// Waits for the end of an attempt. Returns `None` if a long wait finds its token refused. Any
+/// other call needs a timer only while no connection has it.
+async fn outcome(shared: &Shared, call: &Call) -> Option<Outcome> {
+    while call.is_long_wait() && clock::now() + TOKEN_CHECK_PERIOD < call.deadline {
+        match timeout(TOKEN_CHECK_PERIOD, poll_fn(|cx| call.poll_outcome(cx))).await {
+            Ok(outcome) => return Some(outcome),
+            Err(_) if shared.pool.is_locked_out() => return None,
+            Err(_) => {}
+        }
+    }
     loop {
         if let Some(outcome) = poll_fn(|cx| call.poll_unless_parked(cx)).await {
-            return outcome;
+            return Some(outcome);
         }
         match timeout_at(call.deadline, poll_fn(|cx| call.poll_outcome(cx))).await {
-            Ok(outcome) => return outcome,
-            Err(_) if call.is_parked() => return Outcome::Unsent,
+            Ok(outcome) => return Some(outcome),
+            Err(_) if call.is_parked() => return Some(Outcome::Unsent),
             Err(_) => {}
         }
     }
 }
 
 /// Returns the error if the wait ends between attempts.
-fn wait_ended(shared: &Shared, call: &Call, last_answer: Option<NotLeading>) -> Error {
+fn wait_ended(shared: &Shared, call: &Call, last_answer: Option<Declined>) -> Error {
     let (pool, history) = (&shared.pool, call.history());
-    let leader = last_answer.and_then(|answer| answer.leader);
-    if let Some(error) = leader.and_then(|slot| pool.leader_unreachable(slot.get().into())) {
+    if let Some(Declined::NotLeading { leader: Some(slot) }) = last_answer
+        && let Some(error) = pool.leader_unreachable(slot.get().into())
+    {
         return error;
     }
     match (history.silent_lane, last_answer) {
         (Some(lane), _) => pool.went_silent(lane),
+        (None, Some(Declined::Busy)) => Error::Busy,
         (None, Some(_)) if pool.is_usable() => Error::NoLeader,
         (None, None) if history.was_queued => Error::Timeout,
         // Without a connection the last answer is out of date, and would hide the cause.
@@ -209,14 +232,20 @@ fn wait_ended(shared: &Shared, call: &Call, last_answer: Option<NotLeading>) -> 
     }
 }
 
-fn interpret(reply: Reply) -> Answer {
+fn interpret(reply: Reply, call: &Call) -> Answer {
     match reply {
         Reply::Granted { token, .. } | Reply::GrantedSet { token, .. } => Answer::Granted(token),
+        Reply::TimedOut { .. } if call.is_long_wait() && clock::now() < call.deadline => {
+            Answer::RoundOver
+        }
         Reply::TimedOut { .. } => Answer::Failed(Error::Timeout),
+        Reply::Busy { .. } if call.is_long_wait() && call.history().was_resent => {
+            Answer::Declined(Declined::Busy)
+        }
         Reply::Busy { .. } => Answer::Failed(Error::Busy),
-        Reply::Moved { leader, .. } => Answer::NotLeading(NotLeading { leader }),
+        Reply::Moved { leader, .. } => Answer::Declined(Declined::NotLeading { leader }),
         Reply::Refused { code: ErrorCode::NoLeader | ErrorCode::NotActive, .. } => {
-            Answer::NotLeading(NotLeading { leader: None })
+            Answer::Declined(Declined::NotLeading { leader: None })
         }
         Reply::Refused { code, .. } => Answer::Failed(Error::Rejected(code)),
         // The session passes no other reply to an acquire.

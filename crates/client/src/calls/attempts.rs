@@ -93,6 +93,11 @@ impl Attempts {
         }
     }
 
+    /// Lets the next `run` go on until a later deadline.
+    pub(crate) const fn prolong(&mut self, deadline: Instant) {
+        self.deadline = deadline;
+    }
+
     /// Goes on after `run`, with other pauses and until a later deadline.
     pub(crate) async fn resume(&mut self, backoff: Backoff, deadline: Instant) {
         (self.backoff, self.deadline) = (backoff, deadline);

@@ -95,6 +95,13 @@ impl Job {
         }
     }
 
+    /// Gives an unconfirmed job another window, which ends at `limit` at the latest. Its time in
+    /// the background then counts from now.
+    pub(crate) fn prolong(&mut self, limit: Instant) {
+        (self.begun_at, self.is_over) = (clock::now(), false);
+        self.attempts.prolong(limit.min(self.begun_at + RELEASE_WINDOW));
+    }
+
     fn finish_in_background(mut self) {
         let shared = Arc::clone(&self.attempts.shared);
         shared.spawn(|stage| async move {

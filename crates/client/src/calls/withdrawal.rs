@@ -2,8 +2,9 @@
 
 use crate::calls::release::Job;
 use crate::config::keys::Keys;
+use crate::error::Error;
 use crate::event::ReleaseOutcome;
-use crate::limits::RELEASE_WINDOW;
+use crate::limits::{ANSWER_GRACE, RELEASE_WINDOW};
 use crate::protocol::call::{Call, Operation, Outcome};
 use crate::router::pool::Stage;
 use crate::shared::Shared;
@@ -56,7 +57,7 @@ impl Shared {
 
     /// Withdraws an acquire whose connection has ended, over other connections. A caller that waits
     /// can send the request again once the withdrawal is confirmed. Its answer is overdue at
-    /// `overdue_at`, if it still waits.
+    /// `overdue_at`, unless it is a long wait.
     pub(crate) fn withdraw_lost(
         self: &Arc<Self>,
         call: Arc<Call>,
@@ -64,7 +65,7 @@ impl Shared {
         overdue_at: Option<Instant>,
     ) {
         let is_awaited = call.disregard_answer();
-        let deadline = overdue_at.filter(|_| is_awaited);
+        let deadline = overdue_at.filter(|_| is_awaited && !call.is_long_wait());
         let deadline = deadline.unwrap_or_else(|| clock::now() + RELEASE_WINDOW);
         let (keys, token) = encoded(acquire);
         let mut job = Job::withdrawal(self, keys, token, deadline);
@@ -77,7 +78,7 @@ impl Shared {
                 std::future::pending().await
             };
             let outcome = tokio::select! {
-                outcome = job.run() => outcome,
+                outcome = confirm(&mut job, &lost.call) => outcome,
                 outcome = closing => outcome,
             };
             if outcome == Ok(ReleaseOutcome::Released) {
@@ -87,6 +88,20 @@ impl Shared {
             job.end(&outcome);
             drop(stage);
         });
+    }
+}
+
+/// Runs the withdrawal of a lost acquire. A long wait prolongs it window by window, so that it
+/// outlasts an outage, but does not go on for days after its caller has gone.
+async fn confirm(job: &mut Job, call: &Call) -> Result<ReleaseOutcome, Error> {
+    let limit = call.deadline + ANSWER_GRACE;
+    loop {
+        let outcome = job.run().await;
+        let goes_on = call.is_long_wait() && call.is_awaited() && clock::now() < limit;
+        if outcome != Err(Error::ReleaseUnconfirmed) || !goes_on {
+            return outcome;
+        }
+        job.prolong(limit);
     }
 }
 

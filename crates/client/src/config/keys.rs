@@ -92,7 +92,8 @@ fn checked(key: &[u8]) -> Result<&str, Error> {
     text.ok_or_else(|| {
         let start = String::from_utf8_lossy(&key[..key.len().min(KEY_SIZE_BYTES_MAX)]);
         Error::invalid(format!(
-            "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR",
+            "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR; \
+             key_for_name makes a key from any other name",
             key.len()
         ))
     })
@@ -137,7 +138,7 @@ mod tests {
         }
         for key in [&b""[..], b"a b", b"a\n", b"\r", b"\xff", &[b'x'; 129]] {
             let error = Keys::one(key).expect_err("refused").to_string();
-            assert!(error.contains("1 to 128 bytes"), "{error}");
+            assert!(error.contains("1 to 128 bytes") && error.contains("key_for_name"), "{error}");
             assert!(Keys::set([&b"fine"[..], key]).is_err());
         }
     }

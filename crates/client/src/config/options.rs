@@ -1,7 +1,7 @@
 //! The options of an acquire.
 
 use crate::error::Error;
-use crate::limits::HOLD_MAX_LONGEST;
+use crate::limits::{HOLD_MAX_LONGEST, WAIT_MAX_LONGEST};
 use std::time::Duration;
 use ticketing_wire_codec::limits::{LEASE_SECONDS_MAX, LEASE_SECONDS_MIN, WAIT_SECONDS_MAX};
 
@@ -22,6 +22,7 @@ use ticketing_wire_codec::limits::{LEASE_SECONDS_MAX, LEASE_SECONDS_MIN, WAIT_SE
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcquireOptions {
     wait: Duration,
+    wait_max: Option<Duration>,
     lease: Duration,
     budget: Duration,
     hold_max: Option<Duration>,
@@ -30,10 +31,21 @@ pub struct AcquireOptions {
 /// Checked options in the protocol's units.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms {
-    pub(crate) wait_seconds: u8,
+    /// The whole wait, over all rounds.
+    pub(crate) wait_seconds: u32,
+    pub(crate) wait_kind: WaitKind,
     pub(crate) lease_seconds: u8,
     pub(crate) budget: Duration,
     pub(crate) hold_max: Option<Duration>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WaitKind {
+    /// The wait is 0, and every attempt sends 0.
+    Immediate,
+    Plain,
+    /// The call asks in rounds. BEHAVIOUR.md, "Long waits".
+    Long,
 }
 
 impl AcquireOptions {
@@ -41,6 +53,7 @@ impl AcquireOptions {
     pub const fn new() -> Self {
         Self {
             wait: Duration::from_secs(30),
+            wait_max: None,
             lease: Duration::from_secs(60),
             budget: Duration::ZERO,
             hold_max: None,
@@ -48,9 +61,21 @@ impl AcquireOptions {
     }
 
     /// Longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one immediate try.
+    /// For a longer time, use [`wait_max`](Self::wait_max).
     #[must_use]
     pub const fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
+        self
+    }
+
+    /// Makes it a *long wait*: the call keeps asking for this long at most, and keeps its place in
+    /// the queue. From 0 to 7 days, rounded up to whole seconds. It replaces [`wait`](Self::wait).
+    ///
+    /// A long wait outlasts an outage, but ends within seconds if the token is refused. The lease
+    /// and [`hold_max`](Self::hold_max) count from the grant.
+    #[must_use]
+    pub const fn wait_max(mut self, wait_max: Duration) -> Self {
+        self.wait_max = Some(wait_max);
         self
     }
 
@@ -83,12 +108,7 @@ impl AcquireOptions {
     }
 
     pub(crate) fn check(&self) -> Result<Terms, Error> {
-        let fraction = u64::from(self.wait.subsec_nanos() != 0);
-        let wait_seconds = self.wait.as_secs().saturating_add(fraction);
-        let wait_seconds = u8::try_from(wait_seconds).map_err(|_| {
-            let wait = self.wait;
-            Error::invalid(format!("wait {wait:?}: it must be 0 to {WAIT_SECONDS_MAX} s"))
-        })?;
+        let (wait_seconds, wait_kind) = self.check_wait()?;
         let lease_seconds = u8::try_from(self.lease.as_secs()).unwrap_or(u8::MAX);
         if self.lease.subsec_nanos() != 0
             || !(LEASE_SECONDS_MIN..=LEASE_SECONDS_MAX).contains(&lease_seconds)
@@ -114,7 +134,25 @@ impl AcquireOptions {
                 self.lease
             )));
         }
-        Ok(Terms { wait_seconds, lease_seconds, budget: self.budget, hold_max: self.hold_max })
+        let Self { budget, hold_max, .. } = *self;
+        Ok(Terms { wait_seconds, wait_kind, lease_seconds, budget, hold_max })
+    }
+
+    /// Returns the whole wait in seconds, and its kind.
+    fn check_wait(&self) -> Result<(u32, WaitKind), Error> {
+        if self.wait > Duration::from_secs(WAIT_SECONDS_MAX.into()) {
+            return Err(Error::invalid(format!(
+                "wait {:?}: it must be 0 to {WAIT_SECONDS_MAX} s; for a longer wait, use wait_max",
+                self.wait
+            )));
+        }
+        let (wait, kind) =
+            self.wait_max.map_or((self.wait, WaitKind::Plain), |wait| (wait, WaitKind::Long));
+        if wait > WAIT_MAX_LONGEST {
+            return Err(Error::invalid(format!("wait_max {wait:?}: it must be 0 to 7 days")));
+        }
+        let seconds = wait.as_secs() as u32 + u32::from(wait.subsec_nanos() != 0);
+        Ok((seconds, if seconds == 0 { WaitKind::Immediate } else { kind }))
     }
 }
 
@@ -143,6 +181,17 @@ mod tests {
         assert_eq!(sent(Duration::from_nanos(1)), Ok(1));
         assert!(sent(millis(255_001)).is_err());
         assert!(sent(Duration::MAX).is_err());
+    }
+
+    #[test]
+    fn wait_max_replaces_a_valid_wait_for_up_to_7_days() {
+        let check = |wait, max| AcquireOptions::new().wait(millis(wait)).wait_max(max).check_wait();
+        assert_eq!(check(5000, millis(0)), Ok((0, WaitKind::Immediate)));
+        assert_eq!(check(5000, millis(1)), Ok((1, WaitKind::Long)));
+        assert_eq!(check(0, millis(604_800_000)), Ok((604_800, WaitKind::Long)));
+        for (wait, max) in [(0, millis(604_800_001)), (0, Duration::MAX), (255_001, millis(1))] {
+            assert!(check(wait, max).expect_err("too long").to_string().contains("wait_max"));
+        }
     }
 
     #[test]

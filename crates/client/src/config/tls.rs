@@ -1,6 +1,7 @@
 //! TLS settings.
 
 use crate::config::address::Address;
+use crate::config::tls_failure::is_of_an_authority;
 use crate::error::Error;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -9,10 +10,9 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, SignatureScheme};
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use ticketing_auth::{Overreach, Pem, Presenter, Trust, visible_path};
+use ticketing_auth::{Pem, Presenter, Trust, visible_path};
 use tokio_rustls::TlsConnector;
 
 /// How connections use TLS. All variants but [`Tls::Off`] use TLS 1.2 or 1.3.
@@ -55,52 +55,6 @@ pub(crate) fn connector(tls: &Tls) -> Result<Option<TlsConnector>, Error> {
     let verifier = Arc::new(Verifier { provider, trust });
     let config = builder.dangerous().with_custom_certificate_verifier(verifier);
     Ok(Some(TlsConnector::from(Arc::new(config.with_no_client_auth()))))
-}
-
-/// The remedy if the peer closes the connection at once, as a proxy does whose server is down.
-pub(crate) const CHECK_PROXY: &str =
-    "check that both sides use TLS or neither, and behind a proxy that the server is running";
-
-/// Describes a failed TLS handshake and its remedy.
-pub(crate) fn explain(error: &io::Error) -> String {
-    let tls = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-    if let Some(rustls::Error::InvalidCertificate(reason)) = tls
-        && let Some(overreach) = Overreach::of(reason)
-    {
-        return format!("TLS: the server's certificate is refused: {overreach}");
-    }
-    let remedy = match tls {
-        Some(rustls::Error::InvalidMessage(_)) => "; check that the server uses TLS",
-        Some(rustls::Error::InvalidCertificate(reason)) => match reason {
-            CertificateError::Expired
-            | CertificateError::ExpiredContext { .. }
-            | CertificateError::NotValidYet
-            | CertificateError::NotValidYetContext { .. } => {
-                "; check this machine's clock, or renew the server's certificate"
-            }
-            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-                "; connect to a name in the certificate, or set the TLS server name"
-            }
-            CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-                "; trust the authority that issued the server's certificate"
-            }
-            reason if is_of_an_authority(reason) => {
-                "; the server uses an authority's certificate: put that in the CA file, or create \
-                 one with basicConstraints=CA:FALSE"
-            }
-            _ => "; use another certificate on the server",
-        },
-        // The connection failed without a TLS error.
-        None => return format!("TLS: {error}; {CHECK_PROXY}"),
-        _ => "; check that the server supports TLS 1.2 or 1.3",
-    };
-    format!("TLS: {error}{remedy}")
-}
-
-/// Whether the server's own certificate says `CA:TRUE`. rustls reports that only as text.
-fn is_of_an_authority(reason: &CertificateError) -> bool {
-    let CertificateError::Other(other) = reason else { return false };
-    format!("{other:?}").contains("CaUsedAsEndEntity")
 }
 
 /// Returns the name that the certificate must be valid for: by default the host of the address.
@@ -211,5 +165,45 @@ impl ServerCertVerifier for Verifier {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::tls_failure::explain;
+    use std::io;
+
+    /// Returns the message for a chain of the vectors' certificates.
+    fn refusal(chain: &str, authority: &str) -> String {
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../vectors/inputs/certificates");
+        let path = |name| PathBuf::from(format!("{folder}/{name}.pem"));
+        let read = |name| CertificateDer::from_pem_file(path(name)).expect("a certificate");
+        let chain: Vec<_> = chain.split(' ').map(read).collect();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let trust = Some(file_trust(&path(authority)).expect("a CA file"));
+        let name = ServerName::try_from("locks.example").expect("a name");
+        let verifier = Verifier { provider, trust };
+        let verdict =
+            verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], UnixTime::now());
+        explain(&io::Error::other(verdict.expect_err("refused")))
+    }
+
+    #[test]
+    fn each_refused_certificate_has_its_own_remedy() {
+        for (chain, authority, remedy) in [
+            ("self-signed", "root", "CA:FALSE"),
+            ("by-intermediate", "root", "its issuer in the CA file"),
+            ("by-no-authority no-authority", "root", "CA:TRUE and keyCertSign"),
+            ("by-below-length-0 below-length-0 length-0", "open-root", "an authority higher up"),
+            ("beyond-constraint constrained", "root", "permitted names only"),
+            ("by-p521-root", "p521-root", "P-256, P-384 or RSA"),
+            ("version-1", "root", "again with extensions"),
+            ("common-name", "root", "name in subjectAltName"),
+            ("for-clients", "root", "serverAuth"),
+        ] {
+            let message = refusal(chain, authority);
+            assert!(message.contains(remedy) && !message.contains("Other("), "{chain}: {message}");
+        }
     }
 }

@@ -2,10 +2,11 @@
 
 use crate::config::address::Address;
 use crate::config::client_name::Name;
-use crate::config::tls::{CHECK_PROXY, TlsTarget, explain};
+use crate::config::tls::TlsTarget;
+use crate::config::tls_failure::{CHECK_PROXY, explain};
 use crate::connection::dial::{Resolver, first_to_connect};
 use crate::limits::{HANDSHAKE_TIMEOUT, KEEPALIVE_IDLE, KEEPALIVE_INTERVAL};
-use crate::router::directory::{SPEAKS_FIRST, Step};
+use crate::router::directory::{NO_VERDICT, SPEAKS_FIRST, Step};
 use crate::router::pool::{Nonce, Pool};
 use crate::time::clock::{self, Instant};
 use crate::time::pace::Pace;
@@ -191,16 +192,11 @@ impl Handshake<'_> {
             (expected, found) => return Err(mode_mismatch(expected, found).into()),
         }
         let proof = self.token.prove(&proof_message(&hello, &identity.fingerprint));
-        stream.write_all(&proof).await.map_err(failed)?;
-        stream.flush().await.map_err(failed)?;
-        let verdict = stream.read_u8().await.map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => ConnectError::Failed(
-                "handshake: the server closed the connection without a result; it has reached its \
-             connection limit or is stopping: check its log"
-                    .into(),
-            ),
-            _ => failed(error),
-        })?;
+        // The hello was valid, so neither the address nor TLS is at fault from here on.
+        let closed = |_| ConnectError::Failed(NO_VERDICT.into());
+        stream.write_all(&proof).await.map_err(closed)?;
+        stream.flush().await.map_err(closed)?;
+        let verdict = stream.read_u8().await.map_err(closed)?;
         match verdict {
             VERDICT_ACCEPTED => Ok(hello.nonce),
             VERDICT_REFUSED => Err(ConnectError::Refused),

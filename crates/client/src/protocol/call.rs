@@ -6,6 +6,7 @@
 //! connection at a time, and to its withdrawal after a connection was lost.
 
 use crate::config::keys::Keys;
+use crate::config::options::WaitKind;
 use crate::protocol::note::LineClock;
 use crate::sync::{Permit, lock};
 use crate::time::clock::{Instant, Moment};
@@ -18,8 +19,7 @@ use ticketing_wire_codec::{ErrorCode, Reply, RequestId, RequestKind, Token, With
 #[derive(Clone, Copy)]
 pub(crate) enum Operation {
     Acquire {
-        /// Whether the wait is 0. Then every attempt sends 0.
-        is_immediate: bool,
+        wait_kind: WaitKind,
         lease_seconds: u8,
     },
     Release {
@@ -76,11 +76,13 @@ pub(crate) enum Sending {
     Noted(NonZeroU64),
 }
 
-/// What has happened to an acquire, for its error at the end of the wait.
+/// What has happened to an acquire, which decides about its error.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct History {
     /// Whether a connection was usable.
     pub(crate) was_queued: bool,
+    /// Whether it has a wait and was sent more than once.
+    pub(crate) was_resent: bool,
     /// The lane of the last attempt, if its connection was closed as silent.
     pub(crate) silent_lane: Option<usize>,
 }
@@ -161,14 +163,25 @@ impl Call {
         }
     }
 
-    /// The wait to send now: the rest of the caller's wait, rounded up. Only acquires have one.
+    /// Only acquires wait.
+    fn wait_kind(&self) -> WaitKind {
+        match self.operation {
+            Operation::Acquire { wait_kind, .. } => wait_kind,
+            _ => WaitKind::Immediate,
+        }
+    }
+
+    pub(crate) fn is_long_wait(&self) -> bool {
+        self.wait_kind() == WaitKind::Long
+    }
+
+    /// The wait to send now: the rest of the caller's wait, rounded up, but at most one round.
     pub(crate) fn wait_seconds(&self, now: Instant) -> u8 {
-        if !matches!(self.operation, Operation::Acquire { is_immediate: false, .. }) {
+        if self.wait_kind() == WaitKind::Immediate {
             return 0;
         }
         let remaining = self.deadline.saturating_duration_since(now);
         let seconds = remaining.as_secs() + u64::from(remaining.subsec_nanos() != 0);
-        // It is 256 if the clock has gone back since a call with the longest wait began.
         u8::try_from(seconds).unwrap_or(u8::MAX)
     }
 
@@ -207,6 +220,11 @@ impl Call {
 
     pub(crate) fn is_parked(&self) -> bool {
         matches!(lock(&self.state).phase, Phase::Parked)
+    }
+
+    /// Whether the request may have been sent, and its caller still waits.
+    pub(crate) fn is_awaited(&self) -> bool {
+        matches!(lock(&self.state).phase, Phase::MaybeSent(_))
     }
 
     pub(crate) fn history(&self) -> History {
@@ -264,7 +282,8 @@ impl Call {
         let sending = state.first.map_or(Sending::Plain, Sending::Noted);
         if state.first.is_some() {
             withdrawal.request_id = following(withdrawal.request_id);
-        } else if matches!(self.operation, Operation::Acquire { is_immediate: false, .. }) {
+            state.history.was_resent = true;
+        } else if self.wait_kind() != WaitKind::Immediate {
             state.first = Some(line_clock.first(now));
         }
         state.phase = Phase::MaybeSent(withdrawal);
@@ -379,7 +398,7 @@ mod tests {
 
     fn call(permit: Option<Permit>) -> Call {
         let keys = Keys::one(b"k").expect("a key");
-        let operation = Operation::Acquire { is_immediate: false, lease_seconds: 30 };
+        let operation = Operation::Acquire { wait_kind: WaitKind::Plain, lease_seconds: 30 };
         Call::new(keys, operation, clock::now() + Duration::from_secs(5), permit)
     }
 

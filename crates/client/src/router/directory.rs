@@ -7,6 +7,12 @@ use crate::time::clock::{self, Instant};
 /// The remedy if a server without TLS sends no hello.
 pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
     client's first byte; in this protocol the server speaks first";
+/// The failure if a connection ends between the hello and the verdict.
+pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
+    it has reached its connection limit or is stopping: check its log";
+/// The cause while the first attempt to connect has not ended.
+const CONNECTING: &str = "the wait ended while the connection was still being made: wait longer, \
+    and if that does not help, check the address";
 
 /// What an attempt to connect waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -152,19 +158,21 @@ impl Entry {
         if self.failure.is_some() && clock::now() - since < STEP_SLOW {
             return None;
         }
-        match step {
-            Step::Lookup => {
+        match (step, self.failure.as_deref()) {
+            (Step::Lookup, _) => {
                 Some("no answer yet to the lookup of the name; check the name servers".into())
             }
-            Step::Hello => Some(format!("no answer yet; {SPEAKS_FIRST}")),
-            Step::Other => None,
+            (Step::Hello, None) => Some(format!("no answer yet; {SPEAKS_FIRST}; {CONNECTING}")),
+            (Step::Other, None) => Some(format!("no answer yet; {CONNECTING}")),
+            // A full server has sent a hello before, so it does not expect TLS.
+            (Step::Hello, Some(NO_VERDICT)) | (Step::Other, Some(_)) => None,
+            (Step::Hello, Some(_)) => Some(format!("no answer yet; {SPEAKS_FIRST}")),
         }
     }
 
     fn reason(&self) -> String {
-        self.stuck().or_else(|| self.failure.clone()).unwrap_or_else(|| {
-            "no answer yet; check the address, and that both sides use TLS or neither".into()
-        })
+        let known = self.stuck().or_else(|| self.failure.clone());
+        known.unwrap_or_else(|| format!("no answer yet; {CONNECTING}"))
     }
 }
 
@@ -183,5 +191,18 @@ mod tests {
         assert!(text(&directory).ends_with("reached: a:1: refused"));
         tokio::time::sleep(STEP_SLOW).await;
         assert!(text(&directory).contains("lookup"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn tls_is_not_blamed_for_a_server_that_is_far_away_or_full() {
+        let mut directory = Directory::new(vec!["a:1".into()]);
+        directory.waits_for(0, Step::Other);
+        let text = directory.unreachable().to_string();
+        assert!(text.contains("still being made: wait longer") && !text.contains("TLS"), "{text}");
+        directory.failed(0, NO_VERDICT, false);
+        directory.waits_for(0, Step::Hello);
+        tokio::time::sleep(STEP_SLOW).await;
+        let text = directory.unreachable().to_string();
+        assert!(text.contains("connection limit") && !text.contains("TLS"), "{text}");
     }
 }

@@ -195,6 +195,11 @@ impl Pool {
         lock(&self.state).is_usable()
     }
 
+    /// Whether no connection is usable, and the last handshake was refused.
+    pub(crate) fn is_locked_out(&self) -> bool {
+        lock(&self.state).is_locked_out()
+    }
+
     pub(crate) fn stage(&self) -> Stage {
         lock(&self.state).stage
     }
@@ -219,7 +224,7 @@ impl Pool {
     /// Returns the error of a call that was sent on to this slot, unless the slot is connected.
     pub(crate) fn leader_unreachable(&self, slot: usize) -> Option<Error> {
         let state = lock(&self.state);
-        if !state.is_usable() && state.directory.is_refused() {
+        if state.is_locked_out() {
             return Some(Error::Unauthorized);
         }
         let lanes = 0..state.lanes.len();
@@ -342,6 +347,10 @@ impl Pool {
 impl State {
     fn is_usable(&self) -> bool {
         self.lanes.iter().any(Option::is_some)
+    }
+
+    fn is_locked_out(&self) -> bool {
+        !self.is_usable() && self.directory.is_refused()
     }
 
     fn usable_lane(&self, slot: usize) -> Option<usize> {

@@ -9,6 +9,7 @@ mod hold;
 mod inputs;
 mod lease;
 mod line;
+mod long_wait;
 mod loss;
 mod release;
 mod silence;

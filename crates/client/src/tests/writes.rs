@@ -2,6 +2,7 @@
 
 use crate::config::domain::Domain;
 use crate::config::keys::Keys;
+use crate::config::options::WaitKind;
 use crate::event::Listener;
 use crate::protocol::call::{Call, Operation, Outcome};
 use crate::router::pool::Pool;
@@ -66,7 +67,7 @@ fn open(is_failed_write_unsent: bool) -> (Arc<Shared>, Session) {
 }
 
 fn submit(shared: &Shared) -> Arc<Call> {
-    let operation = Operation::Acquire { is_immediate: false, lease_seconds: 30 };
+    let operation = Operation::Acquire { wait_kind: WaitKind::Plain, lease_seconds: 30 };
     let keys = Keys::one(b"k").expect("a key");
     let deadline = clock::now() + Duration::from_secs(5);
     let call = Arc::new(Call::new(keys, operation, deadline, None));
