@@ -87,6 +87,11 @@ pub(crate) struct Lock {
     )]
     pub(crate) wait: Given,
 
+    /// Wait for this long at most, instead of --wait: 0s to 7days. The call keeps its place in the
+    /// queue, and outlasts an outage of the servers.
+    #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
+    pub(crate) wait_max: Option<Given>,
+
     /// Time after which the lock ends by itself: 1s to 250s, whole seconds. It has to cover the
     /// command, the grace time, and up to 2s of the wait, unless --hold-max is given.
     #[arg(long, value_name = "DURATION", default_value = "60s")]
@@ -160,6 +165,11 @@ pub(crate) enum Recipients {
 impl Lock {
     pub(crate) fn keys(&self) -> Vec<String> {
         [&*self.keys, &*self.key].concat()
+    }
+
+    /// The longest time to wait for the lock, whichever flag gives it.
+    pub(crate) fn whole_wait(&self) -> Duration {
+        self.wait_max.as_ref().unwrap_or(&self.wait).time
     }
 }
 

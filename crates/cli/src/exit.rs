@@ -47,9 +47,9 @@ Exit codes:
          leader, or the service waits for old leases to end after a crash,
          or an operator has begun a drain
   70     an error on this machine
-  75     the lock was not granted within --wait, or too late for --budget, or the
-         server was at capacity, or the run was skipped for --hold-min;
-         see --skip-exit-code
+  75     the lock was not granted within --wait or --wait-max, or too late for
+         --budget, or the server was at capacity, or the run was skipped for
+         --hold-min; see --skip-exit-code
   76     indeterminate: the acquire got no definite answer, so the command was not
          run; the lock may be held until its lease ends
   77     the server refused the token, or its cluster has another fingerprint
@@ -72,18 +72,29 @@ impl Failure {
         Self { code, problem: problem.to_string() }
     }
 
+    /// The keys stayed taken. The client's message ends with "the key", and cannot name it.
+    pub(crate) fn of_timeout(code: Code, keys: &[String]) -> Self {
+        let keys = quoted(keys);
+        let plural = if keys.len() == 1 { "" } else { "s" };
+        Self::new(code, format_args!("{}{plural} {}", Error::Timeout, keys.join(", ")))
+    }
+
     /// The server has refused keys that follow the key rule.
     pub(crate) fn of_rights(keys: &[String]) -> Self {
-        let keys = BTreeSet::from_iter(keys);
-        let quoted: Vec<String> = keys.iter().map(|key| format!("\"{key}\"")).collect();
+        let keys = quoted(keys);
         let (noun, part) = if keys.len() == 1 { ("key", "it") } else { ("keys", "all of them") };
         let problem = format!(
             "the server refused the {noun} {}: the rights of this client token do not cover \
              {part}; check the application's prefixes in the server's rights file",
-            quoted.join(", ")
+            keys.join(", ")
         );
         Self::new(REJECTED, problem)
     }
+}
+
+/// The distinct keys in their order, each in quotes.
+fn quoted(keys: &[String]) -> Vec<String> {
+    BTreeSet::from_iter(keys).iter().map(|key| format!("\"{key}\"")).collect()
 }
 
 impl From<Error> for Failure {
@@ -98,7 +109,9 @@ impl From<Error> for Failure {
             Error::HoldRefused => HOLD_REFUSED,
             _ => INTERNAL,
         };
-        Self::new(code, error)
+        // A script cannot call the function that the client advises for a bad key.
+        let text = error.to_string();
+        Self::new(code, text.rsplit_once("; key_for_name ").map_or(&*text, |(rule, _)| rule))
     }
 }
 

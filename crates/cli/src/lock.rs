@@ -102,10 +102,10 @@ impl Held {
         terms: &mut Terms,
         marker: Option<Marker>,
     ) -> Result<&TicketSet, Failure> {
-        let waits = !lock.wait.time.is_zero();
+        let waits = !lock.whole_wait().is_zero();
         let acquired = match &marker {
             Some(marker) if waits => wait_unless_skipped(broker, lock, terms, marker).await?,
-            _ => broker.acquire_set(&lock.keys(), terms.options()).await,
+            _ => broker.acquire_set(&lock.keys(), terms.options(lock.whole_wait())).await,
         };
         let skipped = lock.skip_exit_code.into();
         let ticket = match acquired {
@@ -114,7 +114,7 @@ impl Held {
             Err(Error::Timeout) if marker.is_some() => {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
-            Err(Error::Timeout) => return Err(Failure::new(skipped, Error::Timeout)),
+            Err(Error::Timeout) => return Err(Failure::of_timeout(skipped, &lock.keys())),
             Err(Error::Rejected(ErrorCode::BadKey)) => {
                 return Err(Failure::of_rights(&lock.keys()));
             }
@@ -141,16 +141,18 @@ async fn wait_unless_skipped(
     marker: &Marker,
 ) -> Result<Result<TicketSet, Error>, Failure> {
     let (keys, begin) = (lock.keys(), Instant::now());
-    let left = || lock.wait.time.saturating_sub(begin.elapsed());
+    let left = || lock.whole_wait().saturating_sub(begin.elapsed());
     // An immediate try has a time of its own to find a server. Here the wait sets that.
     loop {
         let result = tokio::select! {
             biased;
-            result = broker.acquire_set(&keys, terms.options().wait(Duration::ZERO)) => result,
+            result = broker.acquire_set(&keys, terms.options(Duration::ZERO)) => result,
             Err(error) = broker.ready(left()) => Err(error),
         };
         match result {
             Err(Error::Timeout) => break,
+            // A refused token is not tried for days.
+            Err(Error::Unauthorized) if lock.wait_max.is_some() => return Ok(result),
             Err(Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized)
                 if !left().is_zero() => {}
             result => return Ok(result),
@@ -158,7 +160,7 @@ async fn wait_unless_skipped(
     }
     let is_over = Notify::new();
     let wait = async {
-        let result = broker.acquire_set(&keys, terms.options().wait(left().max(WAIT_MIN))).await;
+        let result = broker.acquire_set(&keys, terms.options(left().max(WAIT_MIN))).await;
         is_over.notify_one();
         Ok(result)
     };

@@ -2,6 +2,7 @@
 //! refused token.
 
 use crate::args::Lock;
+use crate::duration::Given;
 use crate::messages::Messages;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -49,7 +50,9 @@ impl Progress {
         }
         let (begin, mut said) = (Instant::now(), None);
         // The protocol has whole seconds.
-        let seconds = lock.wait.time.as_millis().div_ceil(1000);
+        let seconds = lock.whole_wait().as_millis().div_ceil(1000);
+        let longest =
+            lock.wait_max.as_ref().map_or_else(|| format!("{seconds}s"), Given::to_string);
         loop {
             sleep(SILENT_WAIT).await;
             let states = self.0.borrow();
@@ -65,7 +68,7 @@ impl Progress {
                 ));
             } else if seconds > 0 {
                 let keys = lock.keys().join(", ");
-                messages.say(format_args!("waiting for {keys}, {seconds}s at most"));
+                messages.say(format_args!("waiting for {keys}, {longest} at most"));
             }
         }
     }
@@ -73,7 +76,7 @@ impl Progress {
     /// Reports the first refusal of the token, to scripts too. The acquire goes on, because the
     /// server may be about to read a new token.
     pub(crate) async fn report_refusal(&self, lock: &Lock, messages: &Messages) -> Infallible {
-        if lock.wait.time > SHORT_WAIT {
+        if lock.whole_wait() > SHORT_WAIT {
             let is_refusal =
                 |state: &Result<_, String>| state.as_ref().is_err_and(|why| why.contains(REFUSED));
             // While another node accepts the token, the call may well succeed.
@@ -82,7 +85,9 @@ impl Progress {
             };
             let _ = self.0.subscribe().wait_for(is_refused).await;
             let problem = lock.settings.explain(Error::Unauthorized).problem;
-            messages.say(format_args!("warning: {problem}; trying again until --wait ends"));
+            let end =
+                if lock.wait_max.is_some() { "for a few seconds" } else { "until --wait ends" };
+            messages.say(format_args!("warning: {problem}; trying again {end}"));
         }
         pending().await
     }

@@ -5,7 +5,7 @@ use crate::clock;
 use crate::duration::write;
 use crate::exit::{Failure, USAGE};
 use std::time::Duration;
-use ticketing_client::{AcquireOptions, HOLD_MAX_LONGEST, TicketSet};
+use ticketing_client::{AcquireOptions, HOLD_MAX_LONGEST, TicketSet, WAIT_MAX_LONGEST};
 
 /// Longest default time between TERM and KILL. The default is a tenth of the lease.
 const GRACE_MAX: Duration = Duration::from_secs(5);
@@ -22,7 +22,7 @@ pub(crate) const LEASE_MAX: Duration =
 
 #[derive(Clone, Copy)]
 pub(crate) struct Terms {
-    wait: Duration,
+    is_long_wait: bool,
     pub(crate) lease: Duration,
     budget: Duration,
     hold_max: Option<Duration>,
@@ -38,7 +38,7 @@ impl Terms {
     pub(crate) fn of(lock: &Lock) -> Result<Self, Failure> {
         let lease = lock.lease.time;
         let terms = Self {
-            wait: lock.wait.time,
+            is_long_wait: lock.wait_max.is_some(),
             lease,
             budget: lock.budget.time,
             hold_max: lock.hold_max.as_ref().map(|given| given.time),
@@ -52,10 +52,8 @@ impl Terms {
     }
 
     fn check(&self, lock: &Lock) -> Result<(), String> {
-        let (Lock { wait, lease, budget, .. }, longest) = (lock, write(LEASE_MAX));
-        if self.wait > WAIT_MAX {
-            return Err(format!("--wait {wait}: it must be 0s to {}", write(WAIT_MAX)));
-        }
+        let (Lock { lease, budget, .. }, longest) = (lock, write(LEASE_MAX));
+        check_wait(lock)?;
         if self.lease > LEASE_MAX {
             return Err(format!(
                 "--lease {lease}: it must be 1s to {longest}; for a longer job, give --hold-max"
@@ -76,8 +74,9 @@ impl Terms {
         Err(problem)
     }
 
-    pub(crate) fn options(&self) -> AcquireOptions {
-        let options = AcquireOptions::new().wait(self.wait).lease(self.lease).budget(self.needed());
+    pub(crate) fn options(&self, wait: Duration) -> AcquireOptions {
+        let options = AcquireOptions::new().lease(self.lease).budget(self.needed());
+        let options = if self.is_long_wait { options.wait_max(wait) } else { options.wait(wait) };
         self.hold_max.map_or(options, |hold_max| options.hold_max(hold_max))
     }
 
@@ -153,6 +152,17 @@ impl Terms {
     /// The least time that must be left at the grant.
     fn needed(&self) -> Duration {
         self.budget.saturating_add(self.grace).saturating_add(KILL_MARGIN)
+    }
+}
+
+fn check_wait(Lock { wait, wait_max, .. }: &Lock) -> Result<(), String> {
+    if wait.time > WAIT_MAX {
+        let longest = write(WAIT_MAX);
+        Err(format!("--wait {wait}: it must be 0s to {longest}; to wait longer, give --wait-max"))
+    } else if let Some(wait_max) = wait_max.as_ref().filter(|given| given.time > WAIT_MAX_LONGEST) {
+        Err(format!("--wait-max {wait_max}: it must be 7days at most"))
+    } else {
+        Ok(())
     }
 }
 

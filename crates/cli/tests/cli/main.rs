@@ -10,6 +10,7 @@ mod descendants;
 mod holds;
 mod inputs;
 mod keys;
+mod long_waits;
 #[cfg(target_os = "linux")]
 mod messages;
 mod ping;

@@ -170,13 +170,15 @@ async fn the_tls_handshake_fails() {
             right,
             &[],
             "no answer yet; the server may expect TLS, or a proxy may wait for the client's first \
-             byte; in this protocol the server speaks first"
+             byte; in this protocol the server speaks first; the wait ended while the connection \
+             was still being made: wait longer, and if that does not help, check the address"
         ),
         unreachable(
             right,
             &with_theirs,
             "TLS: invalid peer certificate: UnknownIssuer; trust the authority that issued the \
-             server's certificate"
+             server's certificate: no trusted authority has signed it, so put its issuer in the CA \
+             file"
         ),
         unreachable(
             misnamed,
@@ -188,9 +190,8 @@ async fn the_tls_handshake_fails() {
         unreachable(
             own,
             &with_theirs,
-            "TLS: invalid peer certificate: Other(OtherError(CaUsedAsEndEntity)); the server \
-             uses an authority's certificate: put that in the CA file, or create one with \
-             basicConstraints=CA:FALSE"
+            "TLS: the server's certificate is refused: the server uses an authority's certificate: \
+             put that in the CA file, or create one with basicConstraints=CA:FALSE"
         ),
     );
     let missing = "64: ticketing: TLS CA file /no/such.pem: No such file or directory \

@@ -42,6 +42,8 @@ async fn a_wait_is_reported_with_the_keys_and_the_longest_time() {
     let server = Server::start(grant_late).await;
     let text = shown(&server, &["order-1234", "--wait", "4500ms"]).await;
     assert_eq!(text, "ticketing: waiting for order-1234, 5s at most\r\n");
+    let text = shown(&server, &["k", "--wait", "0s", "--wait-max", "2h"]).await;
+    assert_eq!(text, "ticketing: waiting for k, 2h at most\r\n");
     let text = shown(&server, &["b", "a\u{1b}\u{9b}\u{202e}"]).await;
     assert_eq!(text, "ticketing: waiting for b, a\\u{1b}\\u{9b}\\u{202e}, 30s at most\r\n");
 }

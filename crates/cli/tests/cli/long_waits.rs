@@ -1,0 +1,104 @@
+//! `--wait-max`, and the messages of a call that does not get its keys.
+
+use crate::command::{PATIENCE, code, end, output, signal, stderr, stdout, ticketing, until};
+use std::process::{Command, Output};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use ticketing_test_models::servers::{Act, Request, Server};
+use ticketing_wire_codec::Reply;
+use tokio::time::timeout;
+
+/// A wait that is longer than a round. With a minimum, `ticketing` takes another way to the lock.
+const LONG_WAITS: [&str; 2] = ["k --wait-max 5m", "k --wait-max 5m --hold-min 4m"];
+
+fn lock(server: &Server, words: &str) -> Command {
+    let line = format!("lock {words} -- echo ran");
+    ticketing(server.address, &line.split(' ').collect::<Vec<_>>())
+}
+
+async fn run(command: Command) -> Output {
+    timeout(PATIENCE, output(command)).await.expect("an end long before that of the wait")
+}
+
+fn timed_out(request: &Request) -> Act {
+    Act::Reply(Reply::TimedOut { request_id: request.id })
+}
+
+/// Ends the first round for the key `k` at once, and never the second.
+fn second_round_lasts(request: &Request) -> Act {
+    match (&*request.keys[0], &request.note) {
+        ("k", None) => timed_out(request),
+        ("k", Some(_)) => Act::Nothing,
+        _ => Act::Grant(41),
+    }
+}
+
+#[tokio::test]
+async fn the_command_runs_once_after_a_later_round() {
+    let server = Server::start(|request| match (&*request.keys[0], request.terms, &request.note) {
+        ("k", Some(_), None) => timed_out(request),
+        _ => Act::Grant(41),
+    })
+    .await;
+    for words in LONG_WAITS.into_iter().chain(["k --wait 0s --wait-max 7days"]) {
+        let output = run(lock(&server, words)).await;
+        assert_eq!((code(&output), stdout(&output), stderr(&output)), (0, "ran\n", ""), "{words}");
+    }
+    let later = server.requests().into_iter().filter(|request| request.note.is_some());
+    assert_eq!(later.map(|request| request.terms).collect::<Vec<_>>(), [Some((255, 60)); 3]);
+}
+
+/// A call that looked at the marker only after its wait would run the job a second time.
+#[tokio::test]
+async fn a_long_wait_is_skipped_if_another_run_begins_meanwhile() {
+    static PROBE_COUNT: AtomicUsize = AtomicUsize::new(0);
+    let server = Server::start(|request| match (&*request.keys[0], request.terms) {
+        ("k#min", Some(_)) if PROBE_COUNT.fetch_add(1, Ordering::Relaxed) > 0 => timed_out(request),
+        _ => second_round_lasts(request),
+    })
+    .await;
+    let output = run(lock(&server, "k --wait-max 5m --hold-min 1s")).await;
+    let skipped = "ticketing: skipped: the --hold-min of the last run is not over\n";
+    assert_eq!((code(&output), stdout(&output), stderr(&output)), (75, "", skipped));
+}
+
+#[tokio::test]
+async fn a_signal_ends_a_later_round() {
+    for words in LONG_WAITS {
+        let server = Server::start(second_round_lasts).await;
+        let waiter = lock(&server, words).spawn().expect("it runs");
+        until("a note", || server.requests().iter().any(|request| request.note.is_some())).await;
+        signal(&waiter, "TERM");
+        let output = end(waiter).await;
+        assert_eq!((code(&output), stdout(&output)), (143, ""), "{words}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_token_is_not_tried_for_the_whole_wait() {
+    let server = Server::start(timed_out).await;
+    let [plain, with_minimum] = LONG_WAITS.map(|words| {
+        let mut command = lock(&server, words);
+        command.env("TICKETING_TOKEN", "not what this server accepts");
+        run(command)
+    });
+    for output in <[Output; 2]>::from(tokio::join!(plain, with_minimum)) {
+        assert_eq!(code(&output), 77, "{output:?}");
+        assert!(stderr(&output).contains("trying again for a few seconds"), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn messages_name_the_flag_or_the_keys() {
+    let server = Server::start(timed_out).await;
+    for (words, expected, ending) in [
+        ("k --wait 256s", 64, "it must be 0s to 255s; to wait longer, give --wait-max"),
+        ("k --wait-max 604801s", 64, "--wait-max 604801s: it must be 7days at most"),
+        ("a\nb", 64, "without space, LF and CR"),
+        ("k --wait-max 0s", 75, r#"ticketing-server locks shows who holds the key "k""#),
+        ("b a\u{1b} b", 75, r#"who holds the keys "a\u{1b}", "b""#),
+    ] {
+        let output = run(lock(&server, words)).await;
+        assert_eq!(code(&output), expected, "{output:?}");
+        assert!(stderr(&output).trim_end().ends_with(ending), "{output:?}");
+    }
+}
