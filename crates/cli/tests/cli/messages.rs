@@ -171,7 +171,7 @@ async fn the_tls_handshake_fails() {
             &[],
             "no answer yet; the server may expect TLS, or a proxy may wait for the client's first \
              byte; in this protocol the server speaks first; the wait ended while the connection \
-             was still being made: wait longer, and if that does not help, check the address"
+             was still being made: wait longer"
         ),
         unreachable(
             right,

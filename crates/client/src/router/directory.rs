@@ -11,8 +11,7 @@ pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
 /// The cause while the first attempt to connect has not ended.
-const CONNECTING: &str = "the wait ended while the connection was still being made: wait longer, \
-    and if that does not help, check the address";
+const CONNECTING: &str = "the wait ended while the connection was still being made: wait longer";
 
 /// What an attempt to connect waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
