@@ -2,6 +2,7 @@
 
 pub(crate) mod engines;
 pub(crate) mod link_faults;
+mod most_connections;
 pub(crate) mod most_keys;
 pub(crate) mod outcomes;
 pub(crate) mod silence;

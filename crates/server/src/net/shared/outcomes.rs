@@ -3,6 +3,7 @@
 //! remedy. So it explains what clients see, but no client can fill a disk with it.
 
 use super::Shared;
+use super::most_connections::MostConnections;
 use crate::limits::{REFUSAL_LOG_PAUSE, REFUSAL_LOOK_PAUSE};
 use std::fmt;
 use std::net::SocketAddr;
@@ -228,7 +229,12 @@ pub(crate) async fn log_refusals(shared: Arc<Shared>) {
             let Some(example) = shared.outcomes.0[outcome as usize].take_example() else {
                 continue;
             };
-            let Example { peer, reason } = example;
+            let Example { peer, mut reason } = example;
+            if outcome == Outcome::HandshakeTooMany
+                && let Some(most) = MostConnections::find(&shared).await
+            {
+                reason = format!("{reason}; {most}");
+            }
             let peer = peer.map_or("disconnected".into(), |peer| peer.to_string());
             warn!(count, peer, "{}: {reason}", subject(outcome));
         }

@@ -9,7 +9,7 @@ use std::net::SocketAddr;
 use tempfile::TempDir;
 use ticketing_wire_codec::Reply;
 
-/// A server that accepts one client at a time, and its log.
+/// A server and its log. By default it accepts one client at a time.
 struct Watched {
     _server: Server,
     address: SocketAddr,
@@ -22,9 +22,13 @@ impl Watched {
     }
 
     fn start_with(level: &str, arguments: &[&str]) -> Self {
+        Self::with_limit("1", level, arguments)
+    }
+
+    fn with_limit(connections: &str, level: &str, arguments: &[&str]) -> Self {
         let files = tempfile::tempdir().expect("a directory");
         let log = File::create(files.path().join("log")).expect("a log");
-        let always = ["--log", level, "--max-connections", "1"];
+        let always = ["--log", level, "--max-connections", connections];
         let server = Server::start_logging(&[&always, arguments].concat(), log);
         Self { address: server.address(), _server: server, files }
     }
@@ -107,6 +111,24 @@ fn at_the_default_level_each_kind_of_refused_connection_is_logged_once() {
     last.send(b"Z");
     last.expect_end();
     assert_eq!(server.log().matches(" WARN ").count(), 3, "{}", server.log());
+}
+
+#[test]
+fn a_refusal_at_the_limit_names_the_client_with_most_connections() {
+    let leak = Some("leak \u{1b}[2J");
+    for (names, words) in [
+        ([Some("a"), leak, None, leak], r#"client "leak \u{1b}[2J" at 127.0.0.1 has the most (2)"#),
+        ([None, None, leak, None], "clients without a name at 127.0.0.1 have the most (3)"),
+    ] {
+        let server = Watched::with_limit("4", "info", &[]);
+        let _clients = names.map(|name| match name {
+            Some(name) => Client::open(server.address).named(name),
+            None => Client::open(server.address),
+        });
+        assert!(handshake(&mut connect(server.address), None).is_err());
+        let line = expect_one(&server, &["TICKETING_MAX_CONNECTIONS connections are open"]);
+        assert!(line.contains(words), "{line}");
+    }
 }
 
 #[test]

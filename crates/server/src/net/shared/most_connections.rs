@@ -1,0 +1,45 @@
+//! Finds out who has used up the connections. The clients that are refused are usually others.
+
+use super::Shared;
+use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The client that has most connections. Those with the same host and name count together.
+pub(super) struct MostConnections {
+    host: IpAddr,
+    name: Option<Arc<str>>,
+    count: usize,
+}
+
+impl MostConnections {
+    /// Looks at every connection, so it is called for a log line, and not for each refusal.
+    pub(super) async fn find(shared: &Shared) -> Option<Self> {
+        let sessions = shared.lock().engine.sessions_of(None);
+        let mut counts = BTreeMap::<_, usize>::new();
+        for piece in sessions.chunks(ADMIN_STEP_COUNT_PER_TURN as usize) {
+            shared.turns.wait().await;
+            let clients: Vec<_> = shared.read_locks(|_, holders, _| {
+                piece.iter().map(|(session, _)| holders.of_session(*session)).collect()
+            });
+            for client in clients {
+                let Some(address) = client.address else { continue };
+                *counts.entry((address.ip(), client.name)).or_default() += 1;
+            }
+        }
+        let ((host, name), count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+        Some(Self { host, name, count })
+    }
+}
+
+impl fmt::Display for MostConnections {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { host, name, count } = self;
+        match name {
+            Some(name) => write!(f, "the client {name:?} at {host} has the most ({count})"),
+            None => write!(f, "clients without a name at {host} have the most ({count})"),
+        }
+    }
+}
