@@ -275,6 +275,28 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 30m, exp_samples: [] }
 
+  - name: standbys wait behind a long hold on an idle server, and three take over in a deploy
+    interval: 1m
+    input_series:
+      - series: ticketing_is_leader{job="ticketing-a", instance="a0"}
+        values: 1x90
+      - series: ticketing_long_holds{job="ticketing-a", instance="a0"}
+        values: 1x90
+      - series: ticketing_waiters{job="ticketing-a", instance="a0"}
+        values: 4x90
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a0", outcome="timed_out"}
+        values: 0+1x90
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a0", outcome="granted"}
+        values: 0x60 1 2 3x30
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="128"}
+        values: 0x90
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="256"}
+        values: 0x60 1 2 3x30
+      - series: ticketing_wait_seconds_bucket{job="ticketing-a", instance="a0", le="+Inf"}
+        values: 0x60 1 2 3x30
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[90m])', eval_time: 90m, exp_samples: [] }
+
   - name: waits grow after 25 hours
     interval: 1m
     input_series:

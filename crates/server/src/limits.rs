@@ -303,6 +303,8 @@ pub const PAGE_EVENT_COUNT_MAX: usize = 20;
 pub const PAGE_EVENT_MERGE_TIME: Duration = Duration::from_secs(60);
 /// Longest lines that it shows, and oldest holders.
 pub const PAGE_KEY_COUNT_MAX: usize = 10;
+/// Members of a line that it reads to tell whether the waiters are standbys.
+pub(crate) const PAGE_STANDBY_LOOK_COUNT_MAX: u32 = 16;
 /// Pause between two searches for those keys, however many pages are open.
 pub const PAGE_SEARCH_PAUSE: Duration = Duration::from_millis(200);
 /// Pages that wait for a search. More of them would take the connections that probes need.

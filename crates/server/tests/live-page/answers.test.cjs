@@ -74,6 +74,10 @@ test("an unfinished search does not deny the waiters", async () => {
 const NO_GRANTS = { grants: 0, wait_median_seconds: null, wait_p99_seconds: null };
 const REDIRECTED = { cluster: cluster("follower"), samples: samples({ ...NO_GRANTS, redirects: 2 }) };
 const LOCKED_OUT = { samples: samples({ ...NO_GRANTS, failed_logins: 2 }) };
+const STANDBY_LINE = line({ key: "mailer", held_ms: 3 * 86_400_000, has_only_standbys: true });
+const STANDBYS = { standbys: 3, longest_lines: [STANDBY_LINE], oldest_holders: [STANDBY_LINE] };
+const afterQuiet = (count, changes) => [...samples(NO_GRANTS), ...Array(count).fill(sample({ ...NO_GRANTS, ...changes }))];
+const SLOW_GRANT = { grants: 1, wait_median_seconds: 9, wait_p99_seconds: 9 };
 for (const [name, changes, title, text] of [
   ["no samples", { samples: [] }, "All is well", /No lock was granted lately/],
   ["no grants", { samples: samples(NO_GRANTS) }, "All is well", /No lock was granted lately/],
@@ -81,6 +85,18 @@ for (const [name, changes, title, text] of [
   ["old refusals", { samples: [sample({ refusals: 9 }), ...samples()] }, "All is well"],
   ["immediate tries", { samples: samples({ timeouts: 200, waiters: 0 }) }, "All is well"],
   ["an old holder alone", { oldest_holders: [line({ held_ms: 60_000, waiters: 0 })] }, "All is well"],
+  ["rounds of standbys", { ...STANDBYS, samples: afterQuiet(3, { timeouts: 1 }) }, "All is well"],
+  ["rounds beside another waiter", { ...STANDBYS, samples: afterQuiet(3, { timeouts: 1, waiters: 4 }) }, "All is well"],
+  ["immediate tries beside standbys", { ...STANDBYS, samples: samples({ timeouts: 200 }) }, "All is well"],
+  ["a standby takes over", { samples: afterQuiet(1, SLOW_GRANT) }, "All is well"],
+  ["a slow line beside standbys", { ...STANDBYS, samples: afterQuiet(3, SLOW_GRANT) }, "Waits are long"],
+  ["timeouts beside standbys", { ...STANDBYS, samples: afterQuiet(4, { timeouts: 1, waiters: 4 }) }, "Acquires time out"],
+  [
+    "a stuck key beside standbys",
+    { ...STANDBYS, oldest_holders: [line({ held_ms: 10_000 })] },
+    "A holder keeps others waiting",
+    /order-1/,
+  ],
   ["a fresh certificate", { certificates: [certificate(8 * 86_400)] }, "All is well"],
   ["a restart", { ready: false, waiting_for: "the leases, 3.0 s", faults: ["full"] }, "Not ready", /the leases, 3.0 s.\nFull/],
   ["an outage", { ready: false, waiting_for: "x", longest_lines: [line({ held_ms: 10_000 })] }, "Not ready", /^Reason: x.$/],

@@ -1,7 +1,7 @@
 //! Metrics, probes and the data of the live page.
 
 use super::rig::{Server, fail, run};
-use crate::support::{Client, acquire, connect, eventually, id, release};
+use crate::support::{Client, acquire, connect, eventually, id, release, renewal};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{ErrorKind, Read, Write};
@@ -150,6 +150,32 @@ fn the_page_names_the_waiter_that_is_next() {
         assert_eq!(oldest()["first_waiter"]["name"].as_str(), next);
         clients.push(client);
     }
+}
+
+#[test]
+fn the_page_tells_standbys_from_the_callers_of_a_stuck_key() {
+    let (server, http) = start(&["--long-holds", "true"]);
+    let mut client = Client::open(server.address());
+    let shards = (0..12).map(|number| (format!("shard-{number}"), true, vec![255; 20]));
+    let stuck = [("hung".into(), true, vec![255, 254]), ("lease".into(), false, vec![255])];
+    for ((key, is_long_hold, waits), number) in shards.chain(stuck).zip((1..).step_by(100)) {
+        let token = client.take(number, &key, 250);
+        if is_long_hold {
+            client.send(&renewal(number + 1, token, &key));
+            assert_eq!(client.receive(), Reply::ReleasedSet { request_id: id(number + 1) });
+        }
+        for (wait, request) in waits.into_iter().zip(number + 2..) {
+            client.send(&acquire(request, wait, 250, &key));
+        }
+    }
+    eventually("stuck keys come first", || live(http)["longest_lines"][1]["key"] == "lease");
+    let shown = live(http);
+    assert_eq!(shown["longest_lines"][0]["key"], "hung");
+    for (rank, expected) in [false, false, true].into_iter().enumerate() {
+        assert_eq!(shown["longest_lines"][rank]["has_only_standbys"], expected, "{shown}");
+    }
+    assert_eq!(shown["oldest_holders"][0]["has_only_standbys"], true);
+    assert_eq!(shown["standbys"], 12 * 20);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::observer::OnRequest;
 use crate::admin::lock_lines::ClientFields;
 use crate::limits::{
     ADMIN_STEP_COUNT_PER_TURN, ADMIN_TURN_PAUSE, PAGE_KEY_COUNT_MAX, PAGE_KEYS_AGE_MAX,
-    PAGE_SEARCH_PAUSE, PAGE_WAITING_COUNT_MAX,
+    PAGE_SEARCH_PAUSE, PAGE_STANDBY_LOOK_COUNT_MAX, PAGE_WAITING_COUNT_MAX,
 };
 use crate::net::shared::Shared;
 use serde::Serialize;
@@ -12,6 +12,7 @@ use std::sync::Arc;
 use ticketing_engine::cluster::log::old_leases::is_of_clients;
 use ticketing_engine::requests::holders::Holders;
 use ticketing_lock_core::{Instant, KeyState, LockTable, QueuePlace};
+use ticketing_wire_codec::limits::WAIT_SECONDS_MAX;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{sleep, timeout};
 
@@ -24,6 +25,8 @@ pub(super) struct Search {
 pub(super) struct HotKeys {
     longest_lines: Vec<HotKey>,
     oldest_holders: Vec<HotKey>,
+    /// The waiters in all lines of standbys, whether or not those are listed.
+    standbys: u64,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -32,6 +35,7 @@ struct HotKey {
     #[serde(flatten)]
     who: ClientFields,
     waiters: u32,
+    has_only_standbys: bool,
     first_waiter: Option<ClientFields>,
     held_ms: Option<u64>,
     lease_left_ms: Option<u64>,
@@ -77,7 +81,12 @@ impl HotKeys {
         while let Some(from) = place {
             place = shared.read_locks(|table, clients, now| {
                 let visit = |state: KeyState<'_>| {
-                    found.add_line(state.waiter_count, || HotKey::new(&state, table, clients, now));
+                    let describe = || HotKey::new(&state, table, clients, now);
+                    found.add_line(
+                        state.waiter_count,
+                        has_only_standbys(&state, table, now),
+                        describe,
+                    );
                 };
                 table.visit_lines(from, ADMIN_STEP_COUNT_PER_TURN, now, visit)
             });
@@ -90,8 +99,19 @@ impl HotKeys {
         found
     }
 
-    fn add_line(&mut self, waiter_count: u32, describe: impl FnOnce() -> HotKey) {
-        let rank = self.longest_lines.partition_point(|line| line.waiters >= waiter_count);
+    /// Lines of standbys come last, so that they cannot crowd out a key that is stuck.
+    fn add_line(
+        &mut self,
+        waiter_count: u32,
+        are_standbys: bool,
+        describe: impl FnOnce() -> HotKey,
+    ) {
+        if are_standbys {
+            self.standbys += u64::from(waiter_count);
+        }
+        let rank = self.longest_lines.partition_point(|line| {
+            (!line.has_only_standbys, line.waiters) >= (!are_standbys, waiter_count)
+        });
         if rank < PAGE_KEY_COUNT_MAX {
             self.longest_lines.insert(rank, describe());
             self.longest_lines.truncate(PAGE_KEY_COUNT_MAX);
@@ -118,11 +138,25 @@ impl HotKey {
             key: Some(String::from_utf8_lossy(state.key).into_owned()),
             who: who.unwrap_or_default().into(),
             waiters: state.waiter_count,
+            has_only_standbys: has_only_standbys(state, table, now),
             first_waiter,
             held_ms: state.holder.map(|holder| holder.held.as_millis() as u64),
             lease_left_ms: state.holder.map(|holder| holder.lease_left.as_millis() as u64),
         }
     }
+}
+
+/// A standby waits behind a long hold, and expects that to last. The protocol does not mark the
+/// rounds of a long wait, but they ask for the longest wait that it has.
+fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> bool {
+    if !state.holder.is_some_and(|holder| holder.is_long_hold) {
+        return false;
+    }
+    let mut are_patient = true;
+    table.visit_waiters(state.key, QueuePlace::default(), PAGE_STANDBY_LOOK_COUNT_MAX, now, |it| {
+        are_patient &= (it.waited + it.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
+    });
+    are_patient
 }
 
 #[cfg(test)]

@@ -14,6 +14,8 @@ const WARNING_TIMEOUT_SHARE = 0.05;
 const WARNING_EXPIRY_SHARE = 0.01;
 const WARNING_WAIT_SECONDS = 1;
 const WARNING_BLOCKING_MS = 10_000;
+/** So many samples with grants tell a slow line from a standby that takes over. With fewer, a holder counts as blocking. */
+const WARNING_WAIT_SAMPLE_COUNT = VERDICT_SPAN_MS / WARNING_BLOCKING_MS;
 const WARNING_LAG_ENTRIES = 1000;
 const WARNING_MEMORY_LEFT_SHARE = 0.1;
 const WARNING_CERTIFICATE_SECONDS = 7 * 86_400;
@@ -73,7 +75,7 @@ function typical(samples, field) {
 const bad = (title, text) => ({ level: "bad", title, text });
 const warning = (title, text) => ({ level: "warning", title, text });
 
-const isBlocking = (line) => line.waiters > 0 && line.held_ms >= WARNING_BLOCKING_MS;
+const isBlocking = (line) => line.waiters > 0 && !line.has_only_standbys && line.held_ms >= WARNING_BLOCKING_MS;
 const isVoter = (node) => ["leader", "follower", "candidate"].includes(node.role);
 const isJoining = (node) => ["learner", "joining"].includes(node.role);
 const isLagging = (node) => isVoter(node) && node.lag_entries >= WARNING_LAG_ENTRIES;
@@ -140,11 +142,14 @@ function* trafficFindings(live) {
     yield warning("A holder keeps others waiting", `${text}, with ${counted(blocked.waiters, "waiter")} in line.`);
   }
   // Without waiters, the timeouts are immediate tries, whose clients expect them.
-  if (timeouts > 0 && timeouts >= WARNING_TIMEOUT_SHARE * (grants + timeouts) && sum(samples, "waiters") > 0) {
+  const hadWaiters = samples.some((sample) => sample.waiters > live.standbys);
+  // A standby's round is longer than the verdict's span, so it explains one timeout at most.
+  const failures = timeouts - live.standbys;
+  if (hadWaiters && failures > 0 && failures >= WARNING_TIMEOUT_SHARE * (grants + failures)) {
     yield warning("Acquires time out", `${number(timeouts)} of ${counted(grants + timeouts, "acquire")} timed out ${lately}.`);
   }
   const wait = typical(samples, "wait_p99_seconds");
-  if (wait >= WARNING_WAIT_SECONDS) {
+  if (wait >= WARNING_WAIT_SECONDS && samples.filter((sample) => sample.grants > 0).length >= WARNING_WAIT_SAMPLE_COUNT) {
     const [longest] = live.longest_lines;
     const place = longest ? ` The longest line has ${counted(longest.waiters, "waiter")} for ${name(longest)}.` : "";
     yield warning("Waits are long", `The slowest grants took about ${seconds(wait)} ${lately}.${place}`);
