@@ -18,6 +18,8 @@ until_seen() {
 }
 
 one_waits() { ticketing-server status --admin-socket admin | grep "^waiters 1$"; }
+none_waits() { ticketing-server status --admin-socket admin | grep "^waiters 0$"; }
+works_again() { tail -n 1 first | grep "^working"; }
 is_long_hold() { ticketing-server locks --json --admin-socket admin | grep '"long_hold":true'; }
 token_in() { sed -n '1s/^working with fencing token //p' "$1"; }
 
@@ -40,3 +42,18 @@ until_seen grep "^working" second
 [ "$(token_in second)" -gt "$(token_in first)" ]
 until_seen one_waits
 [ "$(tail -n 1 first)" = "no longer active" ] || { echo "the first worker has not stopped: $(cat first)"; exit 1; }
+
+# A deploy stops the second. It releases the key, so the first takes over although no lease has expired.
+kill -TERM "${started[2]}"
+wait "${started[2]}" || { echo "the worker has not ended cleanly: $(cat second)"; exit 1; }
+locks=$(ticketing-server locks --admin-socket admin)
+[[ $locks != *"$(token_in second)"* ]] || { echo "the worker has not released its key: $locks"; exit 1; }
+until_seen works_again
+
+# A standby ends at once too, and leaves the queue.
+"$@" >third 2>&1 &
+started+=($!)
+until_seen one_waits
+kill -TERM "${started[3]}"
+until_seen none_waits
+wait "${started[3]}"
