@@ -21,8 +21,8 @@
 static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
     {"open", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
     {"ready", "broker", "timeout_ms", "explain"},
-    {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"},
-    {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"},
+    {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
+    {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
     {"cancel", "target"},
     {"release", "ticket"},
     {"lease-end", "ticket"},
@@ -309,7 +309,10 @@ static void do_acquire(const command *command) {
     entry *broker = find(option(command, "broker"));
     const char *budget = option(command, "budget_ms");
     const char *hold_max = option(command, "hold_max");
+    const char *wait_max = option(command, "wait_max_ms");
+    const char *problem = NULL;
     uint32_t hold_max_seconds = 0;
+    uint32_t wait_max_ms = 0;
     ticketing_acquire_options options = {0, 0, 0};
     ticketing_status status = TICKETING_ERROR_INVALID_INPUT;
     if (broker == NULL || broker->broker == NULL) {
@@ -320,20 +323,32 @@ static void do_acquire(const command *command) {
     if (parse_u32(option(command, "wait_ms"), &options.wait_ms) &&
         parse_u32(option(command, "lease"), &options.lease_seconds) &&
         (budget == NULL || parse_u32(budget, &options.budget_ms)) &&
+        (wait_max == NULL || parse_u32(wait_max, &wait_max_ms)) &&
         (hold_max == NULL || parse_u32(hold_max, &hold_max_seconds))) {
         ticketing_key keys[KEY_COUNT_MAX];
         size_t count = parse_keys(command, keys);
         entry *entry = add(command->tag);
         entry->explaining = explaining;
-        status = hold_max == NULL ? ticketing_acquire_start(broker->broker, keys, count, &options, acquired, entry,
-                                                            &entry->operation)
-                                  : ticketing_hold_start(broker->broker, keys, count, &options, hold_max_seconds,
-                                                         acquired, entry, &entry->operation);
+        uint32_t wait_max_seconds = wait_max_ms / 1000 + (wait_max_ms % 1000 != 0);
+        if (wait_max != NULL) {
+            status = ticketing_long_wait_start(broker->broker, keys, count, &options, wait_max_seconds,
+                                               hold_max_seconds, acquired, entry, &entry->operation);
+        } else if (hold_max != NULL) {
+            status = ticketing_hold_start(broker->broker, keys, count, &options, hold_max_seconds, acquired, entry,
+                                          &entry->operation);
+        } else {
+            status = ticketing_acquire_start(broker->broker, keys, count, &options, acquired, entry, &entry->operation);
+        }
+        if (status == TICKETING_ERROR_INVALID_INPUT && explaining != NULL) {
+            problem = ticketing_long_wait_problem(keys, count, &options, wait_max_seconds, hold_max_seconds);
+        }
         for (size_t index = 0; index < count; index++) {
             free((void *)(uintptr_t)keys[index].bytes);
         }
     }
-    if (status != TICKETING_OK) {
+    if (problem != NULL) {
+        print_explained(command->tag, status, problem);
+    } else if (status != TICKETING_OK) {
         print_failure(command->tag, status, explaining);
     }
 }

@@ -1,6 +1,6 @@
 /*
  * An acquire: attempts on one connection after another. An attempt that may have reached the server is withdrawn before
- * the next one.
+ * the next one. A long wait also makes another attempt when one has timed out.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -42,8 +42,9 @@ struct ticketing_operation {
     ticketing_broker *broker;
     /* Made in advance, so that a grant never fails for lack of memory. NULL after the lock was passed on. */
     ticketing_ticket *ticket;
-    uint8_t wait_seconds;
+    uint32_t wait_seconds;
     uint8_t lease_seconds;
+    int is_long_wait;
     int is_long_hold;
     int64_t budget;
     int64_t began_at;
@@ -52,6 +53,7 @@ struct ticketing_operation {
     int64_t retry_pause;
     int was_usable;
     int found_no_leader;
+    int found_busy;
     /* The slot in the last answer, if that was an M. Otherwise NO_SLOT. */
     uint8_t moved_to;
     /* The connection of the last attempt, if it was closed as silent. */
@@ -59,7 +61,11 @@ struct ticketing_operation {
     /* Whether the request counts as pending until it is answered: an older server keeps it in its queue. */
     int is_outstanding;
     uint8_t wait_sent;
+    /* Whether an acquire with a wait has been sent more than once. */
+    int was_resent;
     request request;
+    /* Only valid in PHASE_WITHDRAWING. */
+    release *withdrawal;
     timer timer;
     ticketing_acquired callback;
     void *context;
@@ -108,6 +114,9 @@ static void report(completion *completion) {
 
 /* Sets the outcome. */
 static void finish(acquire *acquire, ticketing_status status) {
+    if (acquire->is_long_wait && acquire->phase == PHASE_WITHDRAWING) {
+        release_begin_window(acquire->withdrawal, clock_now());
+    }
     acquire->phase = PHASE_DONE;
     acquire->status = status;
     timer_disarm(&acquire->broker->timers, &acquire->timer);
@@ -127,6 +136,9 @@ static ticketing_status status_after_wait(const acquire *acquire) {
     if (acquire->silent != NULL) {
         return failure_caused_by(acquire->broker, NO_SLOT, acquire->silent);
     }
+    if (acquire->found_busy) {
+        return TICKETING_ERROR_BUSY;
+    }
     /* Without a connection the last answer is out of date, and would hide the cause. */
     if (acquire->found_no_leader && broker_any_usable(acquire->broker)) {
         return TICKETING_ERROR_NO_LEADER;
@@ -137,9 +149,14 @@ static ticketing_status status_after_wait(const acquire *acquire) {
     return failure_unreachable(acquire->broker);
 }
 
+/* Sets the timer, at the latest to the end of the wait. */
+static void arm(acquire *acquire, int64_t at) {
+    timer_arm(&acquire->broker->timers, &acquire->timer, at < acquire->deadline ? at : acquire->deadline);
+}
+
 static void retry_at(acquire *acquire, int64_t at) {
     acquire->phase = PHASE_PAUSING;
-    timer_arm(&acquire->broker->timers, &acquire->timer, at < acquire->deadline ? at : acquire->deadline);
+    arm(acquire, at);
 }
 
 static void retry_after_pause(acquire *acquire) {
@@ -165,7 +182,7 @@ static void check_attempt(acquire *acquire) {
     int64_t now = clock_now();
     if (acquire->request.state == REQUEST_QUEUED) {
         if (now < acquire->deadline) {
-            timer_arm(&acquire->broker->timers, &acquire->timer, acquire->deadline);
+            arm(acquire, now + MS(1000) * WAIT_SECONDS_MAX);
             return;
         }
         connection_remove(&acquire->request);
@@ -182,8 +199,17 @@ static void check_attempt(acquire *acquire) {
 
 static void timer_is_due(void *owner) {
     acquire *acquire = owner;
-    if (acquire->phase == PHASE_PAUSING || acquire->phase == PHASE_STALLED) {
-        start_attempt(acquire, clock_now());
+    int64_t now = clock_now();
+    /* Only the token check of a long wait is due during a withdrawal, or while it is stalled and has time left. */
+    int is_refused = failure_is_refusal(acquire->broker);
+    if (acquire->phase == PHASE_WITHDRAWING && is_refused) {
+        finish(acquire, TICKETING_ERROR_INDETERMINATE);
+    } else if (acquire->phase == PHASE_WITHDRAWING) {
+        timer_arm(&acquire->broker->timers, &acquire->timer, now + TOKEN_CHECK_INTERVAL);
+    } else if (acquire->phase == PHASE_STALLED && is_refused && now < acquire->deadline) {
+        finish(acquire, failure_unreachable(acquire->broker));
+    } else if (acquire->phase == PHASE_PAUSING || acquire->phase == PHASE_STALLED) {
+        start_attempt(acquire, now);
     } else {
         check_attempt(acquire);
     }
@@ -265,13 +291,37 @@ static void withdrawal_ended(void *context, int is_confirmed) {
 
 /* The connection of a request for which the caller waits was lost. */
 static void lost(acquire *acquire) {
-    acquire->phase = PHASE_WITHDRAWING;
-    timer_disarm(&acquire->broker->timers, &acquire->timer);
-    retain(acquire);
-    if (!withdraw_lost(acquire->broker, &acquire->request, grace_end(acquire), withdrawal_ended, acquire)) {
+    int64_t deadline = acquire->is_long_wait ? acquire->deadline + ANSWER_GRACE : grace_end(acquire);
+    acquire->withdrawal = withdraw_lost(acquire->broker, &acquire->request, deadline, withdrawal_ended, acquire);
+    if (acquire->withdrawal == NULL) {
         finish(acquire, TICKETING_ERROR_INDETERMINATE);
-        drop(acquire);
+        return;
     }
+    retain(acquire);
+    acquire->phase = PHASE_WITHDRAWING;
+    if (acquire->is_long_wait) {
+        timer_arm(&acquire->broker->timers, &acquire->timer, clock_now() + TOKEN_CHECK_INTERVAL);
+    } else {
+        timer_disarm(&acquire->broker->timers, &acquire->timer);
+    }
+}
+
+/* Asks again after a definite answer, which decides the status if the wait ends before the next answer. */
+static void ask_again(acquire *acquire, const reply *reply) {
+    acquire->found_no_leader = reply_is_not_leader(reply);
+    acquire->found_busy = reply->op == 'B';
+    acquire->moved_to = reply->op == 'M' ? reply->detail : NO_SLOT;
+    if (reply->op == 'T') {
+        acquire->retry_pause = RETRY_PAUSE_MIN;
+        start_attempt(acquire, clock_now());
+    } else {
+        retry_after_pause(acquire);
+    }
+}
+
+static int is_retried(const acquire *acquire, const reply *reply) {
+    return reply_is_not_leader(reply) ||
+           (acquire->is_long_wait && (reply->op == 'T' || (reply->op == 'B' && acquire->was_resent)));
 }
 
 static void attempt_ended(request *request, request_end end, const reply *reply) {
@@ -284,10 +334,8 @@ static void attempt_ended(request *request, request_end end, const reply *reply)
         start_attempt(acquire, clock_now());
     } else if (end == END_LOST) {
         lost(acquire);
-    } else if (reply_is_not_leader(reply)) {
-        acquire->found_no_leader = 1;
-        acquire->moved_to = reply->op == 'M' ? reply->detail : NO_SLOT;
-        retry_after_pause(acquire);
+    } else if (is_retried(acquire, reply)) {
+        ask_again(acquire, reply);
     } else if (reply_grants(reply)) {
         handle_grant(acquire, reply->token);
     } else {
@@ -301,7 +349,8 @@ static size_t frame(request *request, uint64_t id, int64_t now, uint8_t bytes[RE
     acquire *acquire = request->owner;
     if (acquire->wait_seconds != 0) {
         int64_t left = (acquire->deadline - now + MS(1000) - 1) / MS(1000);
-        acquire->wait_sent = (uint8_t)(left < 1 ? 1 : left);
+        acquire->was_resent = acquire->wait_sent != 0;
+        acquire->wait_sent = (uint8_t)(left < 1 ? 1 : left > WAIT_SECONDS_MAX ? WAIT_SECONDS_MAX : left);
     }
     return protocol_acquire(bytes, id, acquire->wait_sent, acquire->lease_seconds, acquire->ticket->release.keys);
 }
@@ -313,11 +362,11 @@ static void start_attempt(acquire *acquire, int64_t now) {
         finish(acquire, status_after_wait(acquire));
     } else if (connection == NULL) {
         acquire->phase = PHASE_STALLED;
-        timer_arm(&acquire->broker->timers, &acquire->timer, acquire->deadline);
+        arm(acquire, acquire->is_long_wait ? now + TOKEN_CHECK_INTERVAL : acquire->deadline);
     } else {
         acquire->was_usable = 1;
         acquire->phase = PHASE_ATTEMPTING;
-        timer_arm(&acquire->broker->timers, &acquire->timer, acquire->deadline);
+        arm(acquire, now + MS(1000) * WAIT_SECONDS_MAX);
         retain(acquire);
         connection_submit(connection, &acquire->request);
     }
@@ -364,12 +413,16 @@ void acquire_expire(acquire *acquire) {
     }
 }
 
-static const char *options_problem(const ticketing_acquire_options *options, const uint32_t *hold_max_seconds) {
+static const char *options_problem(const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                   const uint32_t *hold_max_seconds) {
     if (options == NULL) {
         return "no options; set the wait and the lease";
     }
     if (options->wait_ms > WAIT_SECONDS_MAX * 1000) {
-        return "wait: it must be 0 to 255 s";
+        return "wait: it must be 0 to 255 s; to wait longer, pass wait_max_seconds to ticketing_long_wait";
+    }
+    if (wait_max_seconds > LONG_WAIT_SECONDS_MAX) {
+        return "wait_max: it must be 0 to 7 days";
     }
     if (options->lease_seconds < LEASE_SECONDS_MIN || options->lease_seconds > LEASE_SECONDS_MAX) {
         return "lease: it must be 1 to 250 whole seconds";
@@ -383,19 +436,26 @@ static const char *options_problem(const ticketing_acquire_options *options, con
 
 const char *ticketing_acquire_problem(const ticketing_key *list, size_t count,
                                       const ticketing_acquire_options *options) {
-    const char *problem = keys_problem(list, count);
-    return problem != NULL ? problem : options_problem(options, NULL);
+    return ticketing_long_wait_problem(list, count, options, 0, 0);
 }
 
 const char *ticketing_hold_problem(const ticketing_key *list, size_t count, const ticketing_acquire_options *options,
                                    uint32_t hold_max_seconds) {
     const char *problem = keys_problem(list, count);
-    return problem != NULL ? problem : options_problem(options, &hold_max_seconds);
+    return problem != NULL ? problem : options_problem(options, 0, &hold_max_seconds);
+}
+
+const char *ticketing_long_wait_problem(const ticketing_key *list, size_t count,
+                                        const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                        uint32_t hold_max_seconds) {
+    const uint32_t *hold = hold_max_seconds == 0 ? NULL : &hold_max_seconds;
+    const char *problem = keys_problem(list, count);
+    return problem != NULL ? problem : options_problem(options, wait_max_seconds, hold);
 }
 
 /* Takes over the reference to the keys. Returns NULL if out of memory. */
 static acquire *new_acquire(ticketing_broker *broker, keys *keys, const ticketing_acquire_options *options,
-                            int64_t hold_max, int64_t now) {
+                            uint32_t wait_max_seconds, int64_t hold_max, int64_t now) {
     ticketing_ticket *ticket = ticket_new(broker, keys, hold_max);
     if (ticket == NULL) {
         keys_release(keys);
@@ -408,7 +468,8 @@ static acquire *new_acquire(ticketing_broker *broker, keys *keys, const ticketin
     }
     acquire->broker = broker_retain(broker);
     acquire->ticket = ticket;
-    acquire->wait_seconds = (uint8_t)((options->wait_ms + 999) / 1000);
+    acquire->is_long_wait = wait_max_seconds != 0;
+    acquire->wait_seconds = acquire->is_long_wait ? wait_max_seconds : (options->wait_ms + 999) / 1000;
     acquire->lease_seconds = (uint8_t)options->lease_seconds;
     acquire->is_long_hold = hold_max != 0;
     acquire->budget = MS(options->budget_ms);
@@ -442,11 +503,11 @@ static ticketing_status enlist(ticketing_broker *broker, acquire *acquire) {
 }
 
 ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *list, size_t count,
-                               const ticketing_acquire_options *options, const uint32_t *hold_max_seconds,
-                               ticketing_acquired callback, void *context, int is_wake_up,
-                               ticketing_operation **operation) {
+                               const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                               const uint32_t *hold_max_seconds, ticketing_acquired callback, void *context,
+                               int is_wake_up, ticketing_operation **operation) {
     keys *keys = NULL;
-    if (broker == NULL || callback == NULL || options_problem(options, hold_max_seconds) != NULL) {
+    if (broker == NULL || callback == NULL || options_problem(options, wait_max_seconds, hold_max_seconds) != NULL) {
         return TICKETING_ERROR_INVALID_INPUT;
     }
     if (broker_is_inherited(broker)) {
@@ -458,7 +519,7 @@ ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *li
     }
     int64_t now = clock_now();
     int64_t hold_max = hold_max_seconds == NULL ? 0 : MS(1000) * *hold_max_seconds;
-    acquire *acquire = new_acquire(broker, keys, options, hold_max, now);
+    acquire *acquire = new_acquire(broker, keys, options, wait_max_seconds, hold_max, now);
     if (acquire == NULL) {
         return TICKETING_ERROR_RESOURCES;
     }
@@ -486,13 +547,21 @@ ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *li
 ticketing_status ticketing_acquire_start(ticketing_broker *broker, const ticketing_key *keys, size_t count,
                                          const ticketing_acquire_options *options, ticketing_acquired callback,
                                          void *context, ticketing_operation **operation) {
-    return acquire_start(broker, keys, count, options, NULL, callback, context, 0, operation);
+    return acquire_start(broker, keys, count, options, 0, NULL, callback, context, 0, operation);
 }
 
 ticketing_status ticketing_hold_start(ticketing_broker *broker, const ticketing_key *keys, size_t count,
                                       const ticketing_acquire_options *options, uint32_t hold_max_seconds,
                                       ticketing_acquired callback, void *context, ticketing_operation **operation) {
-    return acquire_start(broker, keys, count, options, &hold_max_seconds, callback, context, 0, operation);
+    return acquire_start(broker, keys, count, options, 0, &hold_max_seconds, callback, context, 0, operation);
+}
+
+ticketing_status ticketing_long_wait_start(ticketing_broker *broker, const ticketing_key *keys, size_t count,
+                                           const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                           uint32_t hold_max_seconds, ticketing_acquired callback, void *context,
+                                           ticketing_operation **operation) {
+    const uint32_t *hold = hold_max_seconds == 0 ? NULL : &hold_max_seconds;
+    return acquire_start(broker, keys, count, options, wait_max_seconds, hold, callback, context, 0, operation);
 }
 
 void ticketing_operation_cancel(ticketing_operation *operation) {

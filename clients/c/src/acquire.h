@@ -5,12 +5,12 @@
 
 /*
  * Starts an acquire as ticketing_acquire_start does. If `is_wake_up` is set, the callback only wakes a blocked call.
- * `hold_max_seconds` is NULL for a plain lock.
+ * `wait_max_seconds` is 0 for an ordinary wait, and `hold_max_seconds` is NULL for a plain lock.
  */
 ticketing_status acquire_start(ticketing_broker *broker, const ticketing_key *keys, size_t count,
-                               const ticketing_acquire_options *options, const uint32_t *hold_max_seconds,
-                               ticketing_acquired callback, void *context, int is_wake_up,
-                               ticketing_operation **operation);
+                               const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                               const uint32_t *hold_max_seconds, ticketing_acquired callback, void *context,
+                               int is_wake_up, ticketing_operation **operation);
 /* Returns when the event loop must have ended the acquire. */
 int64_t acquire_bound(const ticketing_operation *acquire);
 /* Ends an acquire, unless it has ended, because the event loop has not done so in time. The caller holds the lock. */

@@ -61,16 +61,16 @@ static void take_outcome(ticketing_broker *broker, waiting *waiting) {
 }
 
 static ticketing_status acquire_and_wait(ticketing_broker *broker, const ticketing_key *keys, size_t count,
-                                         const ticketing_acquire_options *options, const uint32_t *hold_max_seconds,
-                                         ticketing_ticket **ticket) {
+                                         const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                         const uint32_t *hold_max_seconds, ticketing_ticket **ticket) {
     if (broker == NULL || broker->is_polled || ticket == NULL) {
         return TICKETING_ERROR_INVALID_INPUT;
     }
     waiting waiting;
     waiting_init(&waiting);
     ticketing_operation *operation = NULL;
-    ticketing_status status =
-        acquire_start(broker, keys, count, options, hold_max_seconds, acquire_ended, &waiting, 1, &operation);
+    ticketing_status status = acquire_start(broker, keys, count, options, wait_max_seconds, hold_max_seconds,
+                                            acquire_ended, &waiting, 1, &operation);
     if (status == TICKETING_OK) {
         if (!wait_for_loop(broker, &waiting, acquire_bound(operation))) {
             pthread_mutex_lock(&broker->lock);
@@ -89,7 +89,7 @@ static ticketing_status acquire_and_wait(ticketing_broker *broker, const ticketi
 
 ticketing_status ticketing_acquire_set(ticketing_broker *broker, const ticketing_key *keys, size_t count,
                                        const ticketing_acquire_options *options, ticketing_ticket **ticket) {
-    return acquire_and_wait(broker, keys, count, options, NULL, ticket);
+    return acquire_and_wait(broker, keys, count, options, 0, NULL, ticket);
 }
 
 ticketing_status ticketing_acquire(ticketing_broker *broker, const char *key, const ticketing_acquire_options *options,
@@ -101,13 +101,20 @@ ticketing_status ticketing_acquire(ticketing_broker *broker, const char *key, co
 ticketing_status ticketing_hold_set(ticketing_broker *broker, const ticketing_key *keys, size_t count,
                                     const ticketing_acquire_options *options, uint32_t hold_max_seconds,
                                     ticketing_ticket **ticket) {
-    return acquire_and_wait(broker, keys, count, options, &hold_max_seconds, ticket);
+    return acquire_and_wait(broker, keys, count, options, 0, &hold_max_seconds, ticket);
 }
 
 ticketing_status ticketing_hold(ticketing_broker *broker, const char *key, const ticketing_acquire_options *options,
                                 uint32_t hold_max_seconds, ticketing_ticket **ticket) {
     ticketing_key one = {key, key == NULL ? 0 : strlen(key)};
     return ticketing_hold_set(broker, &one, 1, options, hold_max_seconds, ticket);
+}
+
+ticketing_status ticketing_long_wait(ticketing_broker *broker, const ticketing_key *keys, size_t count,
+                                     const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                     uint32_t hold_max_seconds, ticketing_ticket **ticket) {
+    const uint32_t *hold = hold_max_seconds == 0 ? NULL : &hold_max_seconds;
+    return acquire_and_wait(broker, keys, count, options, wait_max_seconds, hold, ticket);
 }
 
 ticketing_status ticketing_release(ticketing_ticket *ticket) {

@@ -84,6 +84,10 @@
 #define RELEASE_ATTEMPT_TIME MS(2000)
 /* How old the knowledge about a waiting acquire may become before a probe is sent. */
 #define PROBE_INTERVAL MS(1000)
+/* The largest bound of a long wait: 7 days. */
+#define LONG_WAIT_SECONDS_MAX 604800u
+/* How often a long wait that needs a connection checks whether its token is refused. */
+#define TOKEN_CHECK_INTERVAL MS(5000)
 /* The largest bound of a long hold: 30 days. */
 #define HOLD_SECONDS_MAX 2592000u
 /* A long hold restarts its lease after this part of it. */

@@ -125,9 +125,10 @@ static int64_t random_part(int64_t pause) {
 static void end_session(connection *connection) {
     int was_up = connection->state == CONNECTION_UP;
     int64_t now = clock_now();
-    connection->failure = connection->reason != NULL
-                              ? connection->reason
-                              : "the connection ended; check that the server is running and reachable";
+    int awaits_verdict = connection->state == CONNECTION_VERDICT && buffer_size(&connection->incoming) == 0;
+    connection->failure = connection->reason != NULL ? connection->reason
+                          : awaits_verdict           ? NO_VERDICT
+                                           : "the connection ended; check that the server is running and reachable";
     connection->failed_at = now;
     connection->reason = NULL;
     drop_socket(connection);
@@ -305,10 +306,10 @@ static int claim_slot(connection *connection) {
     const struct connection *holder =
         connection->slot == NO_SLOT ? NULL : connection->listener.claim(connection->listener.context, connection);
     if (holder != NULL) {
-        snprintf(connection->slot_conflict, sizeof connection->slot_conflict,
+        snprintf(connection->reason_text, sizeof connection->reason_text,
                  "%s and %s are both slot %d; give the address of each node once", holder->endpoint->address,
                  connection->endpoint->address, connection->slot);
-        connection->reason = connection->slot_conflict;
+        connection->reason = connection->reason_text;
     }
     return holder == NULL;
 }
@@ -395,7 +396,7 @@ static int process_input(connection *connection) {
     if (connection->state == CONNECTION_TLS) {
         int result = tls_handshake(&connection->tls);
         if (result < 0) {
-            connection->reason = tls_failure(&connection->tls);
+            connection->reason = tls_failure(&connection->tls, connection->reason_text, sizeof connection->reason_text);
         }
         if (!tls_drain(&connection->tls, &connection->outgoing) || result < 0) {
             return 0;

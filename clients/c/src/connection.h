@@ -64,11 +64,11 @@ struct connection {
     int64_t backoff;
     int64_t usable_since;
     int64_t received_at;
-    /* Why the current session will end; why and when the last one ended. Static strings, `slot_conflict` or NULL. */
+    /* Why the current session will end; why and when the last one ended. Static strings, `reason_text` or NULL. */
     const char *reason;
     const char *failure;
     int64_t failed_at;
-    char slot_conflict[REASON_SIZE_BYTES];
+    char reason_text[REASON_SIZE_BYTES];
     /* Whether the last session was ended because it received nothing. */
     int went_silent;
     /* Ends the current state. In a session, it is for probes. */

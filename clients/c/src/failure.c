@@ -7,6 +7,8 @@
 
 #include "entry.h"
 
+#define STILL_CONNECTING "the wait ended while the connection was still being made; wait longer"
+
 const char *failure_of_errno(int error) {
     switch (error) {
     case ECONNREFUSED:
@@ -26,9 +28,11 @@ const char *failure_of_errno(int error) {
     }
 }
 
+int failure_is_refusal(const ticketing_broker *broker) { return broker->is_refused && !broker_any_usable(broker); }
+
 ticketing_status failure_caused_by(ticketing_broker *broker, uint8_t leader, const connection *silent) {
     broker->cause = (cause){leader, silent, clock_now()};
-    int is_refused = broker->is_refused && silent == NULL && !broker_any_usable(broker);
+    int is_refused = silent == NULL && failure_is_refusal(broker);
     return is_refused ? TICKETING_ERROR_UNAUTHORIZED : TICKETING_ERROR_NOT_CONNECTED;
 }
 
@@ -52,13 +56,26 @@ static const char *stuck(const connection *connection) {
     if (connection->state == CONNECTION_LOOKUP) {
         return "no answer yet to the lookup of the name; check the name servers";
     }
-    return connection_awaits_first_byte(connection) ? "no answer yet; " SPEAKS_FIRST : NULL;
+    int awaits_first_byte = connection_awaits_first_byte(connection);
+    if (connection->failure != NULL) {
+        /* A server that gave no verdict has sent its hello, so it does not expect TLS. */
+        return awaits_first_byte && strcmp(connection->failure, NO_VERDICT) != 0 ? "no answer yet; " SPEAKS_FIRST
+                                                                                 : NULL;
+    }
+    if (awaits_first_byte) {
+        return "no answer yet; " SPEAKS_FIRST "; " STILL_CONNECTING;
+    }
+    if (connection->state == CONNECTION_CONNECTING) {
+        return "no answer yet; " STILL_CONNECTING ", or check the address";
+    }
+    int is_in_handshake = connection->state > CONNECTION_CONNECTING && connection->state < CONNECTION_UP;
+    return is_in_handshake ? "no answer yet; " STILL_CONNECTING : NULL;
 }
 
 static const char *reason_of(const connection *connection) {
     const char *reason = stuck(connection);
     reason = reason != NULL ? reason : connection->failure;
-    return reason != NULL ? reason : "no answer yet; check the address, and that both sides use TLS or neither";
+    return reason != NULL ? reason : "no answer yet; " STILL_CONNECTING;
 }
 
 /* Adds the address and its reason, unless the text has them. */

@@ -168,6 +168,14 @@ void release_resume_all(ticketing_broker *broker) {
     }
 }
 
+void release_begin_window(release *release, int64_t now) {
+    release->began_at = now;
+    if (release->is_running && release->deadline > now + RELEASE_WINDOW) {
+        release->deadline = now + RELEASE_WINDOW;
+        arm(release, release->timer.at);
+    }
+}
+
 /* A saved lease does not run while its server is away, so the end of the lease is no reason to stop. */
 void release_expire(release *release) {
     ticketing_broker *broker = release->broker;

@@ -52,6 +52,11 @@ void release_init(release *release, ticketing_broker *broker, keys *keys,
  * is not closed.
  */
 void release_run(release *release, int64_t now, int64_t deadline);
+/*
+ * Gives a release the times of one that begins now: it runs for at most the release window, and its time in the
+ * background counts from now. The caller holds the lock and wakes the loop. `ended` may call this too.
+ */
+void release_begin_window(release *release, int64_t now);
 /* Reports a running release as unconfirmed, and lets it go on. The caller of both functions holds the lock. */
 void release_expire(release *release);
 /* Sends the releases that wait for a usable connection. */

@@ -15,13 +15,16 @@ static const struct {
 } STATUSES[] = {
     [TICKETING_OK] = {"Ok", "done"},
     [TICKETING_ERROR_INVALID_INPUT] = {"InvalidInput", "an argument is invalid; ticketing_options_error, "
-                                                       "ticketing_acquire_problem or ticketing_hold_problem says why"},
+                                                       "ticketing_acquire_problem or ticketing_hold_problem says why, "
+                                                       "or ticketing_long_wait_problem for a long wait"},
     [TICKETING_ERROR_CLIENT_CAPACITY] =
-        {"ClientCapacity", "too many calls are pending on this broker; wait for some to end or raise its limit"},
+        {"ClientCapacity", "too many calls are pending on this broker; wait for some to end or raise its limit "
+                           "with ticketing_options_set_pending_max"},
     [TICKETING_ERROR_CANCELLED] = {"Cancelled", "the call was cancelled; the lock is not held"},
     [TICKETING_ERROR_CLOSED] =
         {"Closed", "the broker is closed, or belongs to the parent process of this fork; create a new one"},
-    [TICKETING_ERROR_TIMEOUT] = {"Timeout", "the lock was not granted within the wait; wait longer or try again"},
+    [TICKETING_ERROR_TIMEOUT] = {"Timeout", "the lock was not granted within the wait; wait longer or try again; "
+                                            "ticketing-server locks shows who holds the key"},
     [TICKETING_ERROR_BUSY] = {"Busy", "the server is at capacity; try again later or raise its limits"},
     [TICKETING_ERROR_NOT_CONNECTED] = {"NotConnected", "no server could be reached; ticketing_broker_failure says why"},
     [TICKETING_ERROR_UNAUTHORIZED] = {"Unauthorized",

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -99,10 +100,35 @@ int tls_handshake(tls *tls) {
     return SSL_get_error(tls->ssl, result) == SSL_ERROR_WANT_READ ? 0 : -1;
 }
 
-const char *tls_failure(const tls *tls) {
+static const char *certificate_remedy(long verdict) {
+    switch (verdict) {
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return "connect to a host that the certificate names, or set the server name to that host";
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+        return "check this machine's clock, and renew the certificate or that of its authority";
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+        return "give the client a CA file with the authority that signed it, or with the certificate itself";
+    default:
+        return "check the client's CA file, or make a new certificate with ticketing-server certificates";
+    }
+}
+
+const char *tls_failure(const tls *tls, char *text, size_t size) {
     long verdict = SSL_get_verify_result(tls->ssl);
-    const char *reason =
-        verdict != X509_V_OK ? X509_verify_cert_error_string(verdict) : ERR_reason_error_string(ERR_peek_last_error());
+    /* Without verification, OpenSSL still records a verdict, but that is not why the handshake failed. */
+    if (verdict != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE) {
+        snprintf(text, size, "%s; the server's certificate was refused: %s", X509_verify_cert_error_string(verdict),
+                 certificate_remedy(verdict));
+        return text;
+    }
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
     return reason != NULL ? reason : "the TLS handshake failed; check that both sides use TLS or neither";
 }
 

@@ -73,11 +73,11 @@ static void lost_ended(release *release, ticketing_status status) {
     }
 }
 
-int withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t deadline,
-                  void (*ended)(void *context, int is_confirmed), void *context) {
+release *withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t deadline,
+                       void (*ended)(void *context, int is_confirmed), void *context) {
     lost *lost = broker->is_closed ? NULL : malloc(sizeof *lost);
     if (lost == NULL) {
-        return 0;
+        return NULL;
     }
     release_init(&lost->release, broker, keys_retain(acquire->connection->withdrawal_key), lost_ended);
     lost->release.token = acquire->id;
@@ -87,5 +87,5 @@ int withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t dead
     release_run(&lost->release, clock_now(), deadline);
     loop_wake(broker);
     release_drop(&lost->release);
-    return 1;
+    return &lost->release;
 }

@@ -1,7 +1,7 @@
 #ifndef TICKETING_WITHDRAWAL_H
 #define TICKETING_WITHDRAWAL_H
 
-#include "broker.h"
+#include "release.h"
 
 /*
  * Withdraws a sent acquire on its own connection. If no byte has come from the server at `overdue_at` since the acquire
@@ -11,9 +11,10 @@
 int withdraw(ticketing_broker *broker, const request *acquire, int64_t overdue_at);
 /*
  * Withdraws an acquire whose connection has ended, over other connections. `ended`, which may be NULL, learns whether a
- * server confirms it. Returns 0 if the broker has closed or is out of memory.
+ * server confirms it. It is never called before this function returns. The result is valid until `ended` has returned,
+ * and is NULL if the broker has closed or is out of memory.
  */
-int withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t deadline,
-                  void (*ended)(void *context, int is_confirmed), void *context);
+release *withdraw_lost(ticketing_broker *broker, const request *acquire, int64_t deadline,
+                       void (*ended)(void *context, int is_confirmed), void *context);
 
 #endif

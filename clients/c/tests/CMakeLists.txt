@@ -7,7 +7,7 @@ target_include_directories(peers PRIVATE ../src)
 target_compile_definitions(peers PRIVATE _GNU_SOURCE)
 target_link_libraries(peers PUBLIC ticketing PkgConfig::CMOCKA)
 
-foreach(name unit blocking broker client_name dev dial events hold latch lease line lookup release withdrawal)
+foreach(name unit blocking broker client_name dev dial events hold latch lease line lookup release wait withdrawal)
   add_executable(test-${name} ${name}.c)
   target_include_directories(test-${name} PRIVATE ../src)
   target_compile_definitions(test-${name} PRIVATE _GNU_SOURCE)
@@ -15,7 +15,7 @@ foreach(name unit blocking broker client_name dev dial events hold latch lease l
   target_link_libraries(test-${name} PRIVATE peers OpenSSL::Crypto OpenSSL::SSL Threads::Threads)
   add_test(NAME ${name} COMMAND test-${name})
 endforeach()
-foreach(name blocking hold lease line)
+foreach(name blocking hold lease line wait)
   target_sources(test-${name} PRIVATE clocks.c)
   target_link_options(test-${name} PRIVATE -Wl,--wrap=clock_gettime)
 endforeach()
@@ -39,4 +39,4 @@ add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(unit blocking broker client_name dev dial events hold latch portable-latch lease line lookup release
-  withdrawal urls vectors consumer PROPERTIES TIMEOUT 120)
+  wait withdrawal urls vectors consumer PROPERTIES TIMEOUT 120)

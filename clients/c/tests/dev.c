@@ -177,6 +177,24 @@ static void a_url_in_the_wrong_place_and_a_setting_against_it_are_refused(void *
     assert_non_null(strstr(error, "/no/such/file"));
 }
 
+static void a_refused_certificate_has_a_remedy(void **state) {
+    (void)state;
+    char url[4096];
+    char failure[1024] = "";
+    ticketing_broker *broker = NULL;
+    ticketing_test_server *server = ticketing_test_server_start(NULL, 1, TICKETING_TEST_TLS, NULL, 0);
+    assert_non_null(server);
+    snprintf(url, sizeof url, "%s&server_name=other.example", ticketing_test_server_url(server));
+    assert_int_equal(ticketing_broker_from_url(url, &broker, NULL, 0), TICKETING_OK);
+    for (int waited_ms = 0; waited_ms < PATIENCE_MS && strstr(failure, "mismatch") == NULL; waited_ms += 10) {
+        assert_int_equal(ticketing_broker_wait_ready(broker, 10), TICKETING_ERROR_NOT_CONNECTED);
+        ticketing_broker_failure(broker, failure, sizeof failure);
+    }
+    ticketing_broker_free(broker);
+    ticketing_test_server_stop(server);
+    assert_non_null(strstr(failure, "certificate was refused: connect to a host that the certificate names"));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_held_order_is_not_granted_again),
@@ -186,6 +204,7 @@ int main(void) {
         cmocka_unit_test(a_fork_that_stops_its_copy_leaves_the_server_running),
         cmocka_unit_test(the_input_ends_with_a_killed_process_while_its_fork_lives),
         cmocka_unit_test(a_url_in_the_wrong_place_and_a_setting_against_it_are_refused),
+        cmocka_unit_test(a_refused_certificate_has_a_remedy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

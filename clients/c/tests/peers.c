@@ -38,12 +38,19 @@ int listen_on_loopback(const char *host, ticketing_options **options) {
 int accept_peer(int listener, uint8_t number) {
     uint8_t hello[HELLO_SIZE] = {'T', 'C', 'K', 'C', 'L', 'I', '3', 0, 0, 3, 0, 255};
     uint8_t proof[PROOF_SIZE];
-    int fd = accept(listener, NULL, NULL);
     memset(hello + 12, number, 16);
-    send(fd, hello, sizeof hello, MSG_NOSIGNAL);
-    read_all(fd, proof, sizeof proof);
-    send(fd, "\1", 1, MSG_NOSIGNAL);
-    return fd;
+    /* A test that moves the clock ends the handshakes of the connections that wait to be accepted. */
+    for (int abandoned = 0; abandoned <= PEER_COUNT; abandoned++) {
+        int fd = accept(listener, NULL, NULL);
+        send(fd, hello, sizeof hello, MSG_NOSIGNAL);
+        if (recv(fd, proof, sizeof proof, MSG_WAITALL) == sizeof proof) {
+            send(fd, "\1", 1, MSG_NOSIGNAL);
+            return fd;
+        }
+        close(fd);
+    }
+    fail_msg("the client sends no proof");
+    return -1;
 }
 
 pair connect_pair(void) { return connect_pair_with(NULL, NULL); }
@@ -180,6 +187,13 @@ void start_acquire(pair *pair, const ticketing_acquire_options *options, call *c
     sem_init(&call->ended, 0, 0);
     assert_int_equal(ticketing_acquire_start(pair->broker, &KEY, 1, options, acquire_ended, call, operation),
                      TICKETING_OK);
+}
+
+void start_long_wait(pair *pair, uint32_t wait_max_seconds, call *call, ticketing_operation **operation) {
+    sem_init(&call->ended, 0, 0);
+    assert_int_equal(
+        ticketing_long_wait_start(pair->broker, &KEY, 1, &TIMES, wait_max_seconds, 0, acquire_ended, call, operation),
+        TICKETING_OK);
 }
 
 void start_release(ticketing_ticket *ticket, call *call) {

@@ -77,6 +77,7 @@ void end(pair *pair);
 
 /* Starts to acquire the key. `operation` may be NULL. */
 void start_acquire(pair *pair, const ticketing_acquire_options *options, call *call, ticketing_operation **operation);
+void start_long_wait(pair *pair, uint32_t wait_max_seconds, call *call, ticketing_operation **operation);
 void start_release(ticketing_ticket *ticket, call *call);
 /* Waits for the outcome of a call. */
 ticketing_status outcome_of(call *call);

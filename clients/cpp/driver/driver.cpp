@@ -25,8 +25,8 @@ struct BadCommand {};
 const std::map<std::string, std::set<std::string>> known = {
     {"open", {"addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
     {"ready", {"broker", "timeout_ms", "explain"}},
-    {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"}},
-    {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"}},
+    {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
+    {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
     {"cancel", {"target"}},
     {"release", {"ticket"}},
     {"lease-end", {"ticket"}},
@@ -208,18 +208,24 @@ void acquire(const std::string &tag, const Arguments &arguments) {
         tickets.put(tag, std::move(ticket));
         print(tag, text);
     };
+    const bool is_long_wait = arguments.count("wait_max_ms") != 0;
+    ticketing::LongWait bounds{milliseconds(is_long_wait ? std::stoll(arguments.at("wait_max_ms")) : 0)};
+    const bool is_long_hold = arguments.count("hold_max") != 0;
+    if (is_long_hold) {
+        bounds.hold_max = seconds(std::stoll(arguments.at("hold_max")));
+    }
     // Only the exceptions of blocking calls have messages.
     if (arguments.count("explain")) {
-        report(TICKETING_OK, std::make_unique<ticketing::Ticket>(
-                                 arguments.count("hold_max")
-                                     ? broker->hold_set(views, options, seconds(std::stoll(arguments.at("hold_max"))))
-                                     : broker->acquire_set(views, options)));
+        ticketing::Ticket ticket = is_long_wait   ? broker->long_wait(views, options, bounds)
+                                   : is_long_hold ? broker->hold_set(views, options, bounds.hold_max)
+                                                  : broker->acquire_set(views, options);
+        report(TICKETING_OK, std::make_unique<ticketing::Ticket>(std::move(ticket)));
         return;
     }
-    ticketing::Operation operation =
-        arguments.count("hold_max")
-            ? broker->hold_async(views, options, seconds(std::stoll(arguments.at("hold_max"))), std::move(report))
-            : broker->acquire_async(views, options, std::move(report));
+    ticketing::Operation operation = is_long_wait ? broker->long_wait_async(views, options, bounds, std::move(report))
+                                     : is_long_hold
+                                         ? broker->hold_async(views, options, bounds.hold_max, std::move(report))
+                                         : broker->acquire_async(views, options, std::move(report));
     operations.put(tag, std::make_shared<ticketing::Operation>(std::move(operation)));
 }
 

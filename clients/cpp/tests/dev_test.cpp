@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdlib>
+#include <future>
 
 #include <gtest/gtest.h>
 
@@ -56,6 +57,42 @@ TEST(Dev, OptionsFromAUrlTakeOtherOptions) {
     EXPECT_EQ(broker.acquire("k", {5s, 30s}).release(), ticketing::ReleaseOutcome::released);
     broker.close();
     EXPECT_EQ(count, 1);
+}
+
+TEST(Dev, ALongWaitReplacesTheWaitInEveryForm) {
+    std::promise<ticketing_status> outcome;
+    ticketing::TestServer server;
+    ticketing::Broker &broker = server.broker();
+    ticketing::Ticket holder = broker.long_wait({"k"}, {0s, 200s}, {168h});
+    broker.long_wait_async({"k"}, {0s, 30s}, {168h}, [&](ticketing_status status, auto) { outcome.set_value(status); });
+    // The wait would outlast the holder's lease.
+    EXPECT_THROW((void)broker.long_wait({"k"}, {255s, 30s}, {0s}), ticketing::Timeout);
+    holder.release();
+    EXPECT_EQ(outcome.get_future().get(), TICKETING_OK);
+    const auto count_keys = [](ticketing::Ticket &ticket) { return ticket.keys().size(); };
+    EXPECT_EQ(broker.with_long_wait({"k", "l"}, {0s, 30s}, {1h}, count_keys), 2U);
+    EXPECT_THROW(broker.with_long_wait({"k"}, {0s, 30s}, {1h, 1h}, count_keys), ticketing::HoldRefused);
+}
+
+TEST(Dev, ErrorsNameTheKeysAndTheOptions) {
+    const ticketing::TestServer server;
+    ticketing::Broker broker(ticketing::Options::from_url(server.url()).pending_max(1));
+    const ticketing::Ticket holder = broker.acquire("a\x1b", {30s, 200s});
+    const auto message = [&](const std::vector<std::string_view> &keys, std::chrono::seconds wait,
+                             const ticketing::LongWait &bounds) {
+        return message_of<ticketing::Error>([&] { (void)broker.long_wait(keys, {wait, 30s}, bounds); });
+    };
+    const std::string timeout = "the lock was not granted within the wait; wait longer or try again; "
+                                "ticketing-server locks shows who holds the ";
+    EXPECT_EQ(message({"a\x1b"}, 0s, {}), timeout + "key \"a\\u001b\"");
+    EXPECT_EQ(message({"b", "a\x1b", "b"}, 0s, {}), timeout + "keys \"a\\u001b\", \"b\"");
+    EXPECT_EQ(message({"b"}, 256s, {1h}), "wait: it must be 0 to 255 s; to wait longer, pass wait_max to long_wait");
+    for (const std::chrono::milliseconds wait_max : {-1ms, 168h + 1ms, std::chrono::milliseconds::max()}) {
+        EXPECT_EQ(message({"b"}, 0s, {wait_max}), "wait_max: it must be 0 to 7 days");
+    }
+    EXPECT_TRUE(message({"b"}, 0s, {1h, 29s}).starts_with("hold_max: "));
+    broker.long_wait_async({"a\x1b"}, {0s, 30s}, {1h}, [](ticketing_status, auto) {});
+    EXPECT_TRUE(message({"b"}, 0s, {}).ends_with("raise its limit with Options::pending_max"));
 }
 
 TEST(Dev, AMissingOrFailingProgramIsExplained) {

@@ -339,6 +339,30 @@ TICKETING_API ticketing_status ticketing_hold_start(ticketing_broker *broker, co
 TICKETING_API const char *ticketing_hold_problem(const ticketing_key *keys, size_t count,
                                                  const ticketing_acquire_options *options, uint32_t hold_max_seconds);
 
+/* ---- Long waits -------------------------------------------------------------------------------------------- */
+
+/*
+ * Acquires one key or a set like ticketing_acquire_set, but waits for up to `wait_max_seconds`, which is at most 7
+ * days. The call keeps its place in the queue, and outlasts an outage of the servers. `wait_ms` must be in its range,
+ * but only has an effect if `wait_max_seconds` is 0.
+ *
+ * If `hold_max_seconds` is 0, the lock has a plain lease. Otherwise it is a long hold, as with ticketing_hold. The
+ * lease and the hold count from the grant, however long the call has waited.
+ */
+TICKETING_API ticketing_status ticketing_long_wait(ticketing_broker *broker, const ticketing_key *keys, size_t count,
+                                                   const ticketing_acquire_options *options, uint32_t wait_max_seconds,
+                                                   uint32_t hold_max_seconds, ticketing_ticket **ticket);
+/* The same for ticketing_acquire_start. */
+TICKETING_API ticketing_status ticketing_long_wait_start(ticketing_broker *broker, const ticketing_key *keys,
+                                                         size_t count, const ticketing_acquire_options *options,
+                                                         uint32_t wait_max_seconds, uint32_t hold_max_seconds,
+                                                         ticketing_acquired callback, void *context,
+                                                         ticketing_operation **operation);
+/* Returns why these arguments of a long wait are invalid, NULL if they are valid. The string is static. */
+TICKETING_API const char *ticketing_long_wait_problem(const ticketing_key *keys, size_t count,
+                                                      const ticketing_acquire_options *options,
+                                                      uint32_t wait_max_seconds, uint32_t hold_max_seconds);
+
 /* ---- Ticket ------------------------------------------------------------------------------------------------ */
 
 /*

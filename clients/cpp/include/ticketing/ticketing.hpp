@@ -147,6 +147,14 @@ struct AcquireOptions {
     std::chrono::milliseconds budget{0};
 };
 
+// The bounds of a long wait, and of the hold that follows it.
+struct LongWait {
+    // Longest time in the queue, from 0 to 7 days, rounded up to whole seconds. 0 is one immediate try.
+    std::chrono::milliseconds wait_max{0};
+    // Unless it is 0, the lock is a long hold with this bound, which counts from the grant: from the lease to 30 days.
+    std::chrono::seconds hold_max{0};
+};
+
 // The server's answer to a release.
 enum class ReleaseOutcome {
     released = 0,
@@ -426,7 +434,7 @@ class Broker {
 
     // Acquires up to 16 keys under one token: all of them or none. Order and duplicates do not matter.
     Ticket acquire_set(const std::vector<std::string_view> &keys, const AcquireOptions &options) {
-        return take(keys, options, std::nullopt);
+        return take(keys, Times{c_options(options)});
     }
 
     // Holds the lock while `work` runs with the ticket, and returns the result. Throws LeaseEnded if the work took
@@ -440,7 +448,7 @@ class Broker {
     // called if this function throws.
     Operation acquire_async(const std::vector<std::string_view> &keys, const AcquireOptions &options,
                             Acquired callback) {
-        return start(keys, options, std::nullopt, std::move(callback));
+        return start(keys, Times{c_options(options)}, std::move(callback));
     }
 
     // Acquires a long hold: the lease is restarted after each third of it, for at most `hold_max`, from the lease to 30
@@ -453,7 +461,7 @@ class Broker {
     // The same for acquire_set.
     Ticket hold_set(const std::vector<std::string_view> &keys, const AcquireOptions &options,
                     std::chrono::seconds hold_max) {
-        return take(keys, options, c_hold_max(hold_max));
+        return take(keys, Times{c_options(options), 0, c_hold_max(hold_max)});
     }
 
     // The same for with_lock.
@@ -466,7 +474,27 @@ class Broker {
     // The same for acquire_async.
     Operation hold_async(const std::vector<std::string_view> &keys, const AcquireOptions &options,
                          std::chrono::seconds hold_max, Acquired callback) {
-        return start(keys, options, c_hold_max(hold_max), std::move(callback));
+        return start(keys, Times{c_options(options), 0, c_hold_max(hold_max)}, std::move(callback));
+    }
+
+    // Acquires one key or a set like acquire_set, but waits for up to `bounds.wait_max`. The call keeps its place in
+    // the queue, and outlasts an outage of the servers. `options.wait` must be in its range, and has no effect.
+    Ticket long_wait(const std::vector<std::string_view> &keys, const AcquireOptions &options, const LongWait &bounds) {
+        return take(keys, c_long_wait(options, bounds));
+    }
+
+    // The same for with_lock and with_hold.
+    template <typename Work>
+    std::invoke_result_t<Work, Ticket &> with_long_wait(const std::vector<std::string_view> &keys,
+                                                        const AcquireOptions &options, const LongWait &bounds,
+                                                        Work &&work) {
+        return run(long_wait(keys, options, bounds), std::forward<Work>(work));
+    }
+
+    // The same for acquire_async.
+    Operation long_wait_async(const std::vector<std::string_view> &keys, const AcquireOptions &options,
+                              const LongWait &bounds, Acquired callback) {
+        return start(keys, c_long_wait(options, bounds), std::move(callback));
     }
 
     // Explains the latest NotConnected, whose message contains this, or else says which connection failed last.
@@ -486,8 +514,10 @@ class Broker {
     }
 
   private:
-    // Enough for five host names of 255 bytes, each with a sentence.
-    static constexpr std::size_t failure_size = 2048;
+    // Enough for five host names of 255 bytes, each with its reason.
+    static constexpr std::size_t failure_size = 4096;
+    // The longest wait of one request.
+    static constexpr std::int64_t wait_ms_max = 255000;
     // The protocol's BadKey.
     static constexpr int bad_key_code = 1;
 
@@ -499,30 +529,30 @@ class Broker {
     };
     using Handle = std::unique_ptr<ticketing_broker, Free>;
 
-    // With a bound, it is a long hold.
-    Ticket take(const std::vector<std::string_view> &keys, const AcquireOptions &options,
-                const std::optional<std::uint32_t> &bound) {
+    // The times of an acquire as the C library takes them. A bound of 0 is not set.
+    struct Times {
+        ticketing_acquire_options options;
+        std::uint32_t wait_max_seconds = 0;
+        std::uint32_t hold_max_seconds = 0;
+    };
+
+    Ticket take(const std::vector<std::string_view> &keys, const Times &times) {
         const std::vector<ticketing_key> list = c_keys(keys);
-        const ticketing_acquire_options times = c_options(options);
         ticketing_ticket *ticket = nullptr;
-        const ticketing_status status =
-            bound ? ticketing_hold_set(handle(), list.data(), list.size(), &times, *bound, &ticket)
-                  : ticketing_acquire_set(handle(), list.data(), list.size(), &times, &ticket);
-        check(status, list, times, bound);
+        const ticketing_status status = ticketing_long_wait(handle(), list.data(), list.size(), &times.options,
+                                                            times.wait_max_seconds, times.hold_max_seconds, &ticket);
+        check(status, list, times);
         return Ticket(ticket);
     }
 
-    Operation start(const std::vector<std::string_view> &keys, const AcquireOptions &options,
-                    const std::optional<std::uint32_t> &bound, Acquired callback) {
+    Operation start(const std::vector<std::string_view> &keys, const Times &times, Acquired callback) {
         const std::vector<ticketing_key> list = c_keys(keys);
-        const ticketing_acquire_options times = c_options(options);
         auto context = std::make_unique<Acquired>(std::move(callback));
         ticketing_operation *operation = nullptr;
-        const ticketing_status status = bound ? ticketing_hold_start(handle(), list.data(), list.size(), &times, *bound,
-                                                                     &acquired, context.get(), &operation)
-                                              : ticketing_acquire_start(handle(), list.data(), list.size(), &times,
-                                                                        &acquired, context.get(), &operation);
-        check(status, list, times, bound);
+        const ticketing_status status =
+            ticketing_long_wait_start(handle(), list.data(), list.size(), &times.options, times.wait_max_seconds,
+                                      times.hold_max_seconds, &acquired, context.get(), &operation);
+        check(status, list, times);
         context.release();
         return Operation(operation);
     }
@@ -538,13 +568,20 @@ class Broker {
         }
     }
 
-    // Throws unless the status is TICKETING_OK. The message says which argument is invalid, or why no server could be
-    // reached.
-    void check(ticketing_status status, const std::vector<ticketing_key> &keys,
-               const ticketing_acquire_options &options, const std::optional<std::uint32_t> &bound) const {
+    // Throws unless the status is TICKETING_OK. The message names the invalid argument, the keys or the option, or says
+    // why no server could be reached.
+    void check(ticketing_status status, const std::vector<ticketing_key> &keys, const Times &times) const {
         if (status == TICKETING_ERROR_INVALID_INPUT) {
-            throw_status(status, bound ? ticketing_hold_problem(keys.data(), keys.size(), &options, *bound)
-                                       : ticketing_acquire_problem(keys.data(), keys.size(), &options));
+            throw_status(status, ticketing_long_wait_problem(keys.data(), keys.size(), &times.options,
+                                                             times.wait_max_seconds, times.hold_max_seconds));
+        }
+        if (status == TICKETING_ERROR_TIMEOUT) {
+            // The library's text ends with "the key".
+            throw_status(status, (ticketing_strerror(status) + names_of(distinct(keys))).c_str());
+        }
+        if (status == TICKETING_ERROR_CLIENT_CAPACITY) {
+            throw_status(status, "too many calls are pending on this broker; wait for some to end or raise its limit "
+                                 "with Options::pending_max");
         }
         if (ticketing_rejection_code(status) == bad_key_code) {
             throw_status(status, refusal_of(keys).c_str());
@@ -556,18 +593,27 @@ class Broker {
 
     // The library has checked the key rule, so only the rights remain.
     static std::string refusal_of(const std::vector<ticketing_key> &keys) {
-        std::set<std::string_view> distinct;
+        const std::set<std::string_view> refused = distinct(keys);
+        return "the server refused the key" + names_of(refused) + ": the rights of this client token do not cover " +
+               (refused.size() > 1 ? "all of them" : "it") +
+               "; check the application's prefixes in the server's rights file";
+    }
+
+    static std::set<std::string_view> distinct(const std::vector<ticketing_key> &keys) {
+        std::set<std::string_view> result;
         for (const ticketing_key &key : keys) {
-            distinct.emplace(static_cast<const char *>(key.bytes), key.size);
+            result.emplace(static_cast<const char *>(key.bytes), key.size);
         }
+        return result;
+    }
+
+    // Continues the words "the key" with the plural's ending, if there are several, and the quoted keys.
+    static std::string names_of(const std::set<std::string_view> &keys) {
         std::string names;
-        for (const std::string_view key : distinct) {
+        for (const std::string_view key : keys) {
             names += (names.empty() ? "\"" : ", \"") + visible(key) + '"';
         }
-        const bool is_set = distinct.size() > 1;
-        return (is_set ? "the server refused the keys " : "the server refused the key ") + names +
-               ": the rights of this client token do not cover " + (is_set ? "all of them" : "it") +
-               "; check the application's prefixes in the server's rights file";
+        return (keys.size() > 1 ? "s " : " ") + names;
     }
 
     // Writes the control and bidi characters of a valid key as in \u001b.
@@ -613,8 +659,9 @@ class Broker {
     }
 
     // Values that the C type cannot hold are out of range too.
-    static std::uint32_t c_number(std::int64_t count, const char *message) {
-        if (count < 0 || count > INT32_MAX) {
+    static std::uint32_t c_number(std::int64_t count, const char *message, std::int64_t least = 0,
+                                  std::int64_t most = INT32_MAX) {
+        if (count < least || count > most) {
             throw_status(TICKETING_ERROR_INVALID_INPUT, message);
         }
         return static_cast<std::uint32_t>(count);
@@ -622,13 +669,23 @@ class Broker {
 
     static ticketing_acquire_options c_options(const AcquireOptions &options) {
         return ticketing_acquire_options{
-            c_number(options.wait.count(), "wait: it must be 0 to 255 s"),
+            c_number(options.wait.count(), "wait: it must be 0 to 255 s; to wait longer, pass wait_max to long_wait", 0,
+                     wait_ms_max),
             c_number(options.lease.count(), "lease: it must be 1 to 250 whole seconds"),
             c_number(options.budget.count(), "work budget: it must be less than the lease")};
     }
 
     static std::uint32_t c_hold_max(std::chrono::seconds hold_max) {
-        return c_number(hold_max.count(), "hold_max: it must be whole seconds, from the lease to 30 days");
+        return c_number(hold_max.count(), "hold_max: it must be whole seconds, from the lease to 30 days", 1);
+    }
+
+    static Times c_long_wait(const AcquireOptions &options, const LongWait &bounds) {
+        const std::uint32_t wait_max_ms = c_number(bounds.wait_max.count(), "wait_max: it must be 0 to 7 days");
+        Times times{c_options(options), (wait_max_ms + 999) / 1000,
+                    bounds.hold_max.count() == 0 ? 0 : c_hold_max(bounds.hold_max)};
+        // The library would use the wait in place of a bound of 0.
+        times.options.wait_ms = 0;
+        return times;
     }
 
     static void acquired(void *context, ticketing_status status, ticketing_ticket *ticket) noexcept {
