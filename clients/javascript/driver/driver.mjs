@@ -51,10 +51,14 @@ function tlsOptions(tls) {
   return badCommand();
 }
 
-async function acquire(tag, { broker, key, keys, wait_ms: waitMs, lease, budget_ms: budgetMs, hold_max: holdMax }) {
+async function acquire(
+  tag,
+  { broker, key, keys, wait_ms: waitMs, lease, budget_ms: budgetMs, hold_max: holdMax, wait_max_ms: waitMaxMs },
+) {
   const cancel = new AbortController();
   cancels.set(tag, cancel);
   const options = { wait: Number(waitMs) / 1000, lease: Number(lease), signal: cancel.signal };
+  if (waitMaxMs !== undefined) options.waitMax = Number(waitMaxMs) / 1000;
   if (budgetMs !== undefined) options.budget = Number(budgetMs) / 1000;
   if (holdMax !== undefined) options.holdMax = Number(holdMax);
   const client = find(brokers, broker);
@@ -132,8 +136,8 @@ const verbs = {
 const known = {
   open: ["addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"],
   ready: ["broker", "timeout_ms", "explain"],
-  acquire: ["broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "explain"],
-  "acquire-set": ["broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "explain"],
+  acquire: ["broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
+  "acquire-set": ["broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
   cancel: ["target"],
   release: ["ticket"],
   "lease-end": ["ticket"],

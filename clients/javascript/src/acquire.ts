@@ -12,16 +12,25 @@ import {
   NotConnectedError,
   rejected,
   type TicketingError,
-  TimeoutError,
+  timedOut,
 } from "./errors.js";
 import { quotedKeys } from "./keys.js";
 import { Lease } from "./lease.js";
-import { IMMEDIATE_MS, RELEASE_WINDOW_MS, RETRY_PAUSE_MS_MAX, RETRY_PAUSE_MS_MIN } from "./limits.js";
+import {
+  ANSWER_GRACE_MS,
+  IMMEDIATE_MS,
+  RELEASE_WINDOW_MS,
+  RETRY_PAUSE_MS_MAX,
+  RETRY_PAUSE_MS_MIN,
+  TOKEN_CHECK_MS,
+  WAIT_SECONDS_MAX,
+} from "./limits.js";
 import type { Lock } from "./lock.js";
 import type { AcquireTimes } from "./options.js";
 import type { PendingCall, PendingCalls } from "./pending.js";
 import { isNotServing } from "./protocol.js";
 import type { QueuePosition } from "./queue-position.js";
+import type { Release } from "./release.js";
 import type { Releaser } from "./releaser.js";
 import { acquireRequest, type Answer, type Outcome, type Request } from "./request.js";
 import type { Caller, Router } from "./router.js";
@@ -50,13 +59,19 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
   readonly #onEnd: (result: Lease | TicketingError) => void;
   readonly #deadline: number;
   readonly #alarm = new Alarm(() => this.#ring());
+  readonly #isLongWait: boolean;
+  readonly #tokenCheck: Alarm | undefined;
   #unwatchSignal: (() => void) | undefined;
   /** The last attempt, unless it certainly holds nothing. */
   #request: Request | undefined;
+  /** Whether an earlier attempt than the last was sent. */
+  #isResent = false;
+  /** Of the last attempt that was lost. */
+  #withdrawal: Release | undefined;
   #retryPause = RETRY_PAUSE_MS_MIN;
   #everUsable = false;
   #wasSendingDelayed = false;
-  /** The last answer, which said that its node grants no locks. */
+  /** The last answer, which said that its node grants no locks, or is too busy for a long wait. */
   #refusal: Answer | undefined;
   /** The address of the connection that took the last attempt with it, if it was closed as silent. */
   #silentAddress: string | undefined;
@@ -69,7 +84,9 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     this.#context = context;
     this.#call = call;
     this.#onEnd = onEnd;
-    const { waitSeconds } = call.times;
+    const { waitSeconds, hasWaitMax } = call.times;
+    this.#isLongWait = hasWaitMax && waitSeconds > 0;
+    if (this.#isLongWait) this.#tokenCheck = new Alarm(() => this.#checkToken());
     this.#deadline = call.begin + (waitSeconds === 0 ? IMMEDIATE_MS : waitSeconds * 1000);
   }
 
@@ -78,6 +95,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     this.#context.pending.add(this);
     if (signal?.aborted === true) return this.#end(this.#cancelled());
     if (signal !== undefined) this.#unwatchSignal = onAbort(signal, () => this.#giveUp(this.#cancelled()));
+    this.#tokenCheck?.setLimit(TOKEN_CHECK_MS);
     this.attempt();
   }
 
@@ -99,6 +117,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     }
     this.#alarm.setLimit(left);
     this.#everUsable = true;
+    this.#isResent = this.firstSentAt !== 0;
     const request = acquireRequest(
       this.#call.keys,
       this.#call.times.leaseSeconds,
@@ -127,10 +146,23 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
       this.#wasSendingDelayed = true;
       return this.#alarm.set(IMMEDIATE_MS);
     }
-    const left = request.overdueAt - now();
+    const left = this.#graceLeftMs(request);
     if (left > 0) return this.#alarm.set(left);
     request.session!.closeIfSilent(request.sentAt.monotonic);
     this.#giveUp(new IndeterminateError());
+  }
+
+  /** Returns how much longer the call waits for the answer to a request, or for its withdrawal. */
+  #graceLeftMs({ overdueAt }: Request): number {
+    return (this.#isLongWait ? Math.max(overdueAt, this.#deadline + ANSWER_GRACE_MS) : overdueAt) - now();
+  }
+
+  /** Ends a long wait whose token is refused, because it would otherwise reconnect for days. */
+  #checkToken(): void {
+    const { router } = this.#context;
+    if (router.anyUsable || !router.refused) return this.#tokenCheck?.set(TOKEN_CHECK_MS);
+    const cause = router.unreachable();
+    this.#giveUp(this.#request === undefined ? cause : new IndeterminateError(undefined, { cause }));
   }
 
   #attemptEnded(request: Request, outcome: Outcome): void {
@@ -141,11 +173,12 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
       case "lost":
         this.#alarm.clear();
         this.#silentAddress = request.session!.closedAsSilent ? request.session!.address : undefined;
-        return this.#context.releaser.withdrawLost(request, request.overdueAt - now(), (confirmed) => {
+        this.#withdrawal = this.#context.releaser.withdrawLost(request, this.#graceLeftMs(request), (confirmed) => {
           if (this.#ended) return;
           if (confirmed) this.attempt();
           else this.#end(new IndeterminateError());
         });
+        return;
       case "answered":
         return this.#answered(request, outcome.reply, outcome.decidedAfter);
     }
@@ -157,13 +190,16 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
       case "S":
         return this.#granted(this.#lock(request, reply.token), decidedAfter);
       case "T":
-        return this.#end(new TimeoutError());
+        if (!this.#isLongWait || now() >= this.#deadline) return this.#end(timedOut(quotedKeys(this.#call.keys)));
+        this.#refusal = this.#silentAddress = undefined;
+        this.#retryPause = RETRY_PAUSE_MS_MIN;
+        return this.attempt();
       case "B":
+        if (this.#isLongWait && this.#isResent) break;
         return this.#end(new BusyError());
       case "E":
         if (!isNotServing(reply)) return this.#end(rejected(reply.code, quotedKeys(this.#call.keys)));
     }
-    // The node is not the leader.
     this.#refusal = reply;
     this.#silentAddress = undefined;
     this.#retry();
@@ -195,6 +231,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     const request = this.#request;
     if (this.#held !== undefined) this.#context.releaser.releaseInBackground(this.#held);
     if (request?.state === "sent") this.#context.releaser.withdraw(request);
+    if (this.#isLongWait) this.#withdrawal?.shortenTo(RELEASE_WINDOW_MS);
     this.#end(error);
     // An older server keeps the request in its queue, so it still counts.
     if (request?.state === "sent" && !request.session!.confirmsWithdrawals) this.#context.pending.add(this);
@@ -214,6 +251,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
   #end(result: Lease | TicketingError): void {
     this.#ended = true;
     this.#alarm.clear();
+    this.#tokenCheck?.clear();
     this.#unwatchSignal?.();
     this.#context.router.stopWaiting(this);
     this.#context.pending.delete(this);
@@ -223,7 +261,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
   /** Rounds the remaining wait up, because 0 would be an immediate try. */
   #remainingWaitSeconds(time: number): number {
     if (this.#call.times.waitSeconds === 0) return 0;
-    return Math.max(1, Math.ceil((this.#deadline - time) / 1000));
+    return Math.min(Math.max(1, Math.ceil((this.#deadline - time) / 1000)), WAIT_SECONDS_MAX);
   }
 
   #cancelled(): CancelledError {
@@ -239,8 +277,11 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     const refusal = this.#refusal;
     if (refusal === undefined) {
       if (!this.#everUsable) return router.unreachable();
-      return this.#call.needsAnswer ? new NotConnectedError("no server answered within the wait; try again") : new TimeoutError();
+      return this.#call.needsAnswer
+        ? new NotConnectedError("no server answered within the wait; try again")
+        : timedOut(quotedKeys(this.#call.keys));
     }
+    if (refusal.op === "B") return new BusyError();
     // Without a connection the last answer is out of date, and would hide the cause.
     if (!router.anyUsable) return router.unreachable();
     const leader = refusal.op === "M" ? refusal.leader : undefined;

@@ -1,5 +1,8 @@
 // The broker, which owns the connections.
 
+// The types of mocks and wrappers are inferred from the last overload of a method, and those may rely on `wait`.
+/* eslint-disable @typescript-eslint/unified-signatures */
+
 import { Acquire, type AcquireCall, type AcquireContext } from "./acquire.js";
 import { now, pause } from "./clock.js";
 import { ClientCapacityError, ClosedError, LeaseEndedError, TicketingError, traced } from "./errors.js";
@@ -15,6 +18,7 @@ import {
   type AdapterOptions,
   type AcquireOptions,
   type BrokerOptions,
+  type LongWaitOptions,
   type UrlOptions,
 } from "./options.js";
 import { PendingCalls } from "./pending.js";
@@ -100,7 +104,9 @@ export class Broker {
    *
    * @throws A {@link TicketingError} that says whether the lock is held.
    */
-  async acquire(key: Key, options: AcquireOptions): Promise<Ticket> {
+  acquire(key: Key, options: AcquireOptions | LongWaitOptions): Promise<Ticket>;
+  acquire(key: Key, options: AcquireOptions): Promise<Ticket>;
+  async acquire(key: Key, options: AcquireOptions | LongWaitOptions): Promise<Ticket> {
     const ticket = await this.#acquire([checkedKey(key)], options);
     checkTimeLeft(ticket, options.budget);
     return ticket;
@@ -112,7 +118,9 @@ export class Broker {
    *
    * @throws As {@link Broker.acquire}.
    */
-  async acquireSet(keys: Iterable<Key>, options: AcquireOptions): Promise<Ticket> {
+  acquireSet(keys: Iterable<Key>, options: AcquireOptions | LongWaitOptions): Promise<Ticket>;
+  acquireSet(keys: Iterable<Key>, options: AcquireOptions): Promise<Ticket>;
+  async acquireSet(keys: Iterable<Key>, options: AcquireOptions | LongWaitOptions): Promise<Ticket> {
     const ticket = await this.#acquire(checkedKeySet(keys), options);
     checkTimeLeft(ticket, options.budget);
     return ticket;
@@ -125,7 +133,9 @@ export class Broker {
    * @throws As {@link Broker.acquire}; what `work` throws; LeaseEndedError if `work` returned after the end of the lease
    * and had not released the lock before.
    */
-  async withLock<T>(key: Key, options: AcquireOptions, work: (ticket: Ticket) => Promise<T> | T): Promise<T> {
+  withLock<T>(key: Key, options: AcquireOptions | LongWaitOptions, work: (ticket: Ticket) => Promise<T> | T): Promise<T>;
+  withLock<T>(key: Key, options: AcquireOptions, work: (ticket: Ticket) => Promise<T> | T): Promise<T>;
+  async withLock<T>(key: Key, options: AcquireOptions | LongWaitOptions, work: (ticket: Ticket) => Promise<T> | T): Promise<T> {
     const ticket = await this.acquire(key, options);
     checkTimeLeft(ticket, options.budget);
     try {

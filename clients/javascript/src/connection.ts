@@ -2,6 +2,7 @@
 
 import type * as net from "node:net";
 import * as tls from "node:tls";
+import { certificateRemedy } from "./authorities.js";
 import { Alarm, now, pause } from "./clock.js";
 import { connectToAny, lookUp } from "./dial.js";
 import { checkVerdict, HELLO_SIZE, NONCE_OFFSET, ProofRefused, proofFor, SLOT_OFFSET, type Expected } from "./handshake.js";
@@ -14,6 +15,10 @@ import { readExactly, waitFor } from "./socket.js";
 
 const NO_HELLO_HINT =
   "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks first";
+const STILL_CONNECTING_HINT =
+  "the wait ended while the connection was still being made, so wait longer if the server is far away";
+const NO_VERDICT =
+  "handshake: the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
 
 export interface ConnectionConfig {
   readonly endpoint: Endpoint;
@@ -57,8 +62,10 @@ export class Connection {
   get trouble(): string {
     const before = this.#lastFailure === undefined ? "" : ` (before: ${this.#lastFailure})`;
     if (this.#lookingUp) return `the name ${this.#config.endpoint.host} is still being looked up${before}`;
-    if (this.#awaitsFirstByte) return `no hello yet: ${NO_HELLO_HINT}${before}`;
-    return this.#lastFailure ?? "no answer yet; check the address, and that both sides use TLS or neither";
+    const state = this.#awaitsFirstByte ? `no hello yet: ${NO_HELLO_HINT}` : "no answer yet";
+    if (this.#lastFailure === undefined) return `${state}; ${STILL_CONNECTING_HINT}`;
+    // A full server has sent its hello before.
+    return this.#awaitsFirstByte && this.#lastFailure !== NO_VERDICT ? state + before : this.#lastFailure;
   }
 
   get #awaitsFirstByte(): boolean {
@@ -136,7 +143,9 @@ export class Connection {
 
   /** Returns the socket to use, and the server's hello. */
   async #performHandshake(plain: net.Socket): Promise<{ socket: net.Socket; hello: Buffer }> {
+    let isLate = false;
     const limit = new Alarm(() => {
+      isLate = true;
       const late = `no handshake within ${HANDSHAKE_MS / 1000} s`;
       this.#socket?.destroy(this.#awaitsFirstByte ? new ProtocolError(`${late}: ${NO_HELLO_HINT}`) : new Error(late));
     });
@@ -146,14 +155,19 @@ export class Connection {
       if (this.#config.tls !== undefined) {
         const secured = tls.connect({ ...this.#config.tls, socket: plain });
         this.#setSocket(secured);
-        await waitFor(secured, "secureConnect", HANDSHAKE_MS);
+        await waitFor(secured, "secureConnect", HANDSHAKE_MS).catch((error: unknown) => {
+          throw secured.authorizationError ? new ProtocolError(`${describe(error)}: ${certificateRemedy(error)}`) : error;
+        });
         socket = secured;
       }
       const hello = await readExactly(socket, HELLO_SIZE);
       const proof = proofFor(hello, this.#config.expected, this.#config.token);
       this.#claimSlot(hello);
       socket.write(proof);
-      checkVerdict((await readExactly(socket, 1))[0]!);
+      const verdict = await readExactly(socket, 1).catch((error: unknown) => {
+        throw isLate ? error : new ProtocolError(NO_VERDICT);
+      });
+      checkVerdict(verdict[0]!);
       return { socket, hello };
     } finally {
       limit.clear();

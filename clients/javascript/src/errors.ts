@@ -65,7 +65,7 @@ export class ClientCapacityError extends TicketingError {
   readonly code = "ClientCapacity";
 
   constructor(
-    message = "too many calls are pending on this broker; wait for some to end or raise its limit",
+    message = "too many calls are pending on this broker; wait for some to end or raise its limit with pendingCountMax",
     options?: ErrorOptions,
   ) {
     super(message, options);
@@ -94,7 +94,7 @@ export class TimeoutError extends TicketingError {
   readonly code = "Timeout";
 
   constructor() {
-    super("the lock was not granted within the wait; wait longer or try again");
+    super("the lock was not granted within the wait; wait longer or try again; ticketing-server locks shows who holds the key");
   }
 }
 
@@ -236,6 +236,13 @@ export function rejected(rejectionCode: number, quotedKeys: readonly string[]): 
   const reason = REJECTIONS[rejectionCode] ?? `code ${rejectionCode}`;
   const remedy = "check the token's rights to the key, and the server's version";
   return new RejectedError(`the server rejected the request's values: ${reason}; ${remedy}`, rejectionCode);
+}
+
+/** Returns the error for a wait that has ended, which names the keys of its request. */
+export function timedOut(quotedKeys: readonly string[]): TimeoutError {
+  const error = new TimeoutError();
+  error.message += `${quotedKeys.length === 1 ? "" : "s"} ${quotedKeys.join(", ")}`;
+  return error;
 }
 
 /** Returns the error for a refused token. One with a colon may come from a URL with a user name, as other services take it. */

@@ -1,11 +1,13 @@
 // The events of a broker.
 
+import { AsyncResource } from "node:async_hooks";
 import type { TicketingError } from "./errors.js";
 import type { ReleaseOutcome } from "./lock.js";
 
 /**
  * Gets the events of a broker, for example for metrics. It is called in the event loop, so it must return soon. Its functions
  * may be async. If one fails, Node.js prints a warning, and no call is disturbed.
+ * The events of an acquire or a release run in that call's context of `AsyncLocalStorage`.
  */
 export interface BrokerListener {
   /** A connection is usable. */
@@ -24,10 +26,18 @@ export interface BrokerListener {
   }): unknown;
 }
 
-/** Calls a listener. */
-export async function tell(call: () => unknown): Promise<void> {
+/** Captures what every `AsyncLocalStorage` holds now. */
+export function callContext(): AsyncResource {
+  return new AsyncResource("TicketingEvent");
+}
+
+/** The context of events that no call has caused. That of a broker's sockets may belong to the request that first needed it. */
+export const NO_CALL = callContext();
+
+/** Calls a listener, by default in the current context. */
+export async function tell(call: () => unknown, context?: AsyncResource): Promise<void> {
   try {
-    await call();
+    await (context === undefined ? call() : context.runInAsyncScope(call));
   } catch (error) {
     process.emitWarning(error instanceof Error ? error : String(error));
   }

@@ -1,5 +1,6 @@
 // Client for the Ticketing lock server.
 
+export { keyForName } from "./adapters/key.js";
 export { Broker } from "./broker.js";
 export {
   BusyError,
@@ -24,6 +25,6 @@ export {
 export type { BrokerListener } from "./events.js";
 export type { BrokerLike, TicketLike } from "./interfaces.js";
 export type { Key } from "./keys.js";
-export type { AcquireOptions, BrokerOptions, TlsOptions, UrlOptions } from "./options.js";
+export type { AcquireOptions, BrokerOptions, LongWaitOptions, TlsOptions, UrlOptions } from "./options.js";
 export type { ReleaseOutcome } from "./lock.js";
 export { Ticket, type TicketDomain } from "./ticket.js";

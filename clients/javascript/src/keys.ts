@@ -20,7 +20,7 @@ export function checkedKey(key: Key): Buffer {
   if (!hasValidSize || bytes.includes(SPACE) || bytes.includes(LF) || bytes.includes(CR)) {
     const start = quoted(bytes.toString("utf8", 0, KEY_SIZE_BYTES_MAX));
     const rule = `a key is 1 to ${KEY_SIZE_BYTES_MAX} bytes of UTF-8 without space, LF and CR`;
-    throw new InvalidInputError(`key ${start} (${bytes.length} bytes): ${rule}`);
+    throw new InvalidInputError(`key ${start} (${bytes.length} bytes): ${rule}; keyForName turns a name into a valid key`);
   }
   return bytes;
 }

@@ -80,6 +80,10 @@ export const SUSPICION_MS = 500;
 export const SUSPENSION_MS_MIN = 50;
 /** Time after which the notice of a lease's end looks for a suspension again. */
 export const LEASE_CHECK_MS = 500;
+/** Largest bound of a long wait: 7 days. */
+export const LONG_WAIT_SECONDS_MAX = 7 * 24 * 3600;
+/** Time after which a long wait checks again whether its token is refused. */
+export const TOKEN_CHECK_MS = 5_000;
 /** Largest bound of a long hold: 30 days. */
 export const HOLD_SECONDS_MAX = 30 * 24 * 3600;
 /** How often a long hold renews its lease within the length of one. */

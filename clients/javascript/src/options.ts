@@ -12,6 +12,7 @@ import {
   HOLD_SECONDS_MAX,
   LEASE_SECONDS_MAX,
   LEASE_SECONDS_MIN,
+  LONG_WAIT_SECONDS_MAX,
   PENDING_COUNT_DEFAULT,
   PENDING_COUNT_MAX,
   PORT_DEFAULT,
@@ -59,6 +60,8 @@ export type UrlOptions = Pick<BrokerOptions, "pendingCountMax" | "listener" | "c
 export interface AcquireOptions {
   /** Longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one immediate try. */
   readonly wait: number;
+  /** Replaces `wait` with a long wait: see {@link LongWaitOptions.waitMax}. */
+  readonly waitMax?: number | undefined;
   /**
    * Time after which the lock ends unless it is released: 1 to 250 s, whole seconds only. Choose what the work needs, and
    * 2 s more: the time in the queue uses up no more than that.
@@ -75,13 +78,22 @@ export interface AcquireOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** The options of an acquire with `waitMax`, which needs no `wait`. */
+export interface LongWaitOptions extends Omit<AcquireOptions, "wait"> {
+  /**
+   * Makes the call a long wait: the broker keeps asking for this many seconds, also through an outage, and the call keeps its
+   * place in the queue. From 0 to 7 days, rounded up to whole seconds. 0 is one immediate try.
+   */
+  readonly waitMax: number;
+}
+
 /** The key of an option that only the adapters use. It is registered, because their broker may be of the other module format. */
 export const TURN_MS = Symbol.for("ticketing-client.turnMs");
 
-export interface AdapterOptions extends AcquireOptions {
+export type AdapterOptions = (AcquireOptions | LongWaitOptions) & {
   /** How long the call may wait for its turn while the broker is at its pending limit. That time counts towards `wait`. */
   readonly [TURN_MS]?: number;
-}
+};
 
 /** The names of all properties of `T`, checked by the compiler. */
 type Names<T> = Readonly<Record<keyof T, true>>;
@@ -97,7 +109,14 @@ const BROKER_NAMES: Names<BrokerOptions> = {
   clientName: true,
 };
 const URL_NAMES: Names<UrlOptions> = { pendingCountMax: true, listener: true, clientName: true };
-const ACQUIRE_NAMES: Names<AcquireOptions> = { wait: true, lease: true, budget: true, holdMax: true, signal: true };
+const ACQUIRE_NAMES: Names<AcquireOptions> = {
+  wait: true,
+  lease: true,
+  budget: true,
+  holdMax: true,
+  signal: true,
+  waitMax: true,
+};
 
 export interface Endpoint {
   /** As the program gave it, with the port. */
@@ -121,6 +140,7 @@ export interface BrokerConfig {
 /** Checked acquire options. */
 export interface AcquireTimes {
   readonly waitSeconds: number;
+  readonly hasWaitMax: boolean;
   readonly leaseSeconds: number;
   readonly budgetMs: number;
   readonly holdMaxSeconds: number | undefined;
@@ -155,11 +175,20 @@ export function checkUrlOptions(options: UrlOptions): void {
   checkObject(options, URL_NAMES, "the options are an object, such as { listener }");
 }
 
-export function checkedTimes(options: AcquireOptions): AcquireTimes {
+export function checkedTimes(options: Partial<AcquireOptions> & Pick<AcquireOptions, "lease">): AcquireTimes {
   checkObject(options, ACQUIRE_NAMES, "wait and lease are needed, such as { wait: 5, lease: 30 }");
-  const wait = options.wait;
+  const { waitMax } = options;
+  const hasWaitMax = waitMax !== undefined;
+  if (hasWaitMax && (typeof waitMax !== "number" || !(waitMax >= 0 && waitMax <= LONG_WAIT_SECONDS_MAX))) {
+    throw new InvalidInputError(
+      `waitMax ${shown(waitMax)}: it must be a number from 0 to ${LONG_WAIT_SECONDS_MAX} (seconds), which is 7 days`,
+    );
+  }
+  const wait = hasWaitMax ? (options.wait ?? 0) : options.wait;
   if (typeof wait !== "number" || !(wait >= 0 && wait <= WAIT_SECONDS_MAX)) {
-    throw new InvalidInputError(`wait ${shown(wait)}: it must be a number from 0 to ${WAIT_SECONDS_MAX} (seconds)`);
+    throw new InvalidInputError(
+      `wait ${shown(wait)}: it must be a number from 0 to ${WAIT_SECONDS_MAX} (seconds); to wait longer, give waitMax instead`,
+    );
   }
   const leaseSeconds = options.lease;
   if (!Number.isInteger(leaseSeconds) || leaseSeconds < LEASE_SECONDS_MIN || leaseSeconds > LEASE_SECONDS_MAX) {
@@ -180,7 +209,7 @@ export function checkedTimes(options: AcquireOptions): AcquireTimes {
     );
   }
   checkSignal(options.signal);
-  return { waitSeconds: Math.ceil(wait), leaseSeconds, budgetMs: budget * 1000, holdMaxSeconds: holdMax };
+  return { waitSeconds: Math.ceil(waitMax ?? wait), hasWaitMax, leaseSeconds, budgetMs: budget * 1000, holdMaxSeconds: holdMax };
 }
 
 /** Formats any value on one line, so that "5" and 5n differ from 5. */

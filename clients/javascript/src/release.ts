@@ -5,12 +5,14 @@ import { rejected, ReleaseUnconfirmedError } from "./errors.js";
 import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import {
+  ANSWER_GRACE_MS,
   BACKGROUND_RETRY_COUNT_MAX,
   BACKGROUND_RETRY_MS,
   BACKGROUND_RETRY_PAUSE_MS,
   RELEASE_ATTEMPT_MS,
   RETRY_PAUSE_MS_MAX,
   RETRY_PAUSE_MS_MIN,
+  WAIT_SECONDS_MAX,
 } from "./limits.js";
 import type { Lock, ReleaseResult } from "./lock.js";
 import { isNotServing } from "./protocol.js";
@@ -100,6 +102,14 @@ export class Release implements Caller {
     session.submit(this.#createRequest((outcome) => this.#attemptEnded(session, outcome)));
   }
 
+  /** Moves to the background after at most `ms`, because no caller waits any more. */
+  shortenTo(ms: number): void {
+    if (this.#done || this.#deadline <= now() + ms) return;
+    this.#deadline = now() + ms;
+    // Without a connection, the alarm was set for the deadline.
+    if (this.#last === undefined) this.#nextAttempt.set(ms);
+  }
+
   /** Makes no more attempts. */
   stop(): void {
     this.#end(undefined);
@@ -137,7 +147,9 @@ export class Release implements Caller {
       return this.stop();
     backgroundRetries.set(this.#subject, this);
     this.#onEnd = undefined;
-    this.#deadline = this.#begin + BACKGROUND_RETRY_MS;
+    // The withdrawal of a long wait could otherwise have used up its time in the background already.
+    const wasLong = this.#deadline - this.#begin > WAIT_SECONDS_MAX * 1000 + ANSWER_GRACE_MS;
+    this.#deadline = (wasLong ? this.#deadline : this.#begin) + BACKGROUND_RETRY_MS;
     this.#nextAttempt.isAwaited = false;
     this.#retry();
     onEnd(new ReleaseUnconfirmedError(), true);

@@ -1,9 +1,10 @@
 // Releases and withdrawals. Each is sent until the server gives a definite answer.
 
+import type { AsyncResource } from "node:async_hooks";
 import { now, pause } from "./clock.js";
 import { DroppedTickets, warnIfHeld } from "./dropped.js";
 import { ClosedError } from "./errors.js";
-import { tell, type BrokerListener } from "./events.js";
+import { callContext, NO_CALL, tell, type BrokerListener } from "./events.js";
 import { keyText } from "./keys.js";
 import { RELEASE_WINDOW_MS } from "./limits.js";
 import type { Lease } from "./lease.js";
@@ -33,9 +34,9 @@ export class Releaser {
     this.#listener = listener;
   }
 
-  release(lock: Lock, onEnd: OnReleaseEnd): void {
+  release(lock: Lock, onEnd: OnReleaseEnd, context = this.#listener === undefined ? NO_CALL : callContext()): void {
     const end: OnReleaseEnd = (result, wasRepeated) => {
-      if (this.#listener !== undefined) this.#report(this.#listener, lock, result);
+      if (this.#listener !== undefined) this.#report(this.#listener, lock, result, context);
       onEnd(result, wasRepeated);
     };
     const { router, backgroundRetries, holds } = this.#context;
@@ -47,7 +48,7 @@ export class Releaser {
 
   /** Releases a lock that no ticket has any more. */
   releaseInBackground(lock: Lock): void {
-    this.release(lock, () => undefined);
+    this.release(lock, () => undefined, NO_CALL);
   }
 
   /** Creates a long hold, which stops when its lock is released. */
@@ -72,8 +73,8 @@ export class Releaser {
   }
 
   /** Withdraws an acquire whose connection has ended, over other connections. Tells whether that was confirmed in time. */
-  withdrawLost(acquire: Request, windowMs: number, onEnd: (confirmed: boolean) => void): void {
-    this.#start(
+  withdrawLost(acquire: Request, windowMs: number, onEnd: (confirmed: boolean) => void): Release {
+    return this.#start(
       acquire,
       (listener) => withdrawalRequest(acquire, listener),
       windowMs,
@@ -99,18 +100,20 @@ export class Releaser {
     for (const release of this.#context.backgroundRetries.values()) release.stop();
   }
 
-  #report(listener: BrokerListener, { keys, grantedAt }: Lock, outcome: ReleaseResult): void {
+  #report(listener: BrokerListener, { keys, grantedAt }: Lock, outcome: ReleaseResult, context: AsyncResource): void {
     const heldMs = now() - grantedAt;
-    void tell(() => listener.released?.({ keys: keys.map(keyText), outcome, heldMs }));
+    void tell(() => listener.released?.({ keys: keys.map(keyText), outcome, heldMs }), context);
   }
 
-  #start(subject: Subject, create: CreateRequest, windowMs: number, onEnd: OnReleaseEnd): void {
+  #start(subject: Subject, create: CreateRequest, windowMs: number, onEnd: OnReleaseEnd): Release {
     this.#pendingCount += 1;
     const end: OnReleaseEnd = (result, wasRepeated) => {
       onEnd(result, wasRepeated);
       this.#ended();
     };
-    new Release(this.#context, subject, create, windowMs, end).attempt();
+    const release = new Release(this.#context, subject, create, windowMs, end);
+    release.attempt();
+    return release;
   }
 
   #ended(): void {

@@ -2,7 +2,7 @@
 
 import { Connection } from "./connection.js";
 import { NotConnectedError, unauthorized, type TicketingError } from "./errors.js";
-import { tell } from "./events.js";
+import { NO_CALL, tell } from "./events.js";
 import type { Expected } from "./handshake.js";
 import { tlsConnectionOptions, type BrokerConfig, type Endpoint } from "./options.js";
 import type { VoterCount } from "./protocol.js";
@@ -162,11 +162,11 @@ export class Router implements SessionOwner {
       onConnected: () => {
         this.#resumeWaiting();
         for (const watcher of this.#watchers) watcher();
-        if (listener !== undefined) void tell(() => listener.connected?.({ address }));
+        if (listener !== undefined) void tell(() => listener.connected?.({ address }), NO_CALL);
       },
       onDisconnected: (connection, reason) => {
         this.#leave(connection);
-        if (listener !== undefined) void tell(() => listener.disconnected?.({ address, reason }));
+        if (listener !== undefined) void tell(() => listener.disconnected?.({ address, reason }), NO_CALL);
       },
       onVerdict: (refused) => {
         this.refused = refused;

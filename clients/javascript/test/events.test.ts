@@ -1,6 +1,7 @@
 // Tests of the listener.
 
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import type { BrokerListener } from "../src/index.js";
 import { connect, friendly, serve, TIMES } from "./support/broker.js";
@@ -75,4 +76,30 @@ test("a listener that fails disturbs no call", async (context) => {
     warn.mock.calls.map((call) => call.arguments[0]),
     [failure, failure],
   );
+});
+
+test("an event runs in the context of its call, and otherwise in that of none", async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const seen = new Set<string>();
+  const listener = Object.fromEntries(
+    Object.keys(recorder().listener).map((name) => [name, () => seen.add(`${name} in ${storage.getStore() ?? "none"}`)]),
+  );
+  const answer = friendly();
+  const server = await serve({
+    onRequest: (request) => (request.op === "G" ? request.peer.reply("N", request.requestId) : answer(request)),
+  });
+  const broker = storage.run("constructor", () => connect(server.address, { listener }));
+  const ticket = await storage.run("acquire", () => broker.acquire("k", TIMES));
+  await storage.run("release", () => ticket.release());
+  // The broker releases this grant by itself.
+  await assert.rejects(storage.run("hold", () => broker.acquire("k", { ...TIMES, holdMax: 60 })));
+  await broker.close();
+  assert.deepEqual([...seen].sort(), [
+    "acquireFailed in hold",
+    "acquired in acquire",
+    "connected in none",
+    "disconnected in none",
+    "released in none",
+    "released in release",
+  ]);
 });

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { lockKey } from "../src/adapters/key.js";
-import { InvalidInputError } from "../src/index.js";
+import { InvalidInputError, keyForName } from "../src/index.js";
 
 interface Table {
   case_count: number;
@@ -18,4 +18,9 @@ test("keys follow the shared table", () => {
     if (expect === "ok") assert.equal(lockKey(prefix, name), key, id);
     else assert.throws(() => lockKey(prefix, name), InvalidInputError, id);
   }
+});
+
+test("keyForName takes a name alone, and only a text", () => {
+  assert.deepEqual(["uploads/Q3 report.pdf", "5%"].map(keyForName), ["uploads/Q3%20report.pdf", "5%25"]);
+  for (const name of ["", undefined, {}]) assert.throws(() => keyForName(name as string), InvalidInputError);
 });

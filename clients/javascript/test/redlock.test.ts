@@ -156,14 +156,15 @@ void describe("Redlock", { concurrency: true, timeout: 2 * MINUTE_MS }, () => {
     const waits: number[] = [];
     const away = new NotConnectedError("away");
     const errors = [new TimeoutError(), away, new BusyError(), new TimeoutError(), away, new BusyError(), new ClosedError()];
-    const acquireSet = (_: unknown, { wait }: AcquireOptions): Promise<never> => Promise.reject(errors[waits.push(wait) - 1]!);
+    const acquireSet = (_: unknown, { wait, waitMax }: AcquireOptions): Promise<never> =>
+      Promise.reject(errors[waits.push(waitMax ?? wait) - 1]!);
     const { lines, logger } = recorder();
     const redlock = new Redlock([{ acquireSet } as unknown as Broker], { logger });
     await assert.rejects(redlock.acquire(["a"], 1_000), isLocked);
     await assert.rejects(redlock.acquire(["a"], 1_000, NO_WAIT), { name: "ExecutionError", message: /away/ });
     await assert.rejects(redlock.acquire(["a"], 1_000, NO_WAIT), BusyError);
     await assert.rejects(redlock.acquire(["a"], 1_000, { retryCount: -1 }), ClosedError);
-    assert.deepEqual(waits, [2, 0, 0, 255, 255, 255, 255]);
+    assert.deepEqual(waits, [2, 0, 0, 604_800, 604_800, 604_800, 604_800]);
     assert.match(lines.join(), /at capacity/);
   });
 

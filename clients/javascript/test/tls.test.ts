@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { SecureVersion } from "node:tls";
 import { Broker, type TicketingError, type TlsOptions } from "../src/index.js";
+import { connect, serve } from "./support/broker.js";
 import { ScriptedServer } from "./support/server.js";
 
 interface Certificates {
@@ -95,6 +96,15 @@ for (const version of ["TLSv1.2", "TLSv1.3"] as const) {
     assert.equal(await attempt({ insecure: true }, version), "ok");
   });
 }
+
+test("the reason for a refused certificate has the remedy", async () => {
+  const { ca, otherCa, cert, key } = certificates;
+  const { address } = await serve({ tls: { cert, key } });
+  const reasonFor = (tls: TlsOptions): Promise<string> =>
+    new Promise((resolve) => connect(address, { tls, listener: { disconnected: ({ reason }) => resolve(reason) } }));
+  assert.match(await reasonFor({ ca: otherCa }), /give the client the CA file/);
+  assert.match(await reasonFor({ ca, serverName: "elsewhere.test" }), /set the TLS server name/);
+});
 
 test("authorities are accepted as people save them, as a value and as a file", async () => {
   const { ca, otherCa, key } = certificates;

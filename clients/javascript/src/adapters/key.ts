@@ -22,3 +22,15 @@ export function lockKey(prefix: string, name: string): string {
   const { read } = new TextEncoder().encodeInto(key, new Uint8Array(HEAD_SIZE_BYTES_MAX));
   return `${key.slice(0, read)}#${createHash("sha256").update(key).digest("hex")}`;
 }
+
+/**
+ * Returns a valid key for a name that comes from data, such as a path or a URL, by the rule of all Ticketing adapters. It also
+ * changes some valid keys, such as those with `%`. So all programs that lock a key must adopt it together, or they no longer
+ * exclude each other.
+ *
+ * @throws InvalidInputError if the name is empty or not valid Unicode.
+ */
+export function keyForName(name: string): string {
+  if (typeof name !== "string") throw new InvalidInputError(`lock name of type ${typeof name}: it must be a string`);
+  return lockKey("", name);
+}

@@ -10,7 +10,7 @@ import {
   type TicketingError,
   type TicketingErrorCode,
 } from "../errors.js";
-import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, TURN_MS_MAX, WAIT_SECONDS_MAX } from "../limits.js";
+import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, LONG_WAIT_SECONDS_MAX, TURN_MS_MAX, WAIT_SECONDS_MAX } from "../limits.js";
 import { Once } from "../once.js";
 import { checkObject, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
@@ -183,16 +183,17 @@ export class Redlock extends EventEmitter {
     throw new ExecutionError(message, attemptsOf(this.#broker, cause), { cause });
   }
 
-  /** Tries for the whole wait, as redlock does: through an outage, a full server, and beyond the wait of one request. */
+  /** Tries for the whole wait, as redlock does: through an outage, a full server, and beyond the bound of a long wait. */
   async #waitFor(keys: string[], times: Times, waitMs: number): Promise<Ticket> {
     const deadline = now() + waitMs;
     for (let left = waitMs; ; left = Math.max(0, deadline - now())) {
-      const wait = Math.min(left / 1000, WAIT_SECONDS_MAX);
-      const options: AdapterOptions = { ...times, wait, [TURN_MS]: left + TURN_MS_MAX };
+      const seconds = Math.min(left / 1000, LONG_WAIT_SECONDS_MAX);
+      const wait = seconds > WAIT_SECONDS_MAX ? { waitMax: seconds } : { wait: seconds };
+      const options: AdapterOptions = { ...times, ...wait, [TURN_MS]: left + TURN_MS_MAX };
       try {
         return await this.#broker.acquireSet(keys, options);
       } catch (error) {
-        if (isTimeout(error) && left > WAIT_SECONDS_MAX * 1000) continue;
+        if (isTimeout(error) && left > LONG_WAIT_SECONDS_MAX * 1000) continue;
         if (isTimeout(error) || !isRetryable(error) || deadline - now() <= RETRY_PAUSE_MS) throw error;
         this.#emitError(error as TicketingError);
         await pause(RETRY_PAUSE_MS, new Once());
