@@ -22,7 +22,7 @@ if(TARGET ticketing::ticketing)
 elseif(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/../c/CMakeLists.txt)
   add_subdirectory(../c c)
 else()
-  find_package(ticketing 0.1 REQUIRED)
+  find_package(ticketing ${PROJECT_VERSION} REQUIRED)
 endif()
 
 add_library(ticketing-cpp INTERFACE)

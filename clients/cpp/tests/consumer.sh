@@ -55,3 +55,18 @@ cat >"$work/dropped.cpp" <<'C'
 void work(ticketing::Broker& broker) { broker.acquire("order-1234", {}); }
 C
 "${CXX:-c++}" -std=c++17 -fsyntax-only -I "$work/installed/include" "$work/dropped.cpp" 2>&1 | grep -q nodiscard
+
+# An older C library lacks functions that the header calls. Both the source archive and the installed package refuse it.
+cat >"$(find "$work/installed" -name ticketing-config-version.cmake)" <<'CMAKE'
+set(PACKAGE_VERSION 0.1.2)
+if(NOT PACKAGE_FIND_VERSION VERSION_GREATER PACKAGE_VERSION)
+  set(PACKAGE_VERSION_COMPATIBLE TRUE)
+endif()
+CMAKE
+mkdir "$work/archive"
+cp -R "$clients"/cpp/{CMakeLists.txt,cmake,include} "$work/archive"
+for command in 'add_subdirectory(../archive archive)' 'find_package(ticketing-cpp REQUIRED)'; do
+  printf '%s\n' 'cmake_minimum_required(VERSION 3.16)' 'project(consumer C CXX)' "$command" >"$work/project/CMakeLists.txt"
+  cmake "$work/project/build" -DCMAKE_FIND_ROOT_PATH="$work/installed" -DCMAKE_FIND_ROOT_PATH_MODE_PACKAGE=ONLY 2>&1 |
+    grep 'version: 0\.1\.2' >/dev/null || { echo "$command accepts the C library 0.1.2" >&2; exit 1; }
+done
