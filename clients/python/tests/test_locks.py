@@ -9,6 +9,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -78,14 +79,14 @@ def test_only_a_wait_above_255_s_is_a_long_wait(seconds: int | None, wait_max: i
     asked = []
 
     class Watched(Broker):
-        def acquire_set(self, keys: Any, **terms: Any) -> Any:
-            asked.append(terms.get("wait_max"))
-            return super().acquire_set(keys, **terms)
+        def acquire_set(self, keys: Any, *, wait_max: Any = None, **terms: Any) -> Any:
+            asked.append(wait_max)
+            return super().acquire_set(keys, wait_max=wait_max, **terms)
 
     class AsyncWatched(AsyncBroker):
-        def acquire_set(self, keys: Any, **terms: Any) -> Any:
-            asked.append(terms.get("wait_max"))
-            return super().acquire_set(keys, **terms)
+        def acquire_set(self, keys: Any, *, wait_max: Any = None, **terms: Any) -> Any:
+            asked.append(wait_max)
+            return super().acquire_set(keys, wait_max=wait_max, **terms)
 
     async def main() -> None:
         async with AsyncWatched.from_env() as broker:
@@ -98,13 +99,20 @@ def test_only_a_wait_above_255_s_is_a_long_wait(seconds: int | None, wait_max: i
 
 
 @pytest.mark.usefixtures("ticketing_server")
-def test_a_subclass_without_wait_max_still_serves_a_wait_without_an_end() -> None:
+def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_end() -> None:
     class Earlier(Broker):
         def acquire_set(self, keys: Any, *, wait: int, lease: int, hold_max: Any) -> Any:  # type: ignore[override]
             return super().acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
 
-    with Earlier.from_env() as broker, Lock(broker, "k", 60) as lock:
-        assert lock.owned()
+    class Forwarding(Earlier):
+        def acquire_set(self, keys: Any, **terms: Any) -> Any:
+            return super().acquire_set(keys, **terms)
+
+    with Earlier.from_env() as earlier, Forwarding.from_env() as forwarding:
+        fake = Mock(spec=Broker, acquire_set=Mock(side_effect=earlier.acquire_set))
+        for broker in (earlier, forwarding, fake):
+            with Lock(broker, "k", 60) as lock:
+                assert lock.owned()
 
 
 def test_a_number_names_the_same_lock_as_its_text(ticketing_broker: Broker) -> None:

@@ -97,16 +97,15 @@ class LockRequest(NamedTuple):
 
 def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
     """Return the arguments that make an acquire wait so long, or as long as this broker can."""
-    if wait > WAIT_SECONDS_MAX and _takes_wait_max(broker.__class__.acquire_set):
+    if wait > WAIT_SECONDS_MAX and _takes_wait_max(getattr(broker.acquire_set, "__func__", None)):
         return {"wait": WAIT_SECONDS_MAX, "wait_max": wait}
     return {"wait": min(wait, WAIT_SECONDS_MAX)}
 
 
 @lru_cache
-def _takes_wait_max(acquire: Callable[..., object]) -> bool:
-    """The method of a subclass that was written for an earlier release lacks this argument."""
-    parameters = inspect.signature(acquire).parameters.values()
-    return any(one.name == "wait_max" or one.kind is one.VAR_KEYWORD for one in parameters)
+def _takes_wait_max(acquire: Callable[..., object] | None) -> bool:
+    """A subclass or a mock for an earlier release may refuse this argument, even with **kwargs."""
+    return acquire is not None and "wait_max" in inspect.signature(acquire).parameters
 
 
 def acquire_in_turn(broker: Broker, request: LockRequest) -> Ticket:
