@@ -178,6 +178,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
           if (confirmed) this.attempt();
           else this.#end(new IndeterminateError());
         });
+        this.#withdrawal.isOfLongWait = this.#isLongWait;
         return;
       case "answered":
         return this.#answered(request, outcome.reply, outcome.decidedAfter);

@@ -5,14 +5,12 @@ import { rejected, ReleaseUnconfirmedError } from "./errors.js";
 import { quotedKeys } from "./keys.js";
 import type { Lease } from "./lease.js";
 import {
-  ANSWER_GRACE_MS,
   BACKGROUND_RETRY_COUNT_MAX,
   BACKGROUND_RETRY_MS,
   BACKGROUND_RETRY_PAUSE_MS,
   RELEASE_ATTEMPT_MS,
   RETRY_PAUSE_MS_MAX,
   RETRY_PAUSE_MS_MIN,
-  WAIT_SECONDS_MAX,
 } from "./limits.js";
 import type { Lock, ReleaseResult } from "./lock.js";
 import { isNotServing } from "./protocol.js";
@@ -44,6 +42,8 @@ export interface ReleaseContext {
  */
 export class Release implements Caller {
   readonly turn: number;
+  /** The withdrawal of a long wait may take days, so its time in the background counts from its deadline. */
+  isOfLongWait = false;
   readonly #context: ReleaseContext;
   /** A renewal has none, and never continues in the background. */
   readonly #subject: Subject | undefined;
@@ -147,9 +147,7 @@ export class Release implements Caller {
       return this.stop();
     backgroundRetries.set(this.#subject, this);
     this.#onEnd = undefined;
-    // The withdrawal of a long wait could otherwise have used up its time in the background already.
-    const wasLong = this.#deadline - this.#begin > WAIT_SECONDS_MAX * 1000 + ANSWER_GRACE_MS;
-    this.#deadline = (wasLong ? this.#deadline : this.#begin) + BACKGROUND_RETRY_MS;
+    this.#deadline = (this.isOfLongWait ? this.#deadline : this.#begin) + BACKGROUND_RETRY_MS;
     this.#nextAttempt.isAwaited = false;
     this.#retry();
     onEnd(new ReleaseUnconfirmedError(), true);

@@ -86,3 +86,25 @@ test("the withdrawal of a long wait that is cancelled after an hour goes on in t
   // In the foreground, it would be sent ten times a second until the broker gives up.
   assert.ok(server.requests.length < 10);
 });
+
+test("after a short outage too, the time in the background counts from the end of a long wait", async () => {
+  const server = await serve({
+    onRequest: ({ op, peer, requestId }) => (op === "A" ? void peer.socket.destroy() : peer.reply("I", requestId)),
+  });
+  const ended = assert.rejects(connect(server.address).acquire("k", { waitMax: 200, lease: 30 }), { code: "Indeterminate" });
+  await until(() => server.requests.length > 1, "a withdrawal");
+  skippedMs += 206_000;
+  await ended;
+  skippedMs += 500_000;
+  // One attempt may still be on its way.
+  const count = server.requests.length + 1;
+  await until(() => server.requests.length > count, "a retry");
+});
+
+test("redlock gives a wrapper of the broker a wait beside waitMax", async () => {
+  const broker = connect((await serve({ onRequest: friendly() })).address);
+  const acquireSet = (keys: string[], { wait, lease }: AcquireOptions): Promise<unknown> =>
+    broker.acquireSet(keys, { wait, lease });
+  const redlock = new Redlock([{ acquireSet } as unknown as Broker], { retryCount: -1 });
+  await assert.doesNotReject(redlock.acquire(["k"], 60_000).then((lock) => lock.release()));
+});

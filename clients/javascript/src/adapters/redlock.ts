@@ -188,12 +188,13 @@ export class Redlock extends EventEmitter {
     const deadline = now() + waitMs;
     for (let left = waitMs; ; left = Math.max(0, deadline - now())) {
       const seconds = Math.min(left / 1000, LONG_WAIT_SECONDS_MAX);
-      const wait = seconds > WAIT_SECONDS_MAX ? { waitMax: seconds } : { wait: seconds };
+      // A wrapper of the broker may know only `wait`, and then times out before the deadline.
+      const wait = seconds > WAIT_SECONDS_MAX ? { wait: WAIT_SECONDS_MAX, waitMax: seconds } : { wait: seconds };
       const options: AdapterOptions = { ...times, ...wait, [TURN_MS]: left + TURN_MS_MAX };
       try {
         return await this.#broker.acquireSet(keys, options);
       } catch (error) {
-        if (isTimeout(error) && left > LONG_WAIT_SECONDS_MAX * 1000) continue;
+        if (isTimeout(error) && seconds > WAIT_SECONDS_MAX && now() < deadline) continue;
         if (isTimeout(error) || !isRetryable(error) || deadline - now() <= RETRY_PAUSE_MS) throw error;
         this.#emitError(error as TicketingError);
         await pause(RETRY_PAUSE_MS, new Once());
