@@ -236,6 +236,19 @@ async fn after_proof(server: &mut MockServer) -> Check<Conn> {
     Ok(conn)
 }
 
+/// On a busy machine, the first TLS handshake of a runtime can outlast the client's time limit. So
+/// another broker makes that one.
+async fn warm_up_tls(context: &TestContext) -> Check {
+    const ATTEMPT_COUNT_MAX: usize = 8;
+    let (mut server, broker) = unconnected(context, true).await?;
+    for _ in 0..ATTEMPT_COUNT_MAX {
+        if after_proof(&mut server).await.is_ok() {
+            return broker.close().expect("ok").await.map(drop);
+        }
+    }
+    fail("a proof over TLS", format!("none in {ATTEMPT_COUNT_MAX} attempts"))
+}
+
 /// Checks that a call names its cause with these parts, and gives none of the wrong hints.
 async fn names_only(broker: &Broker, parts: &[&str], wrong: &[&str]) -> Check {
     let message = broker.send("acquire", EXPLAINED).explains("NotConnected", parts).await?;
@@ -248,7 +261,10 @@ async fn names_only(broker: &Broker, parts: &[&str], wrong: &[&str]) -> Check {
 /// The server closes each connection after the proof.
 async fn server_full(context: TestContext, has_tls: bool, notifies: bool) -> Check {
     /// A call that ends in the middle of a handshake may name another cause.
-    const CALL_COUNT_MAX: usize = 5;
+    const CALL_COUNT_MAX: usize = 10;
+    if has_tls {
+        warm_up_tls(&context).await?;
+    }
     let (mut server, broker) = unconnected(&context, has_tls).await?;
     let turn_away = async {
         loop {
@@ -275,6 +291,7 @@ async fn server_full(context: TestContext, has_tls: bool, notifies: bool) -> Che
 }
 
 async fn slow_tls(context: TestContext) -> Check {
+    warm_up_tls(&context).await?;
     let mut server = MockServer::listen(Identity::single()).await?;
     let broker = context.open_on(&server, &tls_option(&context)).await?;
     let _conns = [server.accept(0).await?, server.accept(0).await?];
@@ -282,6 +299,9 @@ async fn slow_tls(context: TestContext) -> Check {
 }
 
 async fn slow_verdict(context: TestContext, has_tls: bool) -> Check {
+    if has_tls {
+        warm_up_tls(&context).await?;
+    }
     let (mut server, broker) = unconnected(&context, has_tls).await?;
     let _conns = [after_proof(&mut server).await?, after_proof(&mut server).await?];
     names_only(&broker, &[STILL_CONNECTING, &server.addresses(), "longer"], &["TLS"]).await
