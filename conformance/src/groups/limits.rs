@@ -120,6 +120,7 @@ async fn good_opens(context: TestContext) -> Check {
 
 async fn pending_limit(context: TestContext) -> Check {
     let (mut server, broker) = context.connected(Identity::single(), "pending=3").await?;
+    server.probe_answer = Some('R');
     let mut calls = Vec::new();
     for key in ["61", "62", "63"] {
         calls.push((broker.acquire(key, 9_000, 30), server.request_of('A').await?));

@@ -87,7 +87,7 @@ impl Queue {
         Ok(())
     }
 
-    fn take_turn(
+    pub(super) fn take_turn(
         &self,
         client: &Client,
         mut call: Pending,

@@ -17,6 +17,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 
 /// The names of these parts begin with it.
 pub(super) const NAME: &str = "long waits";
@@ -26,7 +27,7 @@ const SPACING: Duration = Duration::from_millis(200);
 const ROUND_COUNT: usize = 3;
 /// These releases all report the same version, so they are known by the commit in their path.
 const WITHOUT_WITHDRAWALS: &str = "37c7201";
-const WITHOUT_NOTES: [&str; 2] = [WITHOUT_WITHDRAWALS, "672a9c0"];
+const WITHOUT_NOTES: &str = "672a9c0";
 
 pub(super) fn parts(all: &Programs, previous: &[PathBuf]) -> Vec<Part> {
     let mut parts = vec![
@@ -67,6 +68,16 @@ impl Waiter {
         }
         Ok(())
     }
+}
+
+async fn begin_whole_rounds(waiters: &[Waiter]) -> Check {
+    for waiter in waiters {
+        waiter.rounds.send_modify(|rounds| rounds.keeps_wait = true);
+    }
+    for waiter in waiters {
+        waiter.reaches("a last round", |rounds| rounds.is_in_whole_round).await?;
+    }
+    Ok(())
 }
 
 /// The holder of a key, and the brokers that wait for it.
@@ -123,12 +134,7 @@ impl Line {
     async fn serve(&self, queue: Queue, socket: &Path, knows_notes: bool) -> Check<String> {
         let begun = clock::now();
         for half in self.waiters.rchunks(self.waiters.len().div_ceil(2)) {
-            for waiter in half {
-                waiter.rounds.send_modify(|rounds| rounds.keeps_wait = true);
-            }
-            for waiter in half {
-                waiter.reaches("a last round", |rounds| rounds.is_in_whole_round).await?;
-            }
+            begin_whole_rounds(half).await?;
         }
         status_shows(socket, "waiters", queue.len()).await?;
         let tolerance = if knows_notes { tolerance(begun) } else { Duration::MAX };
@@ -136,22 +142,9 @@ impl Line {
         queue.drain().await?.check(tolerance)
     }
 
-    /// Checks that long waits end with their connections. The key must be free.
-    async fn cut_is_indeterminate(&self, socket: &Path) -> Check {
-        let _held = self.holder.hold(KEY, LONG_LEASE_SECONDS).await?;
+    fn start_calls(&self) -> Vec<Pending> {
         let words = format!("key={KEY} {LONG_WAIT} lease={LONG_LEASE_SECONDS}");
-        let calls: Vec<_> = self
-            .waiters
-            .iter()
-            .map(|waiter| waiter.client.broker.send("acquire", &words))
-            .collect();
-        status_shows(socket, "waiters", calls.len()).await?;
-        self.cut();
-        for (waiter, mut call) in self.waiters.iter().zip(calls) {
-            let outcome = call.outcome().await?;
-            same(&waiter.client.language, "error Indeterminate", outcome.text.as_str())?;
-        }
-        Ok(())
+        self.waiters.iter().map(|waiter| waiter.client.broker.send("acquire", &words)).collect()
     }
 }
 
@@ -177,16 +170,36 @@ async fn killed_leader(programs: Programs) -> Check<String> {
 /// The fault is a cut of all connections.
 async fn older_server(programs: Programs, program: PathBuf) -> Check<String> {
     let path = program.display().to_string();
-    let knows_notes = !WITHOUT_NOTES.iter().any(|commit| path.contains(commit));
+    let knows_notes = !path.contains(WITHOUT_NOTES);
     let server = Server::start(Some(&program)).await?;
     let (line, socket) = (Line::at_server(&programs, server.address).await?, server.admin_socket());
-    let queue = line.line_up(&socket).await?;
     if path.contains(WITHOUT_WITHDRAWALS) {
-        let swapped = line.serve(queue, &socket, knows_notes).await?;
-        line.cut_is_indeterminate(&socket).await?;
-        return Ok(format!("{swapped}; a cut is Indeterminate"));
+        return without_withdrawals(&line).await;
     }
+    let queue = line.line_up(&socket).await?;
     line.cut();
     line.pass_rounds().await?;
     line.serve(queue, &socket, knows_notes).await
+}
+
+/// The status of this server shows no waiters, so the calls begin together.
+async fn without_withdrawals(line: &Line) -> Check<String> {
+    let (queue, mut turns) = (Queue::new(Duration::ZERO, LONG_LEASE_SECONDS), JoinSet::new());
+    for (waiter, call) in line.waiters.iter().zip(line.start_calls()) {
+        turns.spawn(queue.take_turn(&waiter.client, call));
+    }
+    line.pass_rounds().await?;
+    line.holder.release(&line.held).await?;
+    for turn in turns.join_all().await {
+        turn?;
+    }
+    let _held = line.holder.hold(KEY, LONG_LEASE_SECONDS).await?;
+    let calls = line.start_calls();
+    begin_whole_rounds(&line.waiters).await?;
+    line.cut();
+    for (waiter, mut call) in line.waiters.iter().zip(calls) {
+        let outcome = call.outcome().await?;
+        same(&waiter.client.language, "error Indeterminate", outcome.text.as_str())?;
+    }
+    Ok("all granted, and a cut is Indeterminate".to_owned())
 }
