@@ -95,6 +95,10 @@ pub const DISK_SPACE_STEP_SIZE_BYTES: u64 = 1024 * 1024;
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after a failed accept if an unauthenticated connection was aborted to free its descriptor.
 pub const ACCEPT_PAUSE_AFTER_ABORT: Duration = Duration::from_millis(1);
+/// The clients in a crowd may need this many times as long as one that has just got in.
+pub const CROWD_SLOWNESS_FACTOR: u32 = 2;
+/// How often the server looks for room in a crowd while it leaves newcomers in the kernel's queue.
+pub const CROWD_CHECK_PAUSE: Duration = Duration::from_millis(2);
 
 /// Interval at which the files of tokens and certificates are checked. A change counts after the
 /// second check that finds it.

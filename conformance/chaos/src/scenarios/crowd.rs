@@ -2,6 +2,7 @@
 //! rate of handshakes, so the share of them that lets a client in is the share of the best rate.
 
 use crate::Plan;
+use crate::clock::now;
 use crate::strangers::{Server, TOKEN};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -10,9 +11,9 @@ use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::{Arc, Mutex};
 use std::thread::{scope, sleep};
 use std::time::Duration;
 use ticketing_test_servers::{Login, connect, wait_until};
@@ -25,6 +26,8 @@ const CLIENT_COUNT: usize = 3 * PLACE_COUNT;
 const SIGNATURE_COUNT: usize = 4 * PLACE_COUNT;
 /// How long a client takes to answer a signature.
 const ROUND_TRIP: Duration = Duration::from_millis(5);
+/// What each step of a handshake costs on an overloaded host, whose clients take turns.
+const STEP_TIME: Duration = Duration::from_millis(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Time limit for a crowd, and for each answer.
 const TIME_MAX: Duration = Duration::from_secs(120);
@@ -36,7 +39,8 @@ pub(super) fn crowd(program: &Path, _: Plan) -> Result<String, String> {
     server.restart_with_files(FILE_COUNT_MAX)?;
     let clients = Clients::of(&server).map_err(|error| format!("the certificate: {error}"))?;
     clients.come_after_strangers().map_err(|error| format!("after silent strangers: {error}"))?;
-    Ok([clients.come_at_once(0)?, clients.come_at_once(PLACE_COUNT)?].join("; "))
+    let slow = clients.come_slowly()?;
+    Ok([slow, clients.come_at_once(0)?, clients.come_at_once(PLACE_COUNT)?].join("; "))
 }
 
 struct Clients {
@@ -64,6 +68,48 @@ impl Clients {
         let client = self.greet()?;
         let _meanwhile = strangers(2)?;
         finish(client)
+    }
+
+    /// The clients' host is overloaded, so each attempt that the server ends would slow it further.
+    /// Once the first clients are in, most attempts must succeed.
+    fn come_slowly(&self) -> Result<String, String> {
+        let [failed, finished] = [0; 2].map(AtomicUsize::new);
+        let is_over = AtomicBool::new(false);
+        let busy_until = Mutex::new(now());
+        let take_turn = || {
+            let mut end = busy_until.lock().expect("no panic");
+            *end = now().max(*end) + STEP_TIME;
+            let time = end.saturating_duration_since(now());
+            drop(end);
+            sleep(time);
+        };
+        let repeat = || {
+            while !is_over.load(Relaxed) {
+                take_turn();
+                match self.greet_after(take_turn).inspect(|_| take_turn()).and_then(finish) {
+                    Ok(()) => finished.fetch_add(1, Relaxed),
+                    Err(_) => failed.fetch_add(1, Relaxed),
+                };
+                sleep(RETRY_PAUSE);
+            }
+        };
+        let counts_at = |count| {
+            wait_until(TIME_MAX, || finished.load(Relaxed) >= count);
+            [failed.load(Relaxed), finished.load(Relaxed)]
+        };
+        let [failed, finished] = scope(|scope| {
+            for _ in 0..CLIENT_COUNT {
+                scope.spawn(repeat);
+            }
+            let (before, after) = (counts_at(PLACE_COUNT), counts_at(SIGNATURE_COUNT));
+            is_over.store(true, Relaxed);
+            [after[0] - before[0], after[1] - before[1]]
+        });
+        let figures = format!("{finished} slow handshakes finished, and {failed} failed");
+        if finished <= failed {
+            return Err(format!("{figures}; more than half must finish"));
+        }
+        Ok(figures)
     }
 
     /// All clients connect again and again, beside strangers that greet and fall silent.
@@ -118,9 +164,14 @@ impl Clients {
 
     /// Sends a greeting, and returns when the signed answer has arrived.
     fn greet(&self) -> io::Result<Stream> {
+        self.greet_after(|| {})
+    }
+
+    fn greet_after(&self, hesitate: impl FnOnce()) -> io::Result<Stream> {
         let tls = ClientConnection::new(Arc::clone(&self.config), self.address.ip().into());
         let (mut tls, mut socket) =
             (tls.map_err(io::Error::other)?, connect(self.address, TIME_MAX)?);
+        hesitate();
         tls.write_tls(&mut socket)?;
         match socket.peek(&mut [0])? {
             0 => Err(ErrorKind::UnexpectedEof.into()),

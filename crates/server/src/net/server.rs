@@ -180,7 +180,7 @@ impl Server {
                     operators.clone(),
                 ));
             };
-            workers.spawn(listener::accept(listener, take, move || unauthenticated.displace_one()));
+            workers.spawn(listener::accept(listener, take, unauthenticated));
         }
         workers.spawn(outcomes::log_refusals(Arc::clone(&shared)));
         workers.spawn(most_keys::watch(Arc::clone(&shared)));
@@ -250,6 +250,7 @@ async fn accept_client(
             operators.add(transport, peer, token_line)
         }
         Ok((transport, Accepted::Client(session))) => {
+            place.leave_admitted();
             // A new task frees the memory of the handshake. With the boxes it has the smallest size
             // of a task, 256 bytes. Without them it would keep room for its end all the time.
             let connection = Connection::new(transport, session);

@@ -38,7 +38,7 @@ pub(super) async fn accept(peers: Arc<Peers>, listener: TcpListener) {
             tokio::spawn(accept_one(peers, refusal_log, stream, address.ip(), place));
         }
     };
-    listener::accept(listener, take, move || unauthenticated.displace_one()).await;
+    listener::accept(listener, take, unauthenticated).await;
 }
 
 async fn accept_one(

@@ -1,12 +1,15 @@
 //! Listening sockets.
 
+use super::unauthenticated::UnauthenticatedConnections;
 use crate::limits::{
-    ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, LISTEN_BACKLOG,
+    ACCEPT_COUNT_PER_TURN_MAX, ACCEPT_PAUSE, ACCEPT_PAUSE_AFTER_ABORT, CROWD_CHECK_PAUSE,
+    LISTEN_BACKLOG,
 };
 use crate::os::tcp;
 use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
 use tracing::warn;
 
@@ -93,18 +96,20 @@ pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
     let _ = socket.set_send_buffer_size(size_bytes);
 }
 
-/// Accepts connections for ever. If it fails, `free_descriptor` may close another connection and
-/// returns whether it did.
+/// Accepts connections for ever. If that fails, an unauthenticated one gives up its descriptor.
 pub(crate) async fn accept(
     listener: TcpListener,
     take: impl Fn(TcpStream, SocketAddr),
-    free_descriptor: impl Fn() -> bool,
+    unauthenticated: Arc<UnauthenticatedConnections>,
 ) {
     let mut is_failing = false;
     for count in 1_usize.. {
         if count.is_multiple_of(ACCEPT_COUNT_PER_TURN_MAX) {
             // Clients that are connected come first, however many connections arrive.
             tokio::task::yield_now().await;
+        }
+        while unauthenticated.is_paused() {
+            tokio::time::sleep(CROWD_CHECK_PAUSE).await;
         }
         match listener.accept().await {
             Ok((stream, address)) => {
@@ -123,7 +128,8 @@ pub(crate) async fn accept(
                          TICKETING_MAX_CONNECTIONS"
                     );
                 }
-                let pause = if free_descriptor() { ACCEPT_PAUSE_AFTER_ABORT } else { ACCEPT_PAUSE };
+                let is_freed = unauthenticated.displace_one();
+                let pause = if is_freed { ACCEPT_PAUSE_AFTER_ABORT } else { ACCEPT_PAUSE };
                 tokio::time::sleep(pause).await;
             }
         }

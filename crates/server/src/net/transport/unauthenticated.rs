@@ -4,8 +4,14 @@
 //! Connections whose TLS greeting the server has signed form a group of their own, and the larger
 //! group loses a connection. In a crowd nearly all wait for a signature, so the few that have one
 //! can finish. If strangers greet and fall silent, the signed group grows larger and gives way.
+//!
+//! A host that opens thousands of connections answers each of them slowly. Displacing them makes it
+//! slower still, because it tries again. So if an admitted client was nearly silent for long enough
+//! to be displaced, the server pauses accepting, and newcomers wait in the kernel's queue. That
+//! takes a token, and the address with the most connections, so strangers cannot cause a pause.
 
 use super::source::Source;
+use crate::limits::{CROWD_SLOWNESS_FACTOR, TLS_PLACE_COUNT};
 use crate::os::memory;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -47,6 +53,8 @@ struct Places {
     /// Without TLS, all connections stay here.
     unsigned: Group,
     signed: Group,
+    /// Until then, no connection is accepted into a crowd.
+    pause_end: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
@@ -72,6 +80,8 @@ struct OfSource {
 #[derive(Debug)]
 struct Entry {
     place_count: usize,
+    /// When it got its standing.
+    since: Instant,
     /// Dropping it tells the connection's task to end.
     _displaced: oneshot::Sender<Infallible>,
 }
@@ -115,11 +125,21 @@ impl UnauthenticatedConnections {
         }
         let (sender, displaced) = oneshot::channel();
         let standing = Standing::Idle(places.step());
-        places.unsigned.change(source, |of_source| {
-            of_source.insert(standing, Entry { place_count: 1, _displaced: sender });
-        });
+        let entry = Entry { place_count: 1, since: Instant::now(), _displaced: sender };
+        places.unsigned.change(source, |of_source| of_source.insert(standing, entry));
         let (connections, time_left) = (Arc::clone(self), self.time_max);
         Some((Place { connections, source, is_signed: false, standing, time_left }, displaced))
+    }
+
+    /// Whether new connections should stay in the kernel's queue for now.
+    pub(crate) fn is_paused(&self) -> bool {
+        let places = self.lock();
+        self.is_crowd(&places) && places.pause_end.is_some_and(|end| Instant::now() < end)
+    }
+
+    /// A crowd is half of the handshakes that have room even when all are signed.
+    fn is_crowd(&self, places: &Places) -> bool {
+        places.connection_count() > self.count_max.min(self.place_count_max / TLS_PLACE_COUNT) / 2
     }
 
     /// Displaces one connection to free its descriptor. Returns `false` if there is none.
@@ -174,13 +194,28 @@ impl Place {
         {}
     }
 
+    /// Frees the place of a client that the server has admitted. If others of its source would be
+    /// displaced for being about as slow, a pause gives them the time that they need.
+    pub(crate) fn leave_admitted(self) {
+        let time_max = self.connections.time_max;
+        let needed = time_max.saturating_sub(self.time_left) * CROWD_SLOWNESS_FACTOR;
+        let mut places = self.connections.lock();
+        if self.connections.is_crowd(&places)
+            && let Some((source, silence)) = places.larger_group().next_to_go()
+            && source == self.source
+            && silence < needed
+        {
+            places.pause_end = places.pause_end.max(Some(Instant::now() + needed.min(time_max)));
+        }
+    }
+
     fn stand(&mut self, standing: impl FnOnce(u64) -> Standing) {
         let mut places = self.connections.lock();
         let before = std::mem::replace(&mut self.standing, standing(places.step()));
         places.group(self.is_signed).change(self.source, |of_source| {
             // There is no entry if the connection was displaced, and its task is about to end.
             if let Some(entry) = of_source.remove(before) {
-                of_source.insert(self.standing, entry);
+                of_source.insert(self.standing, Entry { since: Instant::now(), ..entry });
             }
         });
     }
@@ -224,6 +259,18 @@ impl Group {
     fn size(&self) -> (usize, usize) {
         let largest = self.ranks.last_key_value().map_or(0, |((count, _), _)| *count);
         (largest, self.connection_count)
+    }
+
+    /// The source of the connection that is displaced next, and for how long that has been silent.
+    fn next_to_go(&self) -> Option<(Source, Duration)> {
+        let (&(_, Reverse(first)), &source) = self.ranks.last_key_value()?;
+        let silence = match first {
+            Standing::Idle(_) => {
+                self.sources.get(&source)?.connections.get(&first)?.since.elapsed()
+            }
+            Standing::Busy(_) => Duration::ZERO,
+        };
+        Some((source, silence))
     }
 
     fn make_room_for(&mut self, newcomer: Source) -> bool {
@@ -286,6 +333,7 @@ mod tests {
     use super::*;
     use std::net::SocketAddr;
     use tokio::sync::oneshot::error::TryRecvError;
+    use tokio::time::sleep;
 
     fn source(number: u8) -> Source {
         SocketAddr::from(([192, 0, 2, number], 1)).into()
@@ -429,10 +477,61 @@ mod tests {
         assert!(!clients.iter_mut().any(is_displaced));
     }
 
+    const SLOW: Duration = Duration::from_millis(400);
+
+    async fn admit(connections: &Arc<UnauthenticatedConnections>, from: u8, silence: Duration) {
+        let (mut place, _displaced) = connections.enter(source(from)).expect("a place");
+        place.wait(sleep(silence)).await.expect("time left");
+        place.leave_admitted();
+    }
+
+    /// Five of eight places are taken by source 1.
+    fn crowded() -> (Arc<UnauthenticatedConnections>, Vec<(Place, Displaced)>) {
+        let connections = connections(8);
+        let crowd = (0..5).map(|_| connections.enter(source(1)).expect("a free place")).collect();
+        (connections, crowd)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_client_of_a_crowd_pauses_accepting_for_a_limited_time() {
+        for (silence, pause) in [(SLOW, SLOW * 2), (SLOW * 10, Duration::from_secs(5))] {
+            let (connections, _crowd) = crowded();
+            admit(&connections, 1, silence).await;
+            sleep(pause * 9 / 10).await;
+            assert!(connections.is_paused());
+            sleep(pause / 5).await;
+            assert!(!connections.is_paused());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn during_a_pause_one_connection_is_accepted_for_each_that_leaves() {
+        let (connections, mut crowd) = crowded();
+        admit(&connections, 1, SLOW).await;
+        crowd.pop();
+        assert!(!connections.is_paused());
+        crowd.extend(connections.enter(source(1)));
+        assert!(connections.is_paused());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_flood_causes_no_pause() {
+        let (connections, mut flood) = crowded();
+        assert!(!connections.is_paused(), "nobody has a token");
+        admit(&connections, 2, SLOW).await;
+        assert!(!connections.is_paused(), "a client at another address is not displaced");
+        admit(&connections, 1, SLOW / 2).await;
+        assert!(!connections.is_paused(), "the flood has been silent for much longer");
+        flood.clear();
+        admit(&connections, 1, SLOW).await;
+        flood.extend((0..8).filter_map(|_| connections.enter(source(1))));
+        assert!(!connections.is_paused(), "the slow client came before the flood");
+    }
+
     #[tokio::test]
     async fn only_waiting_for_the_peer_takes_its_time() {
         let (mut place, _displaced) = connections(1).enter(source(1)).expect("a free place");
-        let pause = || tokio::time::sleep(Duration::from_millis(2));
+        let pause = || sleep(Duration::from_millis(2));
         let before = place.time_left;
         place.wait_for_server(pause()).await;
         assert_eq!(place.time_left, before);
