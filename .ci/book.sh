@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Follows every link and anchor of all Markdown files, and of the handbook as mdBook builds it.
+# Follows every link and anchor of all Markdown files, and of the handbook as mdBook builds it in target/book.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,15 +12,15 @@ git ls-files --cached --others --exclude-standard '*.md' |
   lychee --offline --include-fragments --no-progress --files-from -
 
 # mdBook only warns of faults such as a tag that is not closed.
-MDBOOK_LOG=warn mdbook build docs --dest-dir "$work/book" 2>&1 | tee "$work/log"
+MDBOOK_LOG=warn mdbook build docs 2>&1 | tee "$work/log"
 [ ! -s "$work/log" ] || { echo "mdBook has warned; mend the pages that it names" >&2; exit 1; }
 
 for page in docs/src/*.md; do
   name=$(basename "$page" .md)
-  [ "$name" = SUMMARY ] || [ -f "$work/book/$name.html" ] ||
+  [ "$name" = SUMMARY ] || [ -f "target/book/$name.html" ] ||
     { echo "$page is not in the book; add it to docs/src/SUMMARY.md" >&2; exit 1; }
 done
 
 # The links of the page for missing addresses begin at the root of a web server.
-rm "$work/book/404.html"
-lychee --offline --include-fragments --no-progress "$work"/book/*.html
+rm target/book/404.html
+lychee --offline --include-fragments --no-progress target/book/*.html

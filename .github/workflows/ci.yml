@@ -16,6 +16,7 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-24.04
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 360 }}
     container:
       image: rust:1-bookworm
       # Some tests create namespaces and mounts.
@@ -38,6 +39,17 @@ jobs:
           init-shell: none
       - name: Let root use the checkout of the runner's user
         run: git config --global --add safe.directory '*'
+      # Only downloads are cached. The checks build in a clean clone, as a user would.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            /usr/local/cargo/registry/cache
+            /root/.m2/repository
+            ~/.cache/pip
+            ~/.npm
+            ~/go/pkg/mod/cache/download
+          key: downloads-${{ hashFiles('.ci/install/*', '**/Cargo.lock', '**/go.sum', '**/package-lock.json', '**/pom.xml') }}
+          restore-keys: downloads-
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run
       - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

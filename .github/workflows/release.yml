@@ -1,0 +1,62 @@
+# Makes and tries the packages for a tag, and attaches them to a draft of the release. See packaging/RELEASING.md.
+# This workflow has not run on a host yet.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: read
+
+jobs:
+  packages:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: rust:1-bookworm
+      # The trials create namespaces and mounts.
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: "1.26"
+          cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: "20"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Let root use the checkout of the runner's user
+        run: git config --global --add safe.directory '*'
+      - name: Check that the tag has the version of packaging/project.toml
+        run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
+      - run: .ci/packages.sh
+        env:
+          WITH_NUGET: "1"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: target/packages
+          if-no-files-found: error
+
+  # Only this job may write, and it runs no code of the project or its dependencies.
+  draft:
+    needs: packages
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          name: packages
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Ticketing ${GITHUB_REF_NAME#v}" --notes "See CHANGELOG.md." ./*
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
