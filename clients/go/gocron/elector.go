@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
+
 	"ticketing.example/ticketing-client"
 )
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
+
 	"ticketing.example/ticketing-client"
 )
 

@@ -8,9 +8,9 @@ mod places;
 mod project;
 mod template;
 
+use crate::TaskResult;
 use crate::process::run_cargo;
 use crate::root::repository;
-use crate::{TaskResult, docs};
 use files::Files;
 use project::Project;
 use std::fs;
@@ -49,7 +49,8 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     for manifest in ["Cargo.toml", "fuzz/Cargo.toml"] {
         run_cargo(&["update", "--workspace", "--offline", "--manifest-path", manifest])?;
     }
-    docs::run(&docs::Arguments { check: false, run: None })
+    // This program was compiled with the old version, so a new one must write the handbook's parts.
+    run_cargo(&["xtask", "docs"])
 }
 
 #[cfg(test)]

@@ -183,6 +183,7 @@ const PLACES: &[(&str, &[&str])] = &[
     ("crates/client/README.md", &[" --git {{repository}}.git\n"]),
     ("docs/src/errors.md", &["\"{{go_module}}=$REPOSITORY/clients/go\" && go mod tidy &&"]),
     ("docs/src/libraries.md", &["]({{files}}/crates/client/", "]({{files}}/clients/"]),
+    ("docs/src/testing.md", &["With `{{maven_group}}:ticketing-junit`"]),
     (
         "packaging/helm/ticketing/Chart.yaml",
         &[
@@ -198,8 +199,10 @@ const PLACES: &[(&str, &[&str])] = &[
 const CLONE: &str = "git clone {{repository}}.git ";
 const FETCH: &str = "GIT_REPOSITORY {{repository}}.git ";
 
+/// It needs a group of its own, or gofmt's order would depend on the module path.
+const LAST_IMPORT: &[&str] = &["\n\n\t\"{{go_module}}\"\n)\n"];
+
 /// Templates for both manifests of vcpkg.
-const LAST_IMPORT: &[&str] = &["\t\"{{go_module}}\"\n)\n"];
 const VCPKG: &[&str] = &["\"version\": \"{{version}}\"", "\"homepage\": \"{{repository}}\""];
 
 /// Templates for a Maven dependency in a README.
