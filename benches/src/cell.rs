@@ -168,7 +168,7 @@ impl Cell {
             || (self.is_clustered() && !self.is_durable())
     }
 
-    /// Whether the README and the plots show it.
+    /// Whether the plots show it.
     pub(crate) const fn is_headline(self) -> bool {
         matches!(self, Self::HandOff | Self::Shallow | Self::Pipelined | Self::Deep)
             || self.is_durable()

@@ -133,7 +133,7 @@ fn ratios(report: &Report, other: System) -> String {
     markdown(&caption, &["", "pairs/s", "processor time per request"], rows)
 }
 
-pub(super) fn bytes_per_key(table: &mut Table, results: &Results) {
+fn bytes_per_key(table: &mut Table, results: &Results) {
     let most = results.held.iter().filter_map(|(_, held)| Some(held.measured()?.keys)).max();
     table.part(
         &results.held,

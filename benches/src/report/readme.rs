@@ -1,17 +1,21 @@
 //! The short table of the README.
 
 use super::Report;
-use super::markdown::{bytes_per_key, disk};
+use super::markdown::disk;
 use super::table::Table;
 use super::text::{count, micros};
 use crate::cell::Cell;
 use crate::system::System;
 
+/// The workloads that decide a choice. The handbook has all.
+const CELLS: [Cell; 5] =
+    [Cell::HandOff, Cell::Shallow, Cell::Pipelined, Cell::SyncedShallow, Cell::DurableShallow];
+
 /// Returns the headline figures. The busy key comes first.
 pub(crate) fn table(report: &Report) -> String {
     let results = &report.results;
     let mut table = Table::new(report, &System::ALL[1..]);
-    for result in results.cells.iter().filter(|result| result.cell.is_headline()) {
+    for result in results.cells.iter().filter(|result| CELLS.contains(&result.cell)) {
         let unit = if result.cell == Cell::HandOff { "hand-offs/s" } else { "pairs/s" };
         let title = format!("{}: {unit}", result.title);
         table.cell(&title, result, |sample| count(sample.pairs_per_second as usize));
@@ -22,14 +26,6 @@ pub(crate) fn table(report: &Report) -> String {
             });
         }
     }
-    bytes_per_key(&mut table, results);
-    table.part(
-        &results.pauses,
-        |pauses| {
-            format!("longest pause in processor time, to {} keys and back", count(pauses.keys))
-        },
-        |pauses| micros(pauses.growing_micros.max(pauses.shrinking_micros)),
-    );
     let peers = report.systems.iter().filter(|measured| !measured.system.is_ticketing());
     let versions: String = peers
         .filter_map(|peer| Some(format!(", {} {}", peer.system.name(), peer.version.as_ref()?)))

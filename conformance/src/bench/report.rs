@@ -93,19 +93,18 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
     )
 }
 
-/// Gives the range of the ratios over all languages, for each workload.
+/// Gives the median of the ratios over all languages, for one caller and for 16.
 pub(super) fn headline(lines: &[Line]) -> String {
-    let ratios =
-        |column| lines.iter().filter_map(move |line| line.outcome.as_ref().ok()?.ratio(column));
-    let [one, tls, many, shared] = [0, 1, 2, 3].map(|column| {
-        let least = ratios(column).fold(f64::INFINITY, f64::min);
-        format!("{least:.1} to {:.1}", ratios(column).fold(0.0, f64::max))
+    let [one, many] = [0, 2].map(|column| {
+        let ratio = |line: &Line| line.outcome.as_ref().ok()?.ratio(column);
+        let mut ratios: Vec<f64> = lines.iter().filter_map(ratio).collect();
+        ratios.sort_by(f64::total_cmp);
+        // Of two middle values, the lower one counts.
+        ratios.get(ratios.len().saturating_sub(1) / 2).copied().unwrap_or(f64::NAN)
     });
     format!(
-        "Beside the usual Redis lock of their language, [{} of our libraries]({HANDBOOK_PAGE}\
-         #libraries) make {one} times as many pairs with one caller, {tls} times with one caller \
-         over TLS, {many} times with 16 callers, and {shared} times with 16 on one key.",
-        ratios(0).count(),
+        "In the median, [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast as \
+         the usual Redis lock of their language with one caller, and {many:.1} times with 16."
     )
 }
 
@@ -188,13 +187,7 @@ mod tests {
         }
         assert!(!lines.iter().any(Line::is_good));
         let text = headline(&lines);
-        for part in [
-            "[2 of",
-            "0.5 to 2.0 times as",
-            "0.4 to 2.0 times with one caller over TLS",
-            "2.0 to 4.0 times with 16 c",
-            "2.0 to 3.0",
-        ] {
+        for part in ["are 0.5 times as fast", "and 2.0 times with 16"] {
             assert!(text.contains(part), "{part} in {text}");
         }
     }
