@@ -68,7 +68,7 @@ const PLACES: &[(&str, &[&str])] = &[
         "clients/go/gocron/holds.go",
         &["\t\"{{go_module}}\"\n\t\"{{go_module}}/internal/adapter\"\n"],
     ),
-    ("clients/go/gocron/key.go", LAST_IMPORT),
+    ("clients/go/gocron/key.go", &["\nimport \"{{go_module}}\"\n"]),
     ("clients/go/gocron/key_test.go", LAST_IMPORT),
     ("clients/go/gocron/locker.go", LAST_IMPORT),
     ("clients/go/gocron/scheduler_test.go", LAST_IMPORT),
