@@ -177,6 +177,14 @@ impl Request {
         with_id(&self.bytes, 0)
     }
 
+    pub(crate) fn without_id_and_wait(&self) -> Vec<u8> {
+        let mut bytes = self.without_id();
+        if let Some(wait) = bytes.get_mut(ID_END) {
+            *wait = 0;
+        }
+        bytes
+    }
+
     pub(crate) fn describe(&self) -> String {
         format!("frame {} on connection {} (slot {})", hex(&self.bytes), self.conn, self.slot)
     }

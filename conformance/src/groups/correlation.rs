@@ -1,5 +1,6 @@
 //! Group `correlation`: invalid replies, which end the session, and the recovery.
 
+use super::same_acquire;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same, same_bytes};
 use crate::frame::{HEAD_SIZE_BYTES, Request, answer, granted, with_id};
@@ -60,7 +61,7 @@ async fn invalid_reply(context: TestContext, case: Case) -> Check {
 
 async fn granted_again(server: &mut MockServer, lost: &Request, call: &mut Pending) -> Check {
     let again = server.sent_again(lost.conn, lost.id()).await?;
-    same_bytes("sent again", &lost.without_id(), &again.without_id())?;
+    same_acquire(call.at, lost, &again)?;
     server.reply_success(&again, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
 }

@@ -27,7 +27,7 @@ mod wait;
 mod withdraw;
 
 use crate::delay;
-use crate::failure::{Check, fail};
+use crate::failure::{Check, fail, same_bytes};
 use crate::frame::Request;
 use crate::limits::{DELAY_COUNT_MAX, EARLINESS_MAX, LATENESS_MAX, RETRY_PAUSE_MAX};
 use crate::scenario::Scenario;
@@ -140,6 +140,13 @@ fn remaining_wait(wait: Duration, begun: Instant, attempt: &Request, most: u8) -
         return fail("the remaining wait, rounded up", seen);
     }
     Ok(())
+}
+
+/// Checks that an acquire is sent again as it was. On a slow machine, its wait may have shrunk by the
+/// whole seconds since its call began.
+fn same_acquire(begun: Instant, first: &Request, again: &Request) -> Check {
+    remaining_wait(Duration::from_secs(first.wait().into()), begun, again, first.wait())?;
+    same_bytes("sent again", &first.without_id_and_wait(), &again.without_id_and_wait())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Group `retry`: acquires that are refused, get no reply, or find no server.
 
-use super::{Moment, pause, remaining_wait, timing, wait_over};
+use super::{Moment, pause, remaining_wait, same_acquire, timing, wait_over};
 use crate::clock;
 use crate::conn::Cut;
 use crate::failure::{Check, fail, same, same_bytes};
@@ -68,7 +68,7 @@ async fn then_granted(context: TestContext, refusal: Refusal) -> Check {
     for _ in 0..3 {
         let request = server.request_of('A').await?;
         if let Some(first) = &first {
-            same_bytes("sent again", &first.without_id(), &request.without_id())?;
+            same_acquire(call.at, first, &request)?;
         }
         server.reply(request.conn, &refusal(&request)).await?;
         first.get_or_insert(request);
@@ -85,7 +85,7 @@ async fn set_then_granted(context: TestContext, refusal: Refusal) -> Check {
     let first = server.request_of('S').await?;
     server.reply(first.conn, &refusal(&first)).await?;
     let request = server.request_of('S').await?;
-    same_bytes("sent again", &first.without_id(), &request.without_id())?;
+    same_acquire(call.at, &first, &request)?;
     server.reply_success(&request, TOKEN).await?;
     call.granted(TOKEN).await.map(drop)
 }

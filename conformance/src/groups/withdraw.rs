@@ -1,7 +1,7 @@
 //! Group `withdraw`: acquires that were sent but not answered are withdrawn, over their own
 //! connection if the caller cancels, and over another one if the connection is lost.
 
-use super::{Moment, remaining_wait, timing};
+use super::{Moment, remaining_wait, same_acquire, timing};
 use crate::clock;
 use crate::conn::Cut;
 use crate::driver::Pending;
@@ -174,7 +174,7 @@ async fn lost_then_wait_zero(context: TestContext) -> Check {
     let (mut server, _broker, mut call, acquire) = sent(&context, 0).await?;
     server.cut(acquire.conn, Cut::Reset);
     let again = server.sent_again(acquire.conn, acquire.id()).await?;
-    same_bytes("sent again", &acquire.without_id(), &again.without_id())?;
+    same_acquire(call.at, &acquire, &again)?;
     server.reply(again.conn, &answer('T', again.id())).await?;
     call.expect("error Timeout").await?;
     server.quiet().await
@@ -222,7 +222,7 @@ async fn lost_then_unsettled(context: TestContext) -> Check {
     }
     server.cut(request.conn, Cut::Close);
     let again = server.sent_again(acquire.conn, acquire.id()).await?;
-    same_bytes("sent again", &acquire.without_id(), &again.without_id())?;
+    same_acquire(call.at, &acquire, &again)?;
     server.reply_success(&again, TOKEN).await?;
     call.granted(TOKEN).await?;
     server.quiet().await
@@ -272,7 +272,7 @@ async fn former_leader(context: TestContext) -> Check {
     server.reply(request.conn, &answer('R', request.id())).await?;
     let again = server.request_of('A').await?;
     same("slot of the next attempt", next, again.slot)?;
-    same_bytes("sent again", &acquire.without_id(), &again.without_id())?;
+    same_acquire(call.at, &acquire, &again)?;
     server.reply_success(&again, TOKEN).await?;
     call.granted(TOKEN).await?;
     server.quiet().await
