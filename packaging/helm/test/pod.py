@@ -20,11 +20,17 @@ ENTRANCES = SCRATCH / "entrances"
 
 def secret_files(spec, secrets):
     """The files of each volume with secrets. Raises KeyError while one is missing."""
+
+    def files(source: dict) -> dict[str, bytes]:
+        data = secrets[source["name"]]["data"]
+        items = source.get("items") or [{"key": key, "path": key} for key in data]
+        return {item["path"]: base64.b64decode(data[item["key"]]) for item in items}
+
     return {
         volume["name"]: {
-            item["path"]: base64.b64decode(secrets[source["secret"]["name"]]["data"][item["key"]])
+            path: content
             for source in volume["projected"]["sources"]
-            for item in source["secret"]["items"]
+            for path, content in files(source["secret"]).items()
         }
         for volume in spec["volumes"]
         if "projected" in volume

@@ -67,6 +67,8 @@ def test_objects_fit_the_schemas_of_the_operators_and_of_the_oldest_kubernetes()
         ("five-with-everything", "tls.peers.secretName=for-clients", "choose another name"),
         ("single", "tokens.operatorSecretName=a", "only with TLS.*set tls.clients.secretName"),
         ("three", "tokens.operatorSecretName=a,tls.peers.secretName=b", "only with TLS"),
+        ("three", "rights.key=a/b", "key.*pattern"),
+        ("five-with-everything", "settings.TICKETING_RIGHTS_FILE=a", "rights.secretName decides"),
         ("three", "tokens.operatorKey=a/b", "operatorKey.*pattern"),
         ("three", "settings.TICKETING_OPERATOR_TOKEN_FILE=a", "the chart decides.*tokens"),
         (
@@ -107,6 +109,12 @@ def test_an_operators_token_is_set_up_only_on_request(values: str, given: str, k
         {"secret": {"name": "ours", "items": [{"key": key, "path": "operator-token"}]}}
     )
     assert objects == plain
+
+
+def test_rights_need_none_of_the_defaults_that_an_older_chart_lacks() -> None:
+    assert "rights" not in json.dumps(render("three", "--set", "rights=null")).lower()
+    request = ["three", "--set", "rights.secretName=ours"]
+    assert render(*request, "--set", "rights.key=null") == render(*request)
 
 
 def test_an_empty_list_of_sources_opens_no_port():

@@ -212,3 +212,30 @@ def test_a_new_token_needs_no_restart(kubelet, single):
     variables = client_environment(kubelet)
     eventually(lambda: run("ticketing ping --count 1", env=variables), despite=CommandError)
     assert process.poll() is None
+
+
+def test_applications_get_their_own_keys_and_a_new_one_needs_no_restart(kubelet: Kubelet) -> None:
+    def add_application(name: str) -> None:
+        Path(f"applications/{name}.token").write_text(f"the-token-of-the-{name}")
+        with Path("applications/rights").open("a") as rights:
+            rights.write(f"application {name}\ntoken-file {name}.token\nprefix {name}/\n")
+        handbook.follow(handbook.APPLY_RIGHTS)
+
+    def lock(name: str, key: str) -> str:
+        # By itself, the server would take up to a minute.
+        process.send_signal(signal.SIGHUP)
+        token = {"TICKETING_TOKEN_FILE": f"applications/{name}.token"}
+        return run(f"ticketing lock {key} -- echo mine", env=client_environment(kubelet) | token)
+
+    Path("applications").mkdir()
+    add_application("shop")
+    install = handbook.INSTALL_SINGLE.replace("durable: true\n", handbook.RIGHTS_VALUES)
+    handbook.follow(handbook.CREATE_TOKENS, install, handbook.WAIT)
+    process = kubelet.pods["ticketing-0"].process
+    eventually(lambda: lock("shop", "shop/1"), despite=CommandError)
+    with pytest.raises(CommandError, match="refused the key"):
+        lock("shop", "reports/1")
+
+    add_application("reports")
+    eventually(lambda: lock("reports", "reports/1"), despite=CommandError)
+    assert process.poll() is None

@@ -34,6 +34,13 @@ tokens:
   operatorSecretName: ""
   operatorKey: operator-token
 
+# Limits each application to its own keys. The client token above still has all keys.
+rights:
+  # An existing Secret with the rights file, and with the files that its `token-file` lines name. Empty turns that off.
+  secretName: ""
+  # The key of the rights file in that Secret.
+  key: rights
+
 # TLS is on if `secretName` or `issuerRef` is set.
 tls:
   clients:

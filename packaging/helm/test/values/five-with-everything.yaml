@@ -12,6 +12,7 @@ tokens:
   peerKey: peers
   operatorSecretName: for-operators
   operatorKey: operators
+rights: { secretName: applications, key: rights.txt }
 tls:
   clients:
     secretName: for-clients

@@ -10,6 +10,10 @@
 {{- end }}
 - { name: TICKETING_ADMIN_SOCKET, value: /run/ticketing/admin }
 - { name: TICKETING_TOKEN_FILE, value: /run/secrets/ticketing/token }
+{{- /* After `--reuse-values` from an older chart, `rights` has no defaults. */}}
+{{- if (.Values.rights).secretName }}
+- { name: TICKETING_RIGHTS_FILE, value: /run/secrets/ticketing-rights/{{ .Values.rights.key | default "rights" }} }
+{{- end }}
 {{- if .Values.tokens.operatorSecretName }}
 - { name: TICKETING_OPERATOR_TOKEN_FILE, value: /run/secrets/ticketing/operator-token }
 {{- end }}

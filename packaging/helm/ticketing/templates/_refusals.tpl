@@ -26,6 +26,8 @@
     settings.{{ $setting }}: not a setting; write the name of its variable, such as TICKETING_MAX_KEYS
     {{- else if regexMatch "^TICKETING_(ADMIN_SOCKET|CLUSTER_|DURABLE|HTTP_LISTEN|LISTEN|OPERATOR_TOKEN|PEER_|SLOT|STATE_DIR|TLS|TOKEN)" $setting }}
     settings.{{ $setting }}: the chart decides it; remove it, and see the values cluster, durable, tokens and tls
+    {{- else if and (eq $setting "TICKETING_RIGHTS_FILE") ($.Values.rights).secretName }}
+    settings.{{ $setting }}: rights.secretName decides it; remove the setting
     {{- end }}
   {{- end }}
   {{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "ticketing-identity" }}

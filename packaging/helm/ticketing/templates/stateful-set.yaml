@@ -78,6 +78,9 @@ spec:
           volumeMounts:
             # The whole directory: Kubernetes never renews a file that is mounted with subPath.
             - { name: secrets, mountPath: /run/secrets/ticketing, readOnly: true }
+            {{- if (.Values.rights).secretName }}
+            - { name: rights, mountPath: /run/secrets/ticketing-rights, readOnly: true }
+            {{- end }}
             - { name: socket, mountPath: /run/ticketing }
             - { name: state, mountPath: /var/lib/ticketing }
       volumes:
@@ -86,6 +89,14 @@ spec:
             # 0440. Versions of YAML disagree about octal numbers.
             defaultMode: 288
             sources: {{- include "ticketing.secretFiles" . | nindent 14 }}
+        {{- with (.Values.rights).secretName }}
+        # All keys, so that a new application's token file needs no restart. In `secrets`, a key could hide another file.
+        - name: rights
+          projected:
+            defaultMode: 288
+            sources:
+              - secret: { name: {{ quote . }} }
+        {{- end }}
         - name: socket
           emptyDir: { medium: Memory, sizeLimit: 1Mi }
   volumeClaimTemplates:
