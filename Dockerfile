@@ -1,4 +1,4 @@
-# The server alone, built from this checkout and statically linked. The published image comes from `cargo xtask dist`.
+# The server and the command line, built from this checkout and statically linked. The published image comes from `cargo xtask dist`.
 FROM rust:1.95-bookworm AS build
 WORKDIR /source
 COPY . .
@@ -9,8 +9,8 @@ ARG SOURCE_COMMIT
 RUN export RUSTUP_TOOLCHAIN="$RUST_VERSION" \
  && host="$(rustc --print host-tuple)" \
  && RUSTFLAGS="-C target-feature=+crt-static" \
-    cargo build --release --locked --package ticketing-server --target "$host" \
- && install -D "target/$host/release/ticketing-server" /image/ticketing-server
+    cargo build --release --locked --package ticketing-server --package ticketing-cli --target "$host" \
+ && install -D -t /image "target/$host/release/ticketing-server" "target/$host/release/ticketing"
 # The server makes its admin socket in /tmp. A new volume for the state takes its owner from the mount point.
 RUN install -d -m 1777 /image/tmp \
  && install -d -m 700 -o 65532 -g 65532 /image/var/lib/ticketing

@@ -53,7 +53,7 @@ sudo systemctl restart ticketing-server
   const systemd = (plan) => ({
     intro:
       `Install the Debian package first: \`sudo apt install ./ticketing-server_${plan.version}_amd64.deb\`. ` +
-      "Other distributions need [a unit and a user](#systemd-without-the-debian-package).",
+      "Other distributions need [a unit and a user](#systemd).",
     parts: plan.nodes.map((node) => ({ nodes: [node], text: systemdText(plan, node) })),
     certificates: certificateStep(plan),
     status: "sudo ticketing-server status --admin-socket /run/ticketing/admin",

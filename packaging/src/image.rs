@@ -124,6 +124,7 @@ pub(crate) fn write_index(release: &Release, images: &[Image], folder: &Path) ->
 fn files(programs: &Programs, documents: &Documents) -> Tree {
     let mut tree = Tree::default();
     tree.add("ticketing-server", PROGRAM, programs.server.clone());
+    tree.add("ticketing", PROGRAM, programs.command_line.clone());
     tree.add_folder(TEMPORARY_FOLDER, 0o1777, 0);
     tree.add_folder(STATE_FOLDER, 0o700, USER);
     for (name, content) in &documents.licences {

@@ -1,14 +1,16 @@
 //! The program `ticketing-server`: its commands, and serving until it is told to stop.
 
-use crate::commands::output::{message_line, print_in_background, report};
+use crate::commands::output::{print_in_background, report_as};
 use crate::commands::{
     certificates, check, cluster, dev, drain, locks, release, status, step_down,
 };
-use crate::config::{self, Reading, Settings};
+use crate::config::{self, LogFormat, Reading, Settings};
 use crate::limits::LOG_FLUSH_TIME_MAX;
 use crate::net::{End, Server, StartError, runtime};
 use crate::os::child::Inherited;
+use crate::os::container;
 use crate::os::log::Log;
+use crate::os::log_style::Style;
 use crate::os::memory;
 use crate::os::open_files::ConnectionLimits;
 use crate::os::parent::Parent;
@@ -18,11 +20,11 @@ use crate::os::start_delay::report_delay;
 use crate::os::system::save_memory;
 use crate::raise_file_limit;
 use crate::storage::directory::StateError;
-use clap::{CommandFactory, Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
 use std::thread;
-use tracing::{info, warn};
+use tracing::{Level, info, warn};
 use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -56,7 +58,7 @@ enum Command {
     ///
     /// Give it the same variables and flags as the server: `ticketing-server --help` lists them. It
     /// changes nothing, so you can run it while the server is running.
-    Check,
+    Check(check::Arguments),
     /// Create or show the identity of a cluster.
     Cluster(cluster::Arguments),
     /// Start a server or a cluster for development and tests, on free loopback ports.
@@ -96,9 +98,10 @@ pub fn main() -> ExitCode {
         arguments.settings.env_files = env_files;
     }
     faults.extend(arguments.iter().flat_map(|arguments| arguments.settings.unsupported()));
+    let format = format_of_errors(arguments.as_ref());
     let result = match arguments {
-        Some(Arguments { command: Some(Command::Check), settings }) => {
-            check::run(&settings, &faults)
+        Some(Arguments { command: Some(Command::Check(command)), settings }) => {
+            check::run(&command, &settings, &faults)
         }
         Some(Arguments { command, settings }) if faults.is_empty() => match command {
             Some(Command::Certificates(command)) => certificates::run(&command),
@@ -111,17 +114,29 @@ pub fn main() -> ExitCode {
             Some(Command::Locks(command)) => locks::run(&command, &settings),
             Some(Command::Release(command)) => release::run(&command, &settings),
             Some(Command::Status(command)) => status::run(&command, &settings),
-            Some(Command::Check) | None => run(&settings, serve(&settings)),
+            Some(Command::Check(_)) | None => run(&settings, serve(&settings)),
         },
         _ => {
-            faults.iter().for_each(|fault| report(fault));
+            faults.iter().for_each(|fault| report_as(format, Level::ERROR, fault));
             return ExitCode::from(EXIT_SETTINGS);
         }
     };
     result.unwrap_or_else(|error| {
-        report(&error);
+        report_as(format, Level::ERROR, &error);
         ExitCode::FAILURE
     })
+}
+
+/// A server's errors belong to its log, while people read those of a command.
+fn format_of_errors(arguments: Option<&Arguments>) -> LogFormat {
+    match arguments {
+        Some(Arguments { command: None, settings }) => settings.log_format,
+        Some(_) => LogFormat::Text,
+        None => {
+            let name = std::env::var("TICKETING_LOG_FORMAT").unwrap_or_default();
+            LogFormat::from_str(&name, true).unwrap_or_default()
+        }
+    }
 }
 
 /// Prepares the process and runs its servers. Errors before the log has started are returned.
@@ -131,16 +146,18 @@ fn run(
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
     signals::ignore_early_reloads();
     save_memory();
-    let log = Log::start().map_err(|error| {
+    let log = Log::start(Style::of_stderr(settings.log_format)).map_err(|error| {
         format!("cannot start the log: {error}; raise the limits of processes and open files")
     })?;
-    tracing_subscriber::registry()
-        .with(settings.log.targets())
-        .with(fmt::layer().with_writer(log.clone()))
-        .init();
+    let filtered = tracing_subscriber::registry().with(settings.log.targets());
+    let lines = fmt::layer().with_writer(log.clone());
+    match settings.log_format {
+        LogFormat::Text => filtered.with(lines).init(),
+        LogFormat::Json => filtered.with(lines.json().flatten_event(true)).init(),
+    }
     stop_on_panic(log.clone());
     let code = start(settings, servers).unwrap_or_else(|error| {
-        log.append(&message_line(&error));
+        log.fatal(&error.to_string());
         match error.downcast_ref() {
             Some(StartError::Config(_) | StartError::State(StateError::SlotCount { .. })) => {
                 ExitCode::from(EXIT_SETTINGS)
@@ -187,6 +204,13 @@ fn log_limits(settings: &Settings, threads: usize) {
 }
 
 async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
+    // No warning, because a sidecar is meant to listen there.
+    if settings.has_default_address() && container::is_inside() {
+        info!(
+            "the server listens on this container's loopback, which a published port does not \
+             reach; for clients outside, set TICKETING_LISTEN=0.0.0.0:5225 and a client token"
+        );
+    }
     let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
     let signals = Signals::listen().map_err(fault)?;
     let mut stop = signals.listen_for_stops().map_err(fault)?;
@@ -223,10 +247,36 @@ fn stop_on_panic(log: Log) {
         let backtrace = Backtrace::capture();
         let trace = match backtrace.status() {
             BacktraceStatus::Captured => backtrace.to_string(),
-            _ => "set RUST_BACKTRACE=1 for a backtrace\n".to_owned(),
+            _ => "set RUST_BACKTRACE=1 for a backtrace".to_owned(),
         };
-        log.append(&format!("ticketing-server: thread {name} {panic}\n{trace}"));
+        log.fatal(&format!("thread {name} {panic}\n{}", trace.trim_end()));
         log.flush(LOG_FLUSH_TIME_MAX);
         std::process::abort();
     }));
+}
+
+#[cfg(unix)]
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::{env, process};
+
+    /// Set in the copy of the test program that panics.
+    const IS_COPY: &str = "PANICS_IN_THE_SERVER";
+
+    #[test]
+    fn a_panic_is_one_object_of_the_log() {
+        if env::var_os(IS_COPY).is_some() {
+            let settings = Settings::parse_from(["server", "--log=off", "--log-format=json"]);
+            let _ = run(&settings, async { panic!("on purpose") });
+            return;
+        }
+        let mut copy = process::Command::new("sh");
+        copy.args(["-c", "ulimit -c 0; exec \"$0\" a_panic_is_one_object_of_the_log"]);
+        copy.arg(env::current_exe().expect("a path")).env(IS_COPY, "1").env("RUST_BACKTRACE", "0");
+        let ended = copy.output().expect("it starts");
+        let object: serde_json::Value = serde_json::from_slice(&ended.stderr).expect("JSON");
+        assert_eq!(object["level"], "ERROR");
+        assert!(object["message"].to_string().contains("on purpose"), "{object}");
+    }
 }

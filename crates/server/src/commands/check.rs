@@ -1,16 +1,29 @@
 //! `ticketing-server check`: says whether a server would start with these settings.
 
 use crate::commands::output::{print, print_warnings, report};
-use crate::config::{ConfigError, Settings};
+use crate::config::{ConfigError, EnvFiles, Settings};
 use crate::net::{Findings, check};
+use std::path::PathBuf;
 use std::process::ExitCode;
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// File from which systemd has made the environment. It sets nothing, but each of its settings
+    /// that the environment lacks is an error.
+    #[arg(long, value_name = "FILE")]
+    expect_env: Option<PathBuf>,
+}
 
 /// Prints what was found, faults to standard error. The exit code is 0 if there is no fault.
 pub(crate) fn run(
+    arguments: &Arguments,
     settings: &Settings,
     config_faults: &[ConfigError],
 ) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    let Findings { faults, warnings, notes } = check(settings, config_faults);
+    let Findings { mut faults, mut warnings, notes } = check(settings, config_faults);
+    if let Some(path) = &arguments.expect_env {
+        EnvFiles::compare(path, &mut faults, &mut warnings);
+    }
     print_warnings(&warnings);
     faults.iter().for_each(|fault| report(fault));
     let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();

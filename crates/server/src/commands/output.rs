@@ -1,9 +1,10 @@
 //! Output of commands.
 
+use crate::os::log_style::{LogFormat, Style};
 use std::fmt::Display;
 use std::io::{self, Write};
 use std::thread;
-use ticketing_auth::without_url_tokens;
+use tracing::Level;
 
 /// Prints a command's whole output.
 ///
@@ -48,17 +49,17 @@ fn write(text: &str) -> io::Result<()> {
 /// Prints warnings to standard error. They change no exit code, even if they cannot be written.
 pub(crate) fn print_warnings(warnings: &[String]) {
     for warning in warnings {
-        report(&format_args!("warning: {warning}"));
+        report_as(LogFormat::Text, Level::WARN, &format_args!("warning: {warning}"));
     }
 }
 
 /// Prints a message to standard error. The exit code reports a failure even if this cannot be
 /// written.
 pub(crate) fn report(message: &dyn Display) {
-    let _ = io::stderr().write_all(message_line(message).as_bytes());
+    report_as(LogFormat::Text, Level::ERROR, message);
 }
 
-/// Returns a message with the program's name. It may quote a value that has a URL in it.
-pub(crate) fn message_line(message: &dyn Display) -> String {
-    without_url_tokens(&format!("ticketing-server: {message}\n"))
+/// The same in the format of a log.
+pub(crate) fn report_as(format: LogFormat, level: Level, message: &dyn Display) {
+    let _ = io::stderr().write_all(&Style::of_stderr(format).message(level, &message.to_string()));
 }

@@ -10,7 +10,7 @@ use clap::{Arg, ArgAction, CommandFactory, value_parser};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use ticketing_auth::{excerpt, is_url, visible_path};
 
@@ -101,6 +101,38 @@ impl EnvFiles {
             }
         }
         fault.map(message).map_or(Ok(()), Err)
+    }
+
+    /// Finds the settings of a file that another program has not put into the environment as they
+    /// are written. No message has a value, because it may be a secret.
+    pub(crate) fn compare(path: &Path, faults: &mut Vec<String>, warnings: &mut Vec<String>) {
+        let environment: Vec<_> = std::env::vars_os().collect();
+        let mut file = Self::default();
+        match File::open(path) {
+            Ok(_) => faults.extend(file.add(path, &environment).err()),
+            // A service needs no file, and systemd reads it as root.
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => warnings.push(format!(
+                "{}: {error}, so its settings are not compared with the environment; let this \
+                 user read it",
+                visible_path(path)
+            )),
+        }
+        warnings.append(&mut file.warnings);
+        let settings = Settings::command();
+        for name in settings.get_arguments().filter_map(|it| it.get_env()?.to_str()) {
+            let Some(Variable { value, place, .. }) = file.variables.get(name) else { continue };
+            let remedy = "write only NAME=VALUE on the line, without `export` or a comment";
+            match std::env::var_os(name) {
+                None => faults.push(format!("{place}: the server does not get {name}; {remedy}")),
+                // A further file may override it on purpose.
+                Some(received) if received != value.reveal() => warnings.push(format!(
+                    "{place}: the server gets another value for {name}; unless you set it \
+                     elsewhere too, {remedy}"
+                )),
+                Some(_) => {}
+            }
+        }
     }
 
     /// Puts the variables in the place of those of the environment.

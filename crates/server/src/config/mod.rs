@@ -26,6 +26,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tracing_subscriber::filter::Targets;
 
+pub use crate::os::log_style::LogFormat;
 pub use check::ConfigError;
 pub(crate) use cluster::listen_address;
 pub use cluster::{ClusterConfig, ClusterError, SlotAddress, parse_slots};
@@ -42,6 +43,8 @@ pub use secret::Secret;
 use ticketing_auth::ClusterId;
 use values::count;
 pub(crate) use values::{parse_switch, seconds};
+
+const LISTEN_DEFAULT: &str = "127.0.0.1:5225";
 
 // The groups of flags in the help.
 const CLIENTS: &str = "Clients";
@@ -61,7 +64,7 @@ pub struct Settings {
     /// connections; list both.
     #[arg(
         long, env = "TICKETING_LISTEN", value_name = "ADDRESS", value_delimiter = ',',
-        default_value = "127.0.0.1:5225", value_parser = values::parse_client_address, global = true
+        default_value = LISTEN_DEFAULT, value_parser = values::parse_client_address, global = true
     )]
     #[arg(help_heading = CLIENTS)]
     pub listen: Vec<SocketAddr>,
@@ -295,6 +298,17 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub log: LogFilter,
 
+    /// Format of the log: text, or json for one object on each line.
+    #[arg(
+        long,
+        env = "TICKETING_LOG_FORMAT",
+        value_name = "FORMAT",
+        default_value = "text",
+        ignore_case = true
+    )]
+    #[arg(help_heading = OPERATION)]
+    pub log_format: LogFormat,
+
     /// Which of these settings come from `--env-file`, and what is odd about those files.
     #[arg(skip)]
     #[doc(hidden)]
@@ -313,6 +327,10 @@ impl LogFilter {
 }
 
 impl Settings {
+    pub(crate) fn has_default_address(&self) -> bool {
+        LISTEN_DEFAULT.parse::<SocketAddr>().is_ok_and(|default| self.listen == [default])
+    }
+
     /// The configured number of I/O threads, or the default for the available processors.
     pub fn thread_count(&self) -> usize {
         let available = || std::thread::available_parallelism().map_or(1, usize::from);

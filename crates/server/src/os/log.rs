@@ -3,6 +3,7 @@
 //! Logging never blocks, even if the reader hangs or the disk is full. Lines that do not fit into
 //! the queue or cannot be written are dropped, and a line in the log reports their number.
 
+use super::log_style::Style;
 use crate::limits::LOG_SIZE_BYTES_MAX;
 use std::io::{self, Write};
 use std::mem;
@@ -10,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
+use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
 /// A process has one log.
@@ -24,6 +26,7 @@ pub(crate) fn dropped_line_count() -> u64 {
 pub(crate) struct Log(Arc<Queue>);
 
 struct Queue {
+    style: Style,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -46,25 +49,26 @@ struct Batch {
 impl Log {
     /// Writes to standard error through its own descriptor. If a write through the standard library
     /// blocked, it would keep the lock and block all other users of standard error.
-    pub(crate) fn start() -> io::Result<Self> {
+    pub(crate) fn start(style: Style) -> io::Result<Self> {
         #[cfg(unix)]
         let stderr = std::os::fd::AsFd::as_fd(&io::stderr()).try_clone_to_owned()?;
         #[cfg(windows)]
         let stderr =
             std::os::windows::io::AsHandle::as_handle(&io::stderr()).try_clone_to_owned()?;
-        Self::start_to(std::fs::File::from(stderr))
+        Self::start_to(std::fs::File::from(stderr), style)
     }
 
-    fn start_to(sink: impl Write + Send + 'static) -> io::Result<Self> {
-        let log = Self(Arc::new(Queue { state: Mutex::default(), changed: Condvar::new() }));
+    fn start_to(sink: impl Write + Send + 'static, style: Style) -> io::Result<Self> {
+        let log = Self(Arc::new(Queue { style, state: Mutex::default(), changed: Condvar::new() }));
         let writer = log.clone();
         thread::Builder::new().name("log".into()).spawn(move || writer.write_for_ever(sink))?;
         Ok(log)
     }
 
-    /// Logs a text even if the queue is full. It must end with a newline.
-    pub(crate) fn append(&self, text: &str) {
-        self.lock().waiting.append(text.as_bytes());
+    /// Logs why the process ends, even if the queue is full.
+    pub(crate) fn fatal(&self, message: &str) {
+        let text = self.0.style.message(Level::ERROR, message);
+        self.lock().waiting.append(&text);
         self.0.changed.notify_all();
     }
 
@@ -77,7 +81,8 @@ impl Log {
     fn write_for_ever(&self, mut sink: impl Write) {
         loop {
             let batch = self.next();
-            let is_written = sink.write_all(&batch.render()).and_then(|()| sink.flush()).is_ok();
+            let text = batch.render(self.0.style);
+            let is_written = sink.write_all(&text).and_then(|()| sink.flush()).is_ok();
             let mut state = self.lock();
             state.is_writing = false;
             if !is_written {
@@ -103,18 +108,28 @@ impl Log {
 }
 
 impl<'a> MakeWriter<'a> for Log {
-    type Writer = &'a Self;
+    type Writer = LineWriter<'a>;
 
-    fn make_writer(&'a self) -> &'a Self {
-        self
+    fn make_writer(&'a self) -> LineWriter<'a> {
+        LineWriter { log: self, level: Level::INFO }
+    }
+
+    fn make_writer_for(&'a self, event: &Metadata<'_>) -> LineWriter<'a> {
+        LineWriter { log: self, level: *event.level() }
     }
 }
 
+pub(crate) struct LineWriter<'a> {
+    log: &'a Log,
+    level: Level,
+}
+
 /// Each call of `write` takes one complete line, which is queued or dropped. It never fails.
-impl Write for &Log {
+impl Write for LineWriter<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.lock().waiting.push(line);
-        self.0.changed.notify_all();
+        let text = self.log.0.style.with_priority(self.level, line);
+        self.log.lock().waiting.push(&text);
+        self.log.0.changed.notify_all();
         Ok(line.len())
     }
 
@@ -149,22 +164,21 @@ impl Batch {
         self.missing_before + self.line_count + self.missing_after
     }
 
-    fn render(&self) -> Vec<u8> {
+    fn render(&self, style: Style) -> Vec<u8> {
+        let cause = "writing failed, or the reader of this log was too slow";
         let gap = |count: u64| match count {
-            0 => String::new(),
-            _ => format!(
-                "ticketing-server: lines missing here: {count}; writing failed, or the reader of \
-                 this log was too slow\n"
-            ),
+            0 => Vec::new(),
+            _ => style.message(Level::WARN, &format!("lines missing here: {count}; {cause}")),
         };
         let (before, after) = (gap(self.missing_before), gap(self.missing_after));
-        [before.as_bytes(), &self.text, after.as_bytes()].concat()
+        [&before[..], &self.text, &after].concat()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::os::log_style::LogFormat;
     use std::sync::mpsc::{Receiver, Sender, channel};
 
     const LINE: &[u8] = b"one line of the log\n";
@@ -197,7 +211,7 @@ mod tests {
     fn observed_log() -> (Log, impl Fn() -> String, Sender<bool>) {
         let (writes, written) = channel();
         let (outcome, outcomes) = channel();
-        let log = Log::start_to(Sink { writes, outcomes }).expect("a thread");
+        let log = Log::start_to(Sink { writes, outcomes }, Style::default()).expect("a thread");
         (log, move || written.recv_timeout(PATIENCE).expect("a write"), outcome)
     }
 
@@ -217,14 +231,14 @@ mod tests {
         }
         // This line would fit, but it comes after a dropped one.
         put(&log, b"\n");
-        log.append("last words\n");
+        log.fatal("end");
         log.flush(Duration::ZERO);
         outcome.send(true).expect("the write is blocked");
         let text = written();
         let (lines, rest) = text.split_at(fitting * LINE.len());
         assert!(lines.as_bytes().chunks(LINE.len()).all(|line| line == LINE));
         assert!(
-            rest.starts_with("last words\nticketing-server: lines missing here: 8; "),
+            rest.starts_with("ticketing-server: end\nticketing-server: lines missing here: 8; "),
             "{rest}"
         );
         outcome.send(true).expect("the write is blocked");
@@ -251,6 +265,15 @@ mod tests {
         outcome.send(true).expect("the write is blocked");
         put(&log, b"four\n");
         assert_eq!(written(), "four\n");
+    }
+
+    #[test]
+    fn a_gap_is_reported_in_the_style_of_the_log() {
+        let batch = Batch { missing_after: 2, ..Batch::default() };
+        let text = batch.render(Style { format: LogFormat::Json, is_journal: true });
+        let line = text.strip_prefix(b"<4>").expect("a priority");
+        let object: serde_json::Value = serde_json::from_slice(line).expect("JSON");
+        assert!(object["message"].to_string().contains("lines missing here: 2;"), "{object}");
     }
 
     #[test]

@@ -7,9 +7,11 @@ pub(crate) mod admin_socket;
 pub(crate) mod calendar;
 #[cfg(unix)]
 pub(crate) mod child;
+pub(crate) mod container;
 #[cfg(unix)]
 pub(crate) mod files;
 pub(crate) mod log;
+pub(crate) mod log_style;
 pub(crate) mod memory;
 pub(crate) mod open_files;
 pub(crate) mod parent;

@@ -12,6 +12,15 @@ const VARIABLE: &str = "NOTIFY_SOCKET";
 /// Messages within the time limit of the watchdog.
 const WATCHDOG_MESSAGE_COUNT: u32 = 4;
 
+/// Whether standard error goes to the journal. A process that a service has started inherits the
+/// variable even if its output goes elsewhere.
+pub(crate) fn is_stderr_journal() -> bool {
+    env::var("JOURNAL_STREAM").is_ok_and(|stream| {
+        let own = rustix::fs::fstat(io::stderr());
+        own.is_ok_and(|own| stream == format!("{}:{}", own.st_dev, own.st_ino))
+    })
+}
+
 /// Completes the start of a service of `Type=notify`. Does nothing without a service manager.
 pub(crate) fn notify_ready() {
     if let Some(socket) = env::var_os(VARIABLE)

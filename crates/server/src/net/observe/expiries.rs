@@ -11,7 +11,8 @@ pub(crate) fn log(shared: &Shared) {
     for expiry @ Expiry { grant, client, .. } in &expiries {
         info!(
             key = &*String::from_utf8_lossy(expiry.key()),
-            token = grant.token,
+            // As a number, most readers of JSON would round it.
+            token = %grant.token,
             name = client.name.as_deref(),
             application = client.application(),
             client = client.address.map(display),

@@ -1,5 +1,9 @@
 //! There is no systemd to tell anything.
 
+pub(crate) fn is_stderr_journal() -> bool {
+    false
+}
+
 pub(crate) fn notify_ready() {}
 
 pub(crate) fn notify_stopping() {}

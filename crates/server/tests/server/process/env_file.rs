@@ -162,3 +162,24 @@ fn a_message_quotes_little_of_a_long_value() {
         assert!((1..2_000).contains(&errors.len()), "{start}: {} bytes", errors.len());
     }
 }
+
+#[test]
+fn check_reports_the_settings_of_a_file_that_have_not_arrived() {
+    let file = format!("export A=1\nexport TICKETING_URL=b\nTICKETING_TOKEN={TOKEN} # ours");
+    let with_comment = format!("{TOKEN} # ours");
+    for (name, received, code, words) in [
+        ("a.env", Some(TOKEN), 0, ""),
+        ("a.env", None, 1, "a.env, line 3: the server does not get TICKETING_TOKEN;"),
+        ("a.env", Some(&with_comment), 0, "warning: a.env, line 3: the server gets another value"),
+        ("b.env", None, 1, "b.env, line 1: not NAME=VALUE"),
+        ("missing.env", None, 0, ""),
+        ("a.env/unreadable", None, 0, "are not compared"),
+    ] {
+        let variables = Vec::from_iter(received.map(|token| ("TICKETING_TOKEN", token)));
+        let line = format!("check --listen 127.0.0.1:0 --expect-env {name}");
+        let files = [file.as_bytes(), b"set TICKETING_THREADS=1"];
+        let Ended { status, errors, .. } = run_with(files, &line, &variables);
+        assert_eq!((status.code(), errors.is_empty()), (Some(code), words.is_empty()), "{errors}");
+        assert!(errors.contains(words) && !errors.contains(TOKEN), "{errors}");
+    }
+}

@@ -1,6 +1,6 @@
 //! Log messages about refused and closed connections.
 
-use super::rig::Server;
+use super::rig::{Server, run};
 use crate::certificate::Certificate;
 use crate::support::{Client, acquire, connect, eventually, handshake, id};
 use std::fs::File;
@@ -164,4 +164,14 @@ fn clients_that_refuse_the_certificate_are_logged() {
     let mut plain = connect(server.address);
     plain.write_all(&[b'x'; 64]).expect("sent");
     expect_one(&server, &["the TLS handshake failed", "check that the client uses TLS"]);
+}
+
+#[test]
+fn in_a_container_the_default_address_gets_a_hint() {
+    for (address, has_hint) in [("127.0.0.1:5225", true), ("127.0.0.1:0", false)] {
+        // Without its file, the server ends before it serves.
+        let arguments = ["--listen", address, "--token-file", "/no/such"];
+        let log = run(&arguments, &[("KUBERNETES_SERVICE_HOST", "set".into())]).errors;
+        assert_eq!(log.contains("set TICKETING_LISTEN=0.0.0.0:5225"), has_hint, "{log}");
+    }
 }

@@ -19,6 +19,7 @@ mod inputs;
 mod line;
 mod locks;
 mod log;
+mod log_formats;
 mod memory;
 mod misplaced_url;
 mod old_directories;

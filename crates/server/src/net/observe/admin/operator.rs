@@ -87,7 +87,7 @@ impl<'a> Operator<'a> {
         };
         info!(
             key,
-            token,
+            %token,
             client = holder.address.map(display),
             application = holder.application(),
             uid,

@@ -162,7 +162,7 @@ mod tests {
             "each node has its own",
             &["admin_socket", "http_listen", "listen", "peer_listen", "slot"],
         ),
-        ("they suit the machine", &["log", "memory_limit", "threads"]),
+        ("they suit the machine", &["log", "log_format", "memory_limit", "threads"]),
         ("nodes may reach each other by different addresses", &["cluster_slots"]),
         (
             "nodes that do not fit get no link",

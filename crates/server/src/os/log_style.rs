@@ -1,0 +1,68 @@
+//! How a line of the log looks: text or JSON, and with a priority if it goes to the journal.
+
+use super::service_manager::is_stderr_journal;
+use serde_json::json;
+use std::borrow::Cow;
+use ticketing_auth::without_url_tokens;
+use tracing::Level;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
+
+/// The format of the log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+#[non_exhaustive]
+pub enum LogFormat {
+    /// Lines for people.
+    #[default]
+    Text,
+    /// One object on each line.
+    Json,
+}
+
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Style {
+    pub(super) format: LogFormat,
+    pub(super) is_journal: bool,
+}
+
+impl Style {
+    pub(crate) fn of_stderr(format: LogFormat) -> Self {
+        Self { format, is_journal: is_stderr_journal() }
+    }
+
+    /// Formats a message that cannot go through `tracing`, where a filter or a full queue would
+    /// drop it. It may quote a value that has a URL in it.
+    pub(crate) fn message(self, level: Level, message: &str) -> Vec<u8> {
+        let message = without_url_tokens(message);
+        let text = match self.format {
+            LogFormat::Text => format!("ticketing-server: {message}\n"),
+            LogFormat::Json => {
+                let mut timestamp = String::new();
+                let _ = SystemTime.format_time(&mut Writer::new(&mut timestamp));
+                let object = json!({
+                    "timestamp": timestamp,
+                    "level": level.as_str(),
+                    "message": message,
+                    "target": env!("CARGO_CRATE_NAME"),
+                });
+                format!("{object}\n")
+            }
+        };
+        self.with_priority(level, text.as_bytes()).into_owned()
+    }
+
+    /// The journal makes an entry of each line, so each gets the prefix of `sd-daemon(3)`.
+    pub(super) fn with_priority(self, level: Level, text: &[u8]) -> Cow<'_, [u8]> {
+        if !self.is_journal {
+            return text.into();
+        }
+        let prefix = match level {
+            Level::ERROR => b"<3>",
+            Level::WARN => b"<4>",
+            Level::INFO => b"<6>",
+            _ => b"<7>",
+        };
+        let lines = text.split_inclusive(|byte| *byte == b'\n');
+        lines.flat_map(|line| prefix.iter().chain(line)).copied().collect()
+    }
+}
