@@ -95,6 +95,9 @@ pub const DISK_SPACE_STEP_SIZE_BYTES: u64 = 1024 * 1024;
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Pause after a failed accept if an unauthenticated connection was aborted to free its descriptor.
 pub const ACCEPT_PAUSE_AFTER_ABORT: Duration = Duration::from_millis(1);
+/// A client that needs this long for its part of a handshake is overloaded, not just far away: two
+/// round trips between continents take less.
+pub const CROWD_SLOW_TIME_MIN: Duration = Duration::from_secs(1);
 /// The clients in a crowd may need this many times as long as one that has just got in.
 pub const CROWD_SLOWNESS_FACTOR: u32 = 2;
 /// How often the server looks for room in a crowd while it leaves newcomers in the kernel's queue.

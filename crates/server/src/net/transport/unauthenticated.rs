@@ -6,12 +6,12 @@
 //! can finish. If strangers greet and fall silent, the signed group grows larger and gives way.
 //!
 //! A host that opens thousands of connections answers each of them slowly. Displacing them makes it
-//! slower still, because it tries again. So if an admitted client was nearly silent for long enough
-//! to be displaced, the server pauses accepting, and newcomers wait in the kernel's queue. That
-//! takes a token, and the address with the most connections, so strangers cannot cause a pause.
+//! slower still, because it tries again. So if an admitted client was slower than distance
+//! explains, and others like it are about to be displaced, the server pauses accepting, and
+//! newcomers wait in the kernel's queue. That takes a token, so strangers cannot cause a pause.
 
 use super::source::Source;
-use crate::limits::{CROWD_SLOWNESS_FACTOR, TLS_PLACE_COUNT};
+use crate::limits::{CROWD_SLOW_TIME_MIN, CROWD_SLOWNESS_FACTOR, TLS_PLACE_COUNT};
 use crate::os::memory;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -134,12 +134,12 @@ impl UnauthenticatedConnections {
     /// Whether new connections should stay in the kernel's queue for now.
     pub(crate) fn is_paused(&self) -> bool {
         let places = self.lock();
-        self.is_crowd(&places) && places.pause_end.is_some_and(|end| Instant::now() < end)
+        self.is_crowd(&places) && places.has_pause()
     }
 
-    /// A crowd is half of the handshakes that have room even when all are signed.
+    /// A crowd is as many handshakes as have room even when all are signed.
     fn is_crowd(&self, places: &Places) -> bool {
-        places.connection_count() > self.count_max.min(self.place_count_max / TLS_PLACE_COUNT) / 2
+        places.connection_count() >= self.count_max.min(self.place_count_max / TLS_PLACE_COUNT)
     }
 
     /// Displaces one connection to free its descriptor. Returns `false` if there is none.
@@ -198,9 +198,11 @@ impl Place {
     /// displaced for being about as slow, a pause gives them the time that they need.
     pub(crate) fn leave_admitted(self) {
         let time_max = self.connections.time_max;
-        let needed = time_max.saturating_sub(self.time_left) * CROWD_SLOWNESS_FACTOR;
+        let taken = time_max.saturating_sub(self.time_left);
+        let needed = taken * CROWD_SLOWNESS_FACTOR;
         let mut places = self.connections.lock();
         if self.connections.is_crowd(&places)
+            && (taken >= CROWD_SLOW_TIME_MIN || places.has_pause())
             && let Some((source, silence)) = places.larger_group().next_to_go()
             && source == self.source
             && silence < needed
@@ -231,6 +233,10 @@ impl Drop for Place {
 }
 
 impl Places {
+    fn has_pause(&self) -> bool {
+        self.pause_end.is_some_and(|end| Instant::now() < end)
+    }
+
     fn step(&mut self) -> u64 {
         self.last_step += 1;
         self.last_step
@@ -477,55 +483,51 @@ mod tests {
         assert!(!clients.iter_mut().any(is_displaced));
     }
 
-    const SLOW: Duration = Duration::from_millis(400);
+    const SLOW: Duration = CROWD_SLOW_TIME_MIN;
 
-    async fn admit(connections: &Arc<UnauthenticatedConnections>, from: u8, silence: Duration) {
-        let (mut place, _displaced) = connections.enter(source(from)).expect("a place");
-        place.wait(sleep(silence)).await.expect("time left");
-        place.leave_admitted();
+    /// Eight places, which silent connections of source 1 keep full.
+    struct Full {
+        connections: Arc<UnauthenticatedConnections>,
+        silent: Vec<(Place, Displaced)>,
     }
 
-    /// Five of eight places are taken by source 1.
-    fn crowded() -> (Arc<UnauthenticatedConnections>, Vec<(Place, Displaced)>) {
-        let connections = connections(8);
-        let crowd = (0..5).map(|_| connections.enter(source(1)).expect("a free place")).collect();
-        (connections, crowd)
-    }
+    impl Full {
+        fn new() -> Self {
+            let connections = connections(8);
+            let silent = (0..8).filter_map(|_| connections.enter(source(1))).collect();
+            Self { connections, silent }
+        }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_slow_client_of_a_crowd_pauses_accepting_for_a_limited_time() {
-        for (silence, pause) in [(SLOW, SLOW * 2), (SLOW * 10, Duration::from_secs(5))] {
-            let (connections, _crowd) = crowded();
-            admit(&connections, 1, silence).await;
-            sleep(pause * 9 / 10).await;
-            assert!(connections.is_paused());
-            sleep(pause / 5).await;
-            assert!(!connections.is_paused());
+        /// Admits a client that takes this long. Returns whether accepting is paused then.
+        async fn admit(&mut self, from: u8, time: Duration) -> bool {
+            let (mut place, _displaced) = self.connections.enter(source(from)).expect("a place");
+            place.wait(sleep(time)).await.expect("time left");
+            place.leave_admitted();
+            assert!(!self.connections.is_paused(), "a free place is always filled");
+            self.silent.extend(self.connections.enter(source(1)));
+            self.connections.is_paused()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn during_a_pause_one_connection_is_accepted_for_each_that_leaves() {
-        let (connections, mut crowd) = crowded();
-        admit(&connections, 1, SLOW).await;
-        crowd.pop();
-        assert!(!connections.is_paused());
-        crowd.extend(connections.enter(source(1)));
-        assert!(connections.is_paused());
+    async fn a_slow_client_of_a_crowd_pauses_accepting_for_a_limited_time() {
+        for (time, pause) in [(SLOW, SLOW * 2), (SLOW * 4, Duration::from_secs(5))] {
+            let mut full = Full::new();
+            assert!(full.admit(1, time).await);
+            sleep(pause * 9 / 10).await;
+            assert!(full.connections.is_paused());
+            sleep(pause / 5).await;
+            assert!(!full.connections.is_paused());
+        }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_flood_causes_no_pause() {
-        let (connections, mut flood) = crowded();
-        assert!(!connections.is_paused(), "nobody has a token");
-        admit(&connections, 2, SLOW).await;
-        assert!(!connections.is_paused(), "a client at another address is not displaced");
-        admit(&connections, 1, SLOW / 2).await;
-        assert!(!connections.is_paused(), "the flood has been silent for much longer");
-        flood.clear();
-        admit(&connections, 1, SLOW).await;
-        flood.extend((0..8).filter_map(|_| connections.enter(source(1))));
-        assert!(!connections.is_paused(), "the slow client came before the flood");
+    async fn clients_beside_a_flood_cause_no_pause() {
+        let two_round_trips = Duration::from_millis(600);
+        assert!(!Full::new().admit(1, two_round_trips).await, "the client is only far away");
+        let mut full = Full::new();
+        assert!(!full.admit(2, SLOW * 2).await, "a client at another address is not displaced");
+        assert!(!full.admit(1, SLOW).await, "the flood has been silent for much longer");
     }
 
     #[tokio::test]
