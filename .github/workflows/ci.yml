@@ -44,11 +44,10 @@ jobs:
         with:
           path: |
             /usr/local/cargo/registry/cache
-            /root/.m2/repository
             ~/.cache/pip
             ~/.npm
             ~/go/pkg/mod/cache/download
-          key: downloads-${{ hashFiles('.ci/install/*', '**/Cargo.lock', '**/go.sum', '**/package-lock.json', '**/pom.xml') }}
+          key: downloads-${{ hashFiles('.ci/install/*', '**/Cargo.lock', '**/go.sum', '**/package-lock.json') }}
           restore-keys: downloads-
       - if: github.event_name == 'push' || github.event_name == 'pull_request'
         run: .ci/run

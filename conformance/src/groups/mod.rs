@@ -142,8 +142,8 @@ fn remaining_wait(wait: Duration, begun: Instant, attempt: &Request, most: u8) -
     Ok(())
 }
 
-/// Checks that an acquire is sent again as it was. On a slow machine, its wait may have shrunk by the
-/// whole seconds since its call began.
+/// Checks that an acquire is sent again as it was. On a slow machine, its wait may have shrunk by
+/// the whole seconds since its call began.
 fn same_acquire(begun: Instant, first: &Request, again: &Request) -> Check {
     remaining_wait(Duration::from_secs(first.wait().into()), begun, again, first.wait())?;
     same_bytes("sent again", &first.without_id_and_wait(), &again.without_id_and_wait())
