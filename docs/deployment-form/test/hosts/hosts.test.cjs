@@ -1,0 +1,117 @@
+// Follows the handbook and its form with the real packages, systemd and Docker. Each test goes on where the last one has ended.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { readFileSync, readdirSync } = require("node:fs");
+const { join } = require("node:path");
+const { test } = require("node:test");
+const { setTimeout: sleep } = require("node:timers/promises");
+const { DOCS, deployment, results } = require("../handbook.cjs");
+const { Machine } = require("./machine.cjs");
+
+const TRY_COUNT_MAX = 60;
+const PAUSE_MILLISECONDS = 2000;
+const SETTINGS = "/etc/ticketing/server.env";
+
+const { HOST_TOOLS, PACKAGES } = process.env;
+const names = readdirSync(PACKAGES).filter((name) => /(-oci\.tar|_amd64\.deb)$/.test(name));
+assert.equal(names.length, 2, `${PACKAGES} must have one image and one Debian package for amd64; run \`cargo xtask dist\``);
+const [, version] = /ticketing-server-(\S+)-oci/.exec(names.join(" "));
+const files = names.map((name) => join(PACKAGES, name));
+const machine = new Machine(HOST_TOOLS, files);
+
+/** Runs a script that must succeed within so many tries. @type {(script: string, tries?: number) => Promise<string>} */
+const sh = async (script, tries = 1) => {
+  const [code, output] = await machine.attempt(script);
+  if (code === 0) return output;
+  assert.ok(tries > 1, `${script}\nhas ended with ${code}:\n${output}`);
+  await sleep(PAUSE_MILLISECONDS);
+  return sh(script, tries - 1);
+};
+
+/** @type {(script: string) => Promise<string>} */
+const eventually = (script) => sh(script, TRY_COUNT_MAX);
+
+/** The first code of a page that has these words. @type {(page: string, words: string) => string} */
+const code = (page, words) => {
+  const found = readFileSync(join(DOCS, "src", page), "utf8").matchAll(/^```\w+\n([^]*?)^```|`([^`]+)`/gm);
+  const text = Array.from(found, ([, block, span]) => block ?? span).find((each) => each.includes(words));
+  assert.ok(text, `${page} has no code with "${words}"`);
+  return text.replaceAll(/^\$ /gm, "").replaceAll("VERSION", version);
+};
+
+/** Runs the form's texts for durable servers with TLS. @type {(place: string, typed: string[]) => Promise<string>} */
+const deploy = async (place, typed) => {
+  const plan = { ...results(place, typed.length, typed, true).plan, version, isDurable: true };
+  const { certificates, parts, status } = deployment.places[place](plan);
+  await sh(`rm -rf ticketing-certificates\n${certificates.text}${parts[0].text}`);
+  await eventually(status);
+  return (await eventually(`${deployment.clientText(plan)}echo "$TICKETING_URL"`)).trim().split("\n").at(-1);
+};
+
+/** Takes a lock and leaves it held. Returns its fencing token. @type {(url: string, key: string) => Promise<string>} */
+const hold = async (url, key) => {
+  const job = "sh -c 'echo $TICKETING_FENCING_TOKEN; kill -KILL $PPID'";
+  return (await sh(`ticketing lock --url '${url}' --lease 250s ${key} -- ${job} | grep .`)).match(/\d{19}/)[0];
+};
+
+/** Waits for a line of the service. @type {(priority: string, words: string) => Promise<string>} */
+const logged = (priority, words) =>
+  eventually(`journalctl -u ticketing-server -p ${priority}..${priority} -o cat | grep -Fe '${words}'`);
+
+test("a real host", async (t) => {
+  t.after(() => machine.cutPower());
+  await machine.boot();
+  const [reload, showLog] = code("settings.md", "sudo systemctl reload").split("\n");
+
+  await t.test("the package starts a service, and the form's text secures it", async () => {
+    await sh(`${code("install.md", "apt install")}\nticketing-server status`);
+    await deploy("systemd", ["locks.example:5300"]);
+    const owners = await sh("cd /etc/ticketing; stat --format '%G %a' key.pem server.env token");
+    assert.equal(owners, "ticketing 640\n".repeat(3));
+    await sh(`cp --archive /etc/ticketing good\n${reload}`);
+    await eventually(`${showLog} | grep 'A server would start'`);
+  });
+
+  for (const [mistake, edit, words] of [
+    ["a key that only root can read", "chmod 600 /etc/ticketing/key.pem", "Permission denied"],
+    ["a relative path", `sed -i s,/etc/ticketing/token,token, ${SETTINGS}`, "file token cannot be read"],
+    ["a comment after a value", `sed -i '/DURABLE/s/$/ # safer/' ${SETTINGS}`, "true # safer"],
+    ["`export`", `sed -i '/_TLS_/s/^/export /' ${SETTINGS}`, "does not get TICKETING_TLS_CERT"],
+  ]) {
+    await t.test(`the check finds ${mistake}, and the server goes on`, async () => {
+      const processId = "systemctl show --property MainPID ticketing-server";
+      const before = await sh(`${edit}\n${processId}`);
+      const [exitCode] = await machine.attempt(`cd /etc/ticketing\n${reload}`);
+      assert.equal(await sh(`cp --archive good/. /etc/ticketing\n${processId}`), before);
+      assert.notEqual(exitCode, 0);
+      await logged("err", words);
+    });
+  }
+
+  await t.test("a container with the default address names the remedy, and serves its sidecar", async () => {
+    await sh(`${code("install.md", "docker load")}\ndocker run --detach --name plain ticketing-server:${version}`);
+    await eventually("docker logs plain 2>&1 | grep TICKETING_LISTEN=0.0.0.0:5225");
+    await eventually("docker exec plain /ticketing lock seat -- /ticketing --version");
+    await sh("docker rm --force plain");
+  });
+
+  await t.test("the README's container serves the host, and the command line of the image", async () => {
+    // A build would have to download its base image.
+    const tag = `docker tag ticketing-server:${version} ticketing-server`;
+    const start = code("../../README.md", "docker run").replace("docker build --tag ticketing-server .", tag);
+    await sh(`${start}export -p >variables`);
+    await eventually(". ./variables; ticketing lock seat -- true");
+    const address = "$(docker inspect --format '{{.NetworkSettings.IPAddress}}' $(docker ps --quiet))";
+    await sh(`. ./variables; export TICKETING_URL="ticketing://$TICKETING_TOKEN@${address}"
+      ${code("deployment.md", "--entrypoint")}docker rm --force $(docker ps --quiet)`);
+  });
+
+  await t.test("the form's container keeps a lock over a crash", async () => {
+    const token = await hold(await deploy("docker", ["locks.example:5400"]), "seat");
+    assert.equal(await sh("stat --format %a ticketing-server"), "700\n");
+    await sh("docker kill ticketing-server\ndocker start ticketing-server");
+    await eventually(`docker exec ticketing-server /ticketing-server locks | grep ${token}`);
+    await sh("docker rm --force ticketing-server");
+  });
+});
