@@ -98,6 +98,8 @@ pub const ACCEPT_PAUSE_AFTER_ABORT: Duration = Duration::from_millis(1);
 /// A client that needs this long for its part of a handshake is overloaded, not just far away: two
 /// round trips between continents take less.
 pub const CROWD_SLOW_TIME_MIN: Duration = Duration::from_secs(1);
+/// Such clients must outnumber the quick ones by this many, because a few may have lost a packet.
+pub const CROWD_SLOW_COUNT_MIN: usize = 8;
 /// The clients in a crowd may need this many times as long as one that has just got in.
 pub const CROWD_SLOWNESS_FACTOR: u32 = 2;
 /// How often the server looks for room in a crowd while it leaves newcomers in the kernel's queue.

@@ -6,12 +6,14 @@
 //! can finish. If strangers greet and fall silent, the signed group grows larger and gives way.
 //!
 //! A host that opens thousands of connections answers each of them slowly. Displacing them makes it
-//! slower still, because it tries again. So if an admitted client was slower than distance
-//! explains, and others like it are about to be displaced, the server pauses accepting, and
+//! slower still, because it tries again. So if admitted clients were slower than distance
+//! explains, and others like them are about to be displaced, the server pauses accepting, and
 //! newcomers wait in the kernel's queue. That takes a token, so strangers cannot cause a pause.
 
 use super::source::Source;
-use crate::limits::{CROWD_SLOW_TIME_MIN, CROWD_SLOWNESS_FACTOR, TLS_PLACE_COUNT};
+use crate::limits::{
+    CROWD_SLOW_COUNT_MIN, CROWD_SLOW_TIME_MIN, CROWD_SLOWNESS_FACTOR, TLS_PLACE_COUNT,
+};
 use crate::os::memory;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -53,6 +55,8 @@ struct Places {
     /// Without TLS, all connections stay here.
     unsigned: Group,
     signed: Group,
+    /// By how many the slow clients lately admitted from a crowd outnumber the quick ones.
+    slow_count: usize,
     /// Until then, no connection is accepted into a crowd.
     pause_end: Option<Instant>,
 }
@@ -201,12 +205,15 @@ impl Place {
         let taken = time_max.saturating_sub(self.time_left);
         let needed = taken * CROWD_SLOWNESS_FACTOR;
         let mut places = self.connections.lock();
-        if self.connections.is_crowd(&places)
-            && (taken >= CROWD_SLOW_TIME_MIN || places.has_pause())
-            && let Some((source, silence)) = places.larger_group().next_to_go()
-            && source == self.source
-            && silence < needed
-        {
+        let Some((source, silence)) = places.larger_group().next_to_go() else { return };
+        if source != self.source || !self.connections.is_crowd(&places) {
+            return;
+        }
+        places.slow_count = match taken >= CROWD_SLOW_TIME_MIN {
+            true => CROWD_SLOW_COUNT_MIN.min(places.slow_count + 1),
+            false => places.slow_count.saturating_sub(1),
+        };
+        if silence < needed && (places.slow_count == CROWD_SLOW_COUNT_MIN || places.has_pause()) {
             places.pause_end = places.pause_end.max(Some(Instant::now() + needed.min(time_max)));
         }
     }
@@ -484,8 +491,9 @@ mod tests {
     }
 
     const SLOW: Duration = CROWD_SLOW_TIME_MIN;
+    const MANY: usize = CROWD_SLOW_COUNT_MIN;
 
-    /// Eight places, which silent connections of source 1 keep full.
+    /// Places that silent connections of source 1 keep full.
     struct Full {
         connections: Arc<UnauthenticatedConnections>,
         silent: Vec<(Place, Displaced)>,
@@ -493,27 +501,31 @@ mod tests {
 
     impl Full {
         fn new() -> Self {
-            let connections = connections(8);
-            let silent = (0..8).filter_map(|_| connections.enter(source(1))).collect();
+            let connections = connections(32);
+            let silent = (0..32).filter_map(|_| connections.enter(source(1))).collect();
             Self { connections, silent }
         }
 
-        /// Admits a client that takes this long. Returns whether accepting is paused then.
-        async fn admit(&mut self, from: u8, time: Duration) -> bool {
-            let (mut place, _displaced) = self.connections.enter(source(from)).expect("a place");
-            place.wait(sleep(time)).await.expect("time left");
-            place.leave_admitted();
-            assert!(!self.connections.is_paused(), "a free place is always filled");
-            self.silent.extend(self.connections.enter(source(1)));
+        /// Admits clients that take this long. Returns whether accepting is paused then.
+        async fn admit(&mut self, count: usize, from: u8, time: Duration) -> bool {
+            let enter = |from| self.connections.enter(source(from)).expect("a place");
+            let clients: Vec<_> = (0..count).map(|_| enter(from)).collect();
+            sleep(time).await;
+            for (mut place, _displaced) in clients {
+                place.time_left -= time;
+                place.leave_admitted();
+                assert!(!self.connections.is_paused(), "a free place is always filled");
+                self.silent.push(enter(1));
+            }
             self.connections.is_paused()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_client_of_a_crowd_pauses_accepting_for_a_limited_time() {
+    async fn slow_clients_of_a_crowd_pause_accepting_for_a_limited_time() {
         for (time, pause) in [(SLOW, SLOW * 2), (SLOW * 4, Duration::from_secs(5))] {
             let mut full = Full::new();
-            assert!(full.admit(1, time).await);
+            assert!(full.admit(MANY, 1, time).await);
             sleep(pause * 9 / 10).await;
             assert!(full.connections.is_paused());
             sleep(pause / 5).await;
@@ -523,11 +535,12 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn clients_beside_a_flood_cause_no_pause() {
+        assert!(!Full::new().admit(MANY - 1, 1, SLOW).await, "a few have lost a packet");
         let two_round_trips = Duration::from_millis(600);
-        assert!(!Full::new().admit(1, two_round_trips).await, "the client is only far away");
+        assert!(!Full::new().admit(MANY, 1, two_round_trips).await, "they are only far away");
         let mut full = Full::new();
-        assert!(!full.admit(2, SLOW * 2).await, "a client at another address is not displaced");
-        assert!(!full.admit(1, SLOW).await, "the flood has been silent for much longer");
+        assert!(!full.admit(MANY, 2, SLOW * 2).await, "another address is not displaced");
+        assert!(!full.admit(MANY, 1, SLOW).await, "the flood has been silent for much longer");
     }
 
     #[tokio::test]
