@@ -8,6 +8,7 @@ import gc
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import wraps
 from typing import Any
 from unittest.mock import Mock
 
@@ -105,6 +106,7 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
             return super().acquire_set(keys, wait=wait, lease=lease, hold_max=hold_max)
 
     class Forwarding(Earlier):
+        @wraps(Broker.acquire_set)
         def acquire_set(self, keys: Any, **terms: Any) -> Any:
             return super().acquire_set(keys, **terms)
 

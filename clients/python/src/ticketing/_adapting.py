@@ -105,7 +105,8 @@ def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
 @lru_cache
 def _takes_wait_max(acquire: Callable[..., object] | None) -> bool:
     """A subclass or a mock for an earlier release may refuse this argument, even with **kwargs."""
-    return acquire is not None and "wait_max" in inspect.signature(acquire).parameters
+    # Wrappers and mocks copy our signature, so only their code tells what they take.
+    return inspect.isfunction(acquire) and "wait_max" in inspect.getargs(acquire.__code__).args
 
 
 def acquire_in_turn(broker: Broker, request: LockRequest) -> Ticket:
