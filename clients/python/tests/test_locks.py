@@ -107,7 +107,7 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
 
     class Forwarding(Earlier):
         @wraps(Broker.acquire_set)
-        def acquire_set(self, keys: Any, **terms: Any) -> Any:
+        def acquire_set(self, keys: Any, **terms: Any) -> Any:  # type: ignore[override]
             return super().acquire_set(keys, **terms)
 
     with Earlier.from_env() as earlier, Forwarding.from_env() as forwarding:
