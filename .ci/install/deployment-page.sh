@@ -6,5 +6,4 @@ set -euo pipefail
 program chromium chromium
 program npm npm
 program shellcheck shellcheck
-program systemd-analyze systemd
 "$(dirname "$0")/kubernetes-schemas.sh"

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# Tries the container image, without a container engine: image.sh FOLDER
+# Checks the formats of the container images: image.sh FOLDER. .ci/hosts.sh runs an image.
 . "$(dirname "$0")/empty-place.sh"
 need skopeo skopeo
-need umoci umoci
 image="$packages/ticketing-server-$version-oci.tar"
 
 # `podman load` and newer versions of Docker read the first format, older ones the second.
@@ -21,14 +20,4 @@ for architecture in amd64 arm64; do
   chosen=$(skopeo inspect --format '{{.Architecture}} {{.Digest}}' "oci:$work/index:$architecture")
   [ "$chosen" = "$architecture $(skopeo inspect --format '{{.Digest}}' "oci-archive:$own")" ] || fail "the index gives $architecture $chosen"
 done
-
-umoci unpack --image "$work/oci-archive:$version" "$work/bundle"
-config="$work/bundle/config.json"
-user=$(sed -n 's/.*"uid": \([0-9]*\).*/\1/p' "$config")
-entry=$(tr --delete ' \n\t' <"$config" | sed -n 's/.*"args":\["\([^"]*\)"\].*/\1/p')
-[ "$user $entry" = "65532 /ticketing-server" ] || fail "user and entry point are: $user $entry"
-
-tar --extract --gzip --file="$packages/ticketing-$version-x86_64-linux.tar.gz" --directory="$work"
-serves 65532 "$work/ticketing-$version-x86_64-linux/bin/ticketing" \
-  chroot --userspec="$user:$user" "$work/bundle/rootfs" "$entry" --listen 127.0.0.1:0 --state-dir /var/lib/ticketing
 echo "$(basename "$0"): passed"

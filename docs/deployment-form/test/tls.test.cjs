@@ -3,7 +3,7 @@
 
 const assert = require("node:assert/strict");
 const { spawnSync } = require("node:child_process");
-const { mkdirSync, readFileSync, statSync, writeFileSync } = require("node:fs");
+const { mkdirSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { test } = require("node:test");
 const yaml = require("yaml");
@@ -13,14 +13,13 @@ const { PROGRAMS, directory, results, run, standIns } = require("./handbook.cjs"
 const SERVER = join(PROGRAMS, "ticketing-server");
 /** Other test files may find the same ports free, and use them on 127.0.0.1. */
 const CHECK_HOST = "127.0.0.2";
-const HOSTS = ["a.example", "192.0.2.2:7000", "c.example"];
 
 /** The texts for three nodes, after the one that makes the certificates has run. */
-const prepared = (t, place, typed, programs) => {
-  const { env, home } = standIns(t, programs);
-  const shown = results(place, 3, typed, true);
+const prepared = (t, place, programs) => {
+  const { env } = standIns(t, programs);
+  const shown = results(place, 3, undefined, true);
   const printed = run("sh", ["-c", shown.certificates.text], { env });
-  return { ...shown, home, printed, shell: (text) => run("sh", ["-c", text], { env }) };
+  return { ...shown, printed };
 };
 
 /** `check` fails if a file is missing, or if other nodes would refuse the certificate. `local` says where a path is here. */
@@ -32,36 +31,8 @@ const assertStartsWithTls = async (settings, local) => {
   run(SERVER, ["check", "--listen", `${CHECK_HOST}:${client}`, "--peer-listen", `${CHECK_HOST}:${peer}`], { env });
 };
 
-const pairs = (lines) => Object.fromEntries(lines.map((line) => line.split(/=(.*)/).slice(0, 2)));
-
-test("systemd's server gets its own certificate, and others cannot read the key", async (t) => {
-  const etc = directory(t);
-  const { parts, shell } = prepared(t, "systemd", HOSTS, { sudo: 'exec "$@"', systemctl: "" });
-  shell(parts[1].text.replaceAll("/etc/ticketing", etc).replaceAll("-g ticketing", `-g ${process.getgid()}`));
-  assert.equal(statSync(join(etc, "key.pem")).mode & 0o777, 0o640);
-  await assertStartsWithTls(pairs(readFileSync(join(etc, "server.env"), "utf8").trimEnd().split("\n")), (path) => path);
-});
-
-test("a container gets its own certificate, and its user can read the key", async (t) => {
-  const { parts, shell, home } = prepared(t, "docker", HOSTS, { docker: `printf '%s\\n' "$@"` });
-  const settings = pairs(shell(parts[2].text).match(/^TICKETING_.*/gm));
-  const secrets = join(home, "ticketing-server/secrets");
-  assert.equal(statSync(join(secrets, "key.pem")).mode & 0o004, 0o004);
-  await assertStartsWithTls(settings, (path) => path.replace("/run/secrets", secrets));
-});
-
-test("the nodes of Compose on one machine have a certificate for their service names", async (t) => {
-  const { parts, shell, home, printed } = prepared(t, "compose", undefined, { docker: "" });
-  assert.match(printed, /names=127\.0\.0\.1,node-1,node-2,node-3$/m);
-  shell(parts[0].text);
-  const { services } = yaml.parse(readFileSync(join(home, "ticketing-server/compose.yaml"), "utf8"), { merge: true });
-  for (const { environment } of Object.values(services)) {
-    await assertStartsWithTls(environment, (path) => path.replace("/run/secrets", join(home, "ticketing-server/secrets")));
-  }
-});
-
 test("pods mount the Secret that the command makes, and clients only its authority", async (t) => {
-  const { parts, clients, printed, plan } = prepared(t, "kubernetes", undefined, { kubectl: 'echo "$@"' });
+  const { parts, clients, printed, plan } = prepared(t, "kubernetes", { kubectl: 'echo "$@"' });
   const [, secretName, files] = /^create secret generic (\S+) --from-file (\S+)$/m.exec(printed);
   const root = directory(t);
   writeFileSync(join(root, "ticketing.yaml"), parts[0].text);

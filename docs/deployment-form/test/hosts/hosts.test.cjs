@@ -63,10 +63,11 @@ test("a real host", async (t) => {
   t.after(() => machine.cutPower());
   await machine.boot();
   const [reload, showLog] = code("settings.md", "sudo systemctl reload").split("\n");
+  let url;
 
   await t.test("the package starts a service, and the form's text secures it", async () => {
     await sh(`${code("install.md", "apt install")}\nticketing-server status`);
-    await deploy("systemd", ["locks.example:5300"]);
+    url = await deploy("systemd", ["locks.example:5300"]);
     const owners = await sh("cd /etc/ticketing; stat --format '%G %a' key.pem server.env token");
     assert.equal(owners, "ticketing 640\n".repeat(3));
     await sh(`cp --archive /etc/ticketing good\n${reload}`);
@@ -89,10 +90,58 @@ test("a real host", async (t) => {
     });
   }
 
+  await t.test("the journal has priorities, and wrong settings are not tried again", async () => {
+    await logged("info", "starts with these limits");
+    await sh(`printf 'TICKETING_LOG_FORMAT=json\\nTICKETING_MAX_KEYS=0\\n' >>${SETTINGS}\n! systemctl restart ticketing-server`);
+    assert.equal(JSON.parse(await logged("err", "--max-keys")).level, "ERROR");
+    await sh("systemctl is-failed ticketing-server\ncp --archive good/. /etc/ticketing\nsystemctl start ticketing-server");
+    await sh("! ticketing ping --addresses 127.0.0.1:5300");
+    await logged("warning", " WARN ");
+    assert.doesNotMatch(await sh(code("monitoring.md", "--priority warning")), / INFO /);
+  });
+
+  await t.test("a lock survives a restart, a reinstall, a crash and a power cut", async () => {
+    const events = [
+      () => sh(code("upgrading.md", "systemctl restart")),
+      () => sh("dpkg --install ticketing-server_*.deb\nsync"),
+      () => sh("systemctl kill --signal KILL ticketing-server"),
+      () => machine.cutPower().then(() => machine.boot()),
+    ];
+    for (const [number, event] of events.entries()) {
+      const token = await hold(url, `seat-${number}`);
+      await event();
+      await eventually(`sudo ticketing-server locks | grep ${token}`);
+    }
+  });
+
+  await t.test("Certbot's hook brings a new certificate into use", async () => {
+    await sh(`ticketing-server certificates --hosts locks.example --out renewed
+      cd renewed; cp slot-0/cert.pem fullchain.pem; cp slot-0/key.pem privkey.pem; export RENEWED_LINEAGE="$PWD"
+      ${code("tls.md", "RENEWED_LINEAGE")}`);
+    assert.equal(await sh("stat --format %a /etc/ticketing/key.pem"), "640\n");
+    await eventually(`ticketing ping --url '${url.replace("ticketing-certificates", "renewed")}'`);
+  });
+
+  await t.test("the page's unit works without the package, and without settings", async () => {
+    await sh(`cp /usr/bin/ticketing* /tmp; dpkg --purge ticketing-server; userdel ticketing; rm -r /etc/ticketing
+      mv /tmp/ticketing /tmp/ticketing-server /usr/bin
+      cat >/etc/systemd/system/ticketing-server.service <<'END'\n${code("deployment.md", "ExecStart=")}END
+      ${code("deployment.md", "useradd")}${code("moving.md", "enable --now")}${reload}
+      ticketing lock seat -- true`);
+  });
+
+  await t.test("the form's text starts a node, which waits for the others", async () => {
+    const { certificates, parts, plan } = results("systemd", 3, ["a.example", "locks.example:5500", "c.example"], true);
+    await sh(`rm -r ticketing-certificates\n${certificates.text}${parts[1].text}${reload}`);
+    assert.match(await logged("info", plan.secrets.fingerprints[3]), /tls=on slot=1 /);
+    await sh(code("growing.md", "disable --now"));
+  });
+
   await t.test("a container with the default address names the remedy, and serves its sidecar", async () => {
     await sh(`${code("install.md", "docker load")}\ndocker run --detach --name plain ticketing-server:${version}`);
     await eventually("docker logs plain 2>&1 | grep TICKETING_LISTEN=0.0.0.0:5225");
     await eventually("docker exec plain /ticketing lock seat -- /ticketing --version");
+    assert.match(await sh("docker inspect --format '{{.Config.User}} {{.Path}}' plain"), /^65532:65532 \/ticketing-server$/m);
     await sh("docker rm --force plain");
   });
 
@@ -113,5 +162,11 @@ test("a real host", async (t) => {
     await sh("docker kill ticketing-server\ndocker start ticketing-server");
     await eventually(`docker exec ticketing-server /ticketing-server locks | grep ${token}`);
     await sh("docker rm --force ticketing-server");
+  });
+
+  await t.test("the form's cluster keeps a lock over `compose down`", async () => {
+    const token = await hold(await deploy("compose", deployment.proposed("compose", 3)), "seat");
+    await sh("cd ticketing-server\ndocker compose down\ndocker compose up --detach");
+    await eventually(`docker exec ticketing-server-node-1-1 /ticketing-server locks | grep ${token}`);
   });
 });
