@@ -56,7 +56,8 @@ else
       --advertise-client-urls "$clients" --listen-peer-urls "$peers" --initial-advertise-peer-urls "$peers" >/dev/null 2>&1 &
     pids[$1]=$!
   }
-  leads() { ETCDCTL_ENDPOINTS="127.0.0.1:700$1" etcdctl endpoint status 2>/dev/null | cut -d, -f5 | grep --quiet true; }
+  # The column that marks the leader differs between versions, but no other one is true here.
+  leads() { ETCDCTL_ENDPOINTS="127.0.0.1:700$1" etcdctl endpoint status 2>/dev/null | grep --quiet ', true,'; }
   lock() { etcdctl lock --ttl 100 "$1" -- "${@:2}"; }
   in_line() { etcdctl get --prefix --keys-only line/ | grep --count line/ || true; }
 fi
