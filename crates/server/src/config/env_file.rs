@@ -8,7 +8,7 @@ use super::{ConfigError, Secret, Settings};
 use crate::limits::ENV_FILE_SIZE_BYTES_MAX;
 use clap::{Arg, ArgAction, CommandFactory, value_parser};
 use std::collections::BTreeMap;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -126,7 +126,7 @@ impl EnvFiles {
             match std::env::var_os(name) {
                 None => faults.push(format!("{place}: the server does not get {name}; {remedy}")),
                 // A further file may override it on purpose.
-                Some(received) if received != value.reveal() => warnings.push(format!(
+                Some(received) if !is_same(&received, value.reveal()) => warnings.push(format!(
                     "{place}: the server gets another value for {name}; unless you set it \
                      elsewhere too, {remedy}"
                 )),
@@ -176,6 +176,12 @@ impl EnvFiles {
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }
+}
+
+/// If a list is continued on an indented line, systemd keeps the indent, and our parser drops it.
+fn is_same(received: &OsStr, written: &str) -> bool {
+    let parts = |list| str::split(list, ',').map(str::trim_start);
+    received.to_str().is_some_and(|received| parts(received).eq(parts(written)))
 }
 
 fn is_flag(argument: &OsString, long: &str) -> bool {
