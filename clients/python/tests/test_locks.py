@@ -112,7 +112,8 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
 
     with Earlier.from_env() as earlier, Forwarding.from_env() as forwarding:
         fake = Mock(spec=Broker, acquire_set=Mock(side_effect=earlier.acquire_set))
-        for broker in (earlier, forwarding, fake):
+        proxy = Mock(side_effect=earlier.acquire_set, __func__=Broker.acquire_set)
+        for broker in (earlier, forwarding, fake, Mock(spec=Broker, acquire_set=proxy)):
             with Lock(broker, "k", 60) as lock:
                 assert lock.owned()
 

@@ -11,6 +11,7 @@ import re
 import time
 from collections.abc import Callable
 from functools import lru_cache, partial
+from types import MethodType
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
 from ._api.aio import AsyncBroker, AsyncTicket
@@ -97,13 +98,15 @@ class LockRequest(NamedTuple):
 
 def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
     """Return the arguments that make an acquire wait so long, or as long as this broker can."""
-    if wait > WAIT_SECONDS_MAX and _takes_wait_max(getattr(broker.acquire_set, "__func__", None)):
+    method: object = broker.acquire_set
+    # A proxy passes isinstance, and shows the function that it wraps.
+    if wait > WAIT_SECONDS_MAX and type(method) is MethodType and _takes_wait_max(method.__func__):
         return {"wait": WAIT_SECONDS_MAX, "wait_max": wait}
     return {"wait": min(wait, WAIT_SECONDS_MAX)}
 
 
 @lru_cache
-def _takes_wait_max(acquire: Callable[..., object] | None) -> bool:
+def _takes_wait_max(acquire: Callable[..., object]) -> bool:
     """A subclass or a mock for an earlier release may refuse this argument, even with **kwargs."""
     # Wrappers and mocks copy our signature, so only their code tells what they take.
     return inspect.isfunction(acquire) and "wait_max" in inspect.getargs(acquire.__code__).args
