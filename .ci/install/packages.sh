@@ -5,6 +5,7 @@ set -euo pipefail
 
 debian cmake file fish libssl-dev lintian man-db pkg-config python3-venv ruby skopeo systemd unzip zsh
 "$(dirname "$0")/csharp.sh"
+"$(dirname "$0")/java.sh"
 "$(dirname "$0")/rust.sh"
 "$(dirname "$0")/platforms.sh"
 "$(dirname "$0")/windows.sh"

@@ -39,6 +39,8 @@ jobs:
           init-shell: none
       - name: Let root use the checkout of the runner's user
         run: git config --global --add safe.directory '*'
+      - name: Keep Maven's files in the runner's HOME, which Java ignores
+        run: mkdir -p ~/.m2 && ln -s ~/.m2 ~root/.m2
       # Only downloads are cached. The checks build in a clean clone, as a user would.
       - uses: actions/cache@v4
         with:

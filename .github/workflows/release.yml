@@ -34,11 +34,14 @@ jobs:
           init-shell: none
       - name: Let root use the checkout of the runner's user
         run: git config --global --add safe.directory '*'
+      - name: Keep Maven's files in the runner's HOME, which Java ignores
+        run: mkdir -p ~/.m2 && ln -s ~/.m2 ~root/.m2
       - name: Check that the tag has the version of packaging/project.toml
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" packaging/project.toml
       - run: .ci/packages.sh
         env:
           WITH_NUGET: "1"
+      - run: .ci/hosts.sh target/packages
       - uses: actions/upload-artifact@v4
         with:
           name: packages
