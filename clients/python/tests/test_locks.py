@@ -9,6 +9,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import wraps
+from types import MethodType
 from typing import Any
 from unittest.mock import Mock
 
@@ -113,7 +114,9 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
     with Earlier.from_env() as earlier, Forwarding.from_env() as forwarding:
         fake = Mock(spec=Broker, acquire_set=Mock(side_effect=earlier.acquire_set))
         proxy = Mock(side_effect=earlier.acquire_set, __func__=Broker.acquire_set)
-        for broker in (earlier, forwarding, fake, Mock(spec=Broker, acquire_set=proxy)):
+        unhashable = MethodType(Mock(side_effect=Earlier.acquire_set, __hash__=None), earlier)
+        wrapped = [Mock(spec=Broker, acquire_set=method) for method in (proxy, unhashable)]
+        for broker in (earlier, forwarding, fake, *wrapped):
             with Lock(broker, "k", 60) as lock:
                 assert lock.owned()
 

@@ -10,7 +10,7 @@ import math
 import re
 import time
 from collections.abc import Callable
-from functools import lru_cache, partial
+from functools import partial
 from types import MethodType
 from typing import Any, Final, Generic, NamedTuple, TypeVar
 
@@ -105,7 +105,6 @@ def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
     return {"wait": min(wait, WAIT_SECONDS_MAX)}
 
 
-@lru_cache
 def _takes_wait_max(acquire: Callable[..., object]) -> bool:
     """A subclass or a mock for an earlier release may refuse this argument, even with **kwargs."""
     # Wrappers and mocks copy our signature, so only their code tells what they take.
