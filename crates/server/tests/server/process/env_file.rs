@@ -186,8 +186,8 @@ fn check_reports_the_settings_of_a_file_that_have_not_arrived() {
 
 #[test]
 fn a_list_that_is_continued_on_an_indented_line_arrives_as_expected() {
-    let files: [&[u8]; 2] = [b"TICKETING_LOG=info,\\\n  raft=warn", b""];
+    let files: [&[u8]; 2] = [b"TICKETING_LOG=info,\\\n  ticketing_server::net=warn", b""];
     let line = "check --listen 127.0.0.1:0 --expect-env a.env";
-    let ended = run_with(files, line, &[("TICKETING_LOG", "info,  raft=warn")]);
+    let ended = run_with(files, line, &[("TICKETING_LOG", "info,  ticketing_server::net=warn")]);
     assert_eq!((ended.status.code(), &*ended.errors), (Some(0), ""));
 }
