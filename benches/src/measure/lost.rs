@@ -9,12 +9,12 @@ use serde::Serialize;
 
 use crate::buffer::{BUFFER_SIZE_BYTES, PartialFrame};
 use crate::clock::now_nanos;
-use crate::driver::{Driver, Event, with_driver};
+use crate::driver::{self, Driver, Event, with_driver};
 use crate::load::key;
 use crate::process::Process;
 use crate::system::System;
 
-/// The lease of all locks. A system that leaves a lock to its lease needs this long.
+/// The lease of the locks that are lost. A system that leaves a lock to its lease needs this long.
 pub(crate) const LEASE_SECONDS: u8 = 5;
 /// Time for a request to reach the server, and for a reply to be sent.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -29,20 +29,22 @@ pub(crate) struct Lost {
 }
 
 pub(crate) fn run(system: System, server: &Process) -> io::Result<Lost> {
-    with_driver!(&system.driver(LEASE_SECONDS), |driver| run_with(driver, server.address()))
+    // etcd's lease also runs while its client waits, so the next client needs a longer one.
+    let (losing, lasting) = (system.driver(LEASE_SECONDS), system.driver(driver::LEASE_SECONDS));
+    with_driver!(&losing, |losing| {
+        with_driver!(&lasting, |lasting| run_with(losing, lasting, server.address()))
+    })
 }
 
-fn run_with<D: Driver>(driver: &D, address: SocketAddr) -> io::Result<Lost> {
+fn run_with(driver: &impl Driver, lasting: &impl Driver, address: SocketAddr) -> io::Result<Lost> {
     let open = |key: &[u8]| Client::open(driver, address, key);
     let contested = key(now_nanos(), 0);
     let (mut holder, mut lost) = (open(&contested)?, open(&contested)?);
-    let mut next = open(&contested)?;
+    let mut next = Client::open(lasting, address, &contested)?;
     holder.acquire()?;
     holder.wait_for(Event::Granted { lane: 0 })?;
-    for waiter in [&mut lost, &mut next] {
-        waiter.acquire()?;
-        sleep(PAUSE);
-    }
+    lost.queue()?;
+    next.queue()?;
     drop(lost);
     sleep(PAUSE);
     let released = now_nanos();
@@ -51,11 +53,9 @@ fn run_with<D: Driver>(driver: &D, address: SocketAddr) -> io::Result<Lost> {
     let waiter_millis = millis_since(released);
 
     let contested = key(now_nanos(), 1);
-    let (mut lost, mut next) = (open(&contested)?, open(&contested)?);
-    for client in [&mut lost, &mut next] {
-        client.acquire()?;
-        sleep(PAUSE);
-    }
+    let (mut lost, mut next) = (open(&contested)?, Client::open(lasting, address, &contested)?);
+    lost.queue()?;
+    next.queue()?;
     let cut = now_nanos();
     let Client { stream, session, .. } = lost;
     drop(stream);
@@ -90,6 +90,13 @@ impl<'a, D: Driver> Client<'a, D> {
         let mut output = Vec::new();
         self.driver.acquire(&mut self.session, 0, &mut self.lanes[0], &mut output);
         self.stream.write_all(&output)
+    }
+
+    /// Sends an acquire, and gives it the time to arrive.
+    fn queue(&mut self) -> io::Result<()> {
+        self.acquire()?;
+        sleep(PAUSE);
+        Ok(())
     }
 
     fn release(&mut self) -> io::Result<()> {
