@@ -115,8 +115,9 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
         fake = Mock(spec=Broker, acquire_set=Mock(side_effect=earlier.acquire_set))
         proxy = Mock(side_effect=earlier.acquire_set, __func__=Broker.acquire_set)
         unhashable = MethodType(Mock(side_effect=Earlier.acquire_set, __hash__=None), earlier)
-        wrapped = [Mock(spec=Broker, acquire_set=method) for method in (proxy, unhashable)]
-        for broker in (earlier, forwarding, fake, *wrapped):
+        wrapped = [Mock(spec=Broker, acquire_set=it) for it in (proxy, unhashable)]
+        brokers: list[Broker] = [earlier, forwarding, fake, *wrapped]
+        for broker in brokers:
             with Lock(broker, "k", 60) as lock:
                 assert lock.owned()
 
