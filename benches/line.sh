@@ -9,11 +9,14 @@ WAITER_COUNT=50
 ROUND_SECONDS_MAX=120
 
 if [ "${1:-}" != --round ]; then
+  home=$(mktemp --directory)
+  trap 'rm -rf "$home"' EXIT
   for system in ticketing etcd; do
     for fault in restart TERM KILL STOP; do
       for _ in $(seq "${1:-3}"); do
-        # The end of the PID namespace ends every process of the round.
-        timeout --signal=KILL $ROUND_SECONDS_MAX unshare --map-root-user --net --pid --mount-proc --kill-child "$0" --round $system $fault
+        # The end of the PID namespace ends every process of the round. Only then can its files be removed.
+        timeout --signal=KILL $ROUND_SECONDS_MAX unshare --map-root-user --net --pid --mount-proc --kill-child "$0" --round $system $fault "$home"
+        rm -r "${home:?}"/*
       done
     done
   done
@@ -22,9 +25,7 @@ fi
 
 system=$2 fault=$3
 ip link set lo up
-home=$(mktemp --directory)
-trap 'rm -rf "$home"' EXIT
-cd "$home"
+cd "$4"
 slots=(0 1 2)
 [ "$fault" != restart ] || slots=(0)
 addresses=$(printf '127.0.0.1:700%s,' "${slots[@]}")
@@ -48,7 +49,7 @@ if [ "$system" = ticketing ]; then
   lock() { ticketing lock --wait 100s --lease 100s "$1" -- "${@:2}"; }
   in_line() { ticketing-server --admin-socket "admin$leader" locks --json line | wc -l; }
 else
-  export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=$addresses
+  export ETCDCTL_ENDPOINTS=$addresses
   members=$(for slot in "${slots[@]}"; do printf '%s=http://127.0.0.1:800%s,' "$slot" "$slot"; done)
   start() {
     local clients="http://127.0.0.1:700$1" peers="http://127.0.0.1:800$1"
