@@ -92,8 +92,8 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
     pub(crate) wait_max: Option<Given>,
 
-    /// Time after which the lock ends by itself: 1s to 250s, whole seconds. It has to cover the
-    /// command, the grace time, and up to 2s of the wait, unless --hold-max is given.
+    /// Time after which the lock ends by itself: 1s to 250s, whole seconds. Unless --hold-max is
+    /// given, it has to cover the command, the grace time and a margin of 2s.
     #[arg(long, value_name = "DURATION", default_value = "60s")]
     #[arg(value_parser = Given::parse_whole_seconds)]
     pub(crate) lease: Given,
@@ -185,7 +185,7 @@ pub(crate) struct Ping {
     pub(crate) key: Option<String>,
 
     /// Print a line for each address, and fail if one cannot be reached or refuses the token.
-    /// Without this flag, such a node of a cluster is only a warning.
+    /// Without this flag, the command only warns if that happens to some nodes of a cluster.
     #[arg(long)]
     pub(crate) all: bool,
 

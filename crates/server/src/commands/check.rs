@@ -8,8 +8,8 @@ use std::process::ExitCode;
 
 #[derive(clap::Args)]
 pub(crate) struct Arguments {
-    /// File from which systemd has made the environment. It sets nothing, but each of its settings
-    /// that the environment lacks is an error.
+    /// The service's EnvironmentFile. The check fails if this file has a setting that systemd has
+    /// not passed on. No setting is taken from the file.
     #[arg(long, value_name = "FILE")]
     expect_env: Option<PathBuf>,
 }

@@ -33,7 +33,8 @@ enum Action {
     /// Risks: all locks are lost. If a majority of the old nodes still runs elsewhere, or returns
     /// with its directories and cannot reach the new ones, both grant the same keys. If all
     /// directories were lost, new fencing tokens are derived from this machine's clock alone.
-    /// Unless the old disks are certainly gone or all given up, create a new identity instead.
+    /// So use it only if no old node can ever run again with its old state. If you are in doubt,
+    /// create a new identity instead.
     BeginAgain,
     /// Print the settings of a new cluster. They are the same for all nodes, except TICKETING_SLOT.
     ///

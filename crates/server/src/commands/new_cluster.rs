@@ -43,8 +43,8 @@ pub(crate) struct Arguments {
     /// Directory for the files of --tls. It must not exist.
     #[arg(long, value_name = "PATH", default_value = "ticketing-cluster", requires = "tls")]
     out: PathBuf,
-    /// Also make a token with which `status`, `locks` and `release` work from other machines. All
-    /// nodes then need version 0.1.2 or newer.
+    /// Also make a token with which `status`, `locks` and `release` work from other machines. It
+    /// requires --tls, and version 0.1.2 or newer on all nodes.
     #[arg(long, requires = "tls")]
     operator_token: bool,
 }

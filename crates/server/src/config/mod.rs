@@ -89,7 +89,8 @@ pub struct Settings {
     pub token_file: Option<PathBuf>,
 
     /// File that gives each application its own tokens, the prefixes of the keys that it may use,
-    /// and a limit of connections. It does not restrict the tokens of --token and --token-file.
+    /// and a limit of connections. The tokens of --token and --token-file may use every key, unless
+    /// this file lists them too.
     #[arg(long, env = "TICKETING_RIGHTS_FILE", value_name = "PATH")]
     #[arg(help_heading = CLIENTS)]
     pub rights_file: Option<PathBuf>,
