@@ -122,6 +122,20 @@ def test_a_subclass_or_a_mock_without_wait_max_still_serves_a_wait_without_an_en
                 assert lock.owned()
 
 
+def test_a_wait_without_an_end_gives_up_its_turn_at_a_full_broker_after_255_s(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    class Full(Broker):
+        def acquire_set(self, keys: Any, *, wait_max: Any = None, **terms: Any) -> Any:
+            raise ticketing.ClientCapacityError("full")
+
+    times = iter([0, 254, 254, 255])
+    monkeypatch.setattr("ticketing._adapting.monotonic", lambda: next(times))
+    with pytest.raises(ticketing.ClientCapacityError):
+        Lock(Full.__new__(Full), "k", 60).acquire()
+    assert not list(times)
+
+
 def test_a_number_names_the_same_lock_as_its_text(ticketing_broker: Broker) -> None:
     for number, text in ((0, "0"), (-42, "-42"), (1.0, "1.0")):
         with Lock(ticketing_broker, number, 60, prefix="user:") as lock:

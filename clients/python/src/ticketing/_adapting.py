@@ -92,8 +92,11 @@ class LockRequest(NamedTuple):
         return max(self.wait - math.ceil(waited), 0)
 
     def gives_up_after(self, waited: float) -> bool:
-        """Whether the call has waited long enough for its turn."""
-        return waited >= max(self.wait, _TURN_SECONDS_MIN)
+        """Whether the call has waited long enough for its turn.
+
+        The pending calls may all wait for a lock that this caller holds, so even a long wait ends.
+        """
+        return waited >= min(max(self.wait, _TURN_SECONDS_MIN), WAIT_SECONDS_MAX)
 
 
 def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
