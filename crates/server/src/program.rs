@@ -20,7 +20,7 @@ use crate::os::start_delay::report_delay;
 use crate::os::system::save_memory;
 use crate::raise_file_limit;
 use crate::storage::directory::StateError;
-use clap::{CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{CommandFactory, Parser, Subcommand};
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::process::ExitCode;
 use std::thread;
@@ -134,7 +134,7 @@ fn format_of_errors(arguments: Option<&Arguments>) -> LogFormat {
         Some(_) => LogFormat::Text,
         None => {
             let name = std::env::var("TICKETING_LOG_FORMAT").unwrap_or_default();
-            LogFormat::from_str(&name, true).unwrap_or_default()
+            config::parse_log_format(&name).unwrap_or_default()
         }
     }
 }

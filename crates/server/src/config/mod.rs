@@ -42,7 +42,7 @@ pub use reading::{Reading, read};
 pub use secret::Secret;
 use ticketing_auth::ClusterId;
 use values::count;
-pub(crate) use values::{parse_switch, seconds};
+pub(crate) use values::{parse_log_format, parse_switch, seconds};
 
 const LISTEN_DEFAULT: &str = "127.0.0.1:5225";
 
@@ -305,7 +305,7 @@ pub struct Settings {
         env = "TICKETING_LOG_FORMAT",
         value_name = "FORMAT",
         default_value = "text",
-        ignore_case = true
+        value_parser = parse_log_format
     )]
     #[arg(help_heading = OPERATION)]
     pub log_format: LogFormat,

@@ -1,5 +1,7 @@
 //! Single values as people type them, and as env files leave them.
 
+use crate::os::log_style::LogFormat;
+use clap::ValueEnum;
 use clap::builder::{PathBufValueParser, TypedValueParser};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -52,6 +54,10 @@ pub(crate) fn parse_switch(text: &str) -> Result<bool, &'static str> {
         "false" | "no" | "off" | "0" => Ok(false),
         _ => Err("write true or false"),
     }
+}
+
+pub(crate) fn parse_log_format(text: &str) -> Result<LogFormat, &'static str> {
+    LogFormat::from_str(bare(text), true).map_err(|_| "write text or json")
 }
 
 pub(super) fn parse_slot_number(text: &str) -> Result<u8, &'static str> {

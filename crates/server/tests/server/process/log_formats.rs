@@ -66,6 +66,18 @@ fn a_fatal_error_is_an_object_even_if_the_log_is_off() {
 }
 
 #[test]
+fn the_format_may_be_written_as_an_env_file_leaves_it() {
+    for format in ["json\r", " JSON ", "\"json\""] {
+        for (line, words) in [(FAILED_START, "cannot be read"), ("--no-such-flag", "--no-such")] {
+            let last = objects(&log_of(line, format, false)).pop().expect("a line");
+            assert!(last["message"].to_string().contains(words), "{last}");
+        }
+    }
+    let log = log_of("--listen 127.0.0.1:0", "xml", false);
+    assert!(log.contains("write text or json"), "{log}");
+}
+
+#[test]
 fn keys_and_fencing_tokens_are_strings() {
     let file = NamedTempFile::new().expect("a file");
     let server = Server::start_logging(&["--log-format=json"], file.reopen().expect("it exists"));
