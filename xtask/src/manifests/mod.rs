@@ -31,26 +31,29 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     go::fill(&mut files, &project)?;
     npm::fill(&mut files)?;
     let changed = files.changed()?;
-    if changed.is_empty() {
-        println!("manifests: all match project.toml");
-        return Ok(());
-    }
-    let names = changed.iter().map(|(path, _)| path.as_str()).collect::<Vec<_>>().join("\n");
     if arguments.check {
-        return Err(format!(
-            "these files do not match project.toml; run `cargo xtask manifests`:\n{names}"
-        ));
+        return check(&changed.iter().map(|(path, _)| path.as_str()).collect::<Vec<_>>());
     }
     for (path, text) in &changed {
         fs::write(repository().join(path), text).map_err(|error| format!("{path}: {error}"))?;
+        println!("manifests: wrote {path}");
     }
-    println!("manifests: written:\n{names}");
-    // The lock files contain the versions, and the handbook includes the clients' READMEs.
+    // The lock files contain the versions, and the handbook includes the clients' READMEs. These
+    // steps also run if no file has changed, because they may have failed the last time.
     for manifest in ["Cargo.toml", "fuzz/Cargo.toml"] {
-        run_cargo(&["update", "--workspace", "--offline", "--manifest-path", manifest])?;
+        run_cargo(&["update", "--workspace", "--manifest-path", manifest])?;
     }
     // This program was compiled with the old version, so a new one must write the handbook's parts.
     run_cargo(&["xtask", "docs"])
+}
+
+fn check(outdated: &[&str]) -> TaskResult {
+    if outdated.is_empty() {
+        println!("manifests: all match project.toml");
+        return Ok(());
+    }
+    let names = outdated.join("\n");
+    Err(format!("these files do not match project.toml; run `cargo xtask manifests`:\n{names}"))
 }
 
 #[cfg(test)]
