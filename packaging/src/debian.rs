@@ -44,7 +44,7 @@ pub(crate) fn make(
             .map_err(|error| format!("Debian package: {name}: {error}"))?;
     }
     let bytes = package.into_inner().map_err(|error| format!("Debian package: {error}"))?;
-    let version = &release.project.version;
+    let version = version(release);
     write_file(folder, &format!("{NAME}_{version}_{}.deb", target.architecture), &bytes)
 }
 
@@ -98,7 +98,7 @@ fn control(release: &Release, target: &Target, files: &Tree) -> Result<Tree> {
          Ticketing grants locks on keys in the order of the requests, with leases and\n \
          fencing tokens. It runs alone or as a cluster of three or five\n \
          nodes. This package contains the server and the command line `ticketing`.\n",
-        release.project.version,
+        version(release),
         target.architecture,
         maintainer(release),
         size_bytes.div_ceil(1024),
@@ -117,13 +117,18 @@ fn control(release: &Release, target: &Target, files: &Tree) -> Result<Tree> {
     Ok(tree)
 }
 
+/// Debian sorts `1.0.0~rc.1` before `1.0.0`, and `1.0.0-rc.1` after it.
+fn version(release: &Release) -> String {
+    release.project.version.replace('-', "~")
+}
+
 fn maintainer(release: &Release) -> String {
     format!("{} <{}>", release.project.authors, release.project.security_contact)
 }
 
 /// Debian's tools require a changelog in this format. It points to the project's own.
 fn changelog(release: &Release) -> String {
-    let version = &release.project.version;
+    let version = version(release);
     format!(
         "{NAME} ({version}) stable; urgency=medium\n\n  \
          * Release {version}: see CHANGELOG.md at {}.\n\n -- {}  {}\n",
@@ -143,4 +148,19 @@ fn copyright(release: &Release) -> Result<String> {
          THIRD-PARTY.txt.gz and RUST-STANDARD-LIBRARY.html.gz in this folder.\n\n{mit}",
         release.project.repository
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pre_release_has_a_tilde() {
+        let mut release = Release::read().expect("a commit");
+        release.project.version = "0.1.2-rc.1".into();
+        let tree = control(&release, &crate::target::ALL[0], &Tree::default()).expect("made");
+        let (_, fields) = tree.files().find(|(path, _)| *path == "control").expect("a file");
+        assert!(String::from_utf8_lossy(fields).contains("\nVersion: 0.1.2~rc.1\n"));
+        assert!(changelog(&release).starts_with("ticketing-server (0.1.2~rc.1) "));
+    }
 }

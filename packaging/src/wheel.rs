@@ -16,6 +16,8 @@ use std::path::Path;
 
 /// The tags for any Python.
 const INTERPRETER: &str = "py3-none";
+/// The kinds of pre-release, as Cargo and as Python write them.
+const STAGES: [(&str, &str); 3] = [("alpha.", "a"), ("beta.", "b"), ("rc.", "rc")];
 
 pub(crate) fn make(
     release: &Release,
@@ -24,7 +26,8 @@ pub(crate) fn make(
     documents: &Documents,
     folder: &Path,
 ) -> Result {
-    let stem = format!("ticketing_server-{}", release.project.version);
+    let version = python_version(&release.project.version)?;
+    let stem = format!("ticketing_server-{version}");
     // It sorts last, where the format recommends it.
     let information = format!("{stem}.dist-info");
     let mut tree = Tree::default();
@@ -34,7 +37,7 @@ pub(crate) fn make(
     for (name, content) in &documents.licences {
         tree.add(&format!("{information}/licenses/{name}"), DATA, content.clone());
     }
-    tree.add(&format!("{information}/METADATA"), DATA, metadata(release, documents)?);
+    tree.add(&format!("{information}/METADATA"), DATA, metadata(release, &version, documents)?);
     tree.add(&format!("{information}/WHEEL"), DATA, format_of(target));
     let path = format!("{information}/RECORD");
     tree.add(&path, DATA, record(&tree, &path));
@@ -42,8 +45,18 @@ pub(crate) fn make(
     write_file(folder, &name, &tree.zip(&release.time, programs.compression)?)
 }
 
-fn metadata(release: &Release, documents: &Documents) -> Result<Vec<u8>> {
-    let version = &release.project.version;
+fn python_version(version: &str) -> Result<String> {
+    let Some((numbers, stage)) = version.split_once('-') else { return Ok(version.to_owned()) };
+    let written = STAGES.iter().find_map(|(cargo, python)| {
+        let count: u32 = stage.strip_prefix(cargo)?.parse().ok()?;
+        Some(format!("{numbers}{python}{count}"))
+    });
+    written.ok_or_else(|| {
+        format!("Python has no version {version}; end it with -alpha.N, -beta.N or -rc.N")
+    })
+}
+
+fn metadata(release: &Release, version: &str, documents: &Documents) -> Result<Vec<u8>> {
     let mut text = format!(
         "Metadata-Version: 2.4\n\
          Name: ticketing-server\n\
@@ -84,6 +97,18 @@ fn record(tree: &Tree, own_path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn versions_are_written_as_python_does() {
+        for (cargo, python) in
+            [("1.2.3", "1.2.3"), ("1.0.0-rc.2", "1.0.0rc2"), ("1.0.0-alpha.10", "1.0.0a10")]
+        {
+            assert_eq!(python_version(cargo).as_deref(), Ok(python));
+        }
+        for version in ["1.0.0-nightly", "1.0.0-rc", "1.0.0-rc.x"] {
+            assert!(python_version(version).is_err(), "{version}");
+        }
+    }
 
     #[test]
     fn the_record_has_checksums_in_the_alphabet_of_urls() {

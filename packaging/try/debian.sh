@@ -3,7 +3,7 @@
 [ -n "${HAS_OWN_MOUNTS:-}" ] || HAS_OWN_MOUNTS=1 exec unshare --mount "$0" "$@"
 . "$(dirname "$0")/empty-place.sh"
 need lintian lintian
-name="ticketing-server_${version}_amd64.deb"
+name="ticketing-server_${version/-/\~}_amd64.deb"
 lintian --fail-on error,warning "$packages/$name"
 
 # The overlay keeps all changes in memory.

@@ -28,12 +28,6 @@ impl Project {
                 _ => return Err(format!("{PATH}: write name = \"value\", not `{line}`")),
             };
         }
-        // CMake, for one, has no pre-releases.
-        if let Some(version) = values.get("version").filter(|version| !is_three_numbers(version)) {
-            return Err(format!(
-                "{PATH}: write the version as three numbers, such as 1.2.3, not `{version}`"
-            ));
-        }
         // Go names a repository without its scheme.
         if let Some((_, path)) = values.get("repository").and_then(|url| url.split_once("://")) {
             values.insert("repository_path".to_owned(), path.to_owned());
@@ -46,22 +40,9 @@ impl Project {
     }
 }
 
-fn is_three_numbers(version: &str) -> bool {
-    let is_number = |part: &str| part.parse::<u32>().is_ok();
-    version.split('.').map(is_number).eq([true; 3])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_version_that_some_package_cannot_have_is_refused() {
-        for version in ["1.0.0-rc.1", "1.0.0-beta", "v1.0.0", "1.0", "1.0.0.0", "1..0"] {
-            let error = Project::parse(&format!("version = \"{version}\"")).err();
-            assert!(error.is_some_and(|error| error.contains(version)), "{version}");
-        }
-    }
 
     #[test]
     fn values_are_found_and_other_lines_refused() {
