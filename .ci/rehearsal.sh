@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export CI_TOOLS="${CI_TOOLS:-$PWD/target/ci-tools}"
+unset CARGO_TARGET_DIR
 [ $# != 0 ] || set -- format tidy documents manifests go java
 work=$(mktemp --directory)
 trap 'rm -rf "$work"' EXIT
@@ -18,12 +19,16 @@ give() {
 give version 0.1.999
 give repository https://code.rehearsal.test/Other-Owner/locks
 give files https://code.rehearsal.test/Other-Owner/locks/blob/main
+give security_contact security@rehearsal.test
 give maven_group test.rehearsal.other-owner
 give go_module code.rehearsal.test/Other-Owner/locks-go
 
 # The owner's machine may never have built the project, so cargo gets its settings but none of its downloads.
 mkdir "$work/cargo"
-find "${CARGO_HOME:-$HOME/.cargo}" -maxdepth 1 -name 'config*' -exec cp {} "$work/cargo" \;
+find -H "${CARGO_HOME:-$HOME/.cargo}" -maxdepth 1 -name 'config*' -exec cp {} "$work/cargo" \;
+CARGO_HOME="$work/cargo" cargo xtask manifests
+# A second try finishes one that was interrupted.
+git checkout --quiet fuzz/Cargo.lock
 CARGO_HOME="$work/cargo" cargo xtask manifests
 cargo metadata --locked --format-version 1 --manifest-path fuzz/Cargo.toml >/dev/null
 git -c user.name=Rehearsal -c user.email=owner@rehearsal.test commit --quiet --all --message 'Set other values'

@@ -38,8 +38,8 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
         fs::write(repository().join(path), text).map_err(|error| format!("{path}: {error}"))?;
         println!("manifests: wrote {path}");
     }
-    // The lock files contain the versions, and the handbook includes the clients' READMEs. These
-    // steps also run if no file has changed, because they may have failed the last time.
+    // The lock files and the handbook contain the version too. These steps also run if no file has
+    // changed, because they may have failed the last time.
     for manifest in ["Cargo.toml", "fuzz/Cargo.toml"] {
         run_cargo(&["update", "--workspace", "--manifest-path", manifest])?;
     }
