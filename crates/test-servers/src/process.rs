@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 
 /// Pause between two checks of a condition.
 const POLL: Duration = Duration::from_millis(10);
+/// Longest time from SIGSTOP until all threads have stopped.
+const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Checks a condition until it holds. Returns `false` if it does not hold within the time limit.
 #[expect(clippy::disallowed_methods, reason = "real processes run in real time")]
@@ -82,14 +84,28 @@ impl Process {
         size.map(|kibibytes| kibibytes * 1_024).ok_or_else(|| format!("{path}: no {name}"))
     }
 
-    /// Sends the signal with this name.
+    /// Sends the signal with this name. After `STOP` it waits until all threads have stopped: one
+    /// thread takes the signal, and the others go on working until that one gets a processor.
     pub fn signal(&self, name: &str) -> Result<(), String> {
         // The shell's own: slim machines have no program `kill`.
         let command = format!("kill -{name} {}", self.id());
         match Command::new("sh").args(["-c", &command]).status() {
-            Ok(status) if status.success() => Ok(()),
-            other => Err(format!("{command}: {other:?}")),
+            Ok(status) if status.success() => {}
+            other => return Err(format!("{command}: {other:?}")),
         }
+        if name == "STOP" && !wait_until(STOP_TIME_MAX, || !self.is_running()) {
+            return Err(format!("{command}: the process still runs after {STOP_TIME_MAX:?}"));
+        }
+        Ok(())
+    }
+
+    /// Whether a thread has neither stopped nor ended. Only Linux tells.
+    fn is_running(&self) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.id()));
+        threads.into_iter().flatten().flatten().any(|thread| {
+            let stat = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+            stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['R', 'S', 'D']))
+        })
     }
 
     /// Returns the exit status, or `None` while the process runs.
@@ -154,6 +170,17 @@ mod tests {
         let status = process.stop(Duration::from_secs(30)).expect("it exits");
         assert_eq!(status.code(), Some(3));
         assert!(shell("exit 1").expect_err("no output").contains("without output"));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_suspended_process_runs_no_more_when_the_call_returns() {
+        let process = shell("echo started; exec sleep 60").expect("it prints a line");
+        assert!(process.is_running());
+        process.signal("STOP").expect("it exists");
+        assert!(!process.is_running());
+        process.signal("CONT").expect("it exists");
+        assert!(process.is_running());
     }
 
     #[test]

@@ -198,14 +198,6 @@ impl Server {
     /// Runs a function while the process is stopped by SIGSTOP.
     pub(crate) fn while_stopped<T>(&self, run: impl FnOnce() -> T) -> T {
         self.signal("STOP");
-        let is_stopped = || {
-            let tasks = std::fs::read_dir(format!("/proc/{}/task", self.process.id()));
-            tasks.expect("the process exists").flatten().all(|task| {
-                let stat = std::fs::read_to_string(task.path().join("stat")).unwrap_or_default();
-                stat.rsplit(") ").next().is_some_and(|rest| rest.starts_with('T'))
-            })
-        };
-        eventually("all threads are stopped", is_stopped);
         let result = run();
         self.signal("CONT");
         result
