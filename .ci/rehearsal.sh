@@ -17,11 +17,12 @@ give() {
   sed --in-place "s|^$1 = .*|$1 = \"$2\"|" packaging/project.toml
 }
 give version 0.1.999
-give repository https://code.rehearsal.test/Other-Owner/locks
-give files https://code.rehearsal.test/Other-Owner/locks/blob/main
+# Go has rules of its own for this host.
+give repository https://github.com/Other-Owner/locks
+give files https://github.com/Other-Owner/locks/blob/main
 give security_contact security@rehearsal.test
-give maven_group test.rehearsal.other-owner
-give go_module code.rehearsal.test/Other-Owner/locks-go
+give maven_group io.github.other-owner
+give go_module github.com/Other-Owner/locks-go
 
 # The owner's machine may never have built the project, so cargo gets its settings but none of its downloads.
 mkdir "$work/cargo"
@@ -32,4 +33,5 @@ git checkout --quiet fuzz/Cargo.lock
 CARGO_HOME="$work/cargo" cargo xtask manifests
 cargo metadata --locked --format-version 1 --manifest-path fuzz/Cargo.toml >/dev/null
 git -c user.name=Rehearsal -c user.email=owner@rehearsal.test commit --quiet --all --message 'Set other values'
-.ci/run --here "$@"
+.ci/run --here programs "$@"
+packaging/try/git.sh target/programs go gocron

@@ -106,29 +106,31 @@ try_cargo() {
   locks cargo run --quiet
 }
 
-# go_project CLIENT: makes a project with the README's program. Sets path, that of the repository.
+# Go takes no URL. With `.git` in the path it asks no web server, and git turns to the local repository. The project's own host
+# will not do, because Go refuses that suffix for github.com.
+go_path=local.invalid/ticketing.git
+
+# go_project CLIENT: makes a project with the README's program.
 go_project() {
-  # Go takes no URL. With `.git` in the path it asks no web server, and git turns to the local repository.
-  path="${published#*://}"
-  git config --file "$GIT_CONFIG_GLOBAL" "url.$local_url.insteadOf" "https://$path"
-  export GOPRIVATE="$path.git" GOMODCACHE="$PWD/../modules" GOFLAGS=-modcacherw
+  git config --file "$GIT_CONFIG_GLOBAL" "url.$local_url.insteadOf" "https://${go_path%.git}"
+  export GOPRIVATE="$go_path" GOMODCACHE="$PWD/../modules" GOFLAGS=-modcacherw
   go mod init example
   program "$1" main.go
 }
 
 try_go() {
-  local path commands
+  local commands
   export GOPROXY=off
   go_project clients/go
   commands="$(shown clients/go go)"
-  bash -e -x -c "${commands//"=$path/"/=$path.git/}"
+  bash -e -x -c "${commands//"=${published#*://}/"/=$go_path/}"
   locks go run .
 }
 
 try_gocron() {
-  local path commands
+  local commands
   go_project clients/go/gocron
-  commands="$(shown clients/go/gocron go | sed "s|PATH/TO\([^ ]*\)|$path.git\1@main|")"
+  commands="$(shown clients/go/gocron go | sed "s|PATH/TO\([^ ]*\)|$go_path\1@main|")"
   bash -e -x -c "$commands"
   locks "$packages/ticketing-server" dev --long-holds -- go run .
 }
