@@ -32,6 +32,6 @@ CARGO_HOME="$work/cargo" cargo xtask manifests
 git checkout --quiet fuzz/Cargo.lock
 CARGO_HOME="$work/cargo" cargo xtask manifests
 cargo metadata --locked --format-version 1 --manifest-path fuzz/Cargo.toml >/dev/null
-git -c user.name=Rehearsal -c user.email=owner@rehearsal.test commit --quiet --all --message 'Set other values'
+git -c commit.gpgsign=false -c user.name=Rehearsal -c user.email=owner@rehearsal.test commit --quiet --all --message 'Set other values'
 .ci/run --here programs "$@"
 packaging/try/git.sh target/programs go gocron
