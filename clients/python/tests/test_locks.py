@@ -129,8 +129,13 @@ def test_a_wait_without_an_end_gives_up_its_turn_at_a_full_broker_after_255_s(
         def acquire_set(self, keys: Any, *, wait_max: Any = None, **terms: Any) -> Any:
             raise ticketing.ClientCapacityError("full")
 
-    times = iter([0, 254, 254, 255])
-    monkeypatch.setattr("ticketing._adapting.monotonic", lambda: next(times))
+    times, caller = iter([0, 254, 254, 255]), threading.current_thread()
+
+    # Threads that watch the leases of earlier tests read this clock too.
+    def monotonic() -> float:
+        return next(times) if threading.current_thread() is caller else time.monotonic()
+
+    monkeypatch.setattr("ticketing._adapting.monotonic", monotonic)
     with pytest.raises(ticketing.ClientCapacityError):
         Lock(Full.__new__(Full), "k", 60).acquire()
     assert not list(times)
