@@ -15,8 +15,14 @@ permissions:
 
 jobs:
   checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        command: >-
+          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request') && '[".ci/run"]'
+          || '[".ci/nightly --builds", ".ci/nightly --server", ".ci/nightly --clients"]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 360 }}
+    timeout-minutes: ${{ matrix.command == '.ci/run' && 90 || 360 }}
     container:
       image: rust:1-bookworm
       # Some tests create namespaces and mounts.
@@ -51,10 +57,7 @@ jobs:
             ~/go/pkg/mod/cache/download
           key: downloads-${{ hashFiles('.ci/install/*', '**/Cargo.lock', '**/go.sum', '**/package-lock.json') }}
           restore-keys: downloads-
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: .ci/nightly
+      - run: ${{ matrix.command }}
 
   platforms:
     strategy:
