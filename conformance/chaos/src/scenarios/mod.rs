@@ -111,11 +111,6 @@ pub(crate) const STORAGE: &[Scenario] = &[
     scenario("upgrade-stopped", old_directories::stopped_release).long(),
     scenario("single-crash-kill", single_crashes::killed),
     scenario("single-crash-power-cut", single_crashes::power_cut).needs(Need::Compiler),
-    scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
-    scenario("single-switch-672a9c0", single_switches::to_second).needs(Need::Compiler).long(),
-    scenario("single-switch-8ddc834", single_switches::to_third).needs(Need::Compiler).long(),
-    scenario("single-switch-c947ddb", single_switches::to_fourth).needs(Need::Compiler).long(),
-    scenario("single-switch-9bc5544", single_switches::to_fifth).needs(Need::Compiler),
 ];
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
@@ -136,6 +131,11 @@ pub(crate) const WAITING: &[Scenario] = &[
     scenario("interrupted-undone", interrupted::undone).long(),
     scenario("interrupted-one-saved", interrupted::one_saved).long(),
     scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
+    scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
+    scenario("single-switch-672a9c0", single_switches::to_second).needs(Need::Compiler).long(),
+    scenario("single-switch-8ddc834", single_switches::to_third).needs(Need::Compiler).long(),
+    scenario("single-switch-c947ddb", single_switches::to_fourth).needs(Need::Compiler).long(),
+    scenario("single-switch-9bc5544", single_switches::to_fifth).needs(Need::Compiler),
 ];
 
 /// Longest allowed time without a grant after a fault.
