@@ -54,6 +54,8 @@ fn files(release: &Release, programs: &Programs, documents: &Documents) -> Resul
     tree.add("usr/bin/ticketing", PROGRAM, programs.command_line.clone());
     let service = release.file("packaging/ticketing-server.service")?;
     tree.add("usr/lib/systemd/system/ticketing-server.service", DATA, service);
+    // If a release changes this file, even a comment, dpkg stops each upgrade to ask whoever has
+    // edited theirs.
     tree.add(SETTINGS, SETTINGS_MODE, release.file("packaging/debian/server.env")?);
     for (name, page) in &documents.manuals {
         tree.add(&format!("usr/share/man/man1/{name}.gz"), DATA, gzip(page)?);
