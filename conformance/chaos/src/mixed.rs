@@ -20,8 +20,10 @@ const POLL: Duration = Duration::from_millis(100);
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// Time limit for an election or a join on a busy machine.
 const CHANGE_TIME_MAX: Duration = Duration::from_secs(60);
-/// The lowest other slot usually wins an election, so slots 0 and 1 need few.
-const ELECTION_COUNT_MAX: usize = 20;
+/// The lowest other slot usually wins an election, so slots 0 and 1 need few. But on a busy machine
+/// a new node loses most elections to nodes of 37c7201, whose timeouts do not grow with the time of
+/// a round trip and a sync.
+const ELECTION_COUNT_MAX: usize = 200;
 /// Lines of each node's log in an error.
 const LOG_LINE_COUNT: usize = 12;
 

@@ -75,7 +75,9 @@ pub(super) fn from_first(server: &Path, plan: Plan) -> Result<String, String> {
 }
 
 pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
-    run_all(&after_each_step(SECOND), server, plan)
+    let mut cases = after_each_step(SECOND);
+    cases.push(Case { return_upgraded: true, ..Case::new(SECOND, &[], [Crashed; 3]) });
+    run_all(&cases, server, plan)
 }
 
 pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {

@@ -122,7 +122,6 @@ pub(crate) const WAITING: &[Scenario] = &[
     scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
     scenario("lost-two-directories", endings::lost_two_directories),
     scenario("new-life-by-command", old_directories::begin_again).long(),
-    scenario("new-life-after-672a9c0", old_directories::crashed_release).long(),
     scenario("interrupted-37c7201", interrupted::from_first).long(),
     scenario("interrupted-672a9c0", interrupted::from_second).long(),
     scenario("interrupted-8ddc834", interrupted::from_third).long(),

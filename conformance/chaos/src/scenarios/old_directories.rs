@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 const SLOTS: [usize; 3] = [0, 1, 2];
 /// A key that is held when the locks are lost.
 const KEY: &str = "held";
-/// Time limit for a new life to grant: the longest lease with its margin, 30 s for the directories
-/// of a crashed older version, and some to spare.
+/// Time limit for a new life to grant: the longest lease with its margin, and some to spare.
 const NEW_LIFE_TIME_MAX: Duration = Duration::from_secs(330);
 const NEW_LIFE_POLL: Duration = Duration::from_secs(1);
 /// Grants between a backup and its restoration.
@@ -54,14 +53,6 @@ pub(super) fn begin_again(server: &Path, _: Plan) -> Result<String, String> {
     let (mut cluster, held) = crashed_with_a_lock(server)?;
     cluster.storage[1..].iter().try_for_each(|storage| storage.remove())?;
     SLOTS.into_iter().try_for_each(|slot| cluster.run(slot, &["cluster", "begin-again"]))?;
-    next_life(&mut cluster, held)
-}
-
-/// The second released commit has crashed on all nodes, and this one is started in its place.
-pub(super) fn crashed_release(server: &Path, plan: Plan) -> Result<String, String> {
-    let previous = released::server(released::SECOND, plan.is_release)?;
-    let (mut cluster, held) = crashed_with_a_lock(&previous)?;
-    cluster.use_server(server);
     next_life(&mut cluster, held)
 }
 
