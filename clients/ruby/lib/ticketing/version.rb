@@ -2,5 +2,5 @@
 
 module Ticketing
   # Version of this library.
-  VERSION = "0.1.3"
+  VERSION = "0.1.4"
 end
