@@ -16,6 +16,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 const STOP_POLL: Duration = Duration::from_millis(5);
+/// What precedes the key in the warning of a long wait.
+const WARNING: &str = "still waiting for \"";
 
 pub(crate) struct Driver {
     /// The command that has started it, and its directory.
@@ -34,6 +36,8 @@ struct Shared {
     stray: Mutex<Vec<String>>,
     /// The last lines of stderr.
     log: Mutex<VecDeque<String>>,
+    /// The lines of stderr that warn of a long wait.
+    warnings: Mutex<Vec<Outcome>>,
     /// Commands and outcomes of each running scenario, by tag prefix.
     transcripts: Mutex<HashMap<String, Vec<String>>>,
 }
@@ -158,6 +162,12 @@ impl Driver {
     /// Returns the last lines of stderr, as the end of a sentence.
     pub(crate) fn log_tail(&self) -> String {
         self.shared.log_tail()
+    }
+
+    /// Returns the warnings of long waits for keys that begin with this text.
+    pub(crate) fn warnings(&self, key: &str) -> Vec<Outcome> {
+        let (warnings, start) = (lock(&self.shared.warnings), format!("{WARNING}{key}"));
+        warnings.iter().filter(|line| line.text.contains(&start)).cloned().collect()
     }
 
     pub(crate) fn stray(&self) -> Vec<String> {
@@ -296,6 +306,9 @@ async fn read_outcomes(stdout: impl AsyncRead + Unpin, shared: Arc<Shared>) {
 async fn read_log(stderr: impl AsyncRead + Unpin, shared: Arc<Shared>) {
     let mut lines = BufReader::new(stderr).lines();
     while let Ok(Some(line)) = lines.next_line().await {
+        if line.contains(WARNING) {
+            lock(&shared.warnings).push(Outcome { text: line.clone(), at: clock::now() });
+        }
         let mut log = lock(&shared.log);
         if log.len() == LOG_LINE_COUNT_MAX {
             log.pop_front();

@@ -35,6 +35,10 @@ pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
 pub(crate) const ROUND_SECONDS_MAX: u8 = 255;
 /// Client: a long wait without a connection checks this often whether its token is refused.
 pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
+/// Client: a long wait that no server has taken for this long causes a warning.
+pub(crate) const WARNING_DELAY: Duration = Duration::from_secs(10);
+/// Client: the least time between two such warnings of a broker.
+pub(crate) const WARNING_PERIOD: Duration = Duration::from_secs(60);
 /// Client: a release call ends after this time.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
 /// Client: a release without an answer is sent again after this time.

@@ -1,6 +1,6 @@
 //! Scenarios. Each tests one behaviour of a client against a mock server.
 
-use crate::driver::{Driver, Pending};
+use crate::driver::{Driver, Outcome, Pending};
 use crate::failure::{Check, fail, hex};
 use crate::frame::{Identity, NO_SLOT};
 pub(crate) use crate::group::Group;
@@ -138,6 +138,16 @@ impl TestContext {
 
     pub(crate) fn has_process(&self, pid: u32) -> bool {
         self.driver.has_process(pid)
+    }
+
+    /// A key that no other scenario has, so that it tells their warnings apart.
+    pub(crate) fn own_key(&self) -> String {
+        format!("{}/key", self.prefix)
+    }
+
+    /// The warnings of long waits for [`Self::own_key`].
+    pub(crate) fn warnings(&self) -> Vec<Outcome> {
+        self.driver.warnings(&self.own_key())
     }
 
     /// Sends a command with a new tag.

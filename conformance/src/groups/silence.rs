@@ -4,7 +4,7 @@ use super::{Moment, at_most, line, routing, timing};
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same};
-use crate::frame::{Answer, Identity, Request, answer, answer_byte, leader};
+use crate::frame::{Answer, Identity, NO_SLOT, Request, answer, answer_byte, leader};
 use crate::limits::{BACK_OFF_MS, PROBE_PAUSE, RELEASE_WINDOW, SILENCE, STEP_LIMIT, SUSPICION};
 use crate::mock_server::{Event, MockServer};
 use crate::scenario::{Broker, Group, Scenario, TestContext};
@@ -31,6 +31,10 @@ pub(super) fn scenarios() -> Vec<Scenario> {
         Scenario::new(group, "error-names-the-address", went_silent),
         Scenario::new(group, "idle-connections-stay", idle),
         Scenario::new(group, "any-byte-ends-a-suspicion", any_byte),
+        Scenario::new(group, "byte-after-a-probe", |context| after_probe(context, b"R".into())),
+        Scenario::new(group, "byte-after-a-probe-is-L", |context| {
+            after_probe(context, leader(NO_SLOT))
+        }),
         Scenario::new(group, "older-server-is-not-suspected", older_server),
         Scenario::new(group, "client-was-stopped", |context| context.alone(stopped)),
         Scenario::new(group, "client-was-stopped-for-7s", |context| context.alone(stopped_long)),
@@ -203,6 +207,25 @@ async fn any_byte(context: TestContext) -> Check {
         if in_time(&mut server, first.conn, b"N", sent.earliest + CLOSED_AFTER).await? {
             server.quiet_for(SUSPICION * 3).await?;
             return server.none_closed();
+        }
+    }
+}
+
+/// The path dies after bytes that do not answer the probe. The silence counts from them.
+async fn after_probe(context: TestContext, bytes: Vec<u8>) -> Check {
+    loop {
+        let (mut server, broker) = context.cluster(3).await?;
+        server.probes.clear();
+        let call = broker.send("acquire", "key=61 wait_ms=0 lease=30 wait_max_ms=604800000");
+        let acquire = server.request_of('A').await?;
+        while server.probes.is_empty() {
+            server.quiet().await?;
+        }
+        let earliest = clock::now();
+        if in_time(&mut server, acquire.conn, &bytes, call.at + PROBE_PAUSE + SILENCE).await? {
+            let sent = Moment { earliest, latest: clock::now() };
+            let withdrawal = server.withdrawal_of_lost(acquire.conn, acquire.id()).await?;
+            return timing("the withdrawal after the last byte", CLOSED_AFTER, sent, withdrawal.at);
         }
     }
 }

@@ -3,6 +3,7 @@
 mod end;
 mod outage;
 mod rounds;
+mod warning;
 
 use super::line::{note_of, without_note};
 use super::{Moment, timing};
@@ -27,7 +28,10 @@ const NOT_ACTIVE: Answer = |id| answer_byte('E', id, 3);
 const NO_LEADER: Answer = |id| answer_byte('E', id, 4);
 
 pub(super) fn scenarios() -> Vec<Scenario> {
-    [rounds::scenarios(), end::scenarios(), outage::scenarios()].into_iter().flatten().collect()
+    [warning::scenarios(), rounds::scenarios(), end::scenarios(), outage::scenarios()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// A call with `wait_max` that has reached the mock server.

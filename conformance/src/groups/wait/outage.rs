@@ -44,7 +44,7 @@ pub(super) fn scenarios() -> Vec<Scenario> {
 }
 
 impl Wait {
-    fn stop_server(&mut self) {
+    pub(super) fn stop_server(&mut self) {
         self.server.refuse(0);
         self.server.cut_all();
     }
