@@ -6,7 +6,7 @@ use crate::front::Keeper;
 use crate::marker::Marker;
 use crate::messages::Messages;
 use crate::processes::{Processes, Variable};
-use crate::progress::Progress;
+use crate::progress::{Progress, report_outages};
 use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
 use crate::signals::{self, Signals};
 use crate::supervise::Supervisor;
@@ -56,6 +56,7 @@ pub(crate) async fn run(
         acquired = held.acquire(&broker, &lock, &mut terms, marker) => acquired.map_err(Err),
         never = progress.report(&lock, messages) => match never {},
         never = progress.report_refusal(&lock, messages) => match never {},
+        never = report_outages(&broker, messages) => match never {},
     };
     let started = started.and_then(|ticket| {
         let variables = variables(ticket, &terms, &lock);
@@ -153,8 +154,13 @@ async fn wait_unless_skipped(
             Err(Error::Timeout) => break,
             // A refused token is not tried for days.
             Err(Error::Unauthorized) if lock.wait_max.is_some() => return Ok(result),
-            Err(Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized)
-                if !left().is_zero() => {}
+            Err(cause @ (Error::NoLeader | Error::NotConnected { .. } | Error::Unauthorized))
+                if !left().is_zero() =>
+            {
+                if lock.wait_max.is_some() {
+                    broker.check_outage(&keys[0], begin, cause);
+                }
+            }
             result => return Ok(result),
         }
     }

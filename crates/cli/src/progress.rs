@@ -1,5 +1,5 @@
 //! Tells a terminal why `ticketing lock` has no lock yet. Scripts and logs are only told of a
-//! refused token.
+//! refused token, and of an outage during a long wait.
 
 use crate::args::Lock;
 use crate::duration::Given;
@@ -9,7 +9,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
-use ticketing_client::{Error, Event};
+use ticketing_client::{Broker, Error, Event};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -91,6 +91,15 @@ impl Progress {
         }
         pending().await
     }
+}
+
+/// Reports each outage during a long wait, to scripts too.
+pub(crate) async fn report_outages(broker: &Broker, messages: &Messages) -> Infallible {
+    let mut warnings = broker.divert_warnings();
+    while let Some(warning) = warnings.recv().await {
+        messages.say(format_args!("warning: {warning}"));
+    }
+    pending().await
 }
 
 /// The addresses, each with its reason.

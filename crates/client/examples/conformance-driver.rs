@@ -50,8 +50,25 @@ struct EventCounts {
 /// The `name=value` options of a command. Each must be used.
 struct Options<'a>(HashMap<&'a str, &'a str>);
 
+/// Writes the log to standard error.
+struct Logger;
+
+impl log::Log for Logger {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        eprintln!("{}", record.args());
+    }
+
+    fn flush(&self) {}
+}
+
 #[tokio::main]
 async fn main() -> std::io::Result<()> {
+    log::set_logger(&Logger).expect("the first logger");
+    log::set_max_level(log::LevelFilter::Warn);
     let driver = Arc::new(Driver::default());
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     while let Some(line) = lines.next_line().await? {

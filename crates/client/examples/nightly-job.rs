@@ -24,7 +24,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             Ok(ticket) => break ticket,
             // Another machine runs the job, or the server is away. If that machine fails, its lock
             // ends with the lease.
-            Err(error) if error.is_retryable() => sleep(Duration::from_secs(1)).await,
+            Err(error) if error.is_retryable() => {
+                eprintln!("{night}: trying again: {error}");
+                sleep(Duration::from_secs(1)).await;
+            }
             Err(error) => return Err(error.into()),
         }
     };

@@ -51,6 +51,13 @@ pub(crate) const SEARCH_WINDOW: Duration = Duration::from_secs(5);
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
 /// Time between two checks of a long wait for a refused token.
 pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
+/// A server has queued a request that it has not refused within this time.
+pub(crate) const TAKEN_AFTER: Duration = Duration::from_secs(2);
+/// A long wait that no server has taken for this long causes a warning. Elections and quick
+/// restarts are shorter.
+pub(crate) const WARNING_DELAY: Duration = Duration::from_secs(10);
+/// Least time between two such warnings in the log of a broker.
+pub(crate) const WARNING_PERIOD: Duration = Duration::from_secs(60);
 /// Time between two probes for the sake of the lease, and until a connection first looks at a
 /// request without an answer.
 pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);

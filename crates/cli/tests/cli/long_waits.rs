@@ -1,10 +1,11 @@
 //! `--wait-max`, and the messages of a call that does not get its keys.
 
 use crate::command::{PATIENCE, code, end, output, signal, stderr, stdout, ticketing, until};
+use std::fs;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use ticketing_test_models::servers::{Act, Request, Server};
-use ticketing_wire_codec::Reply;
+use ticketing_wire_codec::{ErrorCode, Reply};
 use tokio::time::timeout;
 
 /// A wait that is longer than a round. With a minimum, `ticketing` takes another way to the lock.
@@ -84,6 +85,35 @@ async fn a_refused_token_is_not_tried_for_the_whole_wait() {
     for output in <[Output; 2]>::from(tokio::join!(plain, with_minimum)) {
         assert_eq!(code(&output), 77, "{output:?}");
         assert!(stderr(&output).contains("trying again for a few seconds"), "{output:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_script_is_told_of_an_outage_but_not_of_a_holder() {
+    let held = Server::start(second_round_lasts).await;
+    let draining = Server::start(|request| {
+        Act::Reply(Reply::Refused { request_id: request.id, code: ErrorCode::NotActive })
+    })
+    .await;
+    let standbys = LONG_WAITS.map(|words| lock(&held, words).spawn().expect("it runs"));
+    let refused = LONG_WAITS.map(|words| {
+        let log = tempfile::NamedTempFile::new().expect("a file");
+        let waiter = lock(&draining, words).stderr(log.reopen().expect("a file")).spawn();
+        (waiter.expect("it runs"), log)
+    });
+    for (waiter, log) in refused {
+        let text = || fs::read_to_string(&log).expect("text");
+        until("a warning", || text().ends_with('\n')).await;
+        signal(&waiter, "TERM");
+        assert_eq!(code(&end(waiter).await), 143);
+        let text = text();
+        assert!(text.starts_with(r#"ticketing: warning: still waiting for "k", but"#), "{text}");
+        assert!(text.contains("drain") && text.lines().count() == 1, "{text}");
+    }
+    for standby in standbys {
+        signal(&standby, "TERM");
+        let output = end(standby).await;
+        assert_eq!((code(&output), stderr(&output)), (143, ""));
     }
 }
 

@@ -8,11 +8,12 @@ use crate::config::options::AcquireOptions;
 use crate::error::Error;
 use crate::router::pool::Stage;
 use crate::shared::{Anchor, Shared};
-use crate::time::clock;
+use crate::time::clock::{self, Instant};
 use crate::time::pace::Pace;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc::UnboundedReceiver;
 
 /// A client of one lock server or one cluster.
 ///
@@ -120,6 +121,19 @@ impl Broker {
         let keys = Keys::set(keys)?;
         let grant = acquire(&self.anchor.shared, keys, options.check()?).await?;
         Ok(TicketSet::new(Arc::clone(&self.anchor), grant))
+    }
+
+    /// For the command line: takes the warnings of long waits away from the log. The receiver gets
+    /// one for each outage.
+    #[doc(hidden)]
+    pub fn divert_warnings(&self) -> UnboundedReceiver<String> {
+        self.anchor.shared.warnings.divert()
+    }
+
+    /// For the command line: warns as a long wait would, for calls that have failed `since` then.
+    #[doc(hidden)]
+    pub fn check_outage(&self, key: &str, since: Instant, cause: Error) {
+        self.anchor.shared.warnings.check(key, since, || cause);
     }
 
     /// Closes the broker: refuses new calls, withdraws pending acquires, waits up to 5 s for that

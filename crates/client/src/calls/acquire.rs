@@ -92,6 +92,21 @@ impl Waiter<'_> {
         self.grant = None;
         Ok(Grant { keys, token, granted_at, lease })
     }
+
+    /// Lets the broker warn if this is a long wait that no server takes.
+    fn check_outage(&self, last_answer: Option<Declined>) {
+        let Self { shared, call, .. } = self;
+        if call.is_long_wait()
+            && let Some(since) = call.history().outage.since(self.begun_at)
+        {
+            shared.warnings.check(call.keys.iter().next().unwrap_or_default(), since, || {
+                shared.pool.obstacle().unwrap_or(match last_answer {
+                    Some(Declined::Busy) => Error::Busy,
+                    _ => Error::NoLeader,
+                })
+            });
+        }
+    }
 }
 
 impl Drop for Waiter<'_> {
@@ -161,23 +176,25 @@ pub(crate) async fn acquire(
         if !shared.pool.submit_acquire(&waiter.call) {
             break Err(Error::Closed);
         }
-        let Some(outcome) = outcome(shared, &waiter.call).await else {
+        let Some(outcome) = outcome(&waiter).await else {
             // A request that is not parked may have been sent, and cannot be withdrawn now.
             let is_unsent = waiter.call.is_parked();
             break Err(if is_unsent { Error::Unauthorized } else { Error::Indeterminate });
         };
         match outcome {
-            Outcome::Unsent => {}
+            Outcome::Unsent => waiter.call.attempt_failed(clock::now()),
             Outcome::Unanswered => break Err(Error::Indeterminate),
             Outcome::Answered { reply, decided_after } => match interpret(reply, &waiter.call) {
                 Answer::Granted(token) => break waiter.accept(token, decided_after, terms).await,
                 Answer::Failed(error) => break Err(error),
                 Answer::RoundOver => {
                     last_answer = None;
+                    waiter.call.round_over(clock::now());
                     backoff.reset();
                 }
                 Answer::Declined(answer) => {
                     last_answer = Some(answer);
+                    waiter.call.attempt_failed(clock::now());
                     pause(&mut backoff, deadline).await;
                 }
             },
@@ -185,6 +202,7 @@ pub(crate) async fn acquire(
         if clock::now() >= deadline {
             break Err(wait_ended(shared, &waiter.call, last_answer));
         }
+        waiter.check_outage(last_answer);
     };
     if waiter.error.is_some() {
         waiter.error = result.as_ref().err().cloned();
@@ -194,12 +212,13 @@ pub(crate) async fn acquire(
 
 /// Waits for the end of an attempt. Returns `None` if a long wait finds its token refused. Any
 /// other call needs a timer only while no connection has it.
-async fn outcome(shared: &Shared, call: &Call) -> Option<Outcome> {
+async fn outcome(waiter: &Waiter<'_>) -> Option<Outcome> {
+    let Waiter { shared, call, .. } = waiter;
     while call.is_long_wait() && clock::now() + TOKEN_CHECK_PERIOD < call.deadline {
         match timeout(TOKEN_CHECK_PERIOD, poll_fn(|cx| call.poll_outcome(cx))).await {
             Ok(outcome) => return Some(outcome),
             Err(_) if shared.pool.is_locked_out() => return None,
-            Err(_) => {}
+            Err(_) => waiter.check_outage(None),
         }
     }
     loop {

@@ -64,6 +64,7 @@ impl Shared {
         acquire: &Withdrawal,
         overdue_at: Option<Instant>,
     ) {
+        call.attempt_failed(clock::now());
         let is_awaited = call.disregard_answer();
         let deadline = overdue_at.filter(|_| is_awaited && !call.is_long_wait());
         let deadline = deadline.unwrap_or_else(|| clock::now() + RELEASE_WINDOW);

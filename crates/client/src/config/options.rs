@@ -72,7 +72,8 @@ impl AcquireOptions {
     /// the queue. From 0 to 7 days, rounded up to whole seconds. It replaces [`wait`](Self::wait).
     ///
     /// A long wait outlasts an outage, but ends within seconds if the token is refused. The lease
-    /// and [`hold_max`](Self::hold_max) count from the grant.
+    /// and [`hold_max`](Self::hold_max) count from the grant. If no server takes the request for
+    /// about 10 s, the broker warns through the `log` crate, at most once a minute.
     #[must_use]
     pub const fn wait_max(mut self, wait_max: Duration) -> Self {
         self.wait_max = Some(wait_max);

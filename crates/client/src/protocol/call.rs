@@ -8,6 +8,7 @@
 use crate::config::keys::Keys;
 use crate::config::options::WaitKind;
 use crate::protocol::note::LineClock;
+use crate::protocol::outage::Outage;
 use crate::sync::{Permit, lock};
 use crate::time::clock::{Instant, Moment};
 use std::mem;
@@ -85,6 +86,7 @@ pub(crate) struct History {
     pub(crate) was_resent: bool,
     /// The lane of the last attempt, if its connection was closed as silent.
     pub(crate) silent_lane: Option<usize>,
+    pub(crate) outage: Outage,
 }
 
 enum Phase {
@@ -231,6 +233,16 @@ impl Call {
         lock(&self.state).history
     }
 
+    /// Notes that the request was refused or lost.
+    pub(crate) fn attempt_failed(&self, now: Instant) {
+        lock(&self.state).history.outage.failed(now);
+    }
+
+    /// Notes that a round of a long wait has timed out.
+    pub(crate) fn round_over(&self, now: Instant) {
+        lock(&self.state).history.outage.round_over(now);
+    }
+
     /// Called by the caller to wait for the end of the attempt.
     pub(crate) fn poll_outcome(&self, cx: &mut Context<'_>) -> Poll<Outcome> {
         lock(&self.state).poll_outcome(cx)
@@ -289,6 +301,7 @@ impl Call {
         state.phase = Phase::MaybeSent(withdrawal);
         state.is_unanswered = true;
         state.history.silent_lane = None;
+        state.history.outage.sent(now);
         sending
     }
 

@@ -3,3 +3,4 @@
 pub(crate) mod call;
 pub(crate) mod frame;
 pub(crate) mod note;
+pub(crate) mod outage;

@@ -233,6 +233,15 @@ impl Pool {
         state.usable_lane(slot).is_none().then(error)
     }
 
+    /// Returns why requests cannot reach the server or the known leader, if they cannot.
+    pub(crate) fn obstacle(&self) -> Option<Error> {
+        if !self.is_usable() {
+            return Some(self.unreachable());
+        }
+        let leader = lock(&self.state).leader;
+        self.leader_unreachable(leader?)
+    }
+
     /// Returns the error of a call whose last attempt was lost with a silent connection.
     pub(crate) fn went_silent(&self, lane: usize) -> Error {
         let reason = format!(

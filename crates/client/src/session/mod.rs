@@ -9,8 +9,8 @@ mod silence;
 
 use crate::config::client_name::Name;
 use crate::limits::{
-    ANSWER_GRACE, INPUT_SIZE_BYTES, PROBE_PERIOD, SWEEP_PERIOD, TAKE_COUNT_MAX, TIMER_DELAY_MAX,
-    UNANSWERED_COUNT_MAX,
+    ANSWER_GRACE, INPUT_SIZE_BYTES, PROBE_PERIOD, SILENCE_MAX, SWEEP_PERIOD, TAKE_COUNT_MAX,
+    TIMER_DELAY_MAX, UNANSWERED_COUNT_MAX,
 };
 use crate::protocol::call::{Call, Outcome, Sending, following};
 use crate::protocol::frame::{self, Buffer};
@@ -240,8 +240,14 @@ impl Session {
             }
             self.input_size += size;
             self.bytes_in += size as u64;
-            self.silence.heard(clock::now());
+            let now = clock::now();
+            self.silence.heard(now);
             self.decode()?;
+            // No further probe is sent before this one is answered, so its silence begins again.
+            if self.evidence.is_probing() {
+                self.silence.asked(now);
+                self.sweep_at = earlier(self.sweep_at, now + SILENCE_MAX);
+            }
             has_progress = true;
         }
     }

@@ -6,7 +6,8 @@ use crate::time::clock::Instant;
 pub(crate) struct Silence {
     /// When the last byte was received.
     heard_at: Instant,
-    /// When the first release, withdrawal or probe after that was sent.
+    /// When the first release, withdrawal or probe after that was sent, or the time of that byte
+    /// if a probe was still unanswered.
     asked_at: Option<Instant>,
     /// The connection is closed at this time, unless a byte comes before.
     suspected_until: Option<Instant>,

@@ -2,6 +2,7 @@
 
 pub(crate) mod farewell;
 mod unwanted;
+mod warnings;
 
 use crate::config::domain::Domain;
 use crate::config::keys::Keys;
@@ -12,6 +13,7 @@ use crate::protocol::note::LineClock;
 use crate::router::pool::{Pool, Stage};
 use crate::shared::farewell::Farewell;
 use crate::shared::unwanted::Unwanted;
+use crate::shared::warnings::Warnings;
 use crate::sync::Quota;
 use crate::time::clock;
 use crate::time::pace::Pace;
@@ -32,6 +34,7 @@ pub(crate) struct Shared {
     pub(crate) line_clock: LineClock,
     pub(crate) farewell: Farewell,
     pub(crate) listener: Listener,
+    pub(crate) warnings: Warnings,
     pub(crate) stand_in: Option<Watcher>,
     /// Every background task holds a receiver. `close` waits until all are dropped.
     stage: watch::Sender<Stage>,
@@ -72,6 +75,7 @@ impl Shared {
             line_clock: LineClock::new(),
             farewell: Farewell::default(),
             listener,
+            warnings: Warnings::default(),
             stand_in,
             stage: watch::Sender::new(Stage::Open),
             runtime,

@@ -1,6 +1,7 @@
 //! Long waits with rounds and outages of their real length.
 
 use super::*;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use ticketing_auth::SINGLE_FINGERPRINT;
 use ticketing_wire_codec::Mode;
 use tokio::time::{sleep, timeout};
@@ -90,4 +91,50 @@ async fn a_refused_token_ends_the_wait_at_the_next_check() {
     let unsent = acquiring(&broker, "other", long(604_800));
     assert_eq!((failed(sent).await, begin.elapsed()), (Error::Indeterminate, seconds(5)));
     assert_eq!((failed(unsent).await, begin.elapsed()), (Error::Unauthorized, seconds(6)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_command_line_gets_one_warning_for_each_outage() {
+    let (broker, mut network) = single();
+    let (warnings, _call) = (broker.divert_warnings(), acquiring(&broker, "k", long(604_800)));
+    outage(&mut network, seconds(9)).await;
+    assert_eq!(warnings.len(), 0);
+    outage(&mut network, seconds(300)).await;
+    let mut peer = network.accept().await;
+    peer.request().await;
+    wait(&mut peer, seconds(200)).await;
+    drop(peer);
+    outage(&mut network, seconds(9)).await;
+    assert_eq!(warnings.len(), 1);
+    outage(&mut network, seconds(7)).await;
+    assert_eq!(warnings.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_gets_one_warning_a_minute_and_its_panic_ends_no_call() {
+    static COUNT: AtomicUsize = AtomicUsize::new(0);
+    struct Logger;
+    impl log::Log for Logger {
+        fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+            true
+        }
+
+        fn log(&self, record: &log::Record<'_>) {
+            if record.args().to_string().starts_with(r#"still waiting for "logged\u{1b}""#) {
+                COUNT.fetch_add(1, Ordering::Relaxed);
+                std::panic::resume_unwind(Box::new(()));
+            }
+        }
+
+        fn flush(&self) {}
+    }
+    log::set_logger(&Logger).expect("no other test has a logger");
+    log::set_max_level(log::LevelFilter::Warn);
+    let (broker, mut network) = single();
+    let calls = [(); 3].map(|()| acquiring(&broker, "logged\u{1b}", long(604_800)));
+    for (time, count) in [(9, 0), (2, 1), (58, 1), (2, 2)] {
+        outage(&mut network, seconds(time)).await;
+        assert_eq!(COUNT.load(Ordering::Relaxed), count);
+    }
+    assert!(!calls.iter().any(JoinHandle::is_finished));
 }

@@ -1,0 +1,58 @@
+//! Warns of long waits that no server takes.
+
+use crate::error::Error;
+use crate::limits::{WARNING_DELAY, WARNING_PERIOD};
+use crate::sync::lock;
+use crate::time::clock::{self, Instant};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Mutex, OnceLock};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+/// The warnings of one broker.
+#[derive(Default)]
+pub(crate) struct Warnings {
+    warned_at: Mutex<Option<Instant>>,
+    /// If set, it gets one warning for each outage, and the log gets none.
+    channel: OnceLock<UnboundedSender<String>>,
+}
+
+impl Warnings {
+    /// Takes the warnings away from the log. Only the first receiver gets any.
+    pub(crate) fn divert(&self) -> UnboundedReceiver<String> {
+        let (sender, receiver) = unbounded_channel();
+        let _ = self.channel.set(sender);
+        receiver
+    }
+
+    /// Warns of a call that no server has taken since this time, if a warning is due.
+    pub(crate) fn check(&self, key: &str, since: Instant, cause: impl FnOnce() -> Error) {
+        let now = clock::now();
+        if now < since + WARNING_DELAY || !self.take_turn(since, now) {
+            return;
+        }
+        let (seconds, cause) = ((now - since).as_secs(), cause());
+        let text = format!(
+            "still waiting for {key:?}, but no server has taken the request for {seconds} s: \
+             {cause}"
+        );
+        match self.channel.get() {
+            Some(channel) => drop(channel.send(text)),
+            // The logger is the program's code. Its panic must not end the call.
+            None => drop(catch_unwind(AssertUnwindSafe(|| {
+                log::warn!(target: "ticketing_client", "{text}");
+            }))),
+        }
+    }
+
+    fn take_turn(&self, since: Instant, now: Instant) -> bool {
+        let mut warned_at = lock(&self.warned_at);
+        let is_due = warned_at.is_none_or(|warned_at| match self.channel.get() {
+            Some(_) => warned_at < since,
+            None => warned_at + WARNING_PERIOD <= now,
+        });
+        if is_due {
+            *warned_at = Some(now);
+        }
+        is_due
+    }
+}
