@@ -5,7 +5,7 @@ use super::{Moment, lateness_max, routing, timing};
 use crate::clock;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, same};
-use crate::frame::{Request, answer, answer_byte, granted};
+use crate::frame::{Request, answer, answer_byte, granted, leader};
 use crate::limits::{EARLINESS_MAX, PROBE_PAUSE};
 use crate::mock_server::MockServer;
 use crate::scenario::{Broker, Group, Scenario, TestContext};
@@ -110,10 +110,13 @@ async fn later_answer(context: TestContext, op: char, is_known: bool, counts: bo
 async fn probes(context: TestContext, op: Option<char>) -> Check {
     let (mut server, broker) = one_connection(&context).await?;
     server.probe_answer = op;
-    server.heartbeat = Some(1);
     let mut call = broker.acquire("61", 20_000, 30);
     let acquire = server.request_of('A').await?;
-    server.quiet_for(PROBE_PAUSE * 4).await?;
+    // Without these bytes, an unanswered probe would end the connection.
+    for _ in 0..4 {
+        server.quiet_for(PROBE_PAUSE).await?;
+        server.reply(acquire.conn, &leader(1)).await?;
+    }
     let mut sent = Moment { earliest: call.at, latest: acquire.at };
     let mut before = sent;
     for probe in &server.probes {
