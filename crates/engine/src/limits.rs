@@ -161,6 +161,20 @@ pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 /// locks. Of the others, at most two are remembered for so many requests.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
+/// Shortest silence after which a waiter loses its turn, however short its lease is. A client that
+/// runs sends a probe every second, and replaces a silent connection within 3.5 s.
+pub(crate) const FROZEN_SILENCE_MIN: Duration = Duration::from_secs(5);
+/// The server handles its deadlines at least once a second. After a gap of this length it has stood
+/// still, and may not have read what its clients have sent.
+pub(crate) const SERVER_STALL_TIME_MIN: Duration = Duration::from_secs(2);
+/// Most grants that a single server takes back from frozen waiters while the engine's lock is held
+/// once.
+pub(crate) const SKIP_COUNT_PER_TURN_MAX: usize = 512;
+/// A connection whose waiters are skipped is logged once in this time.
+pub(crate) const SKIP_LOG_PERIOD: Duration = Duration::from_secs(60);
+/// Most connections that are logged in that time.
+pub(crate) const SKIP_LOG_COUNT_MAX: usize = 20;
+
 /// The period for the two limits below.
 pub const EXPIRY_LOG_PERIOD: Duration = Duration::from_secs(60);
 /// Most expired locks of each of two kinds that are logged in a period. The rest is counted.

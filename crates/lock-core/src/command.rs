@@ -214,6 +214,10 @@ pub trait EventSink {
     /// replicas.
     fn waited(&mut self, _nanoseconds: u64) {}
 
+    /// The next [`Event::Granted`] is that of a waiter with this lease.
+    #[doc(hidden)]
+    fn waiter_lease(&mut self, _seconds: u8) {}
+
     /// For statistics: a grant ends after this time, for whichever reason.
     fn held(&mut self, _nanoseconds: u64) {}
 

@@ -6,6 +6,7 @@
 mod copy;
 mod disks;
 mod drains;
+mod frozen;
 mod holds;
 mod leaders;
 mod line;
@@ -69,6 +70,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> + Clone {
         .iter()
         .chain(disks::OF_DISKS)
         .chain(line::OF_LINE)
+        .chain(frozen::OF_FROZEN)
         .chain(holds::OF_HOLDS)
         .chain(drains::OF_DRAINS)
         .chain(leaders::OF_LEADERS)

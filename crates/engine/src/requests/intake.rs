@@ -37,6 +37,9 @@ impl<L: Locks> Engine<L> {
         self.sessions.input_size_bytes += input.len() as u64;
         let state = self.sessions.get(session);
         let was_stalled = std::mem::take(&mut state.is_stalled);
+        if was_stalled || !input.is_empty() {
+            state.silence.restart(now);
+        }
         let (used, stop) = if state.buffered.is_empty() {
             if input.is_empty() {
                 return Turn::Serve;
@@ -152,6 +155,7 @@ impl<L: Locks> Engine<L> {
             }
             Message::Name(name) => {
                 self.sessions.clients.set_name(session, name);
+                self.sessions.get(session).silence.note_name();
                 ErrorCode::BadKey
             }
             Message::Invalid(kind, code) => {

@@ -7,10 +7,11 @@ use super::expiries::{Expiries, ExpiryReport, Noting};
 use super::holders::Holders;
 use super::locks::{Admission, Inspect, Locks};
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
-use super::replies::{Cause, Current, Replies};
+use super::replies::{Cause, Current, Grants, Replies};
 use super::sessions::Sessions;
 use super::{Counters, EndReason, EngineSettings};
-use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX};
+use crate::limits::{DUE_COUNT_PER_TURN_MAX, LEAVING_COUNT_PER_TURN_MAX, SKIP_COUNT_PER_TURN_MAX};
+use std::collections::VecDeque;
 use std::time::Duration;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
 use ticketing_wire_codec::limits::TOKEN_MIN;
@@ -37,7 +38,7 @@ pub struct Local {
     table: LockTable,
     counters: Counters,
     expiries: Expiries,
-    token_last: u64,
+    grants: Grants,
     active_from: Instant,
     persisted: PersistedLimits,
     is_stopped: bool,
@@ -61,7 +62,7 @@ impl Local {
             table,
             counters: Counters::default(),
             expiries: Expiries::default(),
-            token_last: floor,
+            grants: Grants { token_last: floor, skipped: VecDeque::new() },
             active_from: settings.active_from,
             persisted: PersistedLimits::new(settings.persisted, settings.active_from),
             is_stopped: false,
@@ -72,7 +73,7 @@ impl Local {
 
     #[doc(hidden)]
     pub fn wanted(&self) -> Option<Persisted> {
-        self.persisted.wanted(self.token_last)
+        self.persisted.wanted(self.grants.token_last)
     }
 
     #[doc(hidden)]
@@ -87,7 +88,7 @@ impl Local {
 
     #[doc(hidden)]
     pub fn lease_limit(&self) -> Option<u8> {
-        self.persisted.lease_limit(self.token_last)
+        self.persisted.lease_limit(self.grants.token_last)
     }
 
     /// Takes the grants out. Nothing can be granted or released afterwards.
@@ -96,7 +97,7 @@ impl Local {
         assert!(self.is_stopped, "the table must not change any more");
         let empty = LockTable::new([0; 16], self.table.limits());
         FinalState {
-            persisted: self.persisted.last(self.token_last),
+            persisted: self.persisted.last(self.grants.token_last),
             lease_time_left: self.time_to_active(now),
             table: std::mem::replace(&mut self.table, empty),
             clients,
@@ -117,9 +118,9 @@ impl Local {
         command: Command<'_>,
         now: Instant,
     ) {
-        let Self { table, counters, token_last, .. } = self;
+        let Self { table, counters, grants, .. } = self;
         let cause = Cause::of(&command);
-        let mut replies = Counting(counters, Replies { sessions, token_last, current, cause });
+        let mut replies = Counting(counters, Replies::new(sessions, grants, current, cause, now));
         table.apply(command, now, &mut replies);
     }
 
@@ -163,7 +164,7 @@ impl Locks for Local {
             return Admission::Never(ErrorCode::NotActive);
         }
         // Only a grant needs the disk.
-        if self.persisted.covers(lease_seconds, self.token_last) || self.refuses(operation) {
+        if self.persisted.covers(lease_seconds, self.grants.token_last) || self.refuses(operation) {
             Admission::Now
         } else {
             self.persisted.want(lease_seconds)
@@ -181,19 +182,21 @@ impl Locks for Local {
         now: Instant,
     ) {
         if let Some(target) = withdrawn_by(&operation) {
-            if target.session != owner.session && sessions.is_open(target.session) {
+            if target == owner {
+                sessions.get(owner.session).silence.note_probe();
+            } else if target.session != owner.session && sessions.is_open(target.session) {
                 self.drop_waiters(sessions, target.session, now);
                 sessions.end(target.session, EndReason::Withdrawn);
             }
             let command = Command::Withdraw { owner, target };
             return self.apply(sessions, Some(current), command, now);
         }
-        let before = (self.token_last, sessions.in_flight_count());
+        let before = (self.grants.token_last, sessions.in_flight_count());
         let mut keys = KeyList::new();
         self.apply(sessions, Some(current), keys.command(owner, operation, since), now);
         if let Operation::Acquire { wait_seconds, lease_seconds, .. } = operation
             && self.persisted.is_limited()
-            && before != (self.token_last, sessions.in_flight_count())
+            && before != (self.grants.token_last, sessions.in_flight_count())
         {
             self.persisted.note_use(wait_seconds, lease_seconds, now);
         }
@@ -203,7 +206,7 @@ impl Locks for Local {
     /// back the saved locks of the run before, with the time that they had left then.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission {
         let Some(Lease { seconds, .. }) = lease else { return Admission::Now };
-        if !self.persisted.covers(seconds, self.token_last) {
+        if !self.persisted.covers(seconds, self.grants.token_last) {
             return self.persisted.want(seconds);
         }
         if !self.table.reserve_long_holds() {
@@ -212,8 +215,8 @@ impl Locks for Local {
         // The last token tells the saved locks of one run from those of the run before. So a run
         // that only renews leases uses one too.
         if !std::mem::replace(&mut self.has_renewed, true) {
-            self.token_last += 1;
-            let command = Command::RaiseTokenFloor { floor: self.token_last };
+            self.grants.token_last += 1;
+            let command = Command::RaiseTokenFloor { floor: self.grants.token_last };
             self.table.apply(command, Instant::from_nanos(0), &mut |_| {});
         }
         Admission::Now
@@ -231,10 +234,9 @@ impl Locks for Local {
     }
 
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool {
-        let Self { table, counters, token_last, .. } = self;
-        let cause = Cause::Other;
+        let Self { table, counters, grants, .. } = self;
         let mut replies =
-            Counting(counters, Replies { sessions, token_last, current: None, cause });
+            Counting(counters, Replies::new(sessions, grants, None, Cause::Other, now));
         table.drop_newest_waiters(session, LEAVING_COUNT_PER_TURN_MAX, now, &mut replies)
     }
 
@@ -251,17 +253,32 @@ impl Locks for Local {
         self.apply(sessions, None, command, now);
     }
 
+    /// Each may skip the next waiter. If some are left, a further turn goes on with them.
+    fn reclaim_skipped(&mut self, sessions: &mut Sessions, now: Instant) {
+        for _ in 0..SKIP_COUNT_PER_TURN_MAX {
+            let Some((owner, token)) = self.grants.skipped.pop_front() else { return };
+            self.reclaim(sessions, owner, Token::new(token), now);
+        }
+        if let Some((owner, _)) = self.grants.skipped.back()
+            && sessions.is_open(owner.session)
+        {
+            sessions.wake(owner.session.index());
+        }
+    }
+
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
-        let Self { table, counters, expiries, token_last, .. } = self;
-        let replies = Replies { sessions, token_last, current: None, cause: Cause::Other };
+        let Self { table, counters, expiries, grants, .. } = self;
+        let replies = Replies::new(sessions, grants, None, Cause::Other, now);
         let mut events = Counting(counters, Noting(Some(expiries), replies));
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut events);
         expiries.identify(Holders::new(sessions, None));
+        self.reclaim_skipped(sessions, now);
         self.persisted.review(|| self.table.longest_lease(), now);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.table.next_deadline()
+        let is_skipping = !self.grants.skipped.is_empty();
+        if is_skipping { Some(Instant::from_nanos(0)) } else { self.table.next_deadline() }
     }
 
     fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant) {
@@ -278,6 +295,10 @@ impl Locks for Local {
     fn stop(&mut self, sessions: &mut Sessions, now: Instant) {
         self.is_stopped = true;
         self.apply(sessions, None, Command::ClearWaiters, now);
+        // Otherwise the next server would keep these grants for a lease.
+        while !self.grants.skipped.is_empty() {
+            self.reclaim_skipped(sessions, now);
+        }
     }
 
     fn is_stopped(&self) -> bool {

@@ -92,6 +92,9 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
+    /// Takes back a bounded number of the grants of skipped waiters, where the log does not do that.
+    fn reclaim_skipped(&mut self, _sessions: &mut Sessions, _now: Instant) {}
+
     /// Turns random bits into those that distinguish a new session from others with its index.
     fn distinction(&self, random: u64) -> u64 {
         random

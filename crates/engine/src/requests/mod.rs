@@ -11,6 +11,7 @@ pub(crate) mod counters;
 mod deadlines;
 pub mod expiries;
 mod former;
+mod frozen;
 pub mod histogram;
 pub mod holders;
 mod intake;
@@ -327,6 +328,7 @@ impl<L: Locks> Engine<L> {
             }
             None => self.process_input(session, input, now, out),
         };
+        self.locks.reclaim_skipped(&mut self.sessions, now);
         self.sessions.fetch(session, out);
         turn
     }
@@ -354,11 +356,13 @@ impl<L: Locks> Engine<L> {
             let owner = Owner { session, request_id: request_id.get() };
             self.locks.reclaim(&mut self.sessions, owner, token, now);
         }
+        self.locks.reclaim_skipped(&mut self.sessions, now);
         self.sessions.recycle(unfetched);
     }
 
     /// Handles a bounded number of expired deadlines. If more are left, the next deadline is due.
     pub fn handle_timeouts(&mut self, now: Instant) {
+        self.sessions.uptime.tick(now);
         self.locks.handle_timeouts(&mut self.sessions, now);
         let mut count = 0;
         while count < DUE_COUNT_PER_TURN_MAX

@@ -6,6 +6,7 @@ use super::expiries::ExpiryReport;
 use super::holders::Holders;
 use super::locks::Locks;
 use std::net::SocketAddr;
+use std::time::Duration;
 use ticketing_lock_core::{Instant, LockTable, SessionId};
 use ticketing_wire_codec::Token;
 
@@ -28,6 +29,14 @@ impl<L: Locks> Engine<L> {
     #[doc(hidden)]
     pub fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
         self.locks.take_expiries(now)
+    }
+
+    /// Takes the frozen clients that have lost a turn and have to be logged, each with the length
+    /// of its silence. Must be called regularly.
+    #[doc(hidden)]
+    pub fn take_skipped(&mut self, now: Instant) -> Vec<(ClientInfo, Duration)> {
+        let skipped = self.sessions.skip_log.take(now).into_iter();
+        skipped.map(|(session, silence)| (self.holders().of_session(session), silence)).collect()
     }
 
     /// Notes the address of a new session's client. Those of former clients count as memory of the

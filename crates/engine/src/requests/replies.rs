@@ -3,7 +3,10 @@
 use super::busy::BusyLimit;
 use super::outgoing::append;
 use super::sessions::Sessions;
-use ticketing_lock_core::{Command, Event, EventSink, Owner, RefusedReason, SessionId};
+use std::collections::VecDeque;
+use ticketing_lock_core::{
+    Command, Event, EventSink, ExpiredGrant, Instant, Owner, RefusedReason, SessionId,
+};
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 
 /// The kind of command that caused an event.
@@ -23,12 +26,23 @@ pub(crate) struct Current<'a> {
     pub(crate) out: &'a mut Vec<u8>,
 }
 
+/// What a single server keeps of its grants outside the lock table.
+#[derive(Debug)]
+pub(crate) struct Grants {
+    pub(crate) token_last: u64,
+    /// The grants of skipped waiters with their tokens, until they are taken back.
+    pub(crate) skipped: VecDeque<(Owner, u64)>,
+}
+
 /// Receives the events of one command.
 pub(crate) struct Replies<'a, 'o> {
-    pub(crate) sessions: &'a mut Sessions,
-    pub(crate) token_last: &'a mut u64,
-    pub(crate) current: Option<&'a mut Current<'o>>,
-    pub(crate) cause: Cause,
+    sessions: &'a mut Sessions,
+    grants: &'a mut Grants,
+    current: Option<&'a mut Current<'o>>,
+    cause: Cause,
+    now: Instant,
+    /// Set just before the grant of a waiter.
+    waiter_lease: Option<u8>,
 }
 
 impl Cause {
@@ -51,7 +65,18 @@ impl Current<'_> {
     }
 }
 
-impl Replies<'_, '_> {
+impl<'a, 'o> Replies<'a, 'o> {
+    #[inline]
+    pub(crate) const fn new(
+        sessions: &'a mut Sessions,
+        grants: &'a mut Grants,
+        current: Option<&'a mut Current<'o>>,
+        cause: Cause,
+        now: Instant,
+    ) -> Self {
+        Self { sessions, grants, current, cause, now, waiter_lease: None }
+    }
+
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn reply(&mut self, session: SessionId, reply: Reply) {
         match &mut self.current {
@@ -75,9 +100,15 @@ impl EventSink for Replies<'_, '_> {
     fn event(&mut self, event: Event) {
         match event {
             Event::Granted { owner, token, .. } => {
-                assert!(token > *self.token_last, "tokens grow with every grant");
-                *self.token_last = token;
+                assert!(token > self.grants.token_last, "tokens grow with every grant");
+                self.grants.token_last = token;
                 self.leave_queue(owner.session);
+                if let Some(lease_seconds) = self.waiter_lease.take()
+                    && self.sessions.skips(owner.session, lease_seconds, self.now)
+                {
+                    self.grants.skipped.push_back((owner, token));
+                    return self.reply(owner.session, refused(owner, ErrorCode::NotActive));
+                }
             }
             Event::Queued { owner, .. } => self.sessions.begin_waiting(owner.session),
             Event::Refused { owner, reason } => {
@@ -98,6 +129,15 @@ impl EventSink for Replies<'_, '_> {
         if let Some((owner, reply)) = reply(self.cause, event) {
             self.reply(owner.session, reply);
         }
+    }
+
+    #[inline]
+    fn waiter_lease(&mut self, seconds: u8) {
+        self.waiter_lease = Some(seconds);
+    }
+
+    fn expired(&mut self, _: &[u8], grant: ExpiredGrant) {
+        self.sessions.note_expiry(grant.owner.session, grant.held, self.now);
     }
 }
 

@@ -5,6 +5,7 @@ use super::busy::BusyCounts;
 use super::clients::Clients;
 use super::counters::Unavailable;
 use super::deadlines::{Deadlines, ListLink, ListLinks};
+use super::frozen::{Silence, SkipLog, Uptime};
 use super::logins::{LoginIndex, Logins};
 use super::outgoing::append;
 use super::queue_position::Notes;
@@ -16,6 +17,7 @@ use crate::limits::{
 };
 use slab::Slab;
 use std::sync::Arc;
+use std::time::Duration;
 use ticketing_lock_core::limits::SESSION_COUNT_MAX;
 use ticketing_lock_core::{Instant, SessionId};
 use ticketing_wire_codec::Reply;
@@ -42,6 +44,7 @@ pub(crate) struct SessionState {
     /// Whether its connection has received a large part of a TLS record.
     pub(crate) has_large_part: bool,
     pub(super) notes: Notes,
+    pub(crate) silence: Silence,
     /// Replies caused by other sessions or by deadlines.
     outbox: Vec<u8>,
     frame: ListLink,
@@ -66,6 +69,8 @@ pub(crate) struct Sessions {
     pub(crate) input_size_bytes: u64,
     pub(crate) clients: Clients,
     pub(crate) logins: Logins,
+    pub(super) uptime: Uptime,
+    pub(super) skip_log: SkipLog,
 }
 
 struct FrameLinks<'a>(&'a mut Slab<SessionState>);
@@ -98,6 +103,8 @@ impl Sessions {
             input_size_bytes: 0,
             clients: Clients::default(),
             logins: Logins::default(),
+            uptime: Uptime::default(),
+            skip_log: SkipLog::default(),
         }
     }
 
@@ -156,6 +163,7 @@ impl Sessions {
             buffered: Vec::new(),
             has_large_part: false,
             notes: Notes::default(),
+            silence: Silence::default(),
             outbox: Vec::new(),
             frame: ListLink::default(),
             drain: ListLink::default(),
@@ -228,6 +236,24 @@ impl Sessions {
         let state = &mut self.states[session.index() as usize];
         assert!(state.is_open && state.id == session);
         state
+    }
+
+    /// Decides whether a waiter with this lease loses its turn, because its client is frozen.
+    pub(crate) fn skips(&mut self, session: SessionId, lease_seconds: u8, now: Instant) -> bool {
+        let state = &self.states[session.index() as usize];
+        // In these states it is the server that does not read.
+        if state.is_stalled || state.drain.is_armed() {
+            return false;
+        }
+        let silence = state.silence.frozen_for(lease_seconds, &self.uptime, now);
+        silence.inspect(|silence| self.skip_log.note(session, *silence)).is_some()
+    }
+
+    /// Notes that a lock expires now, so long after its grant. Its session may have ended.
+    pub(crate) fn note_expiry(&mut self, session: SessionId, held: Duration, now: Instant) {
+        if self.is_open(session) {
+            self.get(session).silence.note_expiry(held, now);
+        }
     }
 
     /// Wakes every stalled session.
@@ -325,7 +351,10 @@ impl Sessions {
         let mut links = DrainLinks(&mut self.states);
         match backlog {
             Backlog::Moving => self.drains.arm(&mut links, index, now),
-            Backlog::None if is_armed => self.drains.disarm(&mut links, index),
+            Backlog::None if is_armed => {
+                self.drains.disarm(&mut links, index);
+                self.get(session).silence.restart(now);
+            }
             Backlog::None => {}
         }
     }

@@ -8,7 +8,7 @@ use crate::requests::replies::request_id;
 use crate::requests::sessions::Sessions;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
-use ticketing_lock_core::{Owner, SessionId};
+use ticketing_lock_core::{Instant, Owner, SessionId};
 use ticketing_wire_codec::Reply;
 
 #[derive(Debug, Default)]
@@ -109,9 +109,10 @@ impl Unanswered {
     }
 
     /// Notes that an acquire waits in a queue.
-    pub(crate) fn queue(&mut self, sessions: &mut Sessions, owner: Owner) {
+    pub(crate) fn queue(&mut self, sessions: &mut Sessions, owner: Owner, now: Instant) {
         if self.take_decided(owner, Kind::Acquire) {
             self.queued.add(owner);
+            sessions.get(owner.session).silence.restart(now);
             sessions.wake_if_stalled(owner.session);
         }
     }

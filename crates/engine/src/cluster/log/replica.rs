@@ -13,8 +13,11 @@ use crate::requests::holders::Holders;
 use crate::requests::replies::Cause;
 use crate::requests::sessions::Sessions;
 use bytes::Bytes;
+use std::time::Duration;
 use ticketing_lock_core::SnapshotFault as TableFault;
-use ticketing_lock_core::{Command, Event, Instant, LockTable, SessionId, Stored, TableLimits};
+use ticketing_lock_core::{
+    Command, Event, EventSink, ExpiredGrant, Instant, LockTable, SessionId, Stored, TableLimits,
+};
 use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
 
 /// The result of an applied entry that this node proposed.
@@ -22,8 +25,33 @@ use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
 pub(crate) enum Answer {
     /// An effect of one of its commands.
     Event(Cause, Event),
+    /// The next event grants a waiter with this lease, in seconds.
+    WaiterLease(u8),
+    /// A lock of this session has expired, so long after its grant.
+    Expired(SessionId, Duration),
     /// The entry is applied. All its events came before.
     Done(ProposalId),
+}
+
+/// Turns what the lock table reports of one command into answers.
+struct Answering<F>(Cause, F);
+
+impl<F: FnMut(Answer)> EventSink for Answering<F> {
+    #[inline(always)]
+    fn event(&mut self, event: Event) {
+        if !matches!(event, Event::Expired { .. }) {
+            self.1(Answer::Event(self.0, event));
+        }
+    }
+
+    #[inline]
+    fn waiter_lease(&mut self, seconds: u8) {
+        self.1(Answer::WaiterLease(seconds));
+    }
+
+    fn expired(&mut self, _: &[u8], grant: ExpiredGrant) {
+        self.1(Answer::Expired(grant.owner.session, grant.held));
+    }
 }
 
 /// An effect of an entry, for tests.
@@ -31,6 +59,7 @@ pub(crate) enum Answer {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Effect {
     Granted { term: u64, index: u64, owner: ticketing_lock_core::Owner },
+    Skipped { owner: ticketing_lock_core::Owner, token: u64 },
     Withdrawn { index: u64, target: ticketing_lock_core::Owner },
 }
 
@@ -206,6 +235,11 @@ impl Replica {
     }
 
     #[cfg(test)]
+    pub(crate) fn note_skipped(&mut self, owner: ticketing_lock_core::Owner, token: u64) {
+        self.effects.push(Effect::Skipped { owner, token });
+    }
+
+    #[cfg(test)]
     pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
         std::mem::take(&mut self.effects)
     }
@@ -230,15 +264,15 @@ impl Replica {
         let cause = Cause::of(&command);
         let is_own = entry.proposal.is_some();
         let Self { table, answers, led, followed, expiries, .. } = self;
-        let mut answer = |event| {
+        let mut answer = Answering(cause, |answer| {
             #[cfg(test)]
-            if let Event::Granted { owner, .. } = event {
+            if let Answer::Event(_, Event::Granted { owner, .. }) = answer {
                 self.effects.push(Effect::Granted { term: entry.term, index: entry.index, owner });
             }
-            if is_own && !matches!(event, Event::Expired { .. }) {
-                answers.push(Answer::Event(cause, event));
+            if is_own {
+                answers.push(answer);
             }
-        };
+        });
         if may_begin || may_end {
             // This lock belongs to no client, so it is not counted.
             table.apply(command, self.now, &mut answer);

@@ -108,7 +108,9 @@ impl Locks for Node {
         }
         // Until all members know withdrawals, one is recorded as a release, and answered `N`.
         if let Some(target) = withdrawn_by(&operation).filter(|_| knows_withdrawals) {
-            if target.session != owner.session {
+            if target == owner {
+                sessions.get(owner.session).silence.note_probe();
+            } else if target.session != owner.session {
                 self.end_session(sessions, target.session, EndReason::Withdrawn, now);
             }
             self.enqueue(Command::Withdraw { owner, target });

@@ -26,6 +26,8 @@ fn run(seed: u64) {
     }
     if seed % 11 < 3 {
         simulation.run_with_operator(first, FAULTY_MICROSECONDS);
+    } else if seed % 11 == 3 {
+        simulation.run_with_freezes();
     } else {
         simulation.run_with_faults(first, FAULTY_MICROSECONDS);
     }

@@ -33,7 +33,7 @@ impl Simulation {
     }
 
     /// A server that serves, and whose clients ask for nothing.
-    fn idle_single(seed: u64) -> Self {
+    pub(crate) fn idle_single(seed: u64) -> Self {
         let mut simulation = Self::single(seed);
         simulation.is_closing = true;
         simulation.serves_within(1_000_000);
@@ -48,7 +48,11 @@ fn run(seed: u64) {
         simulation.clients.iter_mut().for_each(Client::make_long_holds);
     }
     simulation.keep_directories(0..1);
-    simulation.run_with_faults(seed * 7_919 % 700_000, FAULTY_MICROSECONDS);
+    if seed % 11 == 3 {
+        simulation.run_with_freezes();
+    } else {
+        simulation.run_with_faults(seed * 7_919 % 700_000, FAULTY_MICROSECONDS);
+    }
     simulation.heal_and_check();
 }
 

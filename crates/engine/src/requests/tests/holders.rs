@@ -8,7 +8,7 @@ use ticketing_wire_codec::{ClientName, ErrorCode};
 
 impl Rig {
     /// Opens a session of the application `shop` from this port.
-    fn open_named(&mut self, port: u16, name: &str) -> SessionId {
+    pub(super) fn open_named(&mut self, port: u16, name: &str) -> SessionId {
         let session = self.engine.reserve(port.into()).expect("room");
         self.engine.note_client(session, ([192, 0, 2, 1], port).into(), false);
         let rights = Some(Arc::new(Rights::new("shop", [""], None)));

@@ -3,6 +3,7 @@
 mod bounds;
 mod counters;
 mod endings;
+mod frozen;
 mod holders;
 mod holds;
 mod memory;

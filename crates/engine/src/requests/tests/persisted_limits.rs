@@ -5,7 +5,7 @@ use crate::limits::{LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, TOKEN_BLOCK_SIZE, TOK
 use ticketing_lock_core::lease_time;
 use ticketing_wire_codec::ErrorCode;
 
-fn limited(lease_seconds_max: u8, token_ceiling: u64) -> Rig {
+pub(super) fn limited(lease_seconds_max: u8, token_ceiling: u64) -> Rig {
     let persisted = Persisted { lease_seconds_max, token_ceiling };
     Rig::with(&EngineSettings { persisted, ..settings() })
 }

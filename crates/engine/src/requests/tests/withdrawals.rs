@@ -5,7 +5,7 @@ use crate::requests::command::nonce;
 use ticketing_wire_codec::Withdrawal;
 
 /// The withdrawal of an acquire that `of` has sent.
-fn withdraw(request: u64, of: SessionId, acquire: u64) -> Vec<u8> {
+pub(super) fn withdraw(request: u64, of: SessionId, acquire: u64) -> Vec<u8> {
     let key = Withdrawal::key(&nonce(of, 7));
     release(request, token(acquire), std::str::from_utf8(&key).expect("a valid key"))
 }

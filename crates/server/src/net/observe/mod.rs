@@ -3,5 +3,6 @@
 pub(crate) mod admin;
 pub(crate) mod drains;
 pub(crate) mod expiries;
+pub(crate) mod frozen;
 pub(crate) mod http;
 pub(crate) mod status;

@@ -143,6 +143,10 @@ impl Engines {
         either!(self, engine => engine.holders())
     }
 
+    pub(crate) fn take_skipped(&mut self, now: Instant) -> Vec<(ClientInfo, Duration)> {
+        either!(self, engine => engine.take_skipped(now))
+    }
+
     pub(crate) fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
         either!(self, engine => engine.take_expiries(now))
     }

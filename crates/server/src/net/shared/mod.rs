@@ -225,6 +225,11 @@ impl Shared {
         self.lock().engine.take_expiries(self.clock.now())
     }
 
+    /// Takes the frozen clients that have to be logged, each with the length of its silence.
+    pub(crate) fn take_skipped(&self) -> Vec<(ClientInfo, Duration)> {
+        self.lock().engine.take_skipped(self.clock.now())
+    }
+
     /// Begins or cancels a drain.
     pub(crate) fn set_draining(&self, is_on: bool) {
         self.change(|state, now| state.engine.set_draining(is_on, now));

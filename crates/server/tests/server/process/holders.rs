@@ -4,7 +4,7 @@ use super::locks::{Rig, address};
 use super::rig::run;
 use crate::support::{Client, acquire, connect, eventually, id};
 use serde_json::Value;
-use ticketing_wire_codec::Reply;
+use ticketing_wire_codec::{ErrorCode, Reply};
 
 /// It would clear a terminal, forge a line of the log or the status, and reverse what follows.
 const ODD_NAME: &str = "a \"b\"\x1b[2J\nfault\u{202e}";
@@ -53,6 +53,20 @@ fn the_log_names_the_holder_of_an_expired_lock() {
         let held = line.split_once(&fields).and_then(|(_, rest)| rest.split_once("s "));
         assert!(held.expect(&line).0.parse::<f64>().expect(&line) >= 1.1, "{line}");
     }
+}
+
+/// It has more calls than one step skips, and they would block the key for half an hour.
+#[test]
+fn a_frozen_client_loses_its_turns_and_is_named_in_the_log() {
+    let rig = Rig::with(&[]);
+    let (mut frozen, requests) = (rig.client().named(ODD_NAME), 2..1_000);
+    frozen.send(&requests.clone().flat_map(|id| acquire(id, 20, 2, "k")).collect::<Vec<_>>());
+    let refused = Reply::Refused { request_id: id(999), code: ErrorCode::NotActive };
+    let replies: Vec<_> = requests.map(|_| frozen.receive()).collect();
+    assert_eq!(replies.last(), Some(&refused));
+    rig.client().take(1, "k", 9);
+    let line = rig.logged("a waiter has lost its turn");
+    assert!(line.contains(&format!("{IN_THE_LOG} client={} silent=", address(&frozen))), "{line}");
 }
 
 /// Fills a table of five keys, of which a victim has two. Returns the log's line and the status.

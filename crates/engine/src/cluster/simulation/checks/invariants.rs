@@ -46,6 +46,10 @@ pub(crate) struct Records {
     withdrawn_at: BTreeMap<Owner, u64>,
     /// Requests that were refused, by the process that received them.
     refused: BTreeSet<(u64, Owner)>,
+    /// The only requests that may be both granted and refused: those of frozen clients.
+    skipped: BTreeSet<(u64, Owner)>,
+    /// For each token of a process, whether it was sent to a client or skipped.
+    is_sent: BTreeMap<(u64, u64), bool>,
     /// Sessions whose requests never wait, and have ascending ids.
     pub(crate) in_order: Vec<SessionId>,
 }
@@ -104,8 +108,28 @@ impl Records {
     /// Notes that a request was refused. It must never be granted.
     pub(crate) fn refused(&mut self, incarnation: u64, owner: Owner) {
         let request = (incarnation, owner);
+        if self.skipped.contains(&request) {
+            return;
+        }
         assert!(!self.granted.contains(&request), "{request:?} is granted and was refused");
         self.refused.insert(request);
+    }
+
+    /// Notes that a process takes back the grant of a frozen waiter. Its token must reach nobody.
+    pub(crate) fn skipped(&mut self, incarnation: u64, owner: Owner, token: u64) {
+        self.skipped.insert((incarnation, owner));
+        let before = self.is_sent.insert((incarnation, token), false);
+        assert_eq!(before, None, "token {token} was sent and is taken back");
+    }
+
+    /// Notes that a process sends a grant.
+    pub(crate) fn sent(&mut self, incarnation: u64, token: u64) {
+        let before = self.is_sent.insert((incarnation, token), true);
+        assert_ne!(before, Some(false), "token {token} was taken back and is sent");
+    }
+
+    pub(crate) fn skipped_count(&self) -> usize {
+        self.skipped.len()
     }
 
     pub(crate) fn ended(&mut self, held: Held) {

@@ -67,7 +67,7 @@ impl Simulation {
                 process.severed.insert(session, unread);
             }
         });
-        self.note_refusals(incarnation, session, &out);
+        self.note_replies(incarnation, session, &out);
     }
 
     /// The server notices the end of the connection.

@@ -11,6 +11,7 @@ mod epochs;
 mod exports;
 mod far;
 mod frozen;
+mod frozen_waiters;
 mod full_disks;
 mod hand_over;
 mod holds;

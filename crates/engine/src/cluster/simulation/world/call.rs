@@ -22,12 +22,13 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    pub(crate) fn choose(now: u64, random: &mut Random) -> Self {
+    pub(crate) fn choose(now: u64, stretch: u64, random: &mut Random) -> Self {
         let mut keys = 1 << random.below(KEY_COUNT);
         if random.one_in(4) {
             keys |= 1 << random.below(KEY_COUNT);
         }
-        Self { keys, first: now, until: now + random.below(WAIT_SECONDS_MAX + 1) * 1_000_000 }
+        let wait_seconds = random.below(WAIT_SECONDS_MAX + 1) * stretch;
+        Self { keys, first: now, until: now + wait_seconds * 1_000_000 }
     }
 
     pub(crate) const fn wait_seconds(self, now: u64) -> u64 {

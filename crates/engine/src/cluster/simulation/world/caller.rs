@@ -32,7 +32,7 @@ impl Caller {
         &self.replies
     }
 
-    fn turn(&mut self, simulation: &mut Simulation, frames: &[u8]) {
+    pub(crate) fn turn(&mut self, simulation: &mut Simulation, frames: &[u8]) {
         let (turn, bytes) = simulation.turn_of(self.slot, self.session, frames);
         assert!(!matches!(turn, Turn::End(_)), "{turn:?}");
         let rules = ReplyRules::Cluster { voter_count: simulation.all_slots().end };

@@ -105,6 +105,10 @@ pub(crate) struct Client {
     next_slot: u8,
     /// Whether the client knows withdrawals and notes.
     pub(crate) withdraws: bool,
+    /// Until then its process is frozen: it sends nothing, and reads no further replies.
+    pub(crate) thaws_at: u64,
+    /// Its longest waits and leases are so many times the usual ones.
+    pub(crate) stretch: u64,
     /// The open connections, by slot. Their hello contains the session's id.
     sessions: Vec<Option<SessionId>>,
     /// The next request id of each connection, by slot.
@@ -137,6 +141,8 @@ impl Client {
             slot_count,
             next_slot: 0,
             withdraws,
+            thaws_at: 0,
+            stretch: 1,
             sessions: vec![None; usize::from(slot_count)],
             next_id: vec![1; usize::from(slot_count)],
             answered: BTreeMap::new(),
@@ -163,7 +169,11 @@ impl Client {
         random: &mut Random,
     ) -> ClientAction {
         let when_stable = LATENESS_WHEN_STABLE_MAX + MESSAGES_PER_REPLY_MAX * distance;
-        let lateness_max = |sent| stable_since.saturating_sub(sent).min(LATENESS_MAX) + when_stable;
+        let thaws_at = self.thaws_at;
+        let lateness_max = |sent| {
+            let by_faults = stable_since.saturating_sub(sent).min(LATENESS_MAX);
+            thaws_at.saturating_sub(sent) + by_faults + when_stable
+        };
         if let Some(action) = self.keep_holding(now, now >= stable_since, random) {
             return action;
         }
@@ -254,10 +264,14 @@ impl Client {
     fn acquire(&mut self, now: u64, is_stable: bool, random: &mut Random) -> ClientAction {
         let slot = self.slot();
         let again = self.call.filter(|call| self.withdraws && now < call.until);
-        let call = *self.call.insert(again.unwrap_or_else(|| Call::choose(now, random)));
+        let call =
+            *self.call.insert(again.unwrap_or_else(|| Call::choose(now, self.stretch, random)));
         let note = again.map_or_else(Vec::new, |call| note(self.id(slot), call.first, now));
-        let lease =
-            if is_stable { LEASE_SECONDS_WHEN_STABLE } else { 1 + random.below(LEASE_SECONDS_MAX) };
+        let lease = if is_stable {
+            LEASE_SECONDS_WHEN_STABLE
+        } else {
+            1 + random.below(LEASE_SECONDS_MAX * self.stretch)
+        };
         let (id, keys, wait) = (self.id(slot), call.keys, call.wait_seconds(now));
         let (arrival, is_noted) = (Arrival::default(), again.is_some());
         let acquiring = Acquiring { slot, id, keys, sent: now, lease, wait, arrival, is_noted };
@@ -297,7 +311,7 @@ impl Client {
     /// Returns when replies arrive that the network could deliver at `time`. They arrive in order.
     pub(crate) fn receives_at(&mut self, slot: u8, time: u64) -> u64 {
         let until = &mut self.replies_until[usize::from(slot)];
-        *until = time.max(*until);
+        *until = time.max(*until).max(self.thaws_at);
         *until
     }
 

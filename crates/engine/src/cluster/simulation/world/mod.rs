@@ -455,6 +455,9 @@ impl Simulation {
                 Effect::Granted { term, index, owner } => {
                     self.records.granted(life + term, life + index, owner);
                 }
+                Effect::Skipped { owner, token } => {
+                    self.records.skipped(process.incarnation, owner, token);
+                }
                 Effect::Withdrawn { index, target } => self.records.withdrawn(life + index, target),
             }
         }

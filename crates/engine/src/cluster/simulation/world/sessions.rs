@@ -27,7 +27,8 @@ impl Simulation {
         let pause = CLIENT_PAUSE / 2 + self.world.random.below(CLIENT_PAUSE);
         self.world.after(pause, Event::Client { client });
         let now = self.world.now;
-        if self.is_closing && self.clients[client].is_idle() {
+        if self.is_closing && self.clients[client].is_idle() || now < self.clients[client].thaws_at
+        {
             return;
         }
         let is_known = self.clients[client].withdraws || self.replies_in_flight[client] == 0;
@@ -111,11 +112,11 @@ impl Simulation {
             outgoing.push(&out);
             return self.close(slot, incarnation, client, &outgoing);
         }
-        self.note_refusals(incarnation, session, &out);
+        self.note_replies(incarnation, session, &out);
         self.reply(slot, incarnation, client, session, out);
     }
 
-    pub(crate) fn note_refusals(&mut self, incarnation: u64, session: SessionId, replies: &[u8]) {
+    pub(crate) fn note_replies(&mut self, incarnation: u64, session: SessionId, replies: &[u8]) {
         let rules = ReplyRules::Cluster { voter_count: self.slots.len() as u8 };
         let mut rest = replies;
         while let Ok(Step::Complete { value, size }) = decode_reply(rest, rules) {
@@ -125,6 +126,10 @@ impl Simulation {
                 | Reply::Moved { request_id, .. }
                 | Reply::Refused { request_id, .. }
                 | Reply::TimedOut { request_id } => request_id.get(),
+                Reply::Granted { token, .. } | Reply::GrantedSet { token, .. } => {
+                    self.records.sent(incarnation, token.get());
+                    continue;
+                }
                 _ => continue,
             };
             self.records.refused(incarnation, Owner { session, request_id });

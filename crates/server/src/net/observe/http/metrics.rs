@@ -107,7 +107,7 @@ impl Metrics {
             .by("outcome", renewals);
         self.counter("leases_expired_total", "Grants that ended with their lease.")
             .set(counters.expired);
-        self.counter("grants_reclaimed_total", "Grants that were undeliverable or freed by force.")
+        self.counter("grants_reclaimed_total", "Grants that were undeliverable, skipped or freed.")
             .set(counters.reclaimed);
         self.histogram("wait_seconds", "Time in the queue before a grant.", &counters.waits());
         self.histogram("hold_seconds", "Time from a grant to its end.", &counters.holds);

@@ -1,0 +1,18 @@
+//! Logs the frozen clients whose waiters have lost their turns.
+
+use crate::net::shared::Shared;
+use tracing::warn;
+
+/// Logs what is new.
+pub(crate) fn log(shared: &Shared) {
+    for (client, silence) in shared.take_skipped() {
+        warn!(
+            name = client.name.as_deref(),
+            application = client.application(),
+            client = client.address.map(display),
+            silent = %format_args!("{:.1}s", silence.as_secs_f64()),
+            "a waiter has lost its turn, because its client was silent for longer than its lease; \
+             check whether that process is paused, blocked or cut off"
+        );
+    }
+}

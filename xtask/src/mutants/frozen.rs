@@ -1,0 +1,77 @@
+//! The mutants of the rule for frozen waiters.
+
+use super::list::{ENGINE, Mutant};
+
+pub(super) const OF_FROZEN: &[Mutant] = &[
+    Mutant {
+        name: "frozen-waiter-granted",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "self.skips(sessions, owner, lease, now)",
+        wrong: "false",
+    },
+    Mutant {
+        name: "skipped-grant-kept",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "self.abandon(grant)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "skipped-grant-sent",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "self.skip(sessions, Orphan { owner, token })",
+        wrong: "{ self.route(sessions, cause, event, now); \
+                self.skip(sessions, Orphan { owner, token }) }",
+    },
+    Mutant {
+        name: "skip-during-a-hand-over",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "self.hand_over.stage() == Stage::Inactive",
+        wrong: "true",
+    },
+    Mutant {
+        name: "skip-while-an-answer-is-owed",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "!self.is_undecided(owner.session)",
+        wrong: "true",
+    },
+    Mutant {
+        name: "silence-counted-before-the-answer",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "!has_waited",
+        wrong: "false",
+    },
+    Mutant {
+        name: "skip-of-a-stalled-session",
+        package: ENGINE,
+        file: "requests/sessions.rs",
+        right: "state.is_stalled || state.drain.is_armed()",
+        wrong: "false",
+    },
+    Mutant {
+        name: "silence-counted-across-a-stall",
+        package: ENGINE,
+        file: "requests/frozen.rs",
+        right: "self.since.max(server.runs_since(now))",
+        wrong: "self.since",
+    },
+    Mutant {
+        name: "skip-within-the-lease",
+        package: ENGINE,
+        file: "requests/frozen.rs",
+        right: "silence > lease",
+        wrong: "true",
+    },
+    Mutant {
+        name: "skip-for-a-name-alone",
+        package: ENGINE,
+        file: "requests/frozen.rs",
+        right: "self.expired_grant_at >= Some(self.since)",
+        wrong: "true",
+    },
+];
