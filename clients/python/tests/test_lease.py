@@ -116,7 +116,7 @@ def test_an_older_server_that_does_not_answer_a_probe_is_left_after_five_seconds
     assert table.connection in world.disconnects
 
 
-def test_a_connection_with_another_answer_after_a_probe_stays_open() -> None:
+def test_a_connection_with_another_answer_after_a_probe_stays_open_longer() -> None:
     table = Table(keeps_order=True)
     world = table.world
     for key in "ab":
@@ -127,8 +127,10 @@ def test_a_connection_with_another_answer_after_a_probe_stays_open() -> None:
     assert len(world.probes) == 1
     world.pass_time(1)
     table.reply("T", first)
-    world.pass_time(10)
+    world.pass_time(2.49)
     assert table.connection not in world.disconnects
+    world.pass_time(0.02)
+    assert table.connection in world.disconnects
 
 
 def test_other_answers_replace_probes() -> None:

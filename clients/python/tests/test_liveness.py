@@ -32,6 +32,21 @@ def test_a_connection_that_has_received_a_byte_is_not_closed_with_a_silent_one()
     assert world.disconnects == [silent]
 
 
+def test_silence_counts_from_the_last_byte_while_a_probe_is_unanswered() -> None:
+    world = World().up()
+    world.acquire("k", wait_max=3600)
+    connection, _ = world.one()
+    world.pass_time(1)
+    world.sent()
+    for byte in (b"R", b"\0"):
+        world.pass_time(2.25)
+        world.feed(connection, byte)
+    world.pass_time(2.49)
+    assert world.disconnects == []
+    world.pass_time(0.02)
+    assert world.disconnects == world.connections
+
+
 def test_a_client_that_was_stopped_reads_before_it_closes() -> None:
     world = World().up()
     world.acquire("k", wait=60)

@@ -237,6 +237,10 @@ class Connection:
             self._fail(str(error), now)
         except wire.ProtocolError as error:
             self._fail(f"the server broke the protocol: {error}; {wire.VERSION_REMEDY}", now)
+        if self._prober.session is session:
+            # No probe follows an unanswered one, so nothing else would find a silence from now on.
+            session.asked_at = now
+            self._liveness.watch(now)
         if self._queue:
             self._outbox.add_writable(self)  # There can be room for it now.
 

@@ -56,7 +56,7 @@ class Prober:
         if is_due and self.connection is None:
             self._submit(now)
         elif is_due and now >= self._asked_at + self._timers.timing.answer_grace:
-            self._watched.close_if_silent(self._asked_at, now)
+            self._watched.close_if_silent(now - self._timers.timing.answer_grace, now)
 
     def ask(self, now: float) -> None:
         """Give a suspect server something to answer, unless a probe is unanswered."""

@@ -46,7 +46,8 @@ class Session(Generic[T]):
         self._proven: Moment = (0.0, 0.0)
         #: The time of the write that the next requests are part of.
         self.moment: Moment = (0.0, 0.0)
-        #: When the first release, withdrawal or probe was sent after the last received byte.
+        #: When the first release, withdrawal or probe was sent after the last received byte. If a
+        #: probe was still unanswered after that byte, it is the time of the byte.
         self.asked_at: float | None = None
         #: False while the server is too old to withdraw the acquires of a closed connection.
         self.may_be_suspected = True
