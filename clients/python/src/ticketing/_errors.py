@@ -190,7 +190,7 @@ def rejected(code: int, keys: tuple[bytes, ...]) -> RejectedError:
     if error.code is RejectionCode.BAD_KEY:
         noun, pronoun = ("key", "it") if len(keys) == 1 else ("keys", "all of them")
         error.args = (
-            f"the server refused the {noun} {', '.join(map(_quoted, keys))}: the rights of this "
+            f"the server refused the {noun} {', '.join(map(quoted, keys))}: the rights of this "
             f"client token do not cover {pronoun}; check the application's prefixes in the "
             "server's rights file",
         )
@@ -200,10 +200,10 @@ def rejected(code: int, keys: tuple[bytes, ...]) -> RejectedError:
 def timed_out(keys: tuple[bytes, ...]) -> TimeoutError:
     """Return the error for keys that were not granted within the wait."""
     plural = "" if len(keys) == 1 else "s"
-    return TimeoutError(f"{TimeoutError._message}{plural} {', '.join(map(_quoted, keys))}")
+    return TimeoutError(f"{TimeoutError._message}{plural} {', '.join(map(quoted, keys))}")
 
 
-def _quoted(key: bytes) -> str:
+def quoted(key: bytes) -> str:
     """Return a key in double quotes, with the escapes of repr()."""
     text = key.decode()
     if text.isprintable() and '"' not in text and "\\" not in text:

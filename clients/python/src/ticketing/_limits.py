@@ -57,6 +57,9 @@ OUTSTANDING_MAX: Final = 2 * PENDING_LIMIT_MAX
 #: Releases and withdrawals that continue in the background. Further ones end with their leases.
 BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 
+#: Messages that wait for a slow log handler. A further one displaces the oldest.
+LOG_BACKLOG_COUNT_MAX: Final = 1024
+
 #: Addresses of one host that are tried.
 ADDRESS_COUNT_MAX: Final = 16
 
@@ -101,6 +104,12 @@ class Timing:
     answer_grace: float = 5.0
     #: Time between two checks for a refused token, while a long wait needs a connection.
     token_check: float = 5.0
+    #: Time without an answer after which a request counts as taken into a server's queue.
+    taken_after: float = 2.0
+    #: Time for a server to take a long wait, before the broker warns.
+    warning_delay: float = 10.0
+    #: Least time between two such warnings of a broker.
+    warning_pause: float = 60.0
     #: Time for all attempts of a release, from the call, and of a withdrawal without a caller.
     release_window: float = 5.0
     #: Time to wait for an answer before the release is sent again.
@@ -110,6 +119,8 @@ class Timing:
     retry_max: float = 0.1
     #: Time that closing waits for pending releases and withdrawals.
     close_drain: float = 5.0
+    #: Time that closing a blocking broker waits for its last messages to be logged.
+    close_log: float = 1.0
     #: Time after the start of a release or withdrawal at which it ends even in the background.
     background_window: float = 600.0
     #: Pause between attempts after the release window.

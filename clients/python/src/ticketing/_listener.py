@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable
 
 from ._errors import TicketingError
+from ._log import BackgroundLog
 
 _LOGGER = logging.getLogger("ticketing")
 
@@ -40,12 +41,17 @@ class Listener:
         """
 
 
-def run(callback: Callable[[], object], caught: type[BaseException] = Exception) -> None:
+def run(
+    callback: Callable[[], object],
+    caught: type[BaseException] = Exception,
+    log: logging.Logger | BackgroundLog = _LOGGER,
+) -> None:
     """Call a function of the program. Its exceptions do not disturb the broker."""
     try:
         callback()
-    except caught:
-        _LOGGER.exception("a function that the broker has called raised an exception")
+    except caught as error:
+        message = "a function that the broker has called raised an exception"
+        log.log(logging.ERROR, message, exc_info=error)
 
 
 def run_in_thread(callback: Callable[[], object]) -> None:

@@ -125,6 +125,7 @@ class ThreadBackend:
             self.stop()
             timing = self.engine.timers.timing
             self._thread.join(timing.close_drain + timing.caller_margin)
+            self.engine.log.flush(timing.close_log)
 
     @property
     def ended(self) -> bool:

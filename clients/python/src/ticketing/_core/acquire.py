@@ -32,11 +32,14 @@ from .router import Router
 from .session import Session
 from .timers import Timers
 from .token_check import TokenCheck
+from .wait_warning import WaitWarning
 from .withdrawal import Withdrawals
 
 
 class AcquireOwner(Protocol):
     """Keeps the pending acquires, and what follows their grants."""
+
+    wait_warning: WaitWarning
 
     def acquire_ended(self, call: AcquireCall, outcome: Grant | TicketingError, now: float) -> None:
         """Handle the end of an acquire."""
@@ -70,9 +73,11 @@ class AcquireCall:
         "_pauses",
         "_promise",
         "_router",
+        "_sent_at",
         "_terms",
         "_timers",
         "_token_check",
+        "_untaken_since",
         "_was_busy",
         "_was_resent",
         "_went_silent",
@@ -90,6 +95,8 @@ class AcquireCall:
 
     #: The end of the time for an answer to the sent request.
     _answer_due: float
+    #: When a long wait sent its last request.
+    _sent_at: float
     #: When the engine took the call.
     began_at: float
     request_id: int
@@ -137,6 +144,8 @@ class AcquireCall:
         self._pauses: Pauses | None = None
         # Only a long wait needs the rest.
         self._was_resent = False
+        #: When the call began, or last left a server's queue.
+        self._untaken_since = now
         #: Whether the last answer was BUSY.
         self._was_busy = False
         self._token_check: TokenCheck | None = None
@@ -175,6 +184,7 @@ class AcquireCall:
         self._answer_due = now + wait + self._timers.timing.answer_grace
         if self._terms.is_long_wait:
             wait = min(wait, WAIT_SECONDS_MAX)
+            self._sent_at = now
         hint = b""
         if not self._enqueue_time:
             self._enqueue_time = self._router.next_enqueue_time(now)
@@ -204,6 +214,7 @@ class AcquireCall:
         elif op == wire.TIMED_OUT and self._terms.is_long_wait:
             self._remember_answer()
             self._pauses = None
+            self._untaken_since = now
             self._retry_at_once(now)
         elif op == wire.BUSY and self._terms.is_long_wait and self._was_resent:
             self._remember_answer(was_busy=True)
@@ -232,11 +243,13 @@ class AcquireCall:
             connection.address if connection is not None and connection.went_silent else None
         )
         if session is None:
+            self._warn_if_untaken(now)
             self._retry_at_once(now)
         elif self._promise is None:
             until = now + self._timers.timing.release_window
             self._withdrawals.withdraw_lost(self, session, until, now)
         elif self._terms.is_long_wait:
+            self._request_failed(now)
             self._withdrawal = self._withdrawals.withdraw_lost(self, session, math.inf, now)
             self._begin_token_checks(now)
         else:
@@ -310,6 +323,8 @@ class AcquireCall:
         if now >= self._deadline:
             self._finish(self._exhausted(), now)
             return
+        if self._terms.is_long_wait:
+            self._request_failed(now)
         if self._pauses is None:
             self._pauses = Pauses(self._timers.timing)
         self._timers.set(self, min(now + self._pauses.next(), self._deadline))
@@ -321,9 +336,22 @@ class AcquireCall:
         else:
             self.dispatch(now)
 
+    def _request_failed(self, now: float) -> None:
+        """Handle a long wait's refused or lost request. Only its age shows that it was queued."""
+        if now - self._sent_at >= self._timers.timing.taken_after:
+            self._untaken_since = now
+        self._warn_if_untaken(now)
+
+    def _warn_if_untaken(self, now: float) -> None:
+        if self._terms.is_long_wait and now < self._deadline:
+            warning = self._owner.wait_warning
+            warning.check(self.keys[0], self._untaken_since, now, was_busy=self._was_busy)
+
     def _begin_token_checks(self, now: float) -> None:
         if self._terms.is_long_wait and self._token_check is None:
-            self._token_check = TokenCheck(self._router, self._timers, self._token_refused)
+            self._token_check = TokenCheck(
+                self._router, self._timers, self._token_refused, self._warn_if_untaken
+            )
             self._token_check.plan(now)
 
     def _end_token_checks(self) -> None:

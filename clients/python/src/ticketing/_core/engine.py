@@ -23,6 +23,7 @@ from .._errors import (
     TicketingError,
 )
 from .._limits import Timing
+from .._log import BackgroundLog
 from .acquire import AcquireCall
 from .connection import Connection
 from .events import Events
@@ -36,6 +37,7 @@ from .request import Promise
 from .retry import BackgroundRetries, RetryLoop
 from .router import Router
 from .timers import Clocks, Timers
+from .wait_warning import WaitWarning
 from .withdrawal import Withdrawals
 
 _LOGGER = logging.getLogger("ticketing")
@@ -61,8 +63,10 @@ class Engine:
         self.outbox: Final[Outbox[Connection]] = Outbox()
         self._pending_limit = settings.pending_limit
         self._has_listener = settings.listener is not None
-        self._events = Events(settings.listener)
+        self.log: Final = BackgroundLog()
+        self._events = Events(settings.listener, self.log)
         self._router = Router(settings, self.timers, self.outbox, self._events, jitter)
+        self.wait_warning = WaitWarning(self._router, timing, self.log)
         self._background = BackgroundRetries()
         self._acquires: set[AcquireCall] = set()
         self._releases: set[ReleaseCall] = set()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from collections import deque
 from collections.abc import Callable
 from contextvars import Context
@@ -11,15 +12,17 @@ from .._config.keys import decoded
 from .._config.settings import Address
 from .._errors import TicketingError
 from .._listener import Listener, run
+from .._log import BackgroundLog
 
 
 class Events:
     """Keeps events until the engine has done its work, so that the listener can use the broker."""
 
-    __slots__ = ("_listener", "_queue")
+    __slots__ = ("_listener", "_log", "_queue")
 
-    def __init__(self, listener: Listener | None) -> None:
+    def __init__(self, listener: Listener | None, log: BackgroundLog) -> None:
         self._listener = listener
+        self._log = log
         self._queue: deque[tuple[Context | None, Callable[[], None]]] = deque()
 
     def connected(self, address: Address) -> None:
@@ -29,6 +32,7 @@ class Events:
 
     def disconnected(self, address: Address, reason: str) -> None:
         """Record a lost connection or a failed attempt to connect."""
+        self._log.log(logging.DEBUG, "connection ended: %s: %s", address, reason)
         if self._listener is not None:
             self._add(None, partial(self._listener.disconnected, str(address), reason))
 
@@ -60,7 +64,7 @@ class Events:
         while self._queue:
             context, event = self._queue.popleft()
             # In an event loop, the current context is that of whichever call woke the engine.
-            (Context() if context is None else context.copy()).run(run, event, caught)
+            (Context() if context is None else context.copy()).run(run, event, caught, self._log)
 
     def _add(self, context: Context | None, event: Callable[[], None]) -> None:
         """Keep an event with the context of the call that has caused it, if a call has."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections.abc import Callable, Sequence
 from operator import attrgetter
 from typing import Final, Protocol
@@ -17,8 +16,6 @@ from .outbox import Outbox
 from .request import Request, is_not_serving
 from .session import Session
 from .timers import Timers
-
-_LOGGER = logging.getLogger("ticketing")
 
 
 class WaitingCall(Protocol):
@@ -47,6 +44,7 @@ class Router:
         "_turn",
         "_waiting",
         "connections",
+        "named_leader",
     )
 
     def __init__(
@@ -72,6 +70,8 @@ class Router:
         #: The latest time at which an acquire was first sent, in µs.
         self._last_enqueue_time = 0
         self._leader: int | None = None
+        #: The slot in the last MOVED or LEADER. It stays when that node cannot be reached.
+        self.named_leader: int = wire.NO_SLOT
         #: The position of the connection that took the last request, or of the next one in turn.
         self._turn = 0
         #: The result of choose(), until something changes.
@@ -183,6 +183,7 @@ class Router:
 
     def _set_leader(self, slot: int, now: float) -> None:
         """Store the leader's slot from a reply, and hurry the connections that may lead to it."""
+        self.named_leader = slot
         self._leader = None if slot == wire.NO_SLOT else slot
         self._current = None
         if self._leader is not None and not self._reaches(slot):
@@ -221,7 +222,6 @@ class Router:
         """Record a lost session or a failed attempt to connect."""
         self._events.disconnected(connection.address, connection.failure)
         self._last_failure = f"{connection.address}: {connection.failure}"
-        _LOGGER.debug("connection ended: %s", self._last_failure)
         self._pass_over(connection)
 
     def close_silent(self, since: float, now: float) -> None:

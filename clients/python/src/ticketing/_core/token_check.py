@@ -16,13 +16,20 @@ _STEPS_PER_SECOND: Final = 8
 class TokenCheck:
     """Checks at intervals whether the servers refuse the token, while a call needs a connection."""
 
-    __slots__ = ("_refused", "_router", "_timers")
+    __slots__ = ("_passed", "_refused", "_router", "_timers")
 
-    def __init__(self, router: Router, timers: Timers, refused: Callable[[float], None]) -> None:
-        """Create it with the function that ends the call."""
+    def __init__(
+        self,
+        router: Router,
+        timers: Timers,
+        refused: Callable[[float], None],
+        passed: Callable[[float], None],
+    ) -> None:
+        """Create it with the function that ends the call, and one for a call that goes on."""
         self._router = router
         self._timers = timers
         self._refused = refused
+        self._passed = passed
 
     def plan(self, now: float) -> None:
         """Plan the next check."""
@@ -34,4 +41,5 @@ class TokenCheck:
         if self._router.is_locked_out():
             self._refused(now)
         else:
+            self._passed(now)
             self.plan(now)

@@ -1,0 +1,40 @@
+"""Tells an outage from a healthy standby. BEHAVIOUR.md, "A long wait that no server takes"."""
+
+from __future__ import annotations
+
+import logging
+from math import inf
+
+from .._errors import BusyError, NoLeaderError, quoted
+from .._limits import Timing
+from .._log import BackgroundLog
+from .router import Router
+
+
+class WaitWarning:
+    """Warns of long waits that no server takes. All calls of a broker share its pause."""
+
+    __slots__ = ("_log", "_quiet_until", "_router", "_timing")
+
+    def __init__(self, router: Router, timing: Timing, log: BackgroundLog) -> None:
+        self._router = router
+        self._timing = timing
+        self._log = log
+        self._quiet_until = -inf
+
+    def check(self, key: bytes, untaken_since: float, now: float, *, was_busy: bool) -> None:
+        """Warn if a call has been in no server's queue for too long."""
+        seconds = now - untaken_since
+        if seconds < self._timing.warning_delay or now < self._quiet_until:
+            return
+        self._quiet_until = now + self._timing.warning_pause
+        cause = self._router.leaderless(self._router.named_leader)
+        if was_busy and isinstance(cause, NoLeaderError):
+            cause = BusyError()
+        self._log.log(
+            logging.WARNING,
+            "still waiting for %s, but no server has taken the request for %d s: %s",
+            quoted(key),
+            seconds,
+            cause,
+        )
