@@ -55,21 +55,21 @@ def test_one_of_two_locks_holds_a_name(ticketing_broker: Broker) -> None:
 @pytest.mark.parametrize(
     ("seconds", "expected"),
     [
-        (-1, [(0, 0)]),
-        (5, [(0, 5)]),
-        (600, [(0, 600)]),
-        (604_890, [(0, 604_800), (0, 90)]),
-        (1.6, [(0, 1), (0.25, 0), (0.25, 0)]),
+        (-1, [0]),
+        (5, [5]),
+        (600, [600]),
+        (604_890, [604_800, 90]),
+        (1.6, [1.6]),
     ],
 )
 def test_a_wait_is_split_into_requests(
     ticketing_broker: Broker,
     monkeypatch: pytest.MonkeyPatch,
     seconds: float,
-    expected: list[tuple[float, int]],
+    expected: list[float],
 ) -> None:
-    tries: list[tuple[float, int]] = []
-    monkeypatch.setattr(locks, "monotonic", lambda: sum(map(sum, tries)))
+    tries: list[float] = []
+    monkeypatch.setattr(locks, "monotonic", lambda: sum(tries))
     for one in Lock(ticketing_broker, "k", 10)._tries(0.25, True, seconds, None):
         tries.append(one)  # noqa: PERF402 - The clock reads the list.
     assert tries == expected

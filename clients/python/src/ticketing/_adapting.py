@@ -20,7 +20,7 @@ from ._api.ticket import BaseTicket
 from ._backends import Backend
 from ._backends.asyncio import AsyncioBackend
 from ._clocks import monotonic
-from ._config.settings import Terms
+from ._config.settings import ExactWait, Terms
 from ._core.lease import Grant
 from ._core.renewal import Hold
 from ._core.request import Promise
@@ -83,13 +83,13 @@ class LockRequest(NamedTuple):
     """The arguments of an acquire."""
 
     keys: tuple[str, ...]
-    wait: int
+    wait: float
     lease: int
     hold_max: int | None
 
-    def wait_after(self, waited: float) -> int:
+    def wait_after(self, waited: float) -> float:
         """Return what is left of the wait when the call has waited so long for its turn."""
-        return max(self.wait - math.ceil(waited), 0)
+        return max(self.wait - waited, 0)
 
     def gives_up_after(self, waited: float) -> bool:
         """Whether the call has waited long enough for its turn.
@@ -99,13 +99,14 @@ class LockRequest(NamedTuple):
         return waited >= min(max(self.wait, _TURN_SECONDS_MIN), WAIT_SECONDS_MAX)
 
 
-def _waiting(broker: Broker | AsyncBroker, wait: int) -> dict[str, Any]:
+def _waiting(broker: Broker | AsyncBroker, wait: float) -> dict[str, Any]:
     """Return the arguments that make an acquire wait so long, or as long as this broker can."""
     method: object = broker.acquire_set
     # A proxy passes isinstance, and shows the function that it wraps.
     if wait > WAIT_SECONDS_MAX and type(method) is MethodType and _takes_wait_max(method.__func__):
         return {"wait": WAIT_SECONDS_MAX, "wait_max": wait}
-    return {"wait": min(wait, WAIT_SECONDS_MAX)}
+    wait = min(wait, WAIT_SECONDS_MAX)
+    return {"wait": ExactWait(wait) if wait % 1 else int(wait)}
 
 
 def _takes_wait_max(acquire: Callable[..., object]) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import math
 import threading
-import time
 from collections.abc import Iterator
 from types import SimpleNamespace, TracebackType
 from typing import Any, Final, Generic, Literal, NamedTuple, NoReturn, TypeVar, cast
@@ -41,6 +40,8 @@ T = TypeVar("T", bound=Ticket | AsyncTicket)
 
 #: What the time in the queue can cost of a lease.
 _QUEUE_COST_SECONDS_MAX: Final = 2
+#: If a request times out early, a shorter rest of the wait is not worth another.
+_REST_SECONDS_MIN: Final = 0.1
 #: An extension by more than this many leases causes a warning, once for each broker.
 _QUIET_EXTENSION_LEASES_MAX: Final = 2
 _WARNED_BROKERS: Final[WeakSet[Broker | AsyncBroker]] = WeakSet()
@@ -136,7 +137,7 @@ class _BaseLock(Generic[B, T]):
             name: any text, or a number. The key is made of it as in all adapters.
             timeout: time after which the lock is freed. None, 0 or more than 250 s need a server
                 that allows long holds.
-            sleep: pause between tries in the last second of a wait. Before that, the call queues.
+            sleep: has no effect, because a call queues instead of polling.
             blocking: whether acquire() waits.
             blocking_timeout: longest wait. None waits for ever.
             thread_local: whether only the thread that has acquired the lock owns it.
@@ -206,7 +207,7 @@ class _BaseLock(Generic[B, T]):
         """Return the thread or the task that makes this call."""
         raise NotImplementedError
 
-    def _terms(self, wait: int) -> tuple[int, int | None]:
+    def _terms(self, wait: float) -> tuple[int, int | None]:
         """Return the lease and hold_max of a request. They cover the timeout."""
         timeout = check_seconds("timeout", self.timeout or 0)
         lease = math.ceil(timeout) + (_QUEUE_COST_SECONDS_MAX if wait else 0)
@@ -219,13 +220,13 @@ class _BaseLock(Generic[B, T]):
 
     def _tries(
         self, sleep: float | None, blocking: bool | None, seconds: float | None, token: object
-    ) -> Iterator[tuple[float, int]]:
-        """Yield the pause before each request, and its wait."""
+    ) -> Iterator[float]:
+        """Yield the wait of each request."""
         if token is not None:
             raise NotImplementedError(
                 "token= is not offered, because the server chooses tokens; read ticket.token"
             )
-        sleep = check_seconds("sleep", self.sleep if sleep is None else sleep)
+        check_seconds("sleep", self.sleep if sleep is None else sleep)
         seconds = self.blocking_timeout if seconds is None else seconds
         if not (self.blocking if blocking is None else blocking):
             seconds = 0
@@ -233,12 +234,11 @@ class _BaseLock(Generic[B, T]):
         if math.isnan(left):
             raise InvalidInputError("blocking_timeout is nan: give a number of seconds, or None")
         end = monotonic() + left
-        yield 0, int(min(max(left, 0), LONG_WAIT_SECONDS_MAX))
-        while (left := end - monotonic()) >= min(sleep, 1):
-            # The server waits only for whole seconds.
-            yield (sleep, 0) if left < 1 else (0, int(min(left, LONG_WAIT_SECONDS_MAX)))
+        yield min(max(left, 0), LONG_WAIT_SECONDS_MAX)
+        while (left := end - monotonic()) >= _REST_SECONDS_MIN:
+            yield min(left, LONG_WAIT_SECONDS_MAX)
 
-    def _request(self, wait: int) -> LockRequest:
+    def _request(self, wait: float) -> LockRequest:
         return LockRequest((self._key,), wait, *self._terms(wait))
 
     def _keep(self, ticket: T, lease: int) -> _Acquisition[T]:
@@ -354,9 +354,7 @@ class Lock(_BaseLock[Broker, Ticket]):
             TicketingError: any reason but another holder, such as NotConnectedError.
 
         """
-        for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
-            if pause:
-                time.sleep(pause)
+        for wait in self._tries(sleep, blocking, blocking_timeout, token):
             request = self._request(wait)
             try:
                 ticket = acquire_in_turn(self._broker, request)
@@ -455,9 +453,7 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
         sleep: float | None = None,
     ) -> bool:
         """See Lock.acquire()."""
-        for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
-            if pause:
-                await asyncio.sleep(pause)
+        for wait in self._tries(sleep, blocking, blocking_timeout, token):
             request = self._request(wait)
             try:
                 ticket = await acquire_in_turn_async(self._broker, request)

@@ -227,6 +227,15 @@ def is_loopback(host: str) -> bool:
         return False
 
 
+class ExactWait(float):
+    """A wait in seconds that is not rounded up, for adapters.
+
+    It is a number and no further argument, so that it passes through a program's own acquire_set.
+    """
+
+    __slots__ = ()
+
+
 class Terms(NamedTuple):
     """The checked times of an acquire. Wait and lease are whole seconds."""
 
@@ -237,6 +246,8 @@ class Terms(NamedTuple):
     hold_max: int
     #: Whether the wait is a wait_max, for which the call asks in rounds.
     is_long_wait: bool = False
+    #: The part of a second that an ExactWait has beyond `wait`.
+    wait_fraction: float = 0
 
 
 def check_terms(
@@ -272,7 +283,7 @@ def _check_wait(wait: float | None, wait_max: float | None) -> int:
     return math.ceil(seconds)
 
 
-@functools.lru_cache  # Most calls of a program use the same few times.
+@functools.lru_cache(typed=True)  # Most calls of a program use the same few times.
 def _check_terms(
     wait: float | None, lease: float, budget: float, hold_max: float | None, wait_max: float | None
 ) -> Terms:
@@ -292,4 +303,7 @@ def _check_terms(
             f"hold_max {hold_max} s: it must be whole seconds, from the lease of {lease} s to "
             f"{limits.HOLD_SECONDS_MAX} s (30 days)"
         )
-    return Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))
+    terms = Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))
+    if isinstance(wait, ExactWait) and wait_max is None:
+        return terms._replace(wait=int(wait), wait_fraction=wait % 1)
+    return terms

@@ -68,6 +68,7 @@ class AcquireCall:
         "_enqueue_time",
         "_found_connection",
         "_hold",
+        "_is_in_fraction",
         "_named_leader",
         "_owner",
         "_pauses",
@@ -142,6 +143,8 @@ class AcquireCall:
         #: The address of the last attempt, if its connection was closed as silent.
         self._went_silent: Address | None = None
         self._pauses: Pauses | None = None
+        #: Whether the call waits for its last part of a second, which the server cannot time.
+        self._is_in_fraction = False
         # Only a long wait needs the rest.
         self._was_resent = False
         #: When the call began, or last left a server's queue.
@@ -219,12 +222,27 @@ class AcquireCall:
         elif op == wire.BUSY and self._terms.is_long_wait and self._was_resent:
             self._remember_answer(was_busy=True)
             self._retry(now)
+        elif op == wire.TIMED_OUT and self._terms.wait_fraction:
+            self._begin_fraction(now)
         elif op == wire.TIMED_OUT:
             self._finish(timed_out(self.keys), now)
         elif op == wire.BUSY:
             self._finish(BusyError(), now)
         else:
             self._finish(rejected(value, self.keys), now)
+
+    def _begin_fraction(self, now: float) -> None:
+        """Ask for one more second at the same place in the queue, and give up before its end.
+
+        The server has just said that the key is held, so that timeout cannot hide an outage.
+        """
+        terms = self._terms
+        self._deadline = self.called_at + terms.wait + terms.wait_fraction
+        self._terms = terms._replace(wait=1, wait_fraction=0)
+        self._is_in_fraction = True
+        self._timers.set(self, self._deadline)
+        self._remember_answer()
+        self._retry_at_once(now)
 
     def _remember_answer(self, *, named_leader: int | None = None, was_busy: bool = False) -> None:
         """Let the last answer alone decide the error, if the wait ends before the next attempt."""
@@ -268,7 +286,9 @@ class AcquireCall:
     def expired(self, now: float) -> None:
         """Handle the end of a pause, of the wait, or of the time for an answer."""
         session, connection = self.session, self.connection
-        if session is not None:
+        if session is not None and self._is_in_fraction:
+            self._give_up(timed_out(self.keys), now)
+        elif session is not None:
             if now < self._answer_due:
                 self._timers.set(self, self._answer_due)
                 return
