@@ -31,6 +31,10 @@ export class LeaseStart {
     this.#unanswered = unanswered;
   }
 
+  get hasUnansweredProbe(): boolean {
+    return this.#asking;
+  }
+
   /** Returns a time before the decision about a request that has no answer yet. */
   timeBefore({ sentAt }: Request): Moment {
     return this.#ordered ? later(sentAt, this.#provenAt) : sentAt;

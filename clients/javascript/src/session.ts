@@ -198,6 +198,8 @@ export class Session {
       // After an invalid reply, the rest of the stream cannot be decoded.
       this.#fail(error);
     }
+    // No further probe is sent meanwhile, so nothing else would notice a silence after these bytes.
+    if (this.#leaseStart.hasUnansweredProbe) this.#liveness.expectAnswer(this.receivedAt);
   }
 
   #route(reply: Reply): void {

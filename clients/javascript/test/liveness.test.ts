@@ -38,6 +38,18 @@ test("a silent connection is closed, and its acquires are withdrawn over another
   await until(() => isWithdrawnElsewhere(other), "the withdrawal of the cancelled acquire");
 });
 
+test("a connection that goes silent one byte after a probe is closed too", async () => {
+  const answer = friendly();
+  const server: ScriptedServer = await serve({
+    onRequest: (request) => {
+      if (request.peer !== server.requests[0]!.peer) answer(request);
+      else if (request.op === "R") request.peer.socket.write("R");
+    },
+  });
+  assert.equal((await connect(server.address).acquire("k", { wait: 30, lease: 30 })).token, 1n);
+  assert.ok(isWithdrawnElsewhere(server));
+});
+
 test("idle connections are closed with a silent one, so that a release is confirmed in time", async () => {
   const answer = friendly();
   const server = await serve({
