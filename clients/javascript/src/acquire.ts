@@ -14,7 +14,7 @@ import {
   type TicketingError,
   timedOut,
 } from "./errors.js";
-import { quotedKeys } from "./keys.js";
+import { keyText, quotedKeys } from "./keys.js";
 import { Lease } from "./lease.js";
 import {
   ANSWER_GRACE_MS,
@@ -22,6 +22,7 @@ import {
   RELEASE_WINDOW_MS,
   RETRY_PAUSE_MS_MAX,
   RETRY_PAUSE_MS_MIN,
+  TAKEN_MS_MIN,
   TOKEN_CHECK_MS,
   WAIT_SECONDS_MAX,
 } from "./limits.js";
@@ -34,6 +35,7 @@ import type { Release } from "./release.js";
 import type { Releaser } from "./releaser.js";
 import { acquireRequest, type Answer, type Outcome, type Request } from "./request.js";
 import type { Caller, Router } from "./router.js";
+import { WaitWarning } from "./wait-warning.js";
 
 /** What a caller asks for. */
 export interface AcquireCall {
@@ -46,6 +48,8 @@ export interface AcquireCall {
 }
 
 export interface AcquireContext {
+  /** Only an identity, by which its calls share the limit on warnings. */
+  readonly broker: object;
   readonly router: Router;
   readonly releaser: Releaser;
   readonly pending: PendingCalls;
@@ -61,6 +65,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
   readonly #alarm = new Alarm(() => this.#ring());
   readonly #isLongWait: boolean;
   readonly #tokenCheck: Alarm | undefined;
+  readonly #warning: WaitWarning | undefined;
   #unwatchSignal: (() => void) | undefined;
   /** The last attempt, unless it certainly holds nothing. */
   #request: Request | undefined;
@@ -86,7 +91,10 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     this.#onEnd = onEnd;
     const { waitSeconds, hasWaitMax } = call.times;
     this.#isLongWait = hasWaitMax && waitSeconds > 0;
-    if (this.#isLongWait) this.#tokenCheck = new Alarm(() => this.#checkToken());
+    if (this.#isLongWait) {
+      this.#tokenCheck = new Alarm(() => this.#checkToken());
+      this.#warning = new WaitWarning(context.broker, keyText(call.keys[0]!));
+    }
     this.#deadline = call.begin + (waitSeconds === 0 ? IMMEDIATE_MS : waitSeconds * 1000);
   }
 
@@ -160,13 +168,24 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
   /** Ends a long wait whose token is refused, because it would otherwise reconnect for days. */
   #checkToken(): void {
     const { router } = this.#context;
-    if (router.anyUsable || !router.refused) return this.#tokenCheck?.set(TOKEN_CHECK_MS);
+    if (router.anyUsable || !router.refused) {
+      this.#warnIfUntaken();
+      return this.#tokenCheck?.set(TOKEN_CHECK_MS);
+    }
     const cause = router.unreachable();
     this.#giveUp(this.#request === undefined ? cause : new IndeterminateError(undefined, { cause }));
   }
 
+  #warnIfUntaken(): void {
+    if (this.#warning?.isDue !== true || now() >= this.#deadline) return;
+    const mayBeTaken = this.#request !== undefined && this.#request.state !== "done";
+    if (mayBeTaken || this.#held !== undefined) return;
+    this.#warning.emit(this.#context.router.obstacle() ?? (this.#refusal?.op === "B" ? new BusyError() : new NoLeaderError()));
+  }
+
   #attemptEnded(request: Request, outcome: Outcome): void {
     if (this.#ended) return this.#cleanUp(request, outcome);
+    if (this.#warning !== undefined && wasTaken(request, outcome)) this.#warning.reset();
     switch (outcome.type) {
       case "unsent":
         return this.attempt();
@@ -179,7 +198,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
           else this.#end(new IndeterminateError());
         });
         this.#withdrawal.isOfLongWait = this.#isLongWait;
-        return;
+        return this.#warnIfUntaken();
       case "answered":
         return this.#answered(request, outcome.reply, outcome.decidedAfter);
     }
@@ -204,6 +223,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     this.#refusal = reply;
     this.#silentAddress = undefined;
     this.#retry();
+    this.#warnIfUntaken();
   }
 
   #granted(lock: Lock, decidedAfter: Moment): void {
@@ -288,4 +308,10 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
     const leader = refusal.op === "M" ? refusal.leader : undefined;
     return (leader === undefined ? undefined : router.leaderUnreachable(leader)) ?? new NoLeaderError();
   }
+}
+
+/** Guesses whether a request that has just ended stood in a queue, because a server does not confirm that. */
+function wasTaken({ sentAt }: Request, outcome: Outcome): boolean {
+  if (outcome.type === "unsent") return false;
+  return (outcome.type === "answered" && outcome.reply.op === "T") || now() - sentAt.monotonic >= TAKEN_MS_MIN;
 }

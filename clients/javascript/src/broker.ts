@@ -49,7 +49,8 @@ export class Broker {
     const config = checkedBrokerOptions(options);
     this.#router = new Router(config);
     this.#releaser = new Releaser(this.#router, config.listener);
-    this.#acquires = { router: this.#router, releaser: this.#releaser, pending: new PendingCalls(config.pendingCountMax) };
+    const pending = new PendingCalls(config.pendingCountMax);
+    this.#acquires = { broker: this, router: this.#router, releaser: this.#releaser, pending };
     this.#listener = config.listener;
     this.#domain =
       config.fingerprint === undefined

@@ -84,6 +84,12 @@ export const LEASE_CHECK_MS = 500;
 export const LONG_WAIT_SECONDS_MAX = 7 * 24 * 3600;
 /** Time after which a long wait checks again whether its token is refused. */
 export const TOKEN_CHECK_MS = 5_000;
+/** A request that stays unanswered for this long counts as taken into a server's queue. */
+export const TAKEN_MS_MIN = 2_000;
+/** Time after which a long wait that no server takes causes a warning. */
+export const UNTAKEN_WARNING_MS = 10_000;
+/** Least time between two such warnings of a broker. */
+export const WARNING_PAUSE_MS = 60_000;
 /** Largest bound of a long hold: 30 days. */
 export const HOLD_SECONDS_MAX = 30 * 24 * 3600;
 /** How often a long hold renews its lease within the length of one. */

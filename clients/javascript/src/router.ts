@@ -38,6 +38,8 @@ export class Router implements SessionOwner {
   readonly #tokenHasColon: boolean;
   #turnCount = 0;
   #leaderSlot: number | undefined;
+  /** The slot of the last `M` or `L`. Unlike `#leaderSlot`, it stays when the connection to that node fails. */
+  #namedSlot: number | undefined;
   /** The position of the connection that took the last request, or of the next in turn. */
   #current = 0;
 
@@ -101,6 +103,12 @@ export class Router implements SessionOwner {
     return reason === undefined ? undefined : new NotConnectedError(reason);
   }
 
+  /** Returns an error if no connection is usable, or none to the leader that was named last. */
+  obstacle(): TicketingError | undefined {
+    if (!this.anyUsable) return this.unreachable();
+    return this.#namedSlot === undefined ? undefined : this.leaderUnreachable(this.#namedSlot);
+  }
+
   /** Calls `watcher` whenever a connection becomes usable. Returns a function that stops this. */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
@@ -133,7 +141,7 @@ export class Router implements SessionOwner {
   }
 
   #follow(slot: number | undefined): void {
-    this.#leaderSlot = slot;
+    this.#leaderSlot = this.#namedSlot = slot;
     if (slot !== undefined) this.#slots.hurry(slot);
   }
 

@@ -14,6 +14,7 @@ import { HOLD_SECONDS_MAX, LEASE_SECONDS_MAX, LONG_WAIT_SECONDS_MAX, TURN_MS_MAX
 import { Once } from "../once.js";
 import { checkObject, TURN_MS, type AdapterOptions } from "../options.js";
 import type { Ticket } from "../ticket.js";
+import { WaitWarning } from "../wait-warning.js";
 import { isTimeout, type Ending } from "./held.js";
 import { lockKey } from "./key.js";
 import { attemptsOf, ExecutionError, ResourceLockedError, type ExecutionResult } from "./redlock-errors.js";
@@ -186,6 +187,8 @@ export class Redlock extends EventEmitter {
   /** Tries for the whole wait, as redlock does: through an outage, a full server, and beyond the bound of a long wait. */
   async #waitFor(keys: string[], times: Times, waitMs: number): Promise<Ticket> {
     const deadline = now() + waitMs;
+    // A full server ends each long wait at once, so the broker cannot know for how long this loop has tried.
+    let whileBusy: WaitWarning | undefined;
     for (let left = waitMs; ; left = Math.max(0, deadline - now())) {
       const seconds = Math.min(left / 1000, LONG_WAIT_SECONDS_MAX);
       // A wrapper of the broker may know only `wait`, and then times out before the deadline.
@@ -193,10 +196,14 @@ export class Redlock extends EventEmitter {
       const options: AdapterOptions = { ...times, ...wait, [TURN_MS]: left + TURN_MS_MAX };
       try {
         return await this.#broker.acquireSet(keys, options);
-      } catch (error) {
+      } catch (thrown) {
+        const error = thrown as TicketingError;
+        if (error.code === "Busy" && waitMs > WAIT_SECONDS_MAX * 1000) whileBusy ??= new WaitWarning(this.#broker, keys[0]!);
+        else whileBusy = undefined;
         if (isTimeout(error) && seconds > WAIT_SECONDS_MAX && now() < deadline) continue;
         if (isTimeout(error) || !isRetryable(error) || deadline - now() <= RETRY_PAUSE_MS) throw error;
-        this.#emitError(error as TicketingError);
+        if (whileBusy?.isDue === true) whileBusy.emit(error);
+        this.#emitError(error);
         await pause(RETRY_PAUSE_MS, new Once());
       }
     }

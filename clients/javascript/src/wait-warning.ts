@@ -1,0 +1,41 @@
+// Keeps a wrong address from looking like a healthy standby. BEHAVIOUR.md, "A long wait that no server takes".
+
+import { now } from "./clock.js";
+import { NO_CALL } from "./events.js";
+import { escaped, quoted } from "./keys.js";
+import { UNTAKEN_WARNING_MS, WARNING_PAUSE_MS } from "./limits.js";
+
+/** When each broker last warned. */
+const warnedAt = new WeakMap<object, number>();
+
+/** Counts for how long no server has taken one long wait. */
+export class WaitWarning {
+  readonly #broker: object;
+  readonly #key: string;
+  #since = now();
+
+  constructor(broker: object, key: string) {
+    this.#broker = broker;
+    this.#key = key;
+  }
+
+  /** Counts from now, because a server had the request until now. */
+  reset(): void {
+    this.#since = now();
+  }
+
+  get isDue(): boolean {
+    const time = now();
+    return time - this.#since >= UNTAKEN_WARNING_MS && time - (warnedAt.get(this.#broker) ?? -Infinity) >= WARNING_PAUSE_MS;
+  }
+
+  emit(cause: Error): void {
+    warnedAt.set(this.#broker, now());
+    const seconds = Math.floor((now() - this.#since) / 1000);
+    const state = `still waiting for ${quoted(this.#key)}, but no server has taken the request for ${seconds} s`;
+    // The messages of OpenSSL have line breaks.
+    const line = `${state}: ${escaped(cause.message.replaceAll("\n", ""))}`;
+    // Node.js calls the program's handlers in a later tick, so they cannot interrupt the caller.
+    NO_CALL.runInAsyncScope(() => process.emitWarning(line, { type: "TicketingWarning", code: "TICKETING_WAIT_NOT_TAKEN" }));
+  }
+}
