@@ -212,6 +212,28 @@ export class HoldRefusedError extends TicketingError {
   }
 }
 
+// An error takes the name of its class. A minifier renames classes, but not the keys of an object.
+for (const [name, kind] of Object.entries({
+  BusyError,
+  CancelledError,
+  ClientCapacityError,
+  ClosedError,
+  HoldRefusedError,
+  IndeterminateError,
+  InsufficientLeaseError,
+  InvalidInputError,
+  LeaseEndedError,
+  NoLeaderError,
+  NotConnectedError,
+  RejectedError,
+  ReleaseUnconfirmedError,
+  TicketingError,
+  TimeoutError,
+  UnauthorizedError,
+})) {
+  Object.defineProperty(kind, "name", { value: name });
+}
+
 const BAD_KEY = 1;
 const REJECTIONS: Readonly<Record<number, string>> = {
   2: "BadLease (lease out of range)",

@@ -26,9 +26,16 @@ export interface BrokerListener {
   }): unknown;
 }
 
+class EventContext extends AsyncResource {
+  /** Tells Jest's search for open handles that this keeps no process alive. */
+  hasRef(): boolean {
+    return false;
+  }
+}
+
 /** Captures what every `AsyncLocalStorage` holds now. */
 export function callContext(): AsyncResource {
-  return new AsyncResource("TicketingEvent");
+  return new EventContext("TicketingEvent");
 }
 
 /** The context of events that no call has caused. That of a broker's sockets may belong to the request that first needed it. */

@@ -1,5 +1,6 @@
 // Checks keys by the same rules as the server.
 
+import { TextDecoder, types } from "node:util";
 import { InvalidInputError } from "./errors.js";
 import { KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX } from "./limits.js";
 
@@ -28,7 +29,7 @@ export function checkedKey(key: Key): Buffer {
 /** Checks the keys, sorts them by their bytes and removes duplicates. */
 export function checkedKeySet(keys: Iterable<Key>): Buffer[] {
   // A string is iterable too, but each letter would become a key.
-  if (typeof keys === "string" || keys instanceof Uint8Array || typeof keys?.[Symbol.iterator] !== "function") {
+  if (typeof keys === "string" || types.isUint8Array(keys) || typeof keys?.[Symbol.iterator] !== "function") {
     throw new InvalidInputError('acquireSet takes an array of keys, such as ["a", "b"]; use acquire for one key');
   }
   const sorted = Array.from(keys, checkedKey).sort((left, right) => Buffer.compare(left, right));
@@ -66,7 +67,7 @@ function keyBytes(key: Key): Buffer {
     }
     return Buffer.from(key, "utf8");
   }
-  if (!(key instanceof Uint8Array)) {
+  if (!types.isUint8Array(key)) {
     throw new InvalidInputError("a key is a string or a Uint8Array; use acquireSet for several keys");
   }
   try {

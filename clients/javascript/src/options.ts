@@ -2,7 +2,7 @@
 
 import { isIP } from "node:net";
 import type { ConnectionOptions } from "node:tls";
-import { inspect } from "node:util";
+import { inspect, types } from "node:util";
 import { cleanAuthorities, readAuthorities } from "./authorities.js";
 import { chosenClientName } from "./client-name.js";
 import { InvalidInputError } from "./errors.js";
@@ -35,7 +35,12 @@ export interface TlsOptions {
 }
 
 export interface BrokerOptions {
-  /** `host:port`, or `[addr]:port` for IPv6: 1 for a single server; 3 or 5 for a cluster, in any order. Default port: 5225. */
+  /**
+   * `host:port`, or `[addr]:port` for IPv6: 1 for a single server; 3 or 5 for a cluster, in any order. Default port: 5225.
+   *
+   * A host name is looked up in libuv's thread pool, so raise `UV_THREADPOOL_SIZE` if slow calls can occupy all its threads.
+   * A lookup cannot be cancelled, and keeps the process alive until the resolver has answered or given up.
+   */
   readonly addresses: string | readonly string[];
   /** The cluster's identity: 32 bytes, or 64 hexadecimal digits. Required for a cluster, refused for a single server. */
   readonly fingerprint?: string | Uint8Array | undefined;
@@ -72,6 +77,9 @@ export interface AcquireOptions {
   /**
    * Makes the lock a long hold: the broker renews the lease until the release, but for no longer than this. Whole seconds,
    * from the lease to 30 days. The lease then need not cover the work. The server must allow long holds.
+   *
+   * If blocking work has delayed a renewal, the broker blocks the event loop for 250 ms, so that the answer arrives before the
+   * work's next step.
    */
   readonly holdMax?: number | undefined;
   /** Cancels the acquire, which then leaves the queue. */
@@ -241,7 +249,7 @@ export function checkObject<T extends object>(options: T, names: Names<T>, neede
 }
 
 function checkText(name: string, value: string | Uint8Array): void {
-  if (typeof value !== "string" && !(value instanceof Uint8Array)) {
+  if (typeof value !== "string" && !types.isUint8Array(value)) {
     throw new InvalidInputError(`${name} is a string or a Uint8Array`);
   }
 }

@@ -1,6 +1,7 @@
 // The rule for names that all Ticketing adapters share.
 
 import { createHash } from "node:crypto";
+import { TextEncoder } from "node:util";
 import { InvalidInputError } from "../errors.js";
 
 export const MARKER_SUFFIX = "#min";
