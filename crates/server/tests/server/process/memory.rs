@@ -1,4 +1,4 @@
-//! The memory that connections and keys take. Guarantees `bounded-input` and `small-and-fast`.
+//! The memory that connections and keys take. Guarantees `bounded-input` and `bounded-memory`.
 
 use super::rig::{PROGRAM, Server};
 use crate::certificate::Certificate;
