@@ -62,6 +62,8 @@ impl Marker {
 
     /// Fails if the minimum of another run is not over, or if one begins before `stop`. That run
     /// may outlast its minimum, so a look at the marker after the wait would not find it.
+    ///
+    /// It looks twice in each minimum, so it can miss a run if it gets no grant for half of that.
     pub(crate) async fn watch(&self, broker: &Broker, stop: impl Future) -> Result<(), Failure> {
         let mut stop = pin!(stop);
         loop {

@@ -3,6 +3,11 @@
 //! When an operator changes the number of nodes, the new identity begins without the locks of the
 //! old one, although their holders may still be at work. So it grants nothing until those leases
 //! must be over. Saved leases do not age while no server runs.
+//!
+//! A directory does not always tell. A follower that lagged lacks the latest grants. A node of
+//! 0.1.2 or earlier did not record that it ran after a single server, such as the one that the
+//! package starts. And the nodes of an earlier identity resume from their own files, so they ignore
+//! those of a cluster that ran in between.
 
 use super::directory::{PREFIX_OF_MARKERS, StateError};
 use super::node_files::{Names, NodeFiles};

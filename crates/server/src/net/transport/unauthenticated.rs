@@ -9,6 +9,8 @@
 //! slower still, because it tries again. So if admitted clients were slower than distance
 //! explains, and others like them are about to be displaced, the server pauses accepting, and
 //! newcomers wait in the kernel's queue. That takes a token, so strangers cannot cause a pause.
+//! But if clients are always that slow and share their source with a flood, the flood passes for
+//! their crowd, and logins take seconds or have to be repeated.
 
 use super::source::Source;
 use crate::limits::{

@@ -23,6 +23,8 @@ pub(crate) struct Applications {
 }
 
 /// A prefix that an application gained in the edit that deleted the application below it.
+/// The operator may have meant that, so it only causes a warning. A start and `check` cannot give
+/// that warning, because they have no earlier file to compare with.
 #[derive(Clone, Debug, PartialEq)]
 struct Leftover {
     heir: String,

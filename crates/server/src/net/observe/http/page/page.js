@@ -144,6 +144,7 @@ function* trafficFindings(live) {
   // Without waiters, the timeouts are immediate tries, whose clients expect them.
   const hadWaiters = samples.some((sample) => sample.waiters > live.standbys);
   // A standby's round is longer than the verdict's span, so it explains one timeout at most.
+  // Many standbys can therefore hide a few timeouts of other callers.
   const failures = timeouts - live.standbys;
   if (hadWaiters && failures > 0 && failures >= WARNING_TIMEOUT_SHARE * (grants + failures)) {
     yield warning("Acquires time out", `${number(timeouts)} of ${counted(grants + timeouts, "acquire")} timed out ${lately}.`);
