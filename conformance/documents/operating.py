@@ -102,7 +102,7 @@ class Site:
         self.nodes[slot].wait_healthy()
 
     def replace(self, slot, certificates):
-        """Lose a node, and take the steps of "A node is lost" in docs/src/runbooks.md."""
+        """Lose a node, and replace it as docs/src/runbooks.md says, but without the package."""
         self.nodes[slot].lose()
         other = self.nodes[slot - 1]
         machine = self.directory / f"replacement-{slot}"
