@@ -7,6 +7,9 @@ use crate::load::{Keys, Shape};
 use crate::report::text::count;
 use crate::system::System;
 
+/// The I/O threads of a server with eight processors and default settings.
+const EIGHT_CORES_THREAD_COUNT: usize = 7;
+
 /// A workload. The tables have one row for each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Cell {
@@ -49,6 +52,9 @@ pub(crate) enum Cell {
     /// Like `2cores`, with two I/O threads.
     #[value(name = "2threads")]
     TwoThreads,
+    /// Like `64on1`, with seven I/O threads on both cores, so that hand-offs cross threads.
+    #[value(name = "7threads-64on1")]
+    ThreadedHandOff,
     /// Like `64x1`, with a server that syncs each change before it replies. TMPDIR chooses the
     /// disk.
     #[value(name = "synced-64x1")]
@@ -103,6 +109,7 @@ impl Cell {
             Self::HeldMost => Setup::Held(keys_max.min(4_000_000)),
             Self::TwoCores => Setup::TwoCores(None),
             Self::TwoThreads => Setup::TwoCores(Some(2)),
+            Self::ThreadedHandOff => Setup::TwoCores(Some(EIGHT_CORES_THREAD_COUNT)),
             Self::SyncedShallow | Self::SyncedPipelined => Setup::Synced,
             _ if self.is_clustered() => Setup::Cluster { is_durable: self.is_durable() },
             _ => Setup::Plain,
@@ -111,7 +118,7 @@ impl Cell {
 
     pub(crate) const fn shape(self) -> Shape {
         let (connections, depth, keys) = match self {
-            Self::HandOff => (64, 1, Keys::Shared(1)),
+            Self::HandOff | Self::ThreadedHandOff => (64, 1, Keys::Shared(1)),
             Self::Shared => (64, 1, Keys::Shared(32)),
             Self::Lone => (1, 1, Keys::Private),
             Self::Shallow
@@ -129,9 +136,13 @@ impl Cell {
     /// Returns the name in the tables.
     pub(crate) fn title(self, keys_max: usize) -> String {
         let Shape { connections, depth, keys } = self.shape();
+        let load = match keys {
+            Keys::Shared(1) => format!("{connections} workers on 1 key"),
+            Keys::Shared(keys) => format!("{connections} workers on {keys} keys"),
+            _ => format!("{connections} × {depth}"),
+        };
         let setup = match (self.setup(keys_max), keys) {
-            (_, Keys::Shared(1)) => return format!("{connections} workers on 1 key"),
-            (_, Keys::Shared(keys)) => return format!("{connections} workers on {keys} keys"),
+            (Setup::Plain, Keys::Shared(_)) => return load,
             (Setup::Plain, _) => {
                 let plural = if connections == 1 { "" } else { "s" };
                 return format!("{connections} connection{plural} × depth {depth}");
@@ -144,7 +155,7 @@ impl Cell {
             (Setup::Cluster { is_durable: false }, _) => "3 volatile nodes".into(),
             (Setup::Cluster { is_durable: true }, _) => "3 durable nodes".into(),
         };
-        format!("{setup}, {connections} × {depth}")
+        format!("{setup}, {load}")
     }
 
     /// Whether the system takes part.
