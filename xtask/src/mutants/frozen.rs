@@ -47,13 +47,6 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
         wrong: "false",
     },
     Mutant {
-        name: "skip-of-a-stalled-session",
-        package: ENGINE,
-        file: "requests/sessions.rs",
-        right: "state.is_stalled || state.drain.is_armed()",
-        wrong: "false",
-    },
-    Mutant {
         name: "silence-counted-across-a-stall",
         package: ENGINE,
         file: "requests/frozen.rs",

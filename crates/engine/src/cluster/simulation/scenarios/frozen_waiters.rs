@@ -9,9 +9,9 @@ use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 use ticketing_wire_codec::{ClientName, ErrorCode, Reply, Token};
 
 const CALL_COUNT: usize = 8;
-const LEASE_SECONDS: u8 = 5;
+const LEASE_SECONDS: u8 = 8;
 /// Longer than one lease and shorter than two, on any clock.
-const LEASE_MICROSECONDS: u64 = 7_000_000;
+const LEASE_MICROSECONDS: u64 = 11_000_000;
 /// Time for some entries.
 const STEP_MICROSECONDS: u64 = 500_000;
 
@@ -93,6 +93,26 @@ fn a_client_is_not_silent_while_its_probe_waits_for_the_disk() {
         steps.into_iter().for_each(|step| step(&mut queue));
         assert_eq!(queue.outcome_after(LEASE_MICROSECONDS + STEP_MICROSECONDS), (1, 0));
     }
+}
+
+#[test]
+fn a_pause_that_is_shorter_than_the_lease_changes_nothing() {
+    let mut queue = Queue::named(3);
+    queue.probe();
+    queue.simulation.run(6_500_000);
+    queue.release();
+    assert_eq!(queue.outcome_after(STEP_MICROSECONDS), (1, 0));
+}
+
+#[test]
+fn a_client_is_not_silent_while_the_server_stands_still() {
+    let mut queue = Queue::named(1);
+    queue.probe();
+    queue.simulation.run(STEP_MICROSECONDS);
+    queue.simulation.pause_for(0, LEASE_MICROSECONDS);
+    queue.simulation.run(LEASE_MICROSECONDS + STEP_MICROSECONDS);
+    queue.release();
+    assert_eq!(queue.outcome_after(STEP_MICROSECONDS), (1, 0));
 }
 
 #[test]
