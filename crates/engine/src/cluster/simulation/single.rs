@@ -18,8 +18,9 @@ impl Simulation {
             return;
         }
         self.strain();
-        // With wrong clocks, tokens may fall if files are lost.
-        let may_lose = self.conditions.has_exact_clocks;
+        // With wrong clocks, tokens may fall if files are lost. And the simulated wait for a lost
+        // log, unlike the real one, covers only the usual leases.
+        let may_lose = self.conditions.has_exact_clocks && self.clients[0].stretch == 1;
         match self.world.random.below(12) {
             0 => self.pause(0),
             1 | 2 => self.crash(0),

@@ -13,7 +13,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, LockTable, Stored, lease_time};
 
-/// The wait for a lost log. No client asks for a longer lease while there are faults.
+/// The wait for a lost log. No client asks for a longer lease while a log may be lost.
 const LOST_LEASE_SECONDS: u8 = 3;
 const START: Instant = Instant::from_nanos(0);
 
