@@ -3,7 +3,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 export MAVEN_OPTS='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC'
-previous=$(.ci/lib/xtask chaos --print-released 37c7201 | tail -n 1)
+read -r oldest _ <conformance/compatibility/releases.txt
+previous=$(.ci/lib/xtask chaos --print-released "$oldest" | tail -n 1)
 
 # `cargo xtask test --tools` has the scenarios of the Rust client.
 .ci/lib/xtask conformance --require-all --skip-group readme --skip-language rust

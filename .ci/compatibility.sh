@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Checks that programs and scripts still work which were written against a released Rust library, server or command line.
+# Checks that programs and scripts still work which were written against a released Rust library, server or command line,
+# and that every release has all its guards.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 .ci/install/compatibility.sh
@@ -9,6 +10,8 @@ tools="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin"
 "$tools/ruff" check --no-cache conformance/compatibility
 "$tools/ruff" format --no-cache --check conformance/compatibility
 MYPYPATH=clients/python/src "$tools/mypy" --strict --cache-dir=/dev/null conformance/compatibility
+python3 -B conformance/compatibility/releases.py
+python3 -B conformance/compatibility/test_releases.py
 conformance/compatibility/api.sh
 # A page that has only functions is just compiled, as a documentation test.
 mapfile -t pages < <(grep --files-with-matches '^<!-- run' conformance/compatibility/examples/*.md)

@@ -23,7 +23,8 @@ client="$copy/clients/csharp"
 
 "$client/scripts/test.sh"
 IS_BUILT=1 "$client/scripts/public-api.sh"
-for release in 37c7201 672a9c0 8ddc834 c947ddb 9bc5544; do
+releases=$(cut -d ' ' -f 1 conformance/compatibility/releases.txt)
+for release in $releases; do
   "$client/scripts/run-program.sh" clients/csharp/released/CompiledProgram.cs "$release"
 done
 # Each example runs in a process session of its own. There it would start another compiler server, and leave it behind.

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 conformance/compatibility/test-guards.sh
-conformance/compatibility/released-api.sh 9bc5544
+conformance/compatibility/released-api.sh "$(tail -n 1 conformance/compatibility/releases.txt | cut -d ' ' -f 1)"
 
 libraries=(auth client server wire-codec)
 API_JSON=$(mktemp --directory)

@@ -17,6 +17,8 @@ from scripted import QuickAsyncBroker, QuickBroker, serve
 from support import VECTORS, World, settings
 from ticketing import RejectedError, RejectionCode, TicketingError
 
+PICKLES = sorted(Path(__file__).with_name("released").glob("*-pickles.json"))
+
 
 def every_error() -> list[TicketingError]:
     classes = [getattr(ticketing, name) for name in ticketing.__all__ if name.endswith("Error")]
@@ -38,9 +40,9 @@ def test_every_error_says_whether_it_is_retryable() -> None:
     assert said == {**expected, "TicketingError": False}
 
 
-@pytest.mark.parametrize("release", ["c947ddb", "9bc5544"])
-def test_errors_and_domains_that_an_earlier_release_pickled_still_load(release: str) -> None:
-    stored = json.loads((Path(__file__).parent / f"released/{release}-pickles.json").read_text())
+@pytest.mark.parametrize("file", PICKLES, ids=lambda file: file.stem)
+def test_errors_and_domains_that_an_earlier_release_pickled_still_load(file: Path) -> None:
+    stored = json.loads(file.read_text())
     loaded = [pickle.loads(text.encode("latin-1")) for text in stored.values()]
     assert list(map(repr, loaded)) == list(stored)
     assert {type(error) for error in every_error()} <= set(map(type, loaded))

@@ -39,10 +39,12 @@ mod workload;
 
 use crate::clock::now;
 use clap::Parser;
-use scenarios::{RECOVERY, SCENARIOS, STORAGE, Scenario, WAITING};
+use clap::builder::PossibleValuesParser;
+use scenarios::Scenario;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
+use ticketing_test_servers::releases;
 
 /// Tests real cluster processes that are killed, stopped, disconnected and replaced under load.
 #[derive(Parser)]
@@ -64,7 +66,8 @@ struct Arguments {
     etcd: bool,
     /// Test nothing, but print the path of a released commit's server, or those of all, one a line
     /// and the oldest first. They are built if need be.
-    #[arg(long, value_name = "COMMIT", value_parser = released::COMMITS, exclusive = true)]
+    #[arg(long, value_name = "COMMIT", exclusive = true)]
+    #[arg(value_parser = PossibleValuesParser::new(releases::all()))]
     print_released: Option<Option<String>>,
     /// Run only the scenarios whose names contain this text, also those that `--short` omits.
     #[arg(default_value = "")]
@@ -190,8 +193,8 @@ fn run(arguments: &Arguments) -> Result<(), String> {
     }
     let lanes = choose(arguments)?;
     let server = programs::server(arguments.server.as_deref(), plan.is_release)?;
-    let run_lane = |lane: &[&'static Scenario]| -> Vec<_> {
-        lane.iter().map(|scenario| (scenario.name, figures(scenario, &server, plan))).collect()
+    let run_lane = |lane: &[Scenario]| -> Vec<_> {
+        lane.iter().map(|it| (it.name.clone(), figures(it, &server, plan))).collect()
     };
     let mut results = run_lane(&lanes[0]);
     std::thread::scope(|scope| {
@@ -199,36 +202,41 @@ fn run(arguments: &Arguments) -> Result<(), String> {
             lanes[1..].iter().map(|lane| scope.spawn(|| run_lane(lane))).collect();
         results.extend(threads.into_iter().flat_map(|thread| thread.join().expect("no panic")));
     });
-    let is_row = |name| RECOVERY.iter().any(|scenario| scenario.name == name);
-    for (index, (name, cells)) in results.iter().filter(|(name, _)| is_row(*name)).enumerate() {
+    let rows = scenarios::recovery_rows();
+    let is_row = |name: &str| rows.iter().any(|scenario| scenario.name == name);
+    for (index, (name, cells)) in results.iter().filter(|(name, _)| is_row(name)).enumerate() {
         if index == 0 {
             println!("\n{}", scenarios::recovery::table_head(plan));
         }
         println!("| {name} | {} |", cells.as_deref().unwrap_or("failed"));
     }
     let failed = results.iter().filter(|(_, figures)| figures.is_none());
-    let failed: Vec<_> = failed.map(|(name, _)| *name).collect();
+    let failed: Vec<_> = failed.map(|(name, _)| name.as_str()).collect();
     if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", "))) }
 }
 
 /// Returns lanes of scenarios. The first lane has the machine for itself. Then the others run side
 /// by side.
-fn choose(arguments: &Arguments) -> Result<Vec<Vec<&'static Scenario>>, String> {
-    let is_chosen = |scenario: &&Scenario| match arguments.filter.as_str() {
+fn choose(arguments: &Arguments) -> Result<Vec<Vec<Scenario>>, String> {
+    let is_chosen = |scenario: &Scenario| match arguments.filter.as_str() {
         "" => scenario.is_short || !arguments.short,
         filter => scenario.name.contains(filter),
     };
-    let chosen = |list: &'static [Scenario]| list.iter().filter(is_chosen).collect::<Vec<_>>();
-    let (first_rows, last_rows) = RECOVERY.split_at(RECOVERY.len().div_ceil(2));
-    let mut lanes = [SCENARIOS, first_rows, last_rows, STORAGE].map(chosen).to_vec();
+    let mut names = Vec::new();
+    let mut chosen = |list: Vec<Scenario>| -> Vec<_> {
+        names.extend(list.iter().map(|scenario| scenario.name.clone()));
+        list.into_iter().filter(is_chosen).collect()
+    };
+    let mut first_rows = scenarios::recovery_rows();
+    let last_rows = first_rows.split_off(first_rows.len().div_ceil(2));
+    let lists = [scenarios::exclusive(), first_rows, last_rows, scenarios::storage()];
+    let mut lanes = Vec::from(lists.map(&mut chosen));
     // Only the limits of the short run leave room for other work.
     if !arguments.short {
-        lanes = vec![lanes.concat()];
+        lanes = vec![lanes.into_iter().flatten().collect()];
     }
-    lanes.extend(chosen(WAITING).into_iter().map(|scenario| vec![scenario]));
+    lanes.extend(chosen(scenarios::waiting()).into_iter().map(|scenario| vec![scenario]));
     if lanes.iter().all(Vec::is_empty) {
-        let all = [SCENARIOS, RECOVERY, STORAGE, WAITING].into_iter().flatten();
-        let names: Vec<_> = all.map(|scenario| scenario.name).collect();
         return Err(format!("no scenario `{}`; there are {}", arguments.filter, names.join(", ")));
     }
     Ok(lanes)

@@ -4,23 +4,7 @@ use super::programs::{existing, path_in, server_in, target_directory};
 use crate::tools::{self, run_cargo};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-
-/// Its nodes know only version 1 of the cluster protocol, and store nothing.
-pub(super) const FIRST: &str = "37c7201";
-/// Its nodes know version 4, and store their locks only when they are stopped in order.
-pub(super) const SECOND: &str = "672a9c0";
-/// Its nodes know version 5 and long holds, and write every change to their state directories.
-pub(super) const THIRD: &str = "8ddc834";
-/// Version 0.1.1. Its single server can be durable too.
-pub(super) const FOURTH: &str = "c947ddb";
-/// Version 0.1.2. Its nodes can drain, and compare their settings.
-pub(super) const FIFTH: &str = "9bc5544";
-pub(super) const COMMITS: [&str; 5] = [FIRST, SECOND, THIRD, FOURTH, FIFTH];
-
-/// Whether a release has the cluster protocol and the log files of this version.
-pub(super) fn has_durable_log(commit: &str) -> bool {
-    ![FIRST, SECOND].contains(&commit)
-}
+use ticketing_test_servers::releases;
 
 /// Names a directory that has `COMMIT/ticketing-server` for each commit.
 const DIRECTORY_VARIABLE: &str = "TICKETING_TEST_RELEASED";
@@ -29,7 +13,7 @@ const CHEAP_PROFILE: &str = "[profile.dev]\ndebug = false\nincremental = false\n
 
 /// Prints the path of one commit's server, or those of all, in development builds.
 pub(super) fn print(only: Option<&str>) -> Result<(), String> {
-    for commit in COMMITS.into_iter().filter(|commit| only.is_none_or(|only| only == *commit)) {
+    for commit in releases::all().filter(|commit| only.is_none_or(|only| only == *commit)) {
         println!("{}", server(commit, false)?.display());
     }
     Ok(())

@@ -11,6 +11,7 @@ mod http;
 mod identity;
 mod login;
 mod process;
+pub mod releases;
 #[cfg(unix)]
 mod status;
 mod storage;

@@ -3,13 +3,13 @@
 //! handbook says in "An interrupted upgrade".
 
 use crate::mixed::{Held, Mixed, SLOTS};
-use crate::released::{self, FIFTH, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
-use crate::{Plan, programs};
+use crate::{Plan, programs, released};
 use Fault::{Away, Crashed, Lost, Runs, Stopped};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use ticketing_test_servers::releases::{STORES_AT_STOP, STORES_NOTHING, has_durable_log};
 
 /// The slot that leads before the upgrade, and when the lock is granted.
 const LEADER: usize = 1;
@@ -24,8 +24,8 @@ const WORKER_COUNT: usize = 2;
 /// directories of 672a9c0, and some to spare.
 const NEW_EPOCH_TIME_MAX: Duration = Duration::from_secs(400);
 /// How long a cluster has to refuse. Crashed directories of 672a9c0 count only after 30 s.
-const REFUSAL_TIME_OF_FIRST: Duration = Duration::from_secs(8);
-const REFUSAL_TIME_OF_SECOND: Duration = Duration::from_secs(40);
+const SHORT_REFUSAL_TIME: Duration = Duration::from_secs(8);
+const LONG_REFUSAL_TIME: Duration = Duration::from_secs(40);
 const BEGIN_AGAIN: [&str; 2] = ["cluster", "begin-again"];
 
 /// What happens to a node.
@@ -70,34 +70,16 @@ struct Case {
     sequel: Sequel,
 }
 
-pub(super) fn from_first(server: &Path, plan: Plan) -> Result<String, String> {
-    run_all(&after_each_step(FIRST), server, plan)
-}
-
-pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
-    let mut cases = after_each_step(SECOND);
-    cases.push(Case { return_upgraded: true, ..Case::new(SECOND, &[], [Crashed; 3]) });
-    run_all(&cases, server, plan)
-}
-
-pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
-    from_durable(THIRD, server, plan)
-}
-
-pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
-    from_durable(FOURTH, server, plan)
-}
-
-pub(super) fn from_fifth(server: &Path, plan: Plan) -> Result<String, String> {
-    from_durable(FIFTH, server, plan)
-}
-
-/// Both versions read the logs of the other, also after a crash.
-fn from_durable(release: &'static str, server: &Path, plan: Plan) -> Result<String, String> {
+pub(super) fn from(release: &'static str, server: &Path, plan: Plan) -> Result<String, String> {
     let crashed = |upgraded| Case::new(release, upgraded, [Crashed; 3]);
     let mut cases = after_each_step(release);
-    cases.push(Case { return_upgraded: true, ..crashed(&[]) });
-    cases.push(Case { is_undone: true, ..crashed(&LEADER_FIRST) });
+    if release != STORES_NOTHING {
+        cases.push(Case { return_upgraded: true, ..crashed(&[]) });
+    }
+    // Both versions read the logs of the other, also after a crash.
+    if has_durable_log(release) {
+        cases.push(Case { is_undone: true, ..crashed(&LEADER_FIRST) });
+    }
     run_all(&cases, server, plan)
 }
 
@@ -106,9 +88,9 @@ fn from_durable(release: &'static str, server: &Path, plan: Plan) -> Result<Stri
 pub(super) fn undone(server: &Path, plan: Plan) -> Result<String, String> {
     let case = |release| Case { is_undone: true, ..Case::new(release, &[1, 2], [Crashed; 3]) };
     let cases = [
-        Case { return_upgraded: true, sequel: Sequel::BeginAgain, ..case(FIRST) },
-        Case { return_upgraded: true, ..case(SECOND) },
-        Case { sequel: Sequel::UpgradeAgain, ..case(SECOND) },
+        Case { return_upgraded: true, sequel: Sequel::BeginAgain, ..case(STORES_NOTHING) },
+        Case { return_upgraded: true, ..case(STORES_AT_STOP) },
+        Case { sequel: Sequel::UpgradeAgain, ..case(STORES_AT_STOP) },
     ];
     run_all(&cases, server, plan)
 }
@@ -120,15 +102,18 @@ pub(super) fn one_saved(server: &Path, plan: Plan) -> Result<String, String> {
 /// One case for each source of the tokens after a fault.
 pub(super) fn clock_set_back(server: &Path, plan: Plan) -> Result<String, String> {
     let cases = [
-        Case::new(FIRST, &[1, 2], [Crashed; 3]),
-        Case::new(FIRST, &LEADER_FIRST, [Crashed; 3]),
-        Case { sequel: Sequel::BeginAgain, ..Case::new(FIRST, &[1], [Crashed; 3]) },
-        Case::new(SECOND, &[1], [Stopped; 3]),
-        Case::new(SECOND, &[1, 2], [Crashed; 3]),
-        Case::new(SECOND, &LEADER_FIRST, [Crashed; 3]),
-        Case::new(SECOND, &[1], [Crashed, Lost, Crashed]),
-        Case { sequel: Sequel::BeginAgain, ..Case::new(SECOND, &[1, 2], [Crashed, Lost, Crashed]) },
-        Case { is_undone: true, ..Case::new(SECOND, &[1, 2], [Crashed; 3]) },
+        Case::new(STORES_NOTHING, &[1, 2], [Crashed; 3]),
+        Case::new(STORES_NOTHING, &LEADER_FIRST, [Crashed; 3]),
+        Case { sequel: Sequel::BeginAgain, ..Case::new(STORES_NOTHING, &[1], [Crashed; 3]) },
+        Case::new(STORES_AT_STOP, &[1], [Stopped; 3]),
+        Case::new(STORES_AT_STOP, &[1, 2], [Crashed; 3]),
+        Case::new(STORES_AT_STOP, &LEADER_FIRST, [Crashed; 3]),
+        Case::new(STORES_AT_STOP, &[1], [Crashed, Lost, Crashed]),
+        Case {
+            sequel: Sequel::BeginAgain,
+            ..Case::new(STORES_AT_STOP, &[1, 2], [Crashed, Lost, Crashed])
+        },
+        Case { is_undone: true, ..Case::new(STORES_AT_STOP, &[1, 2], [Crashed; 3]) },
         Case::one_saved(),
     ];
     let cases = cases.map(|case| Case { is_clock_set_back: true, ..case });
@@ -211,7 +196,7 @@ impl Case {
 
     /// The only saved directory lacks the lock.
     const fn one_saved() -> Self {
-        Self { return_upgraded: true, ..Self::new(SECOND, &[], [Away, Crashed, Crashed]) }
+        Self { return_upgraded: true, ..Self::new(STORES_AT_STOP, &[], [Away, Crashed, Crashed]) }
     }
 
     /// Whether the slot runs the new program at the fault.
@@ -227,14 +212,14 @@ impl Case {
     fn outcome(&self) -> Outcome {
         let has_log = |slot: &usize| match self.faults[*slot] {
             Runs => true,
-            Away | Stopped => self.is_new(*slot) || self.release != FIRST,
+            Away | Stopped => self.is_new(*slot) || self.release != STORES_NOTHING,
             Crashed => self.is_new(*slot) || has_durable_log(self.release),
             Lost => false,
         };
         let crashed_old = self.slots_with(&[Crashed]).into_iter().filter(|it| !self.is_new(*it));
         if SLOTS.into_iter().filter(has_log).count() >= MAJORITY {
             Outcome::Kept
-        } else if self.release == SECOND && crashed_old.count() >= MAJORITY {
+        } else if self.release == STORES_AT_STOP && crashed_old.count() >= MAJORITY {
             Outcome::NewEpoch
         } else {
             Outcome::Refusal
@@ -294,9 +279,9 @@ impl Case {
     fn check_refusal(&self, mixed: &mut Mixed, held: Held, current: &Path) -> Result<(), String> {
         let time = match self.sequel {
             // The wait for the new epoch follows.
-            Sequel::BeginAgain => REFUSAL_TIME_OF_FIRST,
-            _ if self.release == FIRST => REFUSAL_TIME_OF_FIRST,
-            _ => REFUSAL_TIME_OF_SECOND,
+            Sequel::BeginAgain => SHORT_REFUSAL_TIME,
+            _ if self.release == STORES_NOTHING => SHORT_REFUSAL_TIME,
+            _ => LONG_REFUSAL_TIME,
         };
         if mixed.watch(held, time)? || mixed.cluster.leader(Duration::ZERO).is_ok() {
             return Err("the cluster serves without a majority of its logs".into());

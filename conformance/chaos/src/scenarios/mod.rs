@@ -32,110 +32,130 @@ use std::fmt::Display;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
+use ticketing_test_servers::releases::{self, STORES_AT_STOP, STORES_NOTHING};
 
 pub(crate) struct Scenario {
-    pub(crate) name: &'static str,
+    pub(crate) name: String,
     pub(crate) need: Option<Need>,
     /// Whether it is part of the short run.
     pub(crate) is_short: bool,
-    pub(crate) run: Run,
+    pub(crate) run: Box<Run>,
 }
 
 /// Tests this server, and returns the figures.
-type Run = fn(&Path, Plan) -> Result<String, String>;
+type Run = dyn Fn(&Path, Plan) -> Result<String, String> + Sync;
 
-const fn scenario(name: &'static str, run: Run) -> Scenario {
-    Scenario { name, need: None, is_short: true, run }
+fn scenario(
+    name: &str,
+    run: impl Fn(&Path, Plan) -> Result<String, String> + Sync + 'static,
+) -> Scenario {
+    Scenario { name: name.into(), need: None, is_short: true, run: Box::new(run) }
+}
+
+/// Returns a scenario `NAME-COMMIT` for each of these releases. The short run has only the oldest
+/// and the newest release of all, whose servers `.ci/run` builds beforehand.
+fn for_releases(
+    name: &'static str,
+    commits: impl Iterator<Item = &'static str>,
+    run: fn(&'static str, &Path, Plan) -> Result<String, String>,
+) -> impl Iterator<Item = Scenario> {
+    commits.map(move |commit| Scenario {
+        is_short: [STORES_NOTHING, releases::newest()].contains(&commit),
+        ..scenario(&format!("{name}-{commit}"), move |server, plan| run(commit, server, plan))
+    })
 }
 
 impl Scenario {
-    const fn needs(self, need: Need) -> Self {
+    fn needs(self, need: Need) -> Self {
         Self { need: Some(need), ..self }
     }
 
-    const fn long(self) -> Self {
+    fn long(self) -> Self {
         Self { is_short: false, ..self }
     }
 }
 
 /// The scenarios that need the machine for themselves, fast ones first.
-pub(crate) const SCENARIOS: &[Scenario] = &[
-    scenario("neighbours", neighbours::neighbours),
-    scenario("observers", observers::observers),
-    scenario("tls-hellos", strangers::hellos),
-    scenario("tls-restart", strangers::restart_with_tls),
-    scenario("tls-crowd", crowd::crowd).long(),
-    scenario("memory", memory::memory),
-    scenario("planned-stop", leader::planned_stop),
-    scenario("kill-leader", leader::kill_leader),
-    scenario("kill-leader-durable", leader::kill_durable_leader).long(),
-    scenario("rolling-3", rolling::three),
-    scenario("rolling-5", rolling::five),
-    scenario("upgrade-37c7201", upgrade::from_first),
-    scenario("upgrade-672a9c0", upgrade::from_second).long(),
-    scenario("upgrade-8ddc834", upgrade::from_third).long(),
-    scenario("upgrade-c947ddb", upgrade::from_fourth).long(),
-    scenario("upgrade-9bc5544", upgrade::from_fifth),
-    scenario("stop-two", stops::two_of_three),
-    scenario("stop-all", stops::all),
-    scenario("suspend-leader", leader::suspend_leader),
-    scenario("hostile", hostile::hostile),
-    scenario("small-node", small_node::small_node),
-    scenario("far-apart", distance::far_apart),
-    scenario("grant-costs", costs::costs).needs(Need::Compiler).long(),
-    scenario("partition", partition::partition).needs(Need::Namespaces),
-];
+pub(crate) fn exclusive() -> Vec<Scenario> {
+    let mut list = vec![
+        scenario("neighbours", neighbours::neighbours),
+        scenario("observers", observers::observers),
+        scenario("tls-hellos", strangers::hellos),
+        scenario("tls-restart", strangers::restart_with_tls),
+        scenario("tls-crowd", crowd::crowd).long(),
+        scenario("memory", memory::memory),
+        scenario("planned-stop", leader::planned_stop),
+        scenario("kill-leader", leader::kill_leader),
+        scenario("kill-leader-durable", leader::kill_durable_leader).long(),
+        scenario("rolling-3", rolling::three),
+        scenario("rolling-5", rolling::five),
+        scenario("stop-two", stops::two_of_three),
+        scenario("stop-all", stops::all),
+        scenario("suspend-leader", leader::suspend_leader),
+        scenario("hostile", hostile::hostile),
+        scenario("small-node", small_node::small_node),
+        scenario("far-apart", distance::far_apart),
+        scenario("grant-costs", costs::costs).needs(Need::Compiler).long(),
+        scenario("partition", partition::partition).needs(Need::Namespaces),
+    ];
+    list.extend(for_releases("upgrade", releases::all(), upgrade::from));
+    list
+}
 
 /// Each of these is a row in the table of recovery times.
-pub(crate) const RECOVERY: &[Scenario] = &[
-    scenario("recovery-all-killed", recovery::all_killed),
-    scenario("recovery-power-cut", recovery::power_cut).needs(Need::Compiler),
-    scenario("recovery-during-join", recovery::during_join),
-    scenario("recovery-one-away", recovery::one_away),
-    scenario("recovery-maintenance", recovery::maintenance),
-    scenario("recovery-never-returns", recovery::never_returns),
-    scenario("recovery-moved", recovery::moved),
-];
+pub(crate) fn recovery_rows() -> Vec<Scenario> {
+    vec![
+        scenario("recovery-all-killed", recovery::all_killed),
+        scenario("recovery-power-cut", recovery::power_cut).needs(Need::Compiler),
+        scenario("recovery-during-join", recovery::during_join),
+        scenario("recovery-one-away", recovery::one_away),
+        scenario("recovery-maintenance", recovery::maintenance),
+        scenario("recovery-never-returns", recovery::never_returns),
+        scenario("recovery-moved", recovery::moved),
+    ]
+}
 
 /// Faults of disks and directories.
-pub(crate) const STORAGE: &[Scenario] = &[
-    scenario("disks-first-start", disks::first_start).needs(Need::Compiler),
-    scenario("disk-hangs", disks::leader_hangs).needs(Need::Compiler),
-    scenario("disk-full", disks::leader_full).needs(Need::Compiler),
-    scenario("disks-all-full", disks::all_full).needs(Need::Compiler).long(),
-    scenario("disks-all-slow", disks::all_slow).needs(Need::Compiler).long(),
-    scenario("directories-emptied", disks::emptied),
-    scenario("directories-restored", old_directories::backup),
-    scenario("directories-bounded", disks::bounded).needs(Need::Compiler).long(),
-    scenario("directories-large", disks::large_start).long(),
-    scenario("upgrade-stopped", old_directories::stopped_release).long(),
-    scenario("single-crash-kill", single_crashes::killed),
-    scenario("single-crash-power-cut", single_crashes::power_cut).needs(Need::Compiler),
-];
+pub(crate) fn storage() -> Vec<Scenario> {
+    vec![
+        scenario("disks-first-start", disks::first_start).needs(Need::Compiler),
+        scenario("disk-hangs", disks::leader_hangs).needs(Need::Compiler),
+        scenario("disk-full", disks::leader_full).needs(Need::Compiler),
+        scenario("disks-all-full", disks::all_full).needs(Need::Compiler).long(),
+        scenario("disks-all-slow", disks::all_slow).needs(Need::Compiler).long(),
+        scenario("directories-emptied", disks::emptied),
+        scenario("directories-restored", old_directories::backup),
+        scenario("directories-bounded", disks::bounded).needs(Need::Compiler).long(),
+        scenario("directories-large", disks::large_start).long(),
+        scenario("upgrade-stopped", old_directories::stopped_release).long(),
+        scenario("single-crash-kill", single_crashes::killed),
+        scenario("single-crash-power-cut", single_crashes::power_cut).needs(Need::Compiler),
+    ]
+}
 
 /// The scenarios that mostly wait and check no short times. They run side by side, so only one of
 /// them can have the network.
-pub(crate) const WAITING: &[Scenario] = &[
-    scenario("refusals", refusals::refusals),
-    scenario("lost-majority", endings::lost_majority),
-    scenario("lost-all-late", endings::lost_all_late),
-    scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
-    scenario("lost-two-directories", endings::lost_two_directories),
-    scenario("new-life-by-command", old_directories::begin_again).long(),
-    scenario("interrupted-37c7201", interrupted::from_first).long(),
-    scenario("interrupted-672a9c0", interrupted::from_second).long(),
-    scenario("interrupted-8ddc834", interrupted::from_third).long(),
-    scenario("interrupted-c947ddb", interrupted::from_fourth).long(),
-    scenario("interrupted-9bc5544", interrupted::from_fifth).long(),
-    scenario("interrupted-undone", interrupted::undone).long(),
-    scenario("interrupted-one-saved", interrupted::one_saved).long(),
-    scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
-    scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
-    scenario("single-switch-672a9c0", single_switches::to_second).needs(Need::Compiler).long(),
-    scenario("single-switch-8ddc834", single_switches::to_third).needs(Need::Compiler).long(),
-    scenario("single-switch-c947ddb", single_switches::to_fourth).needs(Need::Compiler).long(),
-    scenario("single-switch-9bc5544", single_switches::to_fifth).needs(Need::Compiler),
-];
+pub(crate) fn waiting() -> Vec<Scenario> {
+    let mut list = vec![
+        scenario("refusals", refusals::refusals),
+        scenario("lost-majority", endings::lost_majority),
+        scenario("lost-all-late", endings::lost_all_late),
+        scenario("vanished-host", vanished_host::run).needs(Need::Namespaces),
+        scenario("lost-two-directories", endings::lost_two_directories),
+        scenario("new-life-by-command", old_directories::begin_again).long(),
+        scenario("interrupted-undone", interrupted::undone).long(),
+        scenario("interrupted-one-saved", interrupted::one_saved).long(),
+        scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
+        scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
+    ];
+    let switches =
+        for_releases("single-switch", releases::since(STORES_AT_STOP), single_switches::to_release);
+    list.extend(switches.map(|switch| switch.needs(Need::Compiler)));
+    list.extend(
+        for_releases("interrupted", releases::all(), interrupted::from).map(Scenario::long),
+    );
+    list
+}
 
 /// Longest allowed time without a grant after a fault.
 const GAP_MAX: Duration = Duration::from_millis(1_000);

@@ -9,6 +9,7 @@ use crate::{Plan, kept, released};
 use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
+use ticketing_test_servers::releases::STORES_AT_STOP;
 
 const SLOTS: [usize; 3] = [0, 1, 2];
 /// A key that is held when the locks are lost.
@@ -59,7 +60,7 @@ pub(super) fn begin_again(server: &Path, _: Plan) -> Result<String, String> {
 /// The second released commit was stopped in order on all nodes. This one has all its locks, also
 /// after a crash.
 pub(super) fn stopped_release(server: &Path, plan: Plan) -> Result<String, String> {
-    let previous = released::server(released::SECOND, plan.is_release)?;
+    let previous = released::server(STORES_AT_STOP, plan.is_release)?;
     let mut subject = Ticketing::under_load(Cluster::new(&previous, SLOTS.len())?)?;
     subject.settle()?;
     subject.stop(&SLOTS)?;

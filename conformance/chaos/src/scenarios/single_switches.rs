@@ -7,9 +7,14 @@ use crate::switched::{Directory, Reaction, Server};
 use crate::{Plan, programs, released};
 use std::collections::BTreeMap;
 use std::path::Path;
+use ticketing_test_servers::releases;
 
 /// No start or stop takes so many steps.
 const STEP_COUNT_MAX: usize = 500;
+/// The releases that can be durable read the same files, so only the newest gets every crash. The
+/// others get one in so many. A step has six endings, so this still reaches each step, and the
+/// endings take turns.
+const SUPERSEDED_CRASH_STRIDE: usize = 5;
 /// The simulated disk logs this.
 const KILLED: &str = "power-cut: killed";
 const ON: bool = true;
@@ -60,23 +65,12 @@ pub(super) fn to_this(server: &Path, plan: Plan) -> Result<String, String> {
     try_all(program, &[ON, OFF].map(|is_durable| Server { program, is_durable }), plan)
 }
 
-pub(super) fn to_second(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::SECOND, &[OFF], plan)
-}
-
-pub(super) fn to_third(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::THIRD, &[OFF], plan)
-}
-
-pub(super) fn to_fourth(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::FOURTH, &[ON, OFF], plan)
-}
-
-pub(super) fn to_fifth(server: &Path, plan: Plan) -> Result<String, String> {
-    to_release(server, released::FIFTH, &[ON, OFF], plan)
-}
-
-fn to_release(server: &Path, commit: &str, modes: &[bool], plan: Plan) -> Result<String, String> {
+pub(super) fn to_release(commit: &str, server: &Path, mut plan: Plan) -> Result<String, String> {
+    let can_be_durable = releases::has_durable_single(commit);
+    if can_be_durable && commit != releases::newest() {
+        plan.crash_stride = plan.crash_stride.max(SUPERSEDED_CRASH_STRIDE);
+    }
+    let modes: &[bool] = if can_be_durable { &[ON, OFF] } else { &[OFF] };
     let program = &*released::server(commit, plan.is_release)?;
     let successors: Vec<_> =
         modes.iter().map(|&is_durable| Server { program, is_durable }).collect();

@@ -7,13 +7,13 @@ use crate::client::{Answer, Connection, Request};
 use crate::clock::now;
 use crate::cluster::{Cluster, until_served};
 use crate::kept::{self, Kept, LEASE_SECONDS};
-use crate::released::{self, FIFTH, FIRST, FOURTH, SECOND, THIRD, has_durable_log};
 use crate::workload::Workload;
-use crate::{Plan, stall};
+use crate::{Plan, released, stall};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::thread::sleep;
 use std::time::Duration;
+use ticketing_test_servers::releases::{DURABLE_SINGLE, STORES_NOTHING, has_durable_log};
 use ticketing_test_servers::wait_until;
 
 /// Time in which an admitted process would have become a voter.
@@ -26,27 +26,7 @@ struct Upgrade<'a> {
     plan: Plan,
 }
 
-pub(super) fn from_first(server: &Path, plan: Plan) -> Result<String, String> {
-    from(FIRST, server, plan)
-}
-
-pub(super) fn from_second(server: &Path, plan: Plan) -> Result<String, String> {
-    from(SECOND, server, plan)
-}
-
-pub(super) fn from_third(server: &Path, plan: Plan) -> Result<String, String> {
-    from(THIRD, server, plan)
-}
-
-pub(super) fn from_fourth(server: &Path, plan: Plan) -> Result<String, String> {
-    from(FOURTH, server, plan)
-}
-
-pub(super) fn from_fifth(server: &Path, plan: Plan) -> Result<String, String> {
-    from(FIFTH, server, plan)
-}
-
-fn from(release: &'static str, current: &Path, plan: Plan) -> Result<String, String> {
+pub(super) fn from(release: &'static str, current: &Path, plan: Plan) -> Result<String, String> {
     let previous = &released::server(release, plan.is_release)?;
     Upgrade { release, previous, current, plan }.run()
 }
@@ -76,7 +56,7 @@ impl Upgrade<'_> {
         gaps: &mut Vec<Duration>,
     ) -> Result<String, String> {
         let Self { release, previous, current, .. } = *self;
-        let knows_withdrawals = release != FIRST;
+        let knows_withdrawals = release != STORES_NOTHING;
         let mut cluster = Cluster::new(previous, 3)?;
         if has_state {
             cluster.keep_state()?;
@@ -129,7 +109,7 @@ impl Upgrade<'_> {
         for program in [self.current, self.previous] {
             for slot in order {
                 self.replace(&mut cluster, &workload, slot, program)?;
-                if self.release == FOURTH && program == self.current && slot == order[0] {
+                if self.release == DURABLE_SINGLE && program == self.current && slot == order[0] {
                     refuse_drain(&cluster, slot)?;
                 }
                 renew(&cluster, &locks[0])?;

@@ -2,7 +2,7 @@
 
 use super::crash::grant_when_active;
 use super::http::{live, metric};
-use super::old_directories::{COMMITS, DURABLE_COMMITS, Fixture};
+use super::old_directories::Fixture;
 use super::rig::{Ended, Server, run};
 use crate::support::{Client, acquire, eventually, id, now, release, renewal};
 use std::collections::BTreeMap;
@@ -13,6 +13,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use ticketing_lock_core::lease_time;
 use ticketing_test_servers::Http;
+use ticketing_test_servers::releases::{self, DURABLE_SINGLE, STORES_NOTHING};
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
 
 const DURABLE: &[&str] = &["--durable"];
@@ -414,7 +415,7 @@ fn locks_that_do_not_fit_into_the_memory_are_not_given_up() {
 
 #[test]
 fn the_directories_of_all_releases_open_whole() {
-    for (commit, name) in COMMITS.into_iter().flat_map(|commit| {
+    for (commit, name) in releases::all().flat_map(|commit| {
         ["single-stopped", "single-killed", "single-stopped-ahead"].map(|name| (commit, name))
     }) {
         let (home, fixture) = (Home::new(), Fixture::read(commit, name));
@@ -423,7 +424,7 @@ fn the_directories_of_all_releases_open_whole() {
         let server = home.start(DURABLE);
         if name == "single-stopped-ahead" {
             assert!(grant_when_active(server.address(), "k") > fixture.last_token(), "{commit}");
-        } else if name == "single-killed" || commit == "37c7201" {
+        } else if name == "single-killed" || commit == STORES_NOTHING {
             assert!(home.wait_left() > Some(200.0), "{commit} {name}");
         } else {
             fixture.expect_locks(&mut Client::open(server.address()));
@@ -434,7 +435,7 @@ fn the_directories_of_all_releases_open_whole() {
 #[test]
 fn the_locks_of_a_released_durable_server_go_on_after_its_crash_or_stop() {
     let ends = ["killed", "killed-after-restarts", "stopped"];
-    for (commit, end) in DURABLE_COMMITS.into_iter().flat_map(|it| ends.map(|end| (it, end))) {
+    for (commit, end) in releases::since(DURABLE_SINGLE).flat_map(|it| ends.map(|end| (it, end))) {
         let fixture = Fixture::read(commit, &format!("single-durable-{end}"));
         for crash_count in 0..2 {
             let home = Home::new();

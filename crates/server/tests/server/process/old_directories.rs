@@ -9,11 +9,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 use ticketing_lock_core::lease_time;
+use ticketing_test_servers::releases::{self, DURABLE_SINGLE, STORES_AT_STOP, STORES_NOTHING};
 use ticketing_wire_codec::{ErrorCode, Reply, Token};
-
-pub(super) const COMMITS: [&str; 5] = ["37c7201", "672a9c0", "8ddc834", "c947ddb", "9bc5544"];
-/// Those whose single server can be durable.
-pub(super) const DURABLE_COMMITS: [&str; 2] = ["c947ddb", "9bc5544"];
 
 /// The directories of one server or cluster, and what was granted before it ended.
 #[derive(Deserialize)]
@@ -143,9 +140,10 @@ impl Directory {
 
 #[test]
 fn the_locks_of_a_stopped_server_go_on_and_survive_the_next_stop() {
-    let cases = COMMITS[1..].iter().map(|commit| (*commit, "single-stopped"));
-    let cases = cases.chain(DURABLE_COMMITS.map(|commit| (commit, "single-durable-stopped")));
-    for ((commit, name), stop_count) in cases.flat_map(|case| [(case, 0), (case, 1)]) {
+    let cases = releases::since(STORES_AT_STOP).map(|commit| (commit, "single-stopped"));
+    let durable = releases::since(DURABLE_SINGLE).map(|commit| (commit, "single-durable-stopped"));
+    for ((commit, name), stop_count) in cases.chain(durable).flat_map(|case| [(case, 0), (case, 1)])
+    {
         let fixture = Fixture::read(commit, name);
         let directory = Directory::new(&fixture);
         (0..stop_count).for_each(|_| directory.start().stop());
@@ -165,8 +163,8 @@ fn the_locks_of_a_stopped_server_go_on_and_survive_the_next_stop() {
 /// The first release recorded no locks at a stop, only how long their leases may run.
 #[test]
 fn without_recorded_locks_the_server_waits_for_their_leases_and_says_so() {
-    let cases = COMMITS.map(|commit| (commit, "single-killed"));
-    for (commit, name) in cases.into_iter().chain([("37c7201", "single-stopped")]) {
+    let cases = releases::all().map(|commit| (commit, "single-killed"));
+    for (commit, name) in cases.chain([(STORES_NOTHING, "single-stopped")]) {
         let fixture = Fixture::read(commit, name);
         let directory = Directory::new(&fixture);
         let server = directory.start();
@@ -188,7 +186,7 @@ fn without_recorded_locks_the_server_waits_for_their_leases_and_says_so() {
 #[test]
 fn tokens_go_on_above_the_recorded_ones() {
     std::thread::scope(|scope| {
-        for commit in COMMITS {
+        for commit in releases::all() {
             for name in ["single-stopped-ahead", "single-killed-ahead"] {
                 scope.spawn(move || expect_higher_tokens(commit, name));
             }

@@ -3,6 +3,7 @@
 use super::rig::{Cluster, NODE_COUNT};
 use crate::process::old_directories::Fixture;
 use crate::support::PATIENCE;
+use ticketing_test_servers::releases::{self, DURABLE_LOG, STORES_AT_STOP, STORES_NOTHING};
 
 /// A cluster with the identity of a fixture and copies of its directories, on other addresses.
 struct Upgraded {
@@ -44,7 +45,7 @@ impl Upgraded {
 #[test]
 fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
     for name in ["cluster-stopped", "cluster-killed", "cluster-stopped-after-restarts"] {
-        let mut upgraded = Upgraded::new("37c7201", name);
+        let mut upgraded = Upgraded::new(STORES_NOTHING, name);
         upgraded.start_all();
         (0..NODE_COUNT).for_each(|slot| upgraded.cluster.waits_for(slot, &["cluster new"]));
     }
@@ -52,7 +53,7 @@ fn nodes_of_the_first_release_start_and_say_that_they_have_no_locks() {
 
 #[test]
 fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
-    for commit in ["672a9c0", "8ddc834", "c947ddb", "9bc5544"] {
+    for commit in releases::since(STORES_AT_STOP) {
         expect_locks(commit, "cluster-stopped");
         expect_locks(commit, "cluster-stopped-after-restarts");
     }
@@ -60,7 +61,7 @@ fn the_locks_of_a_stopped_cluster_go_on_and_survive_the_next_stop() {
 
 #[test]
 fn the_locks_of_a_killed_durable_cluster_go_on_and_survive_the_next_stop() {
-    for commit in ["8ddc834", "c947ddb", "9bc5544"] {
+    for commit in releases::since(DURABLE_LOG) {
         expect_locks(commit, "cluster-killed");
         expect_locks(commit, "cluster-killed-with-snapshots");
     }
@@ -88,7 +89,7 @@ fn expect_locks(commit: &str, name: &str) {
 /// It may first wait for processes on other machines, and then waits for the leases.
 #[test]
 fn a_killed_cluster_begins_again_and_says_that_it_waits_for_the_old_leases() {
-    let mut upgraded = Upgraded::new("672a9c0", "cluster-killed");
+    let mut upgraded = Upgraded::new(STORES_AT_STOP, "cluster-killed");
     upgraded.start_all();
     for slot in 0..NODE_COUNT {
         let words = ["beginning again", "from before a crash"];

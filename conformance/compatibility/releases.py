@@ -1,0 +1,114 @@
+"""Checks that releases.txt has every release, and that each has all its guards: releases.py [--add]
+
+--add instead writes the examples and serialised errors of the newest release. It replaces no file.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from released_examples import CLIENTS, RUST, git, missing, write_page
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+HOME = Path("conformance/compatibility")
+TABLE = HOME / "releases.txt"
+PROJECT = Path("packaging/project.toml")
+#: It includes each page of Rust examples as a documentation test.
+RUST_TESTS = Path("crates/cli/src/lib.rs")
+#: The files with a release's serialised errors, and the commands that print them.
+SERIALISED = {
+    "clients/python/tests/released/{}-pickles.json": [sys.executable, f"{HOME}/write_pickles.py"],
+    "clients/ruby/test/released/{}-marshalled.json": ["ruby", f"{HOME}/write_marshalled.rb"],
+}
+SERIALISED_SINCE = "c947ddb"
+SECTION = re.compile(r"^## (\d[\w.-]*)(?:.*\(([0-9a-f]{7})\))?", re.M)
+
+#: The version of each commit, the oldest first.
+Releases = dict[str, str]
+
+
+def read_table() -> Releases:
+    return dict(row.split(" ") for row in TABLE.read_text().splitlines())
+
+
+def check_changelogs(releases: Releases) -> Iterator[str]:
+    # The section of the current version is dated before the commit of its release exists.
+    current = re.findall(r'^version = "(.*)"', PROJECT.read_text("utf-8"), re.M)
+    versions = {*releases.values(), *current}
+    for changelog in [Path("CHANGELOG.md"), *sorted(Path("clients").glob("*/CHANGELOG.md"))]:
+        for version, commit in SECTION.findall(changelog.read_text("utf-8")):
+            if version not in versions or (commit and releases.get(commit) != version):
+                yield f"{TABLE} lacks the release {version} of {changelog}"
+
+
+def check_examples(releases: Releases) -> Iterator[str]:
+    for commit in releases:
+        for client in CLIENTS:
+            if blocks := missing(client, commit):
+                yield f"{client.page(commit)} lacks {len(blocks)} of that release's examples"
+        page = RUST.page(commit)
+        if page.exists() and page.as_posix() not in RUST_TESTS.read_text("utf-8"):
+            yield f"{RUST_TESTS} does not include {page}"
+
+
+def check_serialised(releases: Releases) -> Iterator[str]:
+    commits = list(releases)
+    for commit in commits[commits.index(SERIALISED_SINCE) :]:
+        files = (Path(pattern.format(commit)) for pattern in SERIALISED)
+        yield from (f"{file} is missing" for file in files if not file.exists())
+
+
+def check_state(releases: Releases) -> Iterator[str]:
+    """A release has at least the cases of those before it."""
+    cases = {"single-stopped"}
+    for commit in releases:
+        folder = HOME / "state" / commit
+        found = {file.parent.name for file in folder.glob("*/fixture.json")}
+        if lacking := cases - found:
+            yield f"{folder} lacks {', '.join(sorted(lacking))}"
+        cases |= found
+    written = {file.parents[1].name for file in HOME.glob("state/*/*/fixture.json")}
+    for commit in sorted(written - releases.keys()):
+        yield f"{TABLE} lacks {commit}, which has state directories"
+
+
+def add(commit: str) -> None:
+    for client in CLIENTS:
+        write_page(client, commit)
+    with tempfile.TemporaryDirectory() as source:
+        git("archive", "--output", f"{source}/clients.tar", f"{commit}:clients", "python", "ruby")
+        subprocess.run(["tar", "-xf", "clients.tar"], cwd=source, check=True)
+        libraries = {"PYTHONPATH": f"{source}/python/src", "RUBYLIB": f"{source}/ruby/lib"}
+        for pattern, command in SERIALISED.items():
+            file = Path(pattern.format(commit))
+            if not file.exists():
+                file.write_bytes(subprocess.check_output(command, env=os.environ | libraries))
+
+
+def check(releases: Releases) -> None:
+    checks = [check_changelogs, check_examples, check_serialised, check_state]
+    if errors := [f"error: {error}\n" for each in checks for error in each(releases)]:
+        sys.exit(f'{"".join(errors)}See "Add a release" in {HOME}/README.md.')
+    print(f"releases: all {len(releases)} have their guards")
+
+
+def main() -> None:
+    if sys.argv[1:] not in ([], ["--add"]):
+        sys.exit(__doc__)
+    os.chdir(REPOSITORY)
+    releases = read_table()
+    for commit in releases:
+        if not git("rev-parse", "--revs-only", commit):
+            sys.exit(f"error: found no commit {commit}; use a clone with the whole history")
+    if sys.argv[1:]:
+        add(list(releases)[-1])
+    else:
+        check(releases)
+
+
+if __name__ == "__main__":
+    main()
