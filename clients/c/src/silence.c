@@ -14,20 +14,29 @@ static void suspect(connection *connection, int64_t now) {
     timer_arm(connection->timers, &connection->silence_timer, connection->suspected_until);
 }
 
+/* Since when the server owes a byte, otherwise 0. While a probe is unanswered, it always owes the next one. */
+static int64_t owed_since(const connection *connection) {
+    const request *probe = &connection->probe;
+    if (probe->state != REQUEST_DONE && probe->sent.at <= connection->received_at && can_be_suspected(connection)) {
+        return connection->received_at;
+    }
+    return connection->asked_at;
+}
+
 static void look(void *owner) {
     connection *connection = owner;
     int64_t now = clock_now();
-    int64_t asked_at = connection->asked_at;
-    int is_overdue = asked_at != 0 && now >= asked_at + SILENCE_MAX;
+    int64_t since = owed_since(connection);
+    int is_overdue = since != 0 && now >= since + SILENCE_MAX;
     if (connection->suspected_until != 0) {
         connection_end_if_silent(connection, now);
         if (is_overdue) {
-            connection->listener.silent(connection->listener.context, asked_at);
+            connection->listener.silent(connection->listener.context, since);
         }
     } else if (is_overdue) {
         suspect(connection, now);
-    } else if (asked_at != 0) {
-        timer_arm(connection->timers, &connection->silence_timer, asked_at + SILENCE_MAX);
+    } else if (since != 0) {
+        timer_arm(connection->timers, &connection->silence_timer, since + SILENCE_MAX);
     }
 }
 

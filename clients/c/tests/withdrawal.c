@@ -49,7 +49,6 @@ static void a_grant_that_races_with_the_cancel_is_released(void **state) {
 /* Leaves the probe and the acquire without an answer. Both connections must end, and the acquire be withdrawn. */
 static void expect_end_of_silent_connection(pair *pair, const received *acquire) {
     char byte;
-    next_probe(pair, acquire);
     for (size_t peer = 0; peer < PEER_COUNT; peer++) {
         assert_int_equal(recv(pair->peers[peer].fd, &byte, 1, 0), 0);
         lose(pair, peer);
@@ -65,16 +64,19 @@ static void a_cancelled_acquire_ends_a_silent_connection(void **state) {
     call call;
     received acquire = cancelled(&pair, &TIMES, &call);
     next_withdrawal(&pair, &acquire);
+    next_probe(&pair, &acquire);
     expect_end_of_silent_connection(&pair, &acquire);
     end(&pair);
 }
 
-static void an_acquire_goes_on_after_its_connection_was_silent(void **state) {
+static void an_acquire_goes_on_after_silence_in_the_middle_of_an_answer(void **state) {
     (void)state;
     pair pair = connect_pair();
     call call;
     start_acquire(&pair, &TIMES, &call, NULL);
     received acquire = next_request(&pair);
+    next_probe(&pair, &acquire);
+    assert_int_equal(send(pair.peers[acquire.peer].fd, "R", 1, 0), 1);
     expect_end_of_silent_connection(&pair, &acquire);
     acquire = next_request(&pair);
     assert_int_equal(acquire.op, 'A');
@@ -125,7 +127,7 @@ int main(void) {
         cmocka_unit_test(a_cancelled_acquire_is_withdrawn_once),
         cmocka_unit_test(a_grant_that_races_with_the_cancel_is_released),
         cmocka_unit_test(a_cancelled_acquire_ends_a_silent_connection),
-        cmocka_unit_test(an_acquire_goes_on_after_its_connection_was_silent),
+        cmocka_unit_test(an_acquire_goes_on_after_silence_in_the_middle_of_an_answer),
         cmocka_unit_test(a_lost_acquire_is_withdrawn_and_sent_again),
         cmocka_unit_test(a_lost_acquire_is_indeterminate_if_the_server_is_older),
     };

@@ -61,7 +61,7 @@ namespace Ticketing
             /// <summary>The server has sent <c>L</c> with a slot, which may be its own.</summary>
             void Announced(byte slot, bool isItself);
 
-            /// <summary>The session is about to end, because no byte has come since a request at that time.</summary>
+            /// <summary>The session is about to end, because no byte has come since that time.</summary>
             void SilentSince(TimeSpan since);
         }
 
@@ -81,6 +81,9 @@ namespace Ticketing
         internal bool ConfirmsWithdrawals => order.ConfirmsWithdrawals;
 
         internal bool HasEnded => hasEnded;
+
+        /// <summary>Whether a probe that was sent by that time is still unanswered. The caller holds the lock.</summary>
+        internal bool AwaitsProbeSentBy(TimeSpan time) => probe != null && sent.ContainsKey(probe.Id) && probe.SentAt <= time;
 
         /// <summary>Queues a request. If the session has ended, the request is handed back at once.</summary>
         internal void Submit(Request request)

@@ -16,7 +16,7 @@ namespace Ticketing
 
         /// <param name="session">The session.</param>
         /// <param name="gate">The session's lock.</param>
-        /// <param name="silentSince">Gets the time of a request after which no byte has come for too long.</param>
+        /// <param name="silentSince">Gets the time after which no byte has come for too long.</param>
         internal Suspicion(Session session, object gate, Action<TimeSpan> silentSince)
         {
             this.session = session;
@@ -64,8 +64,11 @@ namespace Ticketing
             lock (gate)
             {
                 isSweeping = false;
-                since = askedAt;
-                if (session.HasEnded || session.ReceivedAt >= since || session.LacksWithdrawals)
+                TimeSpan receivedAt = session.ReceivedAt;
+                // No probe follows an unanswered one, so nothing else would find a silence that begins after it.
+                bool owesMore = session.AwaitsProbeSentBy(receivedAt);
+                since = owesMore ? receivedAt : askedAt;
+                if (session.HasEnded || (!owesMore && receivedAt >= askedAt) || session.LacksWithdrawals)
                 {
                     return;
                 }
@@ -76,6 +79,9 @@ namespace Ticketing
                     SweepAfter(left);
                     return;
                 }
+
+                // A byte may end the suspicion without answering the probe.
+                SweepAfter(Limits.Silence);
             }
 
             Suspect(since, () => silentSince(since));

@@ -89,6 +89,8 @@ namespace Ticketing.Tests
             stream.Write(frame, 0, frame.Length);
         }
 
+        internal void BeginReply(char op) => stream.WriteByte((byte)op);
+
         internal void Announce(byte leader) => stream.Write(new byte[] { (byte)'L', 0, 1, leader });
 
         internal void Grant(Received request, ulong token)
