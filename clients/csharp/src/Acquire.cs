@@ -38,6 +38,7 @@ namespace Ticketing
 
         /// <param name="router">Selects the sessions.</param>
         /// <param name="releaser">Withdraws the request and releases grants that no caller gets.</param>
+        /// <param name="warning">Is told if no server takes a long wait.</param>
         /// <param name="permits">One of them was taken for this call.</param>
         /// <param name="keys">The checked keys.</param>
         /// <param name="options">The times of the call.</param>
@@ -46,6 +47,7 @@ namespace Ticketing
         internal Acquire(
             Router router,
             Releaser releaser,
+            WaitWarning warning,
             SemaphoreSlim permits,
             byte[][] keys,
             AcquireOptions options,
@@ -62,7 +64,7 @@ namespace Ticketing
             number = router.Line.NextNumber();
             deadline = Clock.Now
                 + (options.WaitSeconds == 0 ? Limits.Immediate : TimeSpan.FromSeconds(options.WaitSeconds));
-            longWait = options.IsLongWait ? new LongWait(router, bell) : null;
+            longWait = options.IsLongWait ? new LongWait(router, bell, warning, keys[0], deadline) : null;
         }
 
         /// <summary>The long hold of the grant, if the options ask for one.</summary>
@@ -81,6 +83,7 @@ namespace Ticketing
                 {
                     ThrowIfOver();
                     var attempt = new Attempt(this);
+                    longWait?.Begin(attempt);
                     attempt.Begin(dueAt);
                     while (TimeToWait(attempt) is { } left)
                     {
@@ -156,6 +159,7 @@ namespace Ticketing
             }
 
             dueAt = attempt.AnsweredAt + HandleRefusal(attempt);
+            longWait?.Answered(attempt, attempt.Answer, attempt.AnsweredAt);
             return null;
         }
 
@@ -181,7 +185,11 @@ namespace Ticketing
         private async Task WithdrawLost(Attempt attempt)
         {
             bool isAwaited = attempt.Result is null;
-            if (!isAwaited)
+            if (isAwaited)
+            {
+                longWait?.Lost(attempt);
+            }
+            else
             {
                 ReturnPermit();
             }

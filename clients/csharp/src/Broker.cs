@@ -10,6 +10,11 @@ namespace Ticketing
     /// of callers can share it. Close it with <see cref="CloseAsync"/> before the program ends: otherwise, releases in the
     /// background may be lost, and these locks end with their leases.
     /// </summary>
+    /// <remarks>
+    /// A broker has two threads for each connection, and one for its listener. If the program drops it, it keeps them until the
+    /// garbage collector finds it, and no ticket, call or unconfirmed release is left. A broker that its own listener refers to is
+    /// never found.
+    /// </remarks>
     public sealed class Broker : IBroker, IAsyncDisposable, IDisposable
     {
         private readonly Router router;
@@ -17,6 +22,7 @@ namespace Ticketing
         private readonly Releaser releaser;
         private readonly Events? events;
         private readonly SemaphoreSlim permits;
+        private readonly WaitWarning warning;
         private readonly DropWatch dropWatch;
         private readonly CancellationTokenSource closing = new CancellationTokenSource();
         private readonly object gate = new object();
@@ -29,6 +35,7 @@ namespace Ticketing
             router = new Router(settings, events);
             releaser = new Releaser(router, work, events);
             permits = new SemaphoreSlim(settings.PendingCountMax);
+            warning = options.WaitWarning ?? new WaitWarning();
             Domain = options.Fingerprint?.Trim().ToLowerInvariant() ?? "single";
             dropWatch = new DropWatch(this);
         }
@@ -231,7 +238,7 @@ namespace Ticketing
                     throw new ClientCapacityException();
                 }
 
-                var acquire = new Acquire(router, releaser, permits, keys, options, closing.Token, cancellationToken);
+                var acquire = new Acquire(router, releaser, warning, permits, keys, options, closing.Token, cancellationToken);
                 Grant grant = await acquire.Run();
                 _ = acquire.Hold?.Keep(work, closing.Token);
                 return new Ticket(this, releaser, keys, grant, acquire.Hold, options.Budget);

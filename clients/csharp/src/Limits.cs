@@ -114,6 +114,15 @@ namespace Ticketing
         /// <summary>A long wait without a connection checks this often whether its token is refused.</summary>
         internal static readonly TimeSpan TokenCheckPause = TimeSpan.FromSeconds(5);
 
+        /// <summary>A request that stays unanswered on its session for so long counts as taken into the server's queue.</summary>
+        internal static readonly TimeSpan Taken = TimeSpan.FromSeconds(2);
+
+        /// <summary>A long wait that no server has taken for so long causes a warning.</summary>
+        internal static readonly TimeSpan WarningDelay = TimeSpan.FromSeconds(10);
+
+        /// <summary>The least time between two such warnings of a broker.</summary>
+        internal static readonly TimeSpan WarningPause = TimeSpan.FromSeconds(60);
+
         /// <summary>How long an acquire with wait 0 may search for a server.</summary>
         internal static readonly TimeSpan Immediate = TimeSpan.FromSeconds(5);
 

@@ -58,6 +58,9 @@ namespace Ticketing
 
         internal WallClock WallClock { get; set; } = WallClock.System;
 
+        /// <summary>Tests give one with shorter times.</summary>
+        internal WaitWarning? WaitWarning { get; set; }
+
         /// <summary>What a URL or the environment has said.</summary>
         internal Target? Origin { get; private set; }
 
@@ -197,7 +200,8 @@ namespace Ticketing
 
         /// <summary>
         /// Returns a copy with a long wait in place of the wait: the broker keeps asking for the lock for up to this time, even
-        /// through an outage, and the call keeps its place in the queue.
+        /// through an outage, and the call keeps its place in the queue. While no server takes the request, the broker warns on
+        /// standard error. Work that may outlast the lease also needs <see cref="WithHoldMax"/>.
         /// </summary>
         /// <param name="waitMax">From 0 to 7 days, rounded up to whole seconds. 0 is one immediate try.</param>
         /// <returns>The new options.</returns>

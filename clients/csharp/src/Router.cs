@@ -21,6 +21,9 @@ namespace Ticketing
         private readonly Slots slots;
         private byte leader = Reply.NoSlot;
 
+        /// <summary>The slot in the last <c>M</c> or <c>L</c>. Unlike the leader, it is kept when its connection fails.</summary>
+        private volatile byte lastNamed = Reply.NoSlot;
+
         /// <summary>Takes the requests; <c>null</c> if no connection is usable. Written under the lock.</summary>
         private volatile Connection? current;
 
@@ -92,6 +95,18 @@ namespace Ticketing
             }
         }
 
+        /// <summary>Says why no server, or not the last named leader, can be reached. <c>null</c> if neither is the case.</summary>
+        internal NotConnectedException? Obstacle()
+        {
+            if (!AnyUsable)
+            {
+                return NotConnected();
+            }
+
+            byte slot = lastNamed;
+            return slot != Reply.NoSlot && Unreachable(slot) is { } reason ? new NotConnectedException(reason) : null;
+        }
+
         /// <summary>Returns a usable session, if possible not one to avoid. <c>null</c> if none is usable.</summary>
         internal Session? Choose(ICollection<Session> avoided)
         {
@@ -159,6 +174,7 @@ namespace Ticketing
                 Leave(connection);
                 if (reply.Op == 'M')
                 {
+                    lastNamed = reply.Detail;
                     Follow(reply.Detail);
                 }
             });
@@ -167,6 +183,7 @@ namespace Ticketing
         /// <summary>The server has sent <c>L</c>.</summary>
         internal void Announced(Connection connection, byte slot, bool isItself)
         {
+            lastNamed = slot;
             Change(() => Follow(slot));
             if (isItself)
             {
