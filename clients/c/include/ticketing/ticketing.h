@@ -294,7 +294,8 @@ typedef struct ticketing_operation ticketing_operation;
 /*
  * Called once when an acquire has ended, on the broker's thread or inside ticketing_broker_process. It owns the ticket,
  * which is NULL unless the status is TICKETING_OK. Other callbacks wait until it returns, so it must be short. Blocking
- * calls work in it, but not with a polled broker.
+ * calls work in it, but not with a polled broker. Even if it hangs, a blocking acquire on another thread returns at
+ * most 6 s after its wait has ended, or after 11 s if its wait is 0.
  */
 typedef void (*ticketing_acquired)(void *context, ticketing_status status, ticketing_ticket *ticket);
 /*
@@ -348,6 +349,8 @@ TICKETING_API const char *ticketing_hold_problem(const ticketing_key *keys, size
  *
  * If `hold_max_seconds` is 0, the lock has a plain lease. Otherwise it is a long hold, as with ticketing_hold. The
  * lease and the hold count from the grant, however long the call has waited.
+ *
+ * The library prints nothing while no server can be reached, so let a listener log TICKETING_EVENT_DISCONNECTED.
  */
 TICKETING_API ticketing_status ticketing_long_wait(ticketing_broker *broker, const ticketing_key *keys, size_t count,
                                                    const ticketing_acquire_options *options, uint32_t wait_max_seconds,
