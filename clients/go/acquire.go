@@ -27,7 +27,7 @@ type AcquireOptions struct {
 	HoldMax time.Duration
 	// WaitMax makes the call a long wait, which replaces Wait: the broker keeps asking for this long, also
 	// through an outage, and the call keeps its place in the queue. At most 7 days, rounded up to whole
-	// seconds; with 0, Wait applies.
+	// seconds; with 0, Wait applies. If the work can outlast Lease, set HoldMax too.
 	WaitMax time.Duration
 }
 

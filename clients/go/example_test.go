@@ -41,5 +41,7 @@ func ExampleTicket_Context() {
 	defer cancel()
 	if err := work(ctx, ticket.Token()); errors.Is(context.Cause(ctx), ticketing.ErrLeaseEnded) {
 		log.Print("the work took longer than the lease: ", err)
+	} else if err != nil {
+		log.Print("the work failed: ", err)
 	}
 }
