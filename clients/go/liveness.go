@@ -12,7 +12,7 @@ var errSilent = errors.New("the connection went silent; check that the server is
 type liveness struct {
 	receivedAt time.Time // When bytes last arrived.
 	readCount  uint64
-	owedSince  time.Time   // When the first release, withdrawal or probe since then was sent. Zero if none was.
+	owedSince  time.Time   // Since when the server is silent although it owes an answer. Zero if it owes none.
 	sweeper    *time.Timer // Runs sweep. Nil if it is not running.
 	// The last withdrawal or probe was answered with N. Closing would make the acquires indeterminate.
 	isTrusted bool
@@ -31,7 +31,7 @@ func (s *liveness) heard(now time.Time) {
 	s.readCount++
 }
 
-// expectAnswer notes that a request is sent which the server answers at once. The caller holds the mutex.
+// expectAnswer notes that the server owes an answer that needs no waiting. The caller holds the mutex.
 func (s *session) expectAnswer(now time.Time) {
 	if s.owedSince.IsZero() {
 		s.owedSince = now

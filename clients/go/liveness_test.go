@@ -26,6 +26,17 @@ func TestIdleConnectionIsClosedWithASilentOne(t *testing.T) {
 	}
 }
 
+func TestSilenceCountsFromTheLastByteWhileAProbeIsUnanswered(t *testing.T) {
+	short := fast
+	short.probe, short.silence, short.suspicion = time.Millisecond, 300*time.Millisecond, time.Millisecond
+	broker, peer := leader(t, withTiming(short))
+	acquire(background, broker, "k", termsWeek)
+	peer.read()
+	nextProbe(t, peer)
+	peer.write([]byte{byte(wire.Released)})
+	peer.expectClosed()
+}
+
 func TestFrozenLeaderIsLeftWhenAnotherNamesItself(t *testing.T) {
 	short := fast
 	short.suspicion = 10 * time.Millisecond

@@ -348,6 +348,9 @@ func (s *session) receive(data []byte) error {
 	s.heard(time.Now())
 	s.hasNamedItself = false
 	err := s.exchange.Receive(data, s.deliver, s.announce)
+	if s.probe != nil { // No further probe is sent, so nothing else would find a silence after these bytes.
+		s.expectAnswer(s.receivedAt)
+	}
 	isLeader := s.hasNamedItself
 	s.mu.Unlock()
 	if isLeader { // Only now, because no goroutine may hold the mutexes of two sessions.

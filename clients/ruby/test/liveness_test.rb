@@ -20,6 +20,22 @@ class LivenessTest < Minitest::Test
     assert_equal true, call.outcome
   end
 
+  def test_silence_counts_from_the_last_byte_while_a_probe_is_unanswered
+    [0.5, 2.25].each do |delay| # Before the suspicion, and during it.
+      world = World.single
+      world.acquire("k", wait_max: 3600)
+      world.one
+      world.pass(1)
+      connection, = world.one
+      world.pass(delay)
+      world.feed(connection, "R")
+      world.pass(2.49)
+      assert_empty world.disconnects
+      world.pass(0.02)
+      assert_equal world.connections, world.disconnects
+    end
+  end
+
   def test_a_client_that_was_stopped_reads_before_it_closes
     world = World.single
     world.acquire("k", wait: 60)

@@ -28,6 +28,12 @@ module Ticketing
       @timers.set(self, overdue_at) if @timer.nil? && @session.asked_at
     end
 
+    # Counts the silence from the last byte. No probe follows an unanswered one, so nothing else would.
+    def await_probe
+      @session.asked_at = @received_at
+      watch
+    end
+
     # Closes the connection soon, unless a byte comes.
     def suspect(now)
       return if @suspects

@@ -35,6 +35,8 @@ module Ticketing
       ask(now)
     end
 
+    def unanswered? = !@asked_at.nil?
+
     # Gives a suspected server something to answer, unless a question is unanswered.
     def challenge(now)
       submit(now) unless @asked_at
