@@ -122,6 +122,7 @@ type acquireCall struct {
 	pause    pause
 
 	tokenChecks <-chan time.Time // Nil unless the call is a long wait.
+	outage      *outageWatch     // Likewise.
 
 	endsWithContext  bool // The deadline is the context's, because that is before the end of the wait.
 	wasUsable        bool
@@ -145,6 +146,9 @@ func newAcquireCall(ctx context.Context, b *Broker, keys []string, terms terms, 
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(c.deadline) {
 		// Adding to now keeps the monotonic clock: a step of the system clock must not lengthen the wait.
 		c.deadline, c.endsWithContext = now.Add(deadline.Sub(now)), true
+	}
+	if terms.isLongWait {
+		c.outage = &outageWatch{broker: b, key: keys[0], deadline: c.deadline, since: now}
 	}
 	c.timer = time.NewTimer(c.deadline.Sub(now))
 	return c
@@ -205,7 +209,7 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 			Keys:  c.keys,
 		},
 		firstSentAt: c.firstSentAt,
-		isLongWait:  c.terms.isLongWait,
+		outage:      c.outage,
 		answers:     c.answers,
 	}
 	if c.terms.wait > 0 {
@@ -234,6 +238,9 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 		case <-c.tokenChecks:
 			if err := c.broker.router.checkToken(); err != nil {
 				return nil, finished, c.giveUp(s, r, err, fmt.Errorf("%w (%v)", ErrIndeterminate, wire.ErrRefused))
+			}
+			if s.isLost(r) {
+				c.outage.check(time.Now())
 			}
 		case <-ctx.Done():
 			cause := cancelled(ctx)
@@ -267,6 +274,9 @@ func (c *acquireCall) submit(ctx context.Context, r *request) (*session, error) 
 		case <-c.tokenChecks:
 			if err := c.broker.router.checkToken(); err != nil {
 				return nil, err
+			}
+			if c.broker.router.find(nil) == nil {
+				c.outage.check(time.Now())
 			}
 		case <-c.timer.C:
 			return nil, c.waitEnded(ctx)
@@ -316,6 +326,7 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 		return c.granted(ctx, r)
 	case wire.TimedOut:
 		if c.terms.isLongWait {
+			c.outage.answered(r, time.Now())
 			c.refusal, c.silentConnection, c.pause = wire.Reply{}, nil, newPause(&c.broker.settings.timing)
 			return nil, retryNow, nil
 		}
@@ -331,6 +342,9 @@ func (c *acquireCall) handleAnswer(ctx context.Context, s *session, r *request) 
 		if !isNotServing(r.reply) {
 			return nil, finished, rejected(Code(r.reply.Code), c.keys)
 		}
+	}
+	if c.terms.isLongWait {
+		c.outage.answered(r, time.Now())
 	}
 	c.refusal, c.silentConnection = r.reply, nil
 	return nil, retryLater, nil
@@ -378,15 +392,10 @@ func (c *acquireCall) waitEnded(ctx context.Context) error {
 		return ErrBusy
 	case c.refusal.Op != wire.Moved && c.refusal.Op != wire.Refused:
 		return ErrTimeout
-	case c.broker.router.find(nil) == nil:
-		// Without a connection the last answer is out of date, and would hide the cause.
-		return c.broker.router.unreachable()
-	case c.refusal.Op == wire.Moved && c.refusal.Slot != wire.NoSlot:
-		if cause := c.broker.router.slots.whyUnreachable(c.refusal.Slot, c.broker.router.connections); cause != nil {
-			return fmt.Errorf("%w: %w", ErrNotConnected, cause)
-		}
+	case c.refusal.Op == wire.Moved:
+		return c.broker.router.whyUnserved(c.refusal.Slot, ErrNoLeader)
 	}
-	return ErrNoLeader
+	return c.broker.router.whyUnserved(wire.NoSlot, ErrNoLeader)
 }
 
 func (b *Broker) closingBegun() bool {

@@ -19,6 +19,7 @@ type Broker struct {
 	settings          *settings
 	router            *router
 	hintClock         hintClock
+	warnings          warningGate
 	calls             atomic.Int64 // Acquires whose caller waits.
 	retained          atomic.Int64 // Abandoned acquires that an older server may keep in its queue.
 	backgroundRetries atomic.Int32 // Releases and withdrawals that continue after their deadline.

@@ -69,6 +69,9 @@ type timing struct {
 	immediateFind    time.Duration // How long an acquire with wait 0 may search for a server.
 	answerGrace      time.Duration // How long after its wait an acquire may be unanswered. A probe has no wait.
 	tokenCheck       time.Duration // How often a long wait checks whether its token is refused.
+	taken            time.Duration // After this time without an answer, an acquire counts as queued by the server.
+	outage           time.Duration // How long no server may take a long wait until the broker warns.
+	warningPause     time.Duration // Between two such warnings of a broker.
 	probe            time.Duration // How old the latest proof about an unanswered acquire may become.
 	releaseWindow    time.Duration // How long a release is pending, and a withdrawal without a caller.
 	releaseAttempt   time.Duration // How long an attempt of a release or a withdrawal may be unanswered.
@@ -93,6 +96,9 @@ var timingDefault = timing{
 	immediateFind:    5 * time.Second,
 	answerGrace:      5 * time.Second,
 	tokenCheck:       5 * time.Second,
+	taken:            2 * time.Second,
+	outage:           10 * time.Second,
+	warningPause:     time.Minute,
 	probe:            time.Second,
 	releaseWindow:    5 * time.Second,
 	releaseAttempt:   2 * time.Second,

@@ -22,6 +22,7 @@ type router struct {
 	waiting     waitQueue
 	preferred   atomic.Int32 // The position of the connection that took the last request, or of the next in turn.
 	leader      atomic.Int32 // Slot, or noLeader.
+	namedLeader atomic.Int32 // The slot in the last M or L, even if its connection has ended since.
 	refused     atomic.Bool  // The token was refused in the last handshake that got a verdict.
 
 	mu     sync.Mutex
@@ -30,7 +31,7 @@ type router struct {
 
 func newRouter(settings *settings) *router {
 	r := &router{settings: settings, usable: make(chan struct{})}
-	r.leader.Store(noLeader)
+	r.setLeader(wire.NoSlot)
 	return r
 }
 
@@ -73,6 +74,7 @@ func (r *router) find(avoid []*session) *session {
 }
 
 func (r *router) setLeader(slot uint8) {
+	r.namedLeader.Store(int32(slot))
 	if slot == wire.NoSlot {
 		r.leader.Store(noLeader)
 		return
@@ -130,6 +132,20 @@ func (r *router) unreachable() error {
 		return unauthorized(r.settings.token)
 	}
 	return fmt.Errorf("%w: %w", ErrNotConnected, troubles(r.connections))
+}
+
+// whyUnserved returns the refusal, unless no server or not this leader can be reached. The leader may be NoSlot.
+func (r *router) whyUnserved(leader uint8, refusal error) error {
+	if r.find(nil) == nil {
+		// Without a connection the last answer is out of date, and would hide the cause.
+		return r.unreachable()
+	}
+	if leader != wire.NoSlot {
+		if cause := r.slots.whyUnreachable(leader, r.connections); cause != nil {
+			return fmt.Errorf("%w: %w", ErrNotConnected, cause)
+		}
+	}
+	return refusal
 }
 
 // checkToken returns ErrUnauthorized if no connection is usable and the token was refused.

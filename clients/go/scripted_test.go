@@ -108,6 +108,7 @@ var fast = timing{
 	immediateFind: testTimeout, answerGrace: testTimeout, tokenCheck: testTimeout, probe: testTimeout,
 	releaseWindow: testTimeout, releaseAttempt: testTimeout,
 	backgroundWindow: testTimeout, backgroundPause: testTimeout, silence: testTimeout, suspicion: testTimeout, stallGrace: testTimeout,
+	taken: testTimeout, outage: testTimeout, warningPause: testTimeout,
 	retryMin: time.Millisecond, retryMax: time.Millisecond,
 	closeDrain: 0, // Some tests leave calls pending.
 }

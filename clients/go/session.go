@@ -31,7 +31,6 @@ type request struct {
 	notGrantedAt   time.Time // Of an answered acquire: it was granted after this time.
 	firstSentAt    uint64    // Of an acquire with a wait, on the hint clock. 0 until its call has sent one.
 	state          requestState
-	isLongWait     bool
 	isWithdrawal   bool
 	isLaterRenewal bool // Every refusal counts as NotActive, because another node may still accept it.
 	isHint         bool // A queue position hint. Its answer means nothing.
@@ -41,6 +40,7 @@ type request struct {
 	id             uint64
 	offset         int             // Of the frame in its batch.
 	answers        chan<- *request // Gets the request when it has ended.
+	outage         *outageWatch    // Nil unless the request belongs to a long wait.
 	onGiveUp       func()          // Of a lost request of a long wait: it shortens the withdrawal.
 
 	end   requestEnd

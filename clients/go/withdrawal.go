@@ -54,6 +54,13 @@ func (s *session) sendWithdrawal(id uint64) *request {
 	return r
 }
 
+// isLost returns whether the acquire is being withdrawn because its connection has ended.
+func (s *session) isLost(r *request) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return r.state == stateLost
+}
+
 // withdrawLost withdraws an acquire over other connections, because its own has ended. If a caller
 // waits, it gets the result. The caller holds the mutex.
 func (s *session) withdrawLost(r *request) {
@@ -69,14 +76,15 @@ func (s *session) withdrawLost(r *request) {
 		call.deadline = s.graceEnd(r)
 	}
 	awaited := context.Background()
-	if r.isLongWait {
+	if r.outage != nil && !r.isAbandoned {
+		r.outage.ended(r, time.Now())
 		awaited, r.onGiveUp = context.WithCancel(awaited)
 	}
 	go func() {
 		defer broker.exitRelease()
 		end := lostSent
 		result, finished := call.run(awaited)
-		if r.isLongWait {
+		if r.outage != nil {
 			call.began = time.Now() // The wait may have outlasted the time for background retries.
 		}
 		if !finished {

@@ -42,10 +42,15 @@ class World
 
   # Records events, and calls callbacks at once.
   class Callbacks
-    attr_reader :events
+    attr_reader :events, :warnings
 
     def initialize
       @events = []
+      @warnings = []
+    end
+
+    def warn_apart
+      @warnings << yield
     end
 
     def report(*event)

@@ -87,6 +87,9 @@ module Ticketing
     :immediate_find, # How long an acquire with wait 0 may search for a server.
     :answer_grace, # How long after its wait an acquire may be unanswered, and a probe on a silent connection.
     :token_check, # Time between two checks for a refused token, while a long wait needs a connection.
+    :taken, # After this time without an answer, an acquire counts as queued by the server.
+    :outage, # How long no server may take a long wait until the broker warns.
+    :warning_pause, # Between two such warnings of a broker.
     :release_window, # How long after the call a release is retried, or a withdrawal without a caller.
     :release_attempt, # How long an attempt of a release may be unanswered.
     :probe, # After this time, a connection with a waiting acquire must prove again that it is not granted.
@@ -108,6 +111,7 @@ module Ticketing
     immediate_find: 5.0, answer_grace: 5.0, release_window: 5.0, release_attempt: 2.0,
     probe: 1.0, retry_min: 0.01, retry_max: 0.1, close_drain: 5.0,
     look_up: 30.0, connect_stagger: 0.25, background_window: 600.0, background_pause: 1.0,
-    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0, token_check: 5.0
+    silence: 2.0, suspicion: 0.5, caller_margin: 1.0, lease_watch: 1.0, token_check: 5.0,
+    taken: 2.0, outage: 10.0, warning_pause: 60.0
   ).freeze
 end

@@ -8,7 +8,7 @@ module Ticketing
     def initialize(listener)
       @listener = listener
       @queue = Thread::Queue.new
-      @thread = nil
+      @thread = @warner = nil
     end
 
     # Reports an event to the listener.
@@ -21,6 +21,20 @@ module Ticketing
       @thread ||= start
     rescue ClosedQueueError
       perform(work) # The broker has closed, so this is the thread of a call that is refused.
+    rescue ThreadError
+      nil # The program ends, so no thread can start.
+    end
+
+    # Warns with the block's text, unless the last such warning is still being written. It has a thread of its
+    # own, because a handler of warnings that blocks must not delay the notice of a lease's end.
+    def warn_apart
+      return if @warner&.alive?
+
+      @warner = thread("ticketing warning") do
+        warn(yield)
+      rescue Exception # rubocop:disable Lint/RescueException
+        nil # Only another warning could report it.
+      end
     rescue ThreadError
       nil # The program ends, so no thread can start.
     end

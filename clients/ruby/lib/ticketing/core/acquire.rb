@@ -42,7 +42,7 @@ module Ticketing
       @context = context
       context.pending.add_acquire(self)
       @deadline = now + (@terms.wait.zero? ? @context.timing.immediate_find : @terms.wait)
-      @long_wait = LongWait.new(context, self, @deadline) if @terms.long_wait
+      @long_wait = LongWait.new(context, self, @keys.first, @deadline) if @terms.long_wait
       @context.timers.set(self, @deadline)
       dispatch(now)
     end
@@ -79,6 +79,7 @@ module Ticketing
     def answered(request, reply, now)
       @request = nil
       if Replies.retryable?(reply) || (@long_wait && keeps_waiting?(reply))
+        @long_wait&.answered(request, reply, now)
         try_again(reply, now)
       elsif Replies.grant?(reply)
         return begin_hold(reply.value, now) if @terms.hold_max

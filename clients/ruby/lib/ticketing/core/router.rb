@@ -16,6 +16,7 @@ module Ticketing
       end
       @waiting = {}.compare_by_identity
       @leader = nil
+      @named_leader = Wire::NO_SLOT # In the last MOVED or LEADER, even if its connection has ended since.
       @turn = 0 # The position of the connection that took the last request, or of the next one in turn.
       @current = nil # The result of #choose, until something changes.
       @last_failure = nil
@@ -140,7 +141,7 @@ module Ticketing
     end
 
     # Returns the error of a call whose last answer named this leader, or NO_SLOT.
-    def leaderless(slot)
+    def leaderless(slot = @named_leader)
       return unreachable unless any_usable? # The last answer is out of date, and would hide the cause.
 
       known = with_slot(slot)
@@ -156,6 +157,7 @@ module Ticketing
 
     # Sets the leader's slot, and hurries the connections that may lead to it. NO_SLOT stands for none.
     def follow(slot)
+      @named_leader = slot
       @leader = slot == Wire::NO_SLOT ? nil : slot
       @current = nil
       return if @leader.nil? || with_slot(slot)&.usable?

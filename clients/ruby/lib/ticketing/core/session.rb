@@ -14,8 +14,8 @@ module Ticketing
     attr_reader :confirms_withdrawals
     # The slot in the hello of a cluster's node, or nil.
     attr_reader :slot
-    # When the first release, withdrawal or probe was sent after the last received byte, or nil. If a probe was
-    # unanswered at that byte, it is the time of the byte.
+    # When the first release, withdrawal or probe was sent after the last received byte, or nil. If a probe
+    # was unanswered at that byte, it is the time of the byte.
     attr_accessor :asked_at
     # How far the wall clock was ahead of the monotonic one at the last write.
     attr_accessor :lead
