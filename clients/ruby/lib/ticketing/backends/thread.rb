@@ -28,6 +28,9 @@ module Ticketing
       @nap_count = @woken = 0
       @nap = nil # The number of the current wait for I/O.
       @wake_reader, @wake_writer = IO.pipe
+      @wake_buffer = "".b
+      @readers = [] # For IO.select. Every turn of the loop fills both anew.
+      @writers = []
       @watchdog = Watchdog.new
       # The thread inherits the caller's mask, which could prevent the program from ending. With this one,
       # the end of the program does not divide the engine's work.
@@ -208,20 +211,24 @@ module Ticketing
 
     def wait_for_io
       @nap = @nap_count += 1
-      transports = @transports.values
-      writers = transports.select(&:wants_write?)
-      writers.concat(@dialers.values.flat_map(&:attempts)) unless @dialers.empty?
-      ready = IO.select([@wake_reader, *transports.select(&:wants_read?)], writers, nil, time_to_sleep)
+      @readers.clear << @wake_reader
+      @writers.clear
+      @transports.each_value do |transport|
+        @readers << transport if transport.wants_read?
+        @writers << transport if transport.wants_write?
+      end
+      @dialers.each_value { |dialer| @writers.concat(dialer.attempts) }
+      ready = IO.select(@readers, @writers, nil, time_to_sleep)
       @nap = nil
-      handle(*ready) if ready
+      handle(ready[0], ready[1]) if ready
     end
 
-    def handle(readable, writable, _failed)
+    def handle(readable, writable)
       drain_wake if readable.delete(@wake_reader)
       run_posted # Before the answers: a call that was interrupted must not take a grant that comes later.
       now = Clocks.monotonic
       act(now)
-      (readable | writable).each do |transport|
+      (writable.empty? ? readable : readable | writable).each do |transport|
         transport.ready(now)
         act(now)
       end
@@ -237,7 +244,7 @@ module Ticketing
     end
 
     def drain_wake
-      @wake_reader.read_nonblock(1024, exception: false)
+      @wake_reader.read_nonblock(1024, @wake_buffer, exception: false)
     end
   end
 end

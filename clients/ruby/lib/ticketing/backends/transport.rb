@@ -27,6 +27,7 @@ module Ticketing
       @wants = :wait_readable # In the state :securing.
       @io = nil # The socket, or TLS on it.
       @pending = ""
+      @buffer = "".b # Every read overwrites it.
     end
 
     # For IO.select.
@@ -123,7 +124,7 @@ module Ticketing
 
     def read(now)
       while @state == :open
-        data = @io.read_nonblock(Limits::READ_SIZE_BYTES, exception: false)
+        data = @io.read_nonblock(Limits::READ_SIZE_BYTES, @buffer, exception: false)
         return lost("the server closed the connection; check that it is running", now) if data.nil?
         return if data.is_a?(Symbol)
 
