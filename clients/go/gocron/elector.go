@@ -145,7 +145,7 @@ func (e *Elector) endRun() {
 }
 
 // Close gives up the leadership for good, so that another scheduler can lead at once. Call it after the
-// scheduler has shut down.
+// scheduler has shut down, and give that scheduler a gocron.WithStopTimeout that covers its longest run.
 func (e *Elector) Close() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

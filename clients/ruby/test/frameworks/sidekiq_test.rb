@@ -7,7 +7,6 @@ class SidekiqTest < Minitest::Test
   PROGRAM = <<~RUBY
     require "ticketing"
     BROKER = Ticketing.open(ENV.fetch("LOCKS"))
-    at_exit { BROKER.close }
 
     class Report
       include Sidekiq::Worker
