@@ -138,7 +138,10 @@ class EngineTest < Minitest::Test
     _, other = world.sent.find { |at, _| at.equal?(connection) }
     world.pass(2)
     world.reply(connection, "T", other.request_id)
-    world.pass(5)
+    5.times do
+      world.pass(1)
+      world.keep_alive(connection)
+    end
     assert_instance_of IndeterminateError, call.outcome
     refute_includes world.disconnects, connection
     world.reply(connection, "A", request.request_id, 8)

@@ -135,7 +135,10 @@ class LeaseTest < Minitest::Test
     _, release = @world.one
     @world.pass(1)
     @world.reply(@connection, "R", release.request_id)
-    @world.pass(10)
+    10.times do
+      @world.pass(1)
+      @world.keep_alive(@connection)
+    end
     refute_includes @world.disconnects, @connection
   end
 
