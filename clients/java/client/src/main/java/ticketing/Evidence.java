@@ -34,7 +34,7 @@ final class Evidence {
     /** The last probe, if it has no answer or was refused. */
     private Request probe;
 
-    private boolean awaitsProbe;
+    private volatile boolean awaitsProbe;
 
     /** Whether an acquire may be unanswered. */
     private boolean checks;
@@ -75,6 +75,11 @@ final class Evidence {
     /** The {@link WallClock#lead} at {@link #notGrantedAt}. */
     long wallLead(Request acquire) {
         return notGrantedAt(acquire) == acquire.sentAt() ? acquire.wallLead() : provenWallLead;
+    }
+
+    /** Whether the last probe has no answer yet. It needs no lock. */
+    boolean awaitsProbe() {
+        return awaitsProbe;
     }
 
     /** Returns a new probe, or {@code null} if the last one has no answer yet. */

@@ -183,6 +183,19 @@ final class Session {
                 handle(reply);
             }
             buffer.compact();
+            if (evidence.awaitsProbe()) {
+                expectMoreBytes();
+            }
+        }
+    }
+
+    /** Counts silence from just after the last byte. No probe follows an unanswered one, so nothing else would. */
+    private void expectMoreBytes() {
+        lock.lock();
+        try {
+            suspicion.asked(receivedAt + 1);
+        } finally {
+            lock.unlock();
         }
     }
 

@@ -21,7 +21,7 @@ final class Suspicion {
         this.askedAt = session.receivedAt();
     }
 
-    /** A release, a withdrawal or a probe is being sent. */
+    /** A release, a withdrawal or a probe is being sent, or a probe is still unanswered. Needs the session's lock. */
     void asked(long now) {
         if (session.receivedAt() - askedAt >= 0) {
             askedAt = now;

@@ -54,7 +54,7 @@ final class ScriptedServer implements AutoCloseable {
             write(new byte[] {'L', 0, 1, (byte) leader});
         }
 
-        private void write(byte[] frame) {
+        void write(byte[] frame) {
             try {
                 socket.getOutputStream().write(frame);
             } catch (IOException gone) {

@@ -39,6 +39,23 @@ class SilenceTest {
         }
     }
 
+    @Test
+    void aWaiterMovesOnIfThePathDiesOneByteAfterAProbe() throws Exception {
+        try (ScriptedServer server = ScriptedServer.single(friendly());
+                Broker broker = Broker.connect(BrokerOptions.single(server.address()))) {
+            Consumer<Received> others = friendly();
+            server.script(r -> {
+                if (r.peer() != server.requests.get(0).peer()) {
+                    others.accept(r);
+                } else if (server.probes.contains(r)) {
+                    r.peer().write(new byte[] {'R'});
+                }
+            });
+            assertEquals(List.of("k"), broker.acquire("k", TIMES).keys());
+            assertTrue(server.requests.get(1).withdraws(server.requests.get(0)));
+        }
+    }
+
     /** Makes the connections that exist now silent. */
     private static void silence(ScriptedServer server) {
         ScriptedServer.until(() -> server.peers.size() == 2, "two connections");
