@@ -34,6 +34,7 @@ final class Acquire {
     private final Router router;
     private final Timers timers;
     private final Releaser releaser;
+    private final WaitWarnings warnings;
     private final List<byte[]> keys;
     private final AcquireOptions options;
     private final Listener listener;
@@ -52,6 +53,8 @@ final class Acquire {
     private Reply refusal;
     /** The reason if the last attempt was lost with a silent connection. */
     private String silence;
+    /** When a server last had a long wait in its queue, or when the call began. */
+    private long takenAt = begunAt;
 
     private Line.Place place;
     private Attempt attempt;
@@ -63,12 +66,14 @@ final class Acquire {
             Router router,
             Timers timers,
             Releaser releaser,
+            WaitWarnings warnings,
             List<byte[]> keys,
             AcquireOptions options,
             Listener listener) {
         this.router = router;
         this.timers = timers;
         this.releaser = releaser;
+        this.warnings = warnings;
         this.keys = keys;
         this.options = options;
         this.listener = listener;
@@ -188,7 +193,7 @@ final class Acquire {
         }
     }
 
-    /** Ends a long wait whose token is refused, because it would otherwise try for days. */
+    /** Ends a long wait whose token is refused, because it would otherwise try for days. Warns of other obstacles. */
     private void checkLongWait() {
         TicketingException failure = null;
         synchronized (this) {
@@ -198,6 +203,9 @@ final class Acquire {
                 done();
             } else if (phase == Phase.WITHDRAWING) {
                 arm(Limits.TOKEN_CHECK_PAUSE.toNanos());
+                warnIfUntaken();
+            } else if (needsConnection && !router.anyUsable()) {
+                warnIfUntaken();
             }
         }
         if (failure != null) {
@@ -251,6 +259,7 @@ final class Acquire {
                 silence = lost.session().silence();
                 if (options.isLongWait()) {
                     arm(Limits.TOKEN_CHECK_PAUSE.toNanos());
+                    refusedOrLost();
                 }
             }
             begun = releaser.withdrawLost(lost, end);
@@ -349,11 +358,15 @@ final class Acquire {
         silence = null;
         if (reply.op() == 'T' && options.isLongWait()) {
             refusal = null;
+            takenAt = System.nanoTime();
             retryPause = Limits.RETRY_PAUSE_MIN.toNanos();
             return retryOrFail(0);
         }
         if (reply.leaderless() || reply.op() == 'B' && options.isLongWait() && attempt.isResent) {
             refusal = reply;
+            if (options.isLongWait()) {
+                refusedOrLost();
+            }
             long pause = retryPause;
             retryPause = Math.min(pause * 2, Limits.RETRY_PAUSE_MAX.toNanos());
             return retryOrFail(pause);
@@ -364,6 +377,37 @@ final class Acquire {
             case 'B' -> new TicketingException.Busy();
             default -> TicketingException.Rejected.of(reply.detail(), keys);
         };
+    }
+
+    /** Notes that an attempt of a long wait has ended without a grant or a timeout. */
+    private void refusedOrLost() {
+        long now = System.nanoTime();
+        if (now - attempt.sentAt() >= Limits.TAKEN_AFTER.toNanos()) {
+            takenAt = now;
+        } else {
+            warnIfUntaken();
+        }
+    }
+
+    /** A call whose wait is over needs no warning, because it is about to fail. */
+    private void warnIfUntaken() {
+        long now = System.nanoTime();
+        if (deadline - now > 0) {
+            warnings.untaken(keys, takenAt, now, this::obstacle);
+        }
+    }
+
+    /** Why no server takes the request at present. */
+    private TicketingException obstacle() {
+        if (!router.anyUsable()) {
+            return router.notConnected();
+        }
+        String unreachable = router.unreachableLeader();
+        if (unreachable != null) {
+            return new TicketingException.NotConnected(unreachable);
+        }
+        boolean busy = refusal != null && refusal.op() == 'B';
+        return busy ? new TicketingException.Busy() : new TicketingException.NoLeader();
     }
 
     /** Retries after the pause, because the server has no request. Returns the failure if the wait is over. */

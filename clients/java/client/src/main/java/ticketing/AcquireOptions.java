@@ -49,7 +49,9 @@ public final class AcquireOptions {
 
     /**
      * Replaces the wait with a long wait: the broker keeps asking for the lock for up to this time, even through an
-     * outage, and the call keeps its place in the queue.
+     * outage, and the call keeps its place in the queue. If no server takes the request for 10 s, the broker warns
+     * through the {@link System.Logger} {@code ticketing}. Work that may outlast the lease also needs
+     * {@link #withHoldMax}.
      *
      * @param waitMax from 0 to 7 days, rounded up to whole seconds; 0 is one immediate try
      * @return the changed options

@@ -23,6 +23,7 @@ public final class Broker implements LockBroker, AutoCloseable {
     private final Events events;
     private final Router router;
     private final Releaser releaser;
+    private final WaitWarnings warnings;
     private final Domain domain;
     private final Semaphore permits;
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
@@ -32,6 +33,11 @@ public final class Broker implements LockBroker, AutoCloseable {
     private volatile boolean closed;
 
     Broker(BrokerOptions options, WallClock wallClock) {
+        this(options, wallClock, new WaitWarnings());
+    }
+
+    Broker(BrokerOptions options, WallClock wallClock, WaitWarnings warnings) {
+        this.warnings = warnings;
         this.callbacks = new Callbacks(options.callbackExecutor());
         this.events = new Events(options.listener(), callbacks::executeEvent);
         this.router = new Router(options, timers, wallClock, events);
@@ -229,7 +235,7 @@ public final class Broker implements LockBroker, AutoCloseable {
         Call(List<byte[]> keys, AcquireOptions times, Executor executor) {
             this.keys = keys;
             this.executor = executor;
-            this.acquire = new Acquire(router, timers, releaser, keys, times, this);
+            this.acquire = new Acquire(router, timers, releaser, warnings, keys, times, this);
         }
 
         void begin() {

@@ -96,6 +96,15 @@ final class Limits {
     /** A long wait without a connection checks this often whether its token is refused. */
     static final Duration TOKEN_CHECK_PAUSE = Duration.ofSeconds(5);
 
+    /** A server confirms no place in a queue, so a request counts as taken once it is unanswered for this long. */
+    static final Duration TAKEN_AFTER = Duration.ofSeconds(2);
+
+    /** A long wait that no server takes for this long causes a warning. */
+    static final Duration WARNING_DELAY = Duration.ofSeconds(10);
+
+    /** Least time between two such warnings of a broker. */
+    static final Duration WARNING_PAUSE = Duration.ofSeconds(60);
+
     /** Time for an acquire with wait 0 to find a server that accepts it. */
     static final Duration IMMEDIATE = Duration.ofSeconds(5);
 

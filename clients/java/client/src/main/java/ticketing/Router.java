@@ -104,6 +104,16 @@ final class Router implements Connection.Listener {
         }
     }
 
+    /** Why the leader that was last named cannot be reached, or {@code null} if it can or none is known. */
+    String unreachableLeader() {
+        lock.lock();
+        try {
+            return leader == Reply.NO_SLOT ? null : slots.unreachable(leader);
+        } finally {
+            lock.unlock();
+        }
+    }
+
     /** Waits until a connection is usable. Returns false after the timeout. */
     boolean awaitUsable(long nanos) throws InterruptedException {
         lock.lockInterruptibly();

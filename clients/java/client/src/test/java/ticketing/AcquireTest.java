@@ -60,7 +60,8 @@ class AcquireTest {
                 void encode(ByteBuffer batch, long requestId, long now) {
                     // These acquires join the batch.
                     for (int call = 0; call < 2; call++) {
-                        new Acquire(router, timers, releaser, KEYS, LONGEST, new NoListener()).begin();
+                        new Acquire(router, timers, releaser, new WaitWarnings(), KEYS, LONGEST, new NoListener())
+                                .begin();
                     }
                     Frames.release(batch, requestId, 1, KEYS);
                 }
