@@ -12,7 +12,6 @@ import ticketing.TicketingException;
 
 /** One run of a job, from the grant of its lock to {@code unlock}. */
 final class Run {
-    private static final System.Logger LOG = System.getLogger("ticketing");
     private static final String LOST = "was lost while its job ran, so another host may run the job too";
     private static final String TOO_LONG = "has reached lockAtMostFor while its job ran, and is free; raise that time";
 
@@ -45,7 +44,7 @@ final class Run {
         try {
             ticket.release();
         } catch (TicketingException failure) {
-            LOG.log(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
+            Log.write(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
@@ -54,7 +53,7 @@ final class Run {
     }
 
     static void report(Ticket ticket, String what) {
-        LOG.log(System.Logger.Level.ERROR, ticket + " " + what);
+        Log.write(System.Logger.Level.ERROR, ticket + " " + what);
     }
 
     SimpleLock begin(Duration atMost) {

@@ -7,7 +7,6 @@ import ticketing.ErrorCode;
 
 /** Logs why locks cannot be taken. Spring's leader election hides the exception, and tries again after 50 ms. */
 final class FailureLog {
-    private static final System.Logger LOG = System.getLogger("ticketing");
     private static final long PAUSE_NANOS = TimeUnit.MINUTES.toNanos(1);
 
     private final Map<ErrorCode, Long> reportedAt = new EnumMap<>(ErrorCode.class);
@@ -15,7 +14,7 @@ final class FailureLog {
     /** Logs each kind of error at most once in a pause. */
     void report(ErrorCode kind, String message) {
         if (isDue(kind)) {
-            LOG.log(System.Logger.Level.ERROR, message);
+            Log.write(System.Logger.Level.ERROR, message);
         }
     }
 

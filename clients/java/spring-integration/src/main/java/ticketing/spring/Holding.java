@@ -14,7 +14,6 @@ import ticketing.TicketingException;
  * for one more lease.
  */
 final class Holding {
-    private static final System.Logger LOG = System.getLogger("ticketing");
     private static final String ENDED = "was lost or has reached holdMax";
 
     private final Ticket ticket;
@@ -118,14 +117,14 @@ final class Holding {
         try {
             ticket.release();
         } catch (TicketingException failure) {
-            LOG.log(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
+            Log.write(System.Logger.Level.WARNING, ticket + " may not be released: " + failure.getMessage());
         } finally {
             if (interrupted) {
                 Thread.currentThread().interrupt();
             }
         }
         if (ticket.isLost()) {
-            LOG.log(System.Logger.Level.ERROR, ticket + " was no longer held when its release arrived");
+            Log.write(System.Logger.Level.ERROR, ticket + " was no longer held when its release arrived");
             return false;
         }
         return true;
@@ -163,7 +162,7 @@ final class Holding {
             if (!keepsKey()) {
                 freeKey();
             }
-            LOG.log(System.Logger.Level.ERROR, ticket + " " + what + " while a thread used it");
+            Log.write(System.Logger.Level.ERROR, ticket + " " + what + " while a thread used it");
         }
     }
 
