@@ -120,6 +120,13 @@ class SpringBootTest {
     }
 
     @Test
+    void theReadmeShowsTheConfiguration() throws Exception {
+        String source = Files.readString(Path.of("src/test/java/ticketing/Locks.java"));
+        String configuration = source.substring(source.indexOf("@Configuration"));
+        assertTrue(Files.readString(Path.of("../README.md")).contains("```java\n" + configuration));
+    }
+
+    @Test
     void theReadmeShowsTheListener() throws Exception {
         String source = Files.readString(Path.of("src/test/java/ticketing/LockMetrics.java"));
         String listener = source.substring(source.indexOf("record"));
