@@ -14,9 +14,12 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.DisabledOnOs;
 import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
 /** A process with the README's set-up gets TERM during a job. */
 @DisabledOnOs(value = OS.WINDOWS, disabledReason = "Windows has no TERM")
+@Execution(ExecutionMode.CONCURRENT)
 @Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class ShutdownTest {
     private static final AcquireOptions ONE_TRY = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(30));
