@@ -7,7 +7,7 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
         name: "unreachable-leader-leads-on",
         package: ENGINE,
         file: "cluster/leader/policy.rs",
-        right: "self.unreachable_time >= UNREACHABLE_TIME_MAX",
+        right: "self.unreachable_elapsed >= UNREACHABLE_TIME_MAX",
         wrong: "false",
     },
     Mutant {
@@ -28,7 +28,7 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
         name: "slow-leader-steps-down-at-once",
         package: ENGINE,
         file: "cluster/leader/policy.rs",
-        right: "self.slow_time >= SLOW_TIME_MAX",
+        right: "self.slow_elapsed >= SLOW_TIME_MAX",
         wrong: "true",
     },
     Mutant {

@@ -177,35 +177,32 @@ fn report_to_wire(report: &MemberReport) -> wire::Status {
     let MemberReport { question, answer, room_bytes, load, .. } = *report;
     let (index, history) = checksum.map_or((0, 0), |own| (own.index, own.history));
     let orphans = report.orphans.iter().map(orphan_to_wire).collect();
-    let report = wire::Report {
-        index,
-        history,
-        orphans,
-        question,
-        answer,
-        room_bytes,
-        load,
-        is_disk_failing: report.is_disk_failing,
-        lease_demand: report.lease_demand.map(limit_to_wire),
-        lease_confirmation: report.lease_confirmation.map(limit_to_wire),
-        drain: report.drain.map(|DrainReport { order, was_idle, term, wish }| wire::Drain {
-            number: order.number,
-            is_on: order.is_on,
-            was_idle,
-            term,
-            wish,
-        }),
-        settings: report.settings.to_vec(),
-        fitness: report.fitness.map(|fitness| wire::Fitness {
-            commit_microseconds: fitness.commit_microseconds,
-            connection_count: fitness.connection_count,
-            is_redirecting: fitness.is_redirecting,
-            redirects_holders: fitness.redirects_holders,
-            is_unreachable: fitness.is_unreachable,
-            declines: fitness.declines,
-            was_slow: fitness.was_slow,
-        }),
-    };
+    let report =
+        wire::Report {
+            index,
+            history,
+            orphans,
+            question,
+            answer,
+            room_bytes,
+            load,
+            is_disk_failing: report.is_disk_failing,
+            lease_demand: report.lease_demand.map(limit_to_wire),
+            lease_confirmation: report.lease_confirmation.map(limit_to_wire),
+            drain: report.drain.map(|DrainReport { order, was_idle, term, requested }| {
+                wire::Drain { number: order.number, is_on: order.is_on, was_idle, term, requested }
+            }),
+            settings: report.settings.to_vec(),
+            fitness: report.fitness.map(|fitness| wire::Fitness {
+                commit_microseconds: fitness.commit_microseconds,
+                connection_count: fitness.connection_count,
+                is_redirecting: fitness.is_redirecting,
+                redirects_holders: fitness.redirects_holders,
+                is_unreachable: fitness.is_unreachable,
+                declines: fitness.declines,
+                was_slow: fitness.was_slow,
+            }),
+        };
     let report = Some(report);
     let member = status_to_wire(PeerStatus::Member { group, node, leader_slot });
     wire::Status { report, token_floor, ..member }
@@ -255,8 +252,8 @@ fn status_from_wire(status: wire::Status) -> Result<PeerMessage, PeerFault> {
         is_disk_failing: report.is_disk_failing,
         lease_demand: report.lease_demand.map(limit_from_wire).transpose()?,
         lease_confirmation: report.lease_confirmation.map(limit_from_wire).transpose()?,
-        drain: report.drain.map(|wire::Drain { number, is_on, was_idle, term, wish }| {
-            DrainReport { order: DrainOrder { number, is_on }, was_idle, term, wish }
+        drain: report.drain.map(|wire::Drain { number, is_on, was_idle, term, requested }| {
+            DrainReport { order: DrainOrder { number, is_on }, was_idle, term, requested }
         }),
         settings: report.settings.into(),
         fitness: report.fitness.map(|fitness| Fitness {

@@ -141,7 +141,7 @@ pub(crate) struct DrainReport {
     /// The node's term. Release 0.1.2 names none.
     pub(crate) term: Option<u64>,
     /// Asks the leader of that term for the order after this one: to drain, or to cancel.
-    pub(crate) wish: Option<bool>,
+    pub(crate) requested: Option<bool>,
 }
 
 /// The longest lease, as a leader demands it of the state directories or a member confirms it.

@@ -148,7 +148,7 @@ pub(crate) struct Drain {
     #[prost(uint64, optional, tag = "4")]
     pub(crate) term: Option<u64>,
     #[prost(bool, optional, tag = "5")]
-    pub(crate) wish: Option<bool>,
+    pub(crate) requested: Option<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]

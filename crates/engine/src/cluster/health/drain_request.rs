@@ -118,7 +118,7 @@ impl DrainRequest {
     }
 
     /// What a report with this order and term asks of the leader.
-    pub(crate) fn wish(&self, known: DrainOrder, term: u64, now: Instant) -> Option<bool> {
+    pub(crate) fn requested(&self, known: DrainOrder, term: u64, now: Instant) -> Option<bool> {
         (self.stage == Stage::Asking { term, known } && now < self.until).then_some(self.is_on)
     }
 
@@ -134,13 +134,13 @@ impl DrainRequest {
     }
 }
 
-/// The order with which the leader of `term`, whose last order is `own`, fulfils the wish in a
-/// report. A wish counts only for the order and term beside it, so one that is late undoes nothing.
+/// The order with which the leader of `term`, whose last order is `own`, fulfils the request in a
+/// report. It counts only for the order and term beside it, so one that is late undoes nothing.
 pub(crate) fn order_for(report: DrainReport, own: DrainOrder, term: u64) -> Option<DrainOrder> {
     let is_current = report.order == own && report.term == Some(term);
     let is_deposed = term_of(own) > term;
     let number_min = LEADER_NUMBER_MIN.saturating_add(term.saturating_mul(NUMBERS_PER_TERM));
-    report.wish.filter(|_| is_current && !is_deposed).map(|it| next_order(own, it, number_min))
+    report.requested.filter(|_| is_current && !is_deposed).map(|it| next_order(own, it, number_min))
 }
 
 pub(crate) fn next_order(last: DrainOrder, is_on: bool, number_min: u64) -> DrainOrder {

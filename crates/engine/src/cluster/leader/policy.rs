@@ -45,8 +45,8 @@ pub(crate) struct Policy {
     /// The last other node that led, and until when it is avoided.
     predecessor: Option<(u8, Instant)>,
     /// For how long each reason to step down has held.
-    unreachable_time: Duration,
-    slow_time: Duration,
+    unreachable_elapsed: Duration,
+    slow_elapsed: Duration,
     ticked_at: Instant,
     /// The slots that the present step-down must not choose, because they would not help.
     excluded: [bool; SLOT_COUNT_MAX],
@@ -93,7 +93,7 @@ impl Policy {
 
     pub(crate) fn observe_clients(&mut self, sessions: &Sessions) {
         if self.traffic.observe(sessions) {
-            (self.unreachable_time, self.is_unreachable) = (Duration::ZERO, false);
+            (self.unreachable_elapsed, self.is_unreachable) = (Duration::ZERO, false);
         }
     }
 
@@ -115,8 +115,8 @@ impl Policy {
     }
 
     /// Counts a tick in which this node does not lead, or must not step down.
-    pub(crate) const fn rest(&mut self) {
-        (self.unreachable_time, self.slow_time) = (Duration::ZERO, Duration::ZERO);
+    pub(crate) const fn reset_elapsed(&mut self) {
+        (self.unreachable_elapsed, self.slow_elapsed) = (Duration::ZERO, Duration::ZERO);
     }
 
     /// Counts a tick of a leader. Returns whether it has to step down. `keeps_up` tells whether a
@@ -129,27 +129,33 @@ impl Policy {
     ) -> bool {
         let passed = std::mem::replace(&mut self.ticked_at, now).until(now).min(TICK_TIME_MAX);
         if self.reported(now).any(|it| it.is_redirecting) {
-            self.unreachable_time += passed;
+            self.unreachable_elapsed += passed;
         }
         let slow = self.slowness(own, now);
-        self.slow_time = slow.map_or(Duration::ZERO, |_| self.slow_time + passed);
+        self.slow_elapsed = slow.map_or(Duration::ZERO, |_| self.slow_elapsed + passed);
         let unreachable = self.misses_clients(now);
-        let slow = slow.filter(|_| self.slow_time >= SLOW_TIME_MAX && !self.is_pausing(now));
+        let slow = slow.filter(|_| self.slow_elapsed >= SLOW_TIME_MAX && !self.is_pausing(now));
         let mut reasons = unreachable.then_some(Reason::Unreachable).into_iter().chain(slow);
-        !self.is_off && reasons.any(|reason| self.step_down(reason, &keeps_up, now))
+        !self.is_off && reasons.any(|reason| self.try_step_down(reason, &keeps_up, now))
     }
 
     /// Whether followers keep sending clients to this leader, and none arrives.
     pub(crate) fn misses_clients(&self, now: Instant) -> bool {
-        self.unreachable_time >= UNREACHABLE_TIME_MAX
+        self.unreachable_elapsed >= UNREACHABLE_TIME_MAX
             && self.reported(now).any(|it| it.is_redirecting)
     }
 
     /// Returns `false` if no follower would do better.
-    fn step_down(&mut self, reason: Reason, keeps_up: impl Fn(u8) -> bool, now: Instant) -> bool {
+    fn try_step_down(
+        &mut self,
+        reason: Reason,
+        keeps_up: impl Fn(u8) -> bool,
+        now: Instant,
+    ) -> bool {
         let mut excluded = [true; SLOT_COUNT_MAX];
         for (slot, fitness) in self.candidates(now) {
-            excluded[usize::from(slot)] = !(self.cures(reason, fitness) && keeps_up(slot));
+            excluded[usize::from(slot)] =
+                !(self.would_lead_better(reason, fitness) && keeps_up(slot));
         }
         if !excluded.contains(&false) {
             return false;
@@ -160,11 +166,11 @@ impl Policy {
         }
         self.excluded = excluded;
         self.step_downs.add(reason);
-        self.rest();
+        self.reset_elapsed();
         true
     }
 
-    fn cures(&self, reason: Reason, follower: Fitness) -> bool {
+    fn would_lead_better(&self, reason: Reason, follower: Fitness) -> bool {
         match reason {
             // This leader's clients may be cut off, or only quiet. A stray client must not take the
             // leadership from the latter. But an outage outweighs an operator's `step-down`.

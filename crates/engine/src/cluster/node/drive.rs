@@ -136,13 +136,13 @@ impl Node {
     pub(super) fn review_leadership(&mut self, sessions: &Sessions, now: Instant) {
         self.policy.observe_clients(sessions);
         let (Some(log), Some(_)) = (&mut self.log, &self.leadership) else {
-            return self.policy.rest();
+            return self.policy.reset_elapsed();
         };
         // The log also transfers the leadership by itself, if the disk hangs.
         log.rank_successors(self.policy.ranks(now));
         let is_handing_over = self.hand_over.stage() != Stage::Inactive;
         if is_handing_over || self.drain.is_on() || log.is_changing_members() {
-            return self.policy.rest();
+            return self.policy.reset_elapsed();
         }
         let own = Gauges { journal: self.journal.as_ref(), round_trips: &self.round_trips };
         let keeps_up = |slot| log.lag_entries(slot).is_some_and(|lag| lag <= READY_LAG_ENTRIES_MAX);

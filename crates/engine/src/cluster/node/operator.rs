@@ -41,17 +41,18 @@ impl Node {
         if report != before {
             self.next_report = now;
         }
-        self.fulfil_drain_wish(report, now);
+        self.fulfil_drain_request(report, now);
     }
 
     pub(super) fn drain_report(&self, now: Instant) -> DrainReport {
         let term = self.log.as_ref().map(RaftLog::term);
         let request = self.drain_request.as_ref().zip(term);
-        let wish = request.and_then(|(request, term)| request.wish(self.drain.order(), term, now));
-        DrainReport { term, wish, ..self.drain.report() }
+        let requested =
+            request.and_then(|(request, term)| request.requested(self.drain.order(), term, now));
+        DrainReport { term, requested, ..self.drain.report() }
     }
 
-    /// Handles the answer and the wish that a member's report may have.
+    /// Handles the answer and the request that a member's report may have.
     pub(super) fn receive_drain_report(&mut self, report: &MemberReport, now: Instant) {
         // A question from the future was that of an earlier process.
         let is_answer = (1..=now.as_nanos()).contains(&report.answer);
@@ -63,11 +64,11 @@ impl Node {
             );
         }
         if let Some(drain) = report.drain {
-            self.fulfil_drain_wish(drain, now);
+            self.fulfil_drain_request(drain, now);
         }
     }
 
-    fn fulfil_drain_wish(&mut self, report: DrainReport, now: Instant) {
+    fn fulfil_drain_request(&mut self, report: DrainReport, now: Instant) {
         let term = self.log.as_ref().filter(|_| self.is_leader()).map(RaftLog::term);
         if let Some(order) = term.and_then(|term| order_for(report, self.drain.order(), term)) {
             self.follow_drain_order(order, now);

@@ -136,8 +136,8 @@ fn of_two_opposite_commands_at_once_one_succeeds_and_all_nodes_agree() {
 
 // The moments and the old releases below are beyond the simulated network.
 
-fn report(order: DrainOrder, term: u64, wish: Option<bool>) -> DrainReport {
-    DrainReport { order, was_idle: false, term: Some(term), wish }
+fn report(order: DrainOrder, term: u64, requested: Option<bool>) -> DrainReport {
+    DrainReport { order, was_idle: false, term: Some(term), requested }
 }
 
 fn issued(last: DrainOrder, term: u64, is_on: bool) -> Option<DrainOrder> {
@@ -149,7 +149,7 @@ fn request(is_on: bool) -> (Drain, DrainRequest) {
 }
 
 #[test]
-fn a_late_wish_and_a_deposed_leader_issue_nothing() {
+fn a_late_request_and_a_deposed_leader_issue_nothing() {
     let none = DrainOrder::default();
     let drain = issued(none, 7, true).expect("current");
     assert_eq!(order_for(report(none, 7, Some(false)), drain, 7), None);
@@ -160,14 +160,14 @@ fn a_late_wish_and_a_deposed_leader_issue_nothing() {
 #[test]
 fn only_a_new_answer_of_the_leader_in_its_term_lets_a_node_ask() {
     let early = Instant::from_nanos(1);
-    for (slot, asked, term, wish) in
+    for (slot, asked, term, requested) in
         [(1, early, 7, None), (1, NOW, 8, None), (2, NOW, 7, None), (1, NOW, 7, Some(true))]
     {
         let (drain, mut request) = request(true);
         request.note_answer(slot, asked, Some(report(drain.order(), term, None)));
         assert_eq!(request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW), None);
-        assert_eq!(request.wish(drain.order(), 7, NOW), wish);
-        assert_eq!(request.wish(drain.order(), 7, Instant::from_nanos(3)), None);
+        assert_eq!(request.requested(drain.order(), 7, NOW), requested);
+        assert_eq!(request.requested(drain.order(), 7, Instant::from_nanos(3)), None);
     }
 }
 
@@ -178,7 +178,7 @@ fn an_order_of_an_earlier_term_does_not_fulfil_a_request() {
     request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
     drain.follow(issued(drain.order(), 6, true).expect("current"));
     request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
-    assert_eq!(request.wish(drain.order(), 7, NOW), Some(true));
+    assert_eq!(request.requested(drain.order(), 7, NOW), Some(true));
 }
 
 #[test]
