@@ -39,20 +39,33 @@ pub(crate) struct Gauges<'a> {
 
 #[derive(Debug, Default)]
 pub(crate) struct Policy {
+    /// Set at the start if the operator has turned step-downs off. Successors are still ranked.
     is_off: bool,
+    /// Updated in every tick, in any role.
     traffic: Traffic,
+    /// By slot. Set by each report of a member, and cleared when its link closes.
     peers: [Option<Peer>; SLOT_COUNT_MAX],
-    /// The last other node that led, and until when it is avoided.
+    /// The last other node that led, and until when it is avoided. Set when its leadership ends,
+    /// and cleared when its link closes.
     predecessor: Option<(u8, Instant)>,
-    /// For how long each reason to step down has held.
+
+    /// For how long followers have redirected clients since one last reached this leader.
     unreachable_elapsed: Duration,
+    /// For how long this leader has been clearly slower than a follower, without a break.
     slow_elapsed: Duration,
+    /// When [`Self::tick`] last advanced these two. [`Self::reset_elapsed`] clears both.
     ticked_at: Instant,
-    /// The slots that the present step-down must not choose, because they would not help.
+
+    /// The slots that would not lead better. Set when this leader steps down by itself, and cleared
+    /// when that hand-over ends or a planned stop begins.
     excluded: [bool; SLOT_COUNT_MAX],
+    /// Set when this node steps down as unreachable, and cleared when a client reaches it.
     is_unreachable: bool,
+    /// Set by an operator's `step-down`. Until then, this node does not take over for speed.
     declines_until: Instant,
+    /// Set when this node steps down as slow. Until then, no leader steps down for that reason.
     was_slow_until: Instant,
+    /// Counted when a hand-over begins, whether or not a successor takes over.
     step_downs: StepDowns,
 }
 
@@ -114,7 +127,7 @@ impl Policy {
         }
     }
 
-    /// Counts a tick in which this node does not lead, or must not step down.
+    /// Called instead of [`Self::tick`] while this node does not lead, or must not step down.
     pub(crate) const fn reset_elapsed(&mut self) {
         (self.unreachable_elapsed, self.slow_elapsed) = (Duration::ZERO, Duration::ZERO);
     }
@@ -127,16 +140,30 @@ impl Policy {
         keeps_up: impl Fn(u8) -> bool,
         now: Instant,
     ) -> bool {
-        let passed = std::mem::replace(&mut self.ticked_at, now).until(now).min(TICK_TIME_MAX);
+        let slowness = self.slowness(own, now);
+        self.advance_elapsed(slowness.is_some(), now);
+        if self.is_off {
+            return false;
+        }
+        if self.misses_clients(now) && self.try_step_down(Reason::Unreachable, &keeps_up, now) {
+            return true;
+        }
+        if let Some(reason) = slowness
+            && self.slow_elapsed >= SLOW_TIME_MAX
+            && !self.is_pausing(now)
+        {
+            return self.try_step_down(reason, &keeps_up, now);
+        }
+        false
+    }
+
+    fn advance_elapsed(&mut self, is_slow: bool, now: Instant) {
+        let passed = self.ticked_at.until(now).min(TICK_TIME_MAX);
+        self.ticked_at = now;
         if self.reported(now).any(|it| it.is_redirecting) {
             self.unreachable_elapsed += passed;
         }
-        let slow = self.slowness(own, now);
-        self.slow_elapsed = slow.map_or(Duration::ZERO, |_| self.slow_elapsed + passed);
-        let unreachable = self.misses_clients(now);
-        let slow = slow.filter(|_| self.slow_elapsed >= SLOW_TIME_MAX && !self.is_pausing(now));
-        let mut reasons = unreachable.then_some(Reason::Unreachable).into_iter().chain(slow);
-        !self.is_off && reasons.any(|reason| self.try_step_down(reason, &keeps_up, now))
+        self.slow_elapsed = if is_slow { self.slow_elapsed + passed } else { Duration::ZERO };
     }
 
     /// Whether followers keep sending clients to this leader, and none arrives.
@@ -145,7 +172,7 @@ impl Policy {
             && self.reported(now).any(|it| it.is_redirecting)
     }
 
-    /// Returns `false` if no follower would do better.
+    /// Records a step-down and who may succeed. Returns `false` if no follower would lead better.
     fn try_step_down(
         &mut self,
         reason: Reason,
