@@ -1,15 +1,13 @@
 //! Carries the numbers by which nodes compare their settings. The server gives them their meaning.
 
-use std::ops::Range;
-
 /// The numbers of this node, and those that the others have reported last.
 #[derive(Clone, Debug, Default)]
 pub struct ComparedSettings {
     pub own: Vec<u32>,
     /// By slot. Empty for this node, for one without a link, and for one of an earlier release.
     pub others: Vec<Vec<u32>>,
-    /// The positions of the settings that make a difference to clients.
-    pub felt: Range<usize>,
+    /// For each position, whether its setting makes a difference to clients.
+    pub felt: Vec<bool>,
 }
 
 impl ComparedSettings {
@@ -19,8 +17,8 @@ impl ComparedSettings {
 
     /// Whether clients would be treated differently if that slot led, as far as this node knows.
     pub(crate) fn differs_for_clients(&self, slot: u8) -> bool {
-        let mut pairs = self.own.iter().zip(&self.others[usize::from(slot)]).enumerate();
-        pairs.any(|(at, (own, other))| own != other && self.felt.contains(&at))
+        let mut pairs = self.own.iter().zip(&self.others[usize::from(slot)]).zip(&self.felt);
+        pairs.any(|((own, other), is_felt)| own != other && *is_felt)
     }
 
     pub(crate) fn note(&mut self, slot: u8, numbers: &[u32]) {

@@ -9,7 +9,6 @@ use crate::peer::frames::Frames;
 use crate::peer::hello::PeerProcess;
 use crate::peer::message::PeerMessage;
 use crate::requests::{Engine, FinalState};
-use std::ops::Range;
 use std::time::Duration;
 use ticketing_lock_core::Instant;
 use ticketing_raft_log::{Message, NodeId, SnapshotOutcome};
@@ -178,9 +177,9 @@ impl Engine<Node> {
         self.locks.drain_wait(now)
     }
 
-    /// Sets the numbers by which the others compare their settings with this node's, and the
-    /// positions of those that make a difference to clients.
-    pub fn set_compared_settings(&mut self, numbers: Vec<u32>, felt: Range<usize>) {
+    /// Sets the numbers by which the others compare their settings with this node's, and for each
+    /// whether it makes a difference to clients.
+    pub fn set_compared_settings(&mut self, numbers: Vec<u32>, felt: Vec<bool>) {
         (self.locks.compared.own, self.locks.compared.felt) = (numbers, felt);
     }
 

@@ -16,7 +16,7 @@ mod snapshot;
 use super::shared::Shared;
 use super::transport::background::Background;
 use super::transport::credentials::PeerCredentials;
-use super::transport::credentials::comparison::{FELT_BY_CLIENTS, OwnSettings};
+use super::transport::credentials::comparison::{OwnSettings, felt_by_clients};
 use super::transport::warning_limit::WarningLimit;
 use crate::config::ClusterConfig;
 use links::Links;
@@ -120,8 +120,8 @@ impl Peers {
 /// Keeps the numbers up to date by which the other nodes compare their settings.
 async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
     loop {
-        let numbers = own.numbers(&peers.credentials.tokens());
-        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers, FELT_BY_CLIENTS));
+        let (numbers, felt) = (own.numbers(&peers.credentials.tokens()), felt_by_clients());
+        peers.shared.cluster(|engine, _| engine.set_compared_settings(numbers, felt));
         tokio::time::sleep(REPORT_PAUSE).await;
     }
 }

@@ -26,7 +26,7 @@ pub(super) fn text(status: &Status) -> String {
         metrics.members(node);
         metrics
             .gauge("differing_nodes", "Other nodes that differ from this one in a setting.")
-            .by("setting", COMPARED.map(|setting| (setting, status.differences.count(setting))));
+            .by("setting", COMPARED.iter().map(|it| (it.name, status.differences.count(it.name))));
     }
     metrics.0.retain(|family| !family.get_metric().is_empty());
     TextEncoder.encode_to_string(&metrics.0).expect("every family has a name and a series")

@@ -9,36 +9,61 @@ use super::client_tokens::ClientTokens;
 use super::operator_tokens::OperatorTokens;
 use crate::config::Settings;
 use std::fmt;
-use std::ops::Range;
 use std::sync::Arc;
 use ticketing_auth::{PeerSide, PeerTokens};
 use ticketing_engine::cluster::health::settings::ComparedSettings;
 
 /// The settings in the order of their numbers. Further ones go to the end, because nodes of
 /// different releases compare by position.
-pub(crate) const COMPARED: [&str; 13] = [
-    "peer_token",
-    "client_tokens",
-    "rights",
-    "tls",
-    "long_holds",
-    "durable",
-    "max_connections",
-    "max_keys",
-    "max_waiters_per_key",
-    "max_in_flight",
-    "removed_token_grace",
-    "operator_tokens",
-    "auto_step_down",
+pub(crate) const COMPARED: &[Compared] = &[
+    unfelt("peer_token", Number::Key),
+    felt("client_tokens", Number::Keyed(|own| own.hash_of_client_tokens())),
+    felt("rights", Number::Keyed(OwnSettings::hash_of_rights)),
+    felt("tls", Number::Plain(|it| it.tls_cert.is_some().into())),
+    felt("long_holds", Number::Plain(|it| it.long_holds.into())),
+    felt("durable", Number::Plain(|it| it.state_dir.is_some().into())),
+    felt("max_connections", Number::Plain(|it| it.max_connections)),
+    felt("max_keys", Number::Plain(|it| it.max_keys)),
+    felt("max_waiters_per_key", Number::Plain(|it| it.max_waiters_per_key)),
+    felt("max_in_flight", Number::Plain(|it| it.max_in_flight)),
+    unfelt("removed_token_grace", Number::Plain(grace_seconds)),
+    unfelt("operator_tokens", Number::Keyed(|own| own.hash_of_operator_tokens())),
+    unfelt("auto_step_down", Number::Plain(|it| it.auto_step_down.into())),
 ];
-/// These are hashes. They can be compared only if the first number, that of their key, is equal.
-const KEYED: [&str; 3] = ["client_tokens", "rights", "operator_tokens"];
 /// No handshake between nodes begins like this, so no hash is a proof.
 const CONTEXT: &[u8] = b"settings to compare";
 
-/// The positions of the settings that make a difference to clients. The leadership does not move by
-/// itself to a node that differs in them, or whose hashes have another key.
-pub(crate) const FELT_BY_CLIENTS: Range<usize> = 1..10;
+/// A setting that the nodes compare.
+pub(crate) struct Compared {
+    pub(crate) name: &'static str,
+    number: Number,
+    is_felt_by_clients: bool,
+}
+
+/// How a setting becomes a number.
+enum Number {
+    /// Stands for the key of the hashes. It is the first number.
+    Key,
+    /// A hash, which can be compared only between nodes that have the same key.
+    Keyed(fn(&mut OwnSettings) -> blake3::Hash),
+    Plain(fn(&Settings) -> u32),
+}
+
+/// A setting that makes a difference to clients. The leadership does not move by itself to a node
+/// that differs in it, or whose hash of it has another key.
+const fn felt(name: &'static str, number: Number) -> Compared {
+    Compared { name, number, is_felt_by_clients: true }
+}
+
+/// A setting that has no part in the choice of a leader.
+const fn unfelt(name: &'static str, number: Number) -> Compared {
+    Compared { name, number, is_felt_by_clients: false }
+}
+
+/// For each position, whether its setting makes a difference to clients.
+pub(crate) fn felt_by_clients() -> Vec<bool> {
+    COMPARED.iter().map(|setting| setting.is_felt_by_clients).collect()
+}
 
 /// Computes the numbers of this node.
 pub(crate) struct OwnSettings {
@@ -59,37 +84,39 @@ impl OwnSettings {
     }
 
     pub(crate) fn numbers(&mut self, peer_tokens: &PeerTokens) -> Vec<u32> {
-        let applications = self.tokens.applications();
-        let known = self.rights.take().filter(|(hashed, _)| Arc::ptr_eq(hashed, &applications));
-        let rights = known.map_or_else(|| hash_rights(&applications), |(_, hash)| hash);
-        self.rights = Some((applications, rights));
-        let forms = self.tokens.of_settings().into_iter().flat_map(|token| token.forms);
-        let tokens = hash_set(forms.map(blake3::Hash::from_bytes));
-        let forms = self.operators.iter().flat_map(OperatorTokens::ids);
-        let operators = hash_set(forms.map(blake3::Hash::from_bytes));
         let keyed = |content: &[u8]| {
             let hash = peer_tokens.prove(0, PeerSide::Dialer, &[CONTEXT, content].concat());
             u32::from_be_bytes(*hash.first_chunk().expect("4 of 32 bytes"))
         };
-        let settings = &self.settings;
-        let grace = settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok());
-        let numbers: [u32; COMPARED.len()] = [
-            keyed(&[]),
-            keyed(tokens.as_bytes()),
-            keyed(rights.as_bytes()),
-            settings.tls_cert.is_some().into(),
-            settings.long_holds.into(),
-            settings.state_dir.is_some().into(),
-            settings.max_connections,
-            settings.max_keys,
-            settings.max_waiters_per_key,
-            settings.max_in_flight,
-            grace.unwrap_or(u32::MAX),
-            keyed(operators.as_bytes()),
-            settings.auto_step_down.into(),
-        ];
-        numbers.into()
+        let numbers = COMPARED.iter().map(|setting| match setting.number {
+            Number::Key => keyed(&[]),
+            Number::Keyed(hash) => keyed(hash(self).as_bytes()),
+            Number::Plain(number) => number(&self.settings),
+        });
+        numbers.collect()
     }
+
+    fn hash_of_client_tokens(&self) -> blake3::Hash {
+        let forms = self.tokens.of_settings().into_iter().flat_map(|token| token.forms);
+        hash_set(forms.map(blake3::Hash::from_bytes))
+    }
+
+    fn hash_of_operator_tokens(&self) -> blake3::Hash {
+        let forms = self.operators.iter().flat_map(OperatorTokens::ids);
+        hash_set(forms.map(blake3::Hash::from_bytes))
+    }
+
+    fn hash_of_rights(&mut self) -> blake3::Hash {
+        let applications = self.tokens.applications();
+        let known = self.rights.take().filter(|(hashed, _)| Arc::ptr_eq(hashed, &applications));
+        let rights = known.map_or_else(|| hash_rights(&applications), |(_, hash)| hash);
+        self.rights = Some((applications, rights));
+        rights
+    }
+}
+
+fn grace_seconds(settings: &Settings) -> u32 {
+    settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok()).unwrap_or(u32::MAX)
 }
 
 /// What each token may do, however the file says it.
@@ -121,8 +148,9 @@ impl Differences {
         let slots = (0..).zip(others).map(|(slot, other)| {
             let has_same_key = own.first() == other.first();
             let pairs = own.iter().zip(other).zip(COMPARED);
-            let unequal = pairs.filter_map(|((own, other), name)| (own != other).then_some(name));
-            (slot, unequal.filter(|name| has_same_key || !KEYED.contains(name)).collect::<Vec<_>>())
+            let unequal = pairs.filter_map(|((own, other), it)| (own != other).then_some(it));
+            let known = unequal.filter(|it| has_same_key || !matches!(it.number, Number::Keyed(_)));
+            (slot, known.map(|it| it.name).collect::<Vec<_>>())
         });
         Self(slots.filter(|(_, names)| !names.is_empty()).collect())
     }
@@ -172,14 +200,25 @@ mod tests {
 
     #[test]
     fn every_setting_is_compared_or_excused() {
-        assert!(COMPARED_AS.iter().all(|(name, _)| COMPARED.contains(name)));
+        let is_compared = |name: &str| COMPARED.iter().any(|it| it.name == name);
+        assert!(COMPARED_AS.iter().all(|(name, _)| is_compared(name)));
         for setting in Settings::command().get_arguments().map(|it| it.get_id().as_str()) {
             let is_listed =
                 COMPARED_AS.iter().chain(EXCUSED).any(|(_, all)| all.contains(&setting));
             assert!(
-                is_listed || COMPARED.contains(&setting),
+                is_listed || is_compared(setting),
                 "append {setting} to COMPARED, or give its reason in EXCUSED"
             );
+        }
+    }
+
+    #[test]
+    fn the_settings_of_0_1_3_keep_their_positions_and_their_effect_on_the_leader() {
+        let released = "peer_token client_tokens rights tls long_holds durable max_connections \
+            max_keys max_waiters_per_key max_in_flight removed_token_grace operator_tokens \
+            auto_step_down";
+        for (at, name) in released.split(' ').enumerate() {
+            assert_eq!((COMPARED[at].name, felt_by_clients()[at]), (name, (1..10).contains(&at)));
         }
     }
 
@@ -189,7 +228,7 @@ mod tests {
         Differences::of(&ComparedSettings {
             own: vec![0; COMPARED.len()],
             others: vec![other],
-            felt: FELT_BY_CLIENTS,
+            felt: felt_by_clients(),
         })
         .to_string()
     }
