@@ -33,7 +33,7 @@ const BOOTSTRAP_TERM: u64 = 1;
 
 /// How much the caller prefers each slot as the next leader. The highest number is the best, and
 /// `None` rules a slot out.
-pub type Ranks = [Option<u8>; SLOT_COUNT_MAX];
+pub type Ranks = [Option<u64>; SLOT_COUNT_MAX];
 
 /// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -411,13 +411,13 @@ impl<M: StateMachine> RaftLog<M> {
         Some(target)
     }
 
-    fn successors(&self) -> impl Iterator<Item = (NodeId, u8)> {
+    fn successors(&self) -> impl Iterator<Item = (NodeId, u64)> {
         let voters = self.membership.voters.iter().copied();
         let active = voters.filter(|id| *id != self.id && self.is_heard(*id));
         active.filter_map(|id| Some((id, self.ranks[usize::from(id.slot())]?)))
     }
 
-    fn successor(&self) -> Option<(NodeId, u8)> {
+    fn successor(&self) -> Option<(NodeId, u64)> {
         self.successors().max_by_key(|&(id, rank)| {
             let matched = self.raft.raft.prs().get(id.get()).map_or(0, |peer| peer.matched);
             (matched, self.activity.is_prompt(id), rank, self.activity.last_heard(id))

@@ -94,4 +94,11 @@ pub(super) const OF_LEADERS: &[Mutant] = &[
         right: "self.in_flight_size_bytes() + size_bytes",
         wrong: "0",
     },
+    Mutant {
+        name: "connections-break-no-tie",
+        package: ENGINE,
+        file: "cluster/leader/policy.rs",
+        right: "u64::from(tie_break)",
+        wrong: "0",
+    },
 ];

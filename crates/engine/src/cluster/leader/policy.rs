@@ -234,8 +234,10 @@ impl Policy {
                 fitness.is_none_or(|it| !is_clearly_slower(commit_time(it), fastest)),
                 fitness.is_none_or(|it| !it.declines),
             ];
-            let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u8::from(merit));
-            (!self.excluded[slot]).then_some(rank)
+            let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u64::from(merit));
+            // Among equals, a single connection less may be a client that would lose its holds.
+            let tie_break = fitness.map_or(most, |it| it.connection_count);
+            (!self.excluded[slot]).then_some((rank << u32::BITS) | u64::from(tie_break))
         })
     }
 

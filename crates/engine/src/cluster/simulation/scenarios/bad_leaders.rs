@@ -205,6 +205,35 @@ fn a_hand_over_waits_for_the_node_that_suits_the_clients() {
 }
 
 #[test]
+fn among_equal_followers_the_one_with_most_connections_succeeds() {
+    for (seed, place) in [(0, 1), (0, 2), (1, 1), (1, 2)] {
+        let mut simulation = Simulation::even(seed, 3);
+        let roles = simulation.roles();
+        // Too few for the other follower to count as out of reach.
+        simulation.add_bystanders(roles[place], BYSTANDER_COUNT / 15);
+        simulation.disk(roles[0]).latency_max = SLOW_SYNC;
+        assert_eq!(simulation.moves_within(10 * SECOND), roles[place], "seed {seed}");
+    }
+}
+
+#[test]
+fn one_more_connection_decides_a_planned_stop_without_delaying_it() {
+    for place in [1, 2] {
+        let mut simulation = Simulation::even(3, 3);
+        simulation.finish_clients();
+        let roles = simulation.roles();
+        for slot in roles {
+            let count = simulation.running(slot).expect("runs").engine.counters().sessions;
+            simulation.add_bystanders(slot, BYSTANDER_COUNT * 3 / 2 - count);
+        }
+        simulation.add_bystanders(roles[place], 1);
+        simulation.run(SECOND);
+        _ = simulation.begin_hand_over(roles[0]);
+        assert_eq!(simulation.moves_within(SECOND / 20), roles[place]);
+    }
+}
+
+#[test]
 fn a_slow_leader_stays_if_the_only_fast_node_does_not_suit_the_clients() {
     for by_settings in [false, true] {
         let mut simulation = Simulation::even(4, 3);
