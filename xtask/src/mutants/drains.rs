@@ -94,4 +94,32 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         right: "report.drain.filter(|_| «is_own_group»)",
         wrong: "is_own_group && self.leader_slot == Some(slot)",
     },
+    Mutant {
+        name: "interrupted-drain-begins",
+        package: ENGINE,
+        file: "cluster/health/drain_request.rs",
+        right: "self.command_count > 0",
+        wrong: "true",
+    },
+    Mutant {
+        name: "interrupted-cancellation-ends",
+        package: ENGINE,
+        file: "cluster/health/drain_request.rs",
+        right: "!is_to_begin",
+        wrong: "false",
+    },
+    Mutant {
+        name: "interrupted-drain-ends-after-asking",
+        package: ENGINE,
+        file: "cluster/health/drain_request.rs",
+        right: "self.stage != Stage::Checking",
+        wrong: "false",
+    },
+    Mutant {
+        name: "interrupted-drain-ends-another-command",
+        package: ENGINE,
+        file: "cluster/health/drain_request.rs",
+        right: "earlier.command_count",
+        wrong: "0",
+    },
 ];

@@ -45,6 +45,8 @@ pub(crate) struct DrainRequest {
     /// What each slot has last answered to a question that was sent after `since`.
     answers: Vec<Answer>,
     stage: Stage,
+    /// The operators' commands that wait for the outcome.
+    command_count: usize,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +72,30 @@ enum Stage {
 impl DrainRequest {
     pub(crate) fn new(is_on: bool, slot_count: u8, since: Instant, until: Instant) -> Self {
         let answers = vec![Answer::Missing; usize::from(slot_count)];
-        Self { is_on, since, until, answers, stage: Stage::Checking }
+        Self { is_on, since, until, answers, stage: Stage::Checking, command_count: 1 }
+    }
+
+    /// Takes over the commands that still wait for an earlier request for the same.
+    pub(crate) fn inherit_commands(&mut self, earlier: &Self) {
+        if earlier.outcome(self.is_on, self.since).is_none() {
+            self.command_count += earlier.command_count;
+        }
+    }
+
+    /// Notes that a command that has asked for `is_on` is gone. Returns whether the request ends
+    /// with it. A cancellation goes on, because it only brings the service back. So does a request
+    /// that the leader may have seen.
+    pub(crate) fn abandon(&mut self, is_on: bool) -> bool {
+        let is_to_begin = is_on && self.is_on;
+        if !is_to_begin || self.stage != Stage::Checking {
+            return false;
+        }
+        self.command_count -= 1;
+        if self.command_count > 0 {
+            return false;
+        }
+        self.stage = Stage::Ended(DrainOutcome::Unreached);
+        true
     }
 
     /// Notes the answer to the question that this node sent at `asked`.

@@ -167,6 +167,12 @@ impl Engine<Node> {
         self.locks.drain_outcome(is_on, now)
     }
 
+    /// Notes that the command behind one call of [`Self::set_draining`] is gone. Returns whether
+    /// the request ends with it.
+    pub fn abandon_drain_request(&mut self, is_on: bool) -> bool {
+        self.locks.drain_request.as_mut().is_some_and(|request| request.abandon(is_on))
+    }
+
     /// The slots whose nodes cannot drain.
     pub fn slots_without_drain(&self) -> Vec<u8> {
         self.locks.slots_without_drain()

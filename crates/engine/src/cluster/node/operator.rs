@@ -17,7 +17,11 @@ impl Node {
             return self.follow_drain_order(next_order(self.drain.order(), is_on, 0), now);
         }
         let slot_count = self.settings.bootstrap.slot_count;
-        self.drain_request = Some(DrainRequest::new(is_on, slot_count, now, now.after(time_max)));
+        let mut request = DrainRequest::new(is_on, slot_count, now, now.after(time_max));
+        if let Some(earlier) = &self.drain_request {
+            request.inherit_commands(earlier);
+        }
+        self.drain_request = Some(request);
         self.next_report = now;
     }
 

@@ -38,6 +38,13 @@ impl Cluster {
         });
     }
 
+    fn interrupt(&mut self, slot: u8, is_on: bool) {
+        let incarnation = self.0.running(slot).expect("lives").incarnation;
+        self.0.with(slot, incarnation, |process, _| {
+            process.engine.abandon_drain_request(is_on);
+        });
+    }
+
     fn outcome(&mut self, slot: u8, is_on: bool) -> DrainOutcome {
         loop {
             let process = self.0.running(slot).expect("lives");
@@ -78,6 +85,29 @@ fn a_command_on_a_leader_or_follower_that_is_cut_off_fails_and_changes_nothing()
         cluster.cut_off(slots[place]);
         assert_eq!(cluster.command(slots[place], is_on), Unreached);
         cluster.heal_and_expect(slots[place], !is_on);
+    }
+}
+
+#[test]
+fn an_interrupted_command_on_a_node_that_is_cut_off_begins_no_drain_but_cancels_one() {
+    for is_on in [true, false] {
+        let (mut cluster, [_, follower, _]) = Cluster::start(1);
+        assert_eq!(cluster.command(follower, !is_on), Confirmed);
+        cluster.cut_off(follower);
+        cluster.ask(follower, is_on);
+        cluster.interrupt(follower, is_on);
+        cluster.heal_and_expect(follower, false);
+    }
+}
+
+#[test]
+fn a_request_ends_only_with_the_last_command_that_waits_for_it() {
+    for interrupted_count in [1, 2] {
+        let (mut cluster, [_, follower, _]) = Cluster::start(1);
+        cluster.cut_off(follower);
+        (0..2).for_each(|_| cluster.ask(follower, true));
+        (0..interrupted_count).for_each(|_| cluster.interrupt(follower, true));
+        cluster.heal_and_expect(follower, interrupted_count < 2);
     }
 }
 
@@ -178,6 +208,15 @@ fn an_order_of_an_earlier_term_does_not_fulfil_a_request() {
     request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
     drain.follow(issued(drain.order(), 6, true).expect("current"));
     request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
+    assert_eq!(request.requested(drain.order(), 7, NOW), Some(true));
+}
+
+#[test]
+fn a_request_that_the_leader_may_have_seen_outlives_its_command() {
+    let (drain, mut request) = request(true);
+    request.note_answer(1, NOW, Some(report(drain.order(), 7, None)));
+    request.advance(&drain, LEAD, UNIX_MILLISECONDS, NOW);
+    assert!(!request.abandon(true));
     assert_eq!(request.requested(drain.order(), 7, NOW), Some(true));
 }
 

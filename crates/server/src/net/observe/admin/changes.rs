@@ -4,6 +4,7 @@ use super::operator::Operator;
 use crate::admin::change_lines::{DrainLine, LeaderLine};
 use crate::limits::{ADMIN_POLL_PAUSE, HAND_OVER_TIME_MAX, STEP_DOWN_TIME_MAX};
 use crate::net::shared::Shared;
+use std::io::ErrorKind;
 use ticketing_engine::cluster::health::drain::DrainWait;
 use ticketing_engine::cluster::health::drain_request::DrainOutcome;
 use ticketing_engine::limits::DRAIN_REQUEST_TIME_MAX;
@@ -36,9 +37,15 @@ pub(super) async fn set_draining(
     });
     refusal.flatten().map_or(Ok(()), Err)?;
     shared.set_draining(is_on);
+    let mut is_awaited = true;
+    // A request that outlives its command still has to be logged.
     while !is_confirmed(shared, is_on)? {
-        // This keeps the command waiting. If it is gone, the request goes on, and has to be logged.
-        let _ = operator.write(b"\n").await;
+        if is_awaited && !keep_waiting(operator).await {
+            is_awaited = false;
+            if shared.cluster(|engine, _| engine.abandon_drain_request(is_on)) == Some(true) {
+                info!("an operator has interrupted `drain` before the drain began");
+            }
+        }
         sleep(ADMIN_POLL_PAUSE).await;
     }
     match is_on {
@@ -46,6 +53,12 @@ pub(super) async fn set_draining(
         false => info!("an operator has cancelled the drain"),
     }
     Ok(())
+}
+
+/// Tells the command to go on waiting. Returns `false` if it has ended. One that does not read is
+/// only suspended.
+async fn keep_waiting(operator: &mut Operator<'_>) -> bool {
+    operator.write(b"\n").await.err().is_none_or(|error| error.kind() == ErrorKind::TimedOut)
 }
 
 fn is_confirmed(shared: &Shared, is_on: bool) -> Result<bool, String> {

@@ -6,6 +6,9 @@ use crate::process::http::metric;
 use crate::process::rig::run;
 use crate::support::{Client, acquire, connect, eventually, id, release, renewal};
 use std::fs;
+use std::io::{Read, Write};
+use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
 use ticketing_test_servers::{Http, Login};
 use ticketing_wire_codec::{Reply, Slot};
 
@@ -65,6 +68,23 @@ fn a_node_without_a_majority_begins_no_drain() {
     let mut cluster = Cluster::with_directories();
     (1..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
     Drain::start(&cluster.settings(0)).ends_with(1, "so nothing has changed");
+    cluster.start_with_directory(1);
+    cluster.leader().1.take(1, "k", 1);
+}
+
+#[test]
+fn a_drain_that_is_interrupted_without_a_majority_does_not_begin_when_that_returns() {
+    let mut cluster = Cluster::with_directories();
+    (1..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
+    // The real command does not show when the node has its request.
+    let settings = cluster.settings(0);
+    let socket = settings.iter().find(|(name, _)| *name == "TICKETING_ADMIN_SOCKET");
+    let mut command = UnixStream::connect(&socket.expect("set").1).expect("it listens");
+    command.write_all(b"drain begin\n").expect("open");
+    command.read_exact(&mut [0]).expect("it is told to wait");
+    command.shutdown(Shutdown::Both).expect("open");
+    drop(command);
+    cluster.wait_for_log(0, &["interrupted `drain`"]);
     cluster.start_with_directory(1);
     cluster.leader().1.take(1, "k", 1);
 }
