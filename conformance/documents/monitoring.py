@@ -28,7 +28,12 @@ WORK_SECONDS = 0.01
 # The test's "yesterday".
 EARLIER = "1s"
 # A stalled machine causes these, and they last for minutes.
-ALERTS_OF_STALLS = {"TicketingManyLeaderChanges", "TicketingSlowDisk", "TicketingWaitsGrowing"}
+ALERTS_OF_STALLS = {
+    "TicketingClientsCutOff",
+    "TicketingManyLeaderChanges",
+    "TicketingSlowDisk",
+    "TicketingWaitsGrowing",
+}
 
 
 def block(language):

@@ -461,6 +461,32 @@ tests:
             value: 1
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
 
+  - name: some clients are cut off from a leader that serves another
+    interval: 1m
+    input_series:
+      - series: ticketing_is_leader{job="ticketing-a", instance="a0"}
+        values: 1x14
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a0", outcome="granted"}
+        values: 0+9x14
+      - series: ticketing_acquires_total{job="ticketing-a", instance="a1", outcome="unavailable"}
+        values: 0 0+300x7 2100x5
+      - series: ticketing_long_redirects_total{job="ticketing-a", instance="a1"}
+        values: 0 0+15x7 105x5
+      - series: ticketing_long_redirects_total{job="ticketing-a", instance="a2"}
+        values: 0 0+15x7 105x5
+      # It happened long ago, and the node restarts.
+      - series: ticketing_long_redirects_total{job="ticketing-b", instance="b1"}
+        values: 7x4 0x9
+    promql_expr_test:
+      - { expr: *firing, eval_time: 1m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: &cut_off
+          - labels: '{alertname="TicketingClientsCutOff", severity="warning", job="ticketing-a"}'
+            value: 1
+      - { expr: *firing, eval_time: 8m, exp_samples: *cut_off }
+      - { expr: *firing, eval_time: 14m, exp_samples: [] }
+
   - name: one leader is stalled, and another is busy
     interval: 1m
     input_series:

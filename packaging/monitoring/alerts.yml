@@ -131,6 +131,15 @@ groups:
           summary: "Not all nodes of {{ $labels.job }} hear each other."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingmembersmissing
 
+      # Other clients may be served, so this can be one stray client as well as nearly all.
+      - alert: TicketingClientsCutOff
+        expr: sum by (cluster, namespace, job) (increase(ticketing_long_redirects_total[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Some clients of {{ $labels.job }} reach its followers, but not its leader."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingclientscutoff
+
       # An upgrade of five nodes may change the leader five times.
       - alert: TicketingManyLeaderChanges
         expr: max by (cluster, namespace, job) (increase(ticketing_leader_changes_total[15m])) > 8

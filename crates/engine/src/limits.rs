@@ -157,6 +157,19 @@ pub(crate) const BUSY_INPUT_SIZE_BYTES: u64 = 64 * 1024;
 /// The latest syncs show that a disk is slow only if all of them have ended within this time.
 pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 
+/// A client is cut off if a follower keeps redirecting it to the same leader for this long. An
+/// election takes less, and so does the step-down of a leader that no client reaches.
+pub(crate) const REDIRECT_TIME_MAX: Duration = Duration::from_secs(4);
+/// After this time without a redirect, that count begins again.
+pub(crate) const REDIRECT_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The redirects of a connection within this time are one round, however many calls it carries.
+pub(crate) const REDIRECT_ROUND_TIME: Duration = Duration::from_secs(1);
+/// A client is cut off only after so many rounds. A healthy one has a round when it starts, and
+/// another if it has to connect to the leader again.
+pub(crate) const REDIRECT_ROUND_COUNT_MIN: u32 = 3;
+/// How long the status names a client that was cut off.
+pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
+
 /// Requests that are looked at for each new session, to find the former clients that still hold
 /// locks. Of the others, at most two are remembered for so many requests.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;

@@ -12,6 +12,7 @@ mod leaders;
 mod line;
 mod list;
 mod patch;
+mod redirects;
 mod trial;
 
 use crate::sim::{SEED_COUNT, SIMULATIONS};
@@ -74,6 +75,7 @@ fn all() -> impl Iterator<Item = &'static Mutant> + Clone {
         .chain(holds::OF_HOLDS)
         .chain(drains::OF_DRAINS)
         .chain(leaders::OF_LEADERS)
+        .chain(redirects::OF_REDIRECTS)
 }
 
 fn choose(names: &[String]) -> Result<Vec<&'static Mutant>, String> {

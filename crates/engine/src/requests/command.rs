@@ -20,6 +20,14 @@ pub(crate) fn withdrawn_by(operation: &Operation<'_>) -> Option<Owner> {
     Some(Owner { session: SessionId::from_u64(session), request_id: request_id.get() })
 }
 
+/// Whether a client that sends this to a follower lacks a connection to the leader. A release may
+/// be a second attempt beside a slow one, and a probe or cancellation is bound to its connection.
+#[cfg_attr(not(debug_assertions), inline(always))]
+pub(crate) fn seeks_leader(operation: &Operation<'_>, session: SessionId) -> bool {
+    matches!(operation, Operation::Acquire { .. })
+        || withdrawn_by(operation).is_some_and(|target| target.session != session)
+}
+
 /// The keys of a request as a slice. Their bytes stay where the request has them.
 pub(crate) struct KeyList<'a> {
     one: [&'a [u8]; 1],

@@ -2,7 +2,7 @@
 //! protocol: values, role, rights, capacity. So only the leader's rights decide.
 
 use super::busy::BusyLimit;
-use super::command::withdrawn_by;
+use super::command::{seeks_leader, withdrawn_by};
 use super::locks::{Admission, Locks};
 use super::message::Message;
 use super::replies::Current;
@@ -186,6 +186,9 @@ impl<L: Locks> Engine<L> {
         };
         if let Some(reply) = self.locks.refusal(request_id, now) {
             self.sessions.unavailable.note(&operation);
+            if seeks_leader(&operation, current.session) {
+                self.locks.note_refusal(&self.sessions, current.session, reply, now);
+            }
             current.reply(reply);
             return true;
         }

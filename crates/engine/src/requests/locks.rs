@@ -39,6 +39,9 @@ pub(crate) trait Locks: Inspect {
     /// The reply to every request while this server or node does not serve.
     fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply>;
 
+    /// Notes that a client which looks for the leader has got this [`Self::refusal`].
+    fn note_refusal(&mut self, _: &Sessions, _: SessionId, _: Reply, _: Instant) {}
+
     /// Notes how much more memory the locks may take.
     fn set_memory_left(&mut self, _bytes: usize) {}
 

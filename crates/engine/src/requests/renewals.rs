@@ -30,6 +30,7 @@ impl<L: Locks> Engine<L> {
         let refused = |code| Reply::Refused { request_id, code };
         if let Some(refusal) = self.locks.refusal(request_id, now) {
             self.sessions.unavailable.renewals += 1;
+            self.locks.note_refusal(&self.sessions, current.session, refusal, now);
             current.reply(refusal);
             return true;
         }

@@ -72,7 +72,6 @@ test("an unfinished search does not deny the waiters", async () => {
 });
 
 const NO_GRANTS = { grants: 0, wait_median_seconds: null, wait_p99_seconds: null };
-const REDIRECTED = { cluster: cluster("follower"), samples: samples({ ...NO_GRANTS, redirects: 2 }) };
 const LOCKED_OUT = { samples: samples({ ...NO_GRANTS, failed_logins: 2 }) };
 const STANDBY_LINE = line({ key: "mailer", held_ms: 3 * 86_400_000, has_only_standbys: true });
 const STANDBYS = { standbys: 3, longest_lines: [STANDBY_LINE], oldest_holders: [STANDBY_LINE] };
@@ -103,10 +102,8 @@ for (const [name, changes, title, text] of [
   ["a drain", { draining: true, faults: ["full"] }, "Draining", /drain --cancel/],
   ["a stall", { samples: samples({ ...NO_GRANTS, is_stalled: true }) }, "The leader is stalled", /disks/],
   ["a slow commit", { samples: [...samples(), sample({ ...NO_GRANTS, is_stalled: true })] }, "All is well"],
-  ["only redirects", REDIRECTED, "Clients do not reach the leader", /slot 0.*step-down/],
   ["no client", { samples: samples({ ...NO_GRANTS, misses_clients: true }) }, "Clients do not reach the leader", /here/],
-  ["redirects into a line", { ...REDIRECTED, waiters: 3 }, "All is well"],
-  ["a grant after redirects", { ...REDIRECTED, samples: [...REDIRECTED.samples, sample({ redirects: 2 })] }, "All is well"],
+  ["a cut-off client beside grants", { cut_off: 'the client "<b>"' }, "A client does not reach the leader", /The client "<b>"/],
   ["only failed logins", LOCKED_OUT, "Clients are locked out", /tokens/],
   ["failed logins beside a client", { ...LOCKED_OUT, connections: 1 }, "All is well"],
   ["a fault", { faults: ["no <b>space"] }, "The server reports a fault", /No <b>space/],

@@ -5,6 +5,7 @@ pub(crate) mod divergence;
 pub mod drain;
 pub mod drain_request;
 pub(crate) mod liveness;
+pub mod redirects;
 pub(crate) mod round_trips;
 pub mod settings;
 pub mod status;

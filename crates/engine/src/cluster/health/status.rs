@@ -1,6 +1,7 @@
 //! What a node tells its operator: whether it is ready, and how it sees the others.
 
 use super::liveness::{Missing, NoLeader};
+use super::redirects::CutOffClient;
 use super::settings::ComparedSettings;
 use super::step_downs::StepDowns;
 use crate::cluster::log::old_leases::OldLeases;
@@ -65,6 +66,10 @@ pub struct NodeStatus {
     pub step_downs: StepDowns,
     /// Whether it leads, and the clients that its followers redirect do not arrive.
     pub misses_clients: bool,
+    /// The last client that this node has kept redirecting, if it has lately.
+    pub cut_off: Option<CutOffClient>,
+    /// How often it has found such a client.
+    pub long_redirect_count: u64,
 }
 
 /// A slot, as this node sees it.

@@ -107,6 +107,7 @@ impl Node {
             self.become_leader();
         }
         if has_changed {
+            self.redirects.note_leader_change();
             self.next_report = now;
             for session in sessions.ids() {
                 sessions.post(session, self.leader_reply());

@@ -23,6 +23,7 @@ use crate::cluster::health::divergence::Checksums;
 use crate::cluster::health::drain::Drain;
 use crate::cluster::health::drain_request::DrainRequest;
 use crate::cluster::health::liveness::Liveness;
+use crate::cluster::health::redirects::Redirects;
 use crate::cluster::health::round_trips::RoundTrips;
 use crate::cluster::health::settings::ComparedSettings;
 use crate::cluster::health::status::NodeStatus;
@@ -109,6 +110,7 @@ pub struct Node {
     liveness: Liveness,
     checksums: Checksums,
     round_trips: RoundTrips,
+    redirects: Redirects,
     capacity: Capacity,
     drain: Drain,
     /// What an operator has last asked of this node.
@@ -170,6 +172,7 @@ impl Node {
             liveness: Liveness::new(slot_count, now),
             checksums: Checksums::default(),
             round_trips: RoundTrips::new(slot_count),
+            redirects: Redirects::default(),
             capacity: Capacity::new(slot_count),
             drain: Drain::new(settings.bootstrap.slot, slot_count),
             drain_request: None,
@@ -369,6 +372,8 @@ impl Node {
             leader_change_count: self.leader_change_count,
             step_downs: self.policy.step_downs(),
             misses_clients: self.policy.misses_clients(now),
+            cut_off: self.redirects.cut_off(now).cloned(),
+            long_redirect_count: self.redirects.long_count(),
         }
     }
 }

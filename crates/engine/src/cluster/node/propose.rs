@@ -16,6 +16,7 @@ use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE
 use crate::peer::message::Orphan;
 use crate::requests::command::{KeyList, withdrawn_by};
 use crate::requests::expiries::ExpiryReport;
+use crate::requests::holders::Holders;
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
@@ -59,6 +60,21 @@ impl Locks for Node {
                 Some(Reply::Moved { request_id, leader: self.other_leader() })
             }
             _ => refused(ErrorCode::NoLeader),
+        }
+    }
+
+    #[cold]
+    fn note_refusal(
+        &mut self,
+        sessions: &Sessions,
+        session: SessionId,
+        reply: Reply,
+        now: Instant,
+    ) {
+        // Clients that the leader answers `NotActive` try the followers in between.
+        let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
+        if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
+            self.redirects.note(session, leader.get(), Holders::new(sessions, None), now);
         }
     }
 

@@ -3,7 +3,7 @@
 
 use crate::clock::unix_milliseconds;
 use crate::net::shared::outcomes::Outcome;
-use crate::net::shared::{NO_SPACE, Shared};
+use crate::net::shared::{NO_SPACE, Shared, cut_off};
 use crate::net::transport::credentials::comparison::Differences;
 use crate::net::transport::credentials::{CredentialFacts, CredentialStatus, Usage};
 use crate::os::{log, memory};
@@ -142,6 +142,11 @@ impl Status {
         faults.chain(self.lease_limit_line())
     }
 
+    /// This is no fault, or one stray client could block a rolling restart.
+    pub(crate) fn cut_off_warning(&self, shows_names: bool) -> Option<String> {
+        Some(cut_off::warning(self.node.as_ref()?.cut_off.as_ref()?, shows_names))
+    }
+
     /// The setting of each certificate, and the time until its end. It is negative afterwards.
     pub(crate) fn certificate_seconds_left(&self) -> impl Iterator<Item = (&'static str, i64)> {
         let now = (self.unix_milliseconds / 1_000) as i64;
@@ -182,6 +187,9 @@ impl fmt::Display for Status {
         writeln!(f, "version {}", env!("CARGO_PKG_VERSION"))?;
         writeln!(f, "draining {}", self.is_draining)?;
         write!(f, "{}{}{}", self.differences, self.fault_lines, self.most_keys_lines)?;
+        if let Some(warning) = self.cut_off_warning(true) {
+            writeln!(f, "warning {warning}")?;
+        }
         for (outcome, count) in self.outcomes.iter().filter(|(_, count)| *count > 0) {
             writeln!(f, "{} {count}", outcome.name())?;
         }

@@ -14,6 +14,7 @@ mod route;
 mod snapshot;
 
 use super::shared::Shared;
+use super::shared::cut_off::CutOffLog;
 use super::transport::background::Background;
 use super::transport::credentials::PeerCredentials;
 use super::transport::credentials::comparison::{OwnSettings, felt_by_clients};
@@ -129,6 +130,7 @@ async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
 /// Logs the node's state whenever it changes.
 async fn report(peers: Arc<Peers>) {
     let mut step_downs = StepDowns::default();
+    let mut cut_off = CutOffLog::default();
     let mut last = (Level::INFO, String::new());
     let (mut was_waiting, mut was_disk_failing) = (false, false);
     loop {
@@ -138,6 +140,7 @@ async fn report(peers: Arc<Peers>) {
                 warn!("this leader steps down, because {reason}");
             }
             step_downs = status.step_downs;
+            cut_off.update(&status, peers.shared.now());
             let now = (level(&status), describe(&status));
             if last != now {
                 match now.0 {

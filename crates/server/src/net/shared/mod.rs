@@ -1,5 +1,6 @@
 //! The engine behind its lock, and the wakers of the tasks that use it.
 
+pub(crate) mod cut_off;
 pub(crate) mod engines;
 pub(crate) mod link_faults;
 mod most_connections;

@@ -37,12 +37,12 @@ impl Simulation {
     }
 
     /// The leader and two followers.
-    fn roles(&self) -> [u8; 3] {
+    pub(super) fn roles(&self) -> [u8; 3] {
         let leader = self.leader().expect("a leader");
         [0, 1, 2].map(|distance| (leader + distance) % self.all_slots().end)
     }
 
-    fn tell(&mut self, slot: u8, call: impl FnOnce(&mut Engine<Node>, Instant)) {
+    pub(super) fn tell(&mut self, slot: u8, call: impl FnOnce(&mut Engine<Node>, Instant)) {
         let incarnation = self.running(slot).expect("runs").incarnation;
         self.with(slot, incarnation, |process, now| call(&mut process.engine, now));
     }
@@ -73,7 +73,7 @@ impl Simulation {
         [all.unreachable_count, all.slow_count]
     }
 
-    fn ask_to_step_down(&mut self) -> u8 {
+    pub(super) fn ask_to_step_down(&mut self) -> u8 {
         self.tell(self.roles()[0], |engine, now| assert!(engine.step_down(now)));
         self.moves_within(SECOND)
     }

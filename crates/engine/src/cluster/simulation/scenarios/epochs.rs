@@ -62,7 +62,7 @@ impl Simulation {
     }
 
     /// A cluster whose first two slots have lost their directories, after the window.
-    fn without_majority(seed: u64) -> Self {
+    pub(super) fn without_majority(seed: u64) -> Self {
         let mut simulation = Self::with_directories(seed, 3);
         simulation.window = 0;
         (0..2).for_each(|slot| drop(simulation.lose_directory(slot)));

@@ -3,6 +3,7 @@
 mod admission;
 mod bad_leaders;
 mod capacity;
+mod cut_off;
 mod dead_machines;
 mod divergence;
 mod drain_orders;

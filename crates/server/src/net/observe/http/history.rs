@@ -6,7 +6,6 @@ use crate::net::observe::status::Status;
 use crate::net::shared::outcomes::Outcome;
 use serde::Serialize;
 use std::collections::VecDeque;
-use ticketing_engine::cluster::health::status::SlotRole;
 use ticketing_engine::requests::Counters;
 use ticketing_engine::requests::histogram::Histogram;
 
@@ -28,9 +27,7 @@ struct Sample {
     timeouts: u64,
     refusals: u64,
     expiries: u64,
-    /// Acquires that a follower has sent on to the leader.
-    redirects: u64,
-    /// Whether this is the leader, and those clients do not arrive.
+    /// Whether this is the leader, and none of the clients that its followers redirect arrives.
     misses_clients: bool,
     /// Whether the leader has waited for a majority all the time.
     is_stalled: bool,
@@ -125,7 +122,6 @@ impl Sample {
         };
         let waits = waits(now) - waits(before);
         let wait_seconds = |share| waits.quantile(share).map(|time| time.as_secs_f64());
-        let unserved = growth(|counters| counters.unavailable.acquires);
         Self {
             unix_ms: now.unix_milliseconds,
             duration_ms: now.uptime.saturating_sub(before.uptime).as_millis() as u64,
@@ -133,7 +129,6 @@ impl Sample {
             timeouts: growth(|counters| counters.timed_out),
             refusals: growth(|counters| counters.busy.total()),
             expiries: growth(|counters| counters.expired),
-            redirects: if redirects(before) && redirects(now) { unserved } else { 0 },
             misses_clients: now.node.as_ref().is_some_and(|node| node.misses_clients),
             is_stalled: awaited_commit(now).is_some_and(|it| awaited_commit(before) == Some(it)),
             failed_logins: failed_logins(now).saturating_sub(failed_logins(before)),
@@ -147,13 +142,6 @@ impl Sample {
 /// The page of a follower shows the work of the whole cluster too.
 fn of_all_leaders(status: &Status) -> impl Iterator<Item = &Counters> {
     status.node.iter().map(|node| &node.followed).chain([&status.counters])
-}
-
-/// Whether the node sends acquires on to a leader that should grant them.
-fn redirects(status: &Status) -> bool {
-    status.node.as_ref().is_some_and(|node| node.role() == SlotRole::Follower)
-        && status.waiting_for().is_none()
-        && !status.is_draining
 }
 
 fn failed_logins(status: &Status) -> u64 {

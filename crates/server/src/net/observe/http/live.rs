@@ -27,11 +27,11 @@ pub(super) fn json(
     if !shows_names {
         keys.remove_names();
     }
-    let live = Live { shows_names, server: server(status), history, keys };
+    let live = Live { shows_names, server: server(status, shows_names), history, keys };
     serde_json::to_string(&live).expect("all names are texts")
 }
 
-fn server(status: &Status) -> Value {
+fn server(status: &Status, shows_names: bool) -> Value {
     let missing = status.node.iter().flat_map(|node| &node.missing).map(ToString::to_string);
     let faults: Vec<_> = missing.chain(status.faults()).collect();
     let certificate = |(setting, left)| json!({ "setting": setting, "seconds_left": left });
@@ -45,6 +45,7 @@ fn server(status: &Status) -> Value {
         "draining": status.is_draining,
         "durable": status.is_durable(),
         "faults": faults,
+        "cut_off": status.cut_off_warning(shows_names),
         "connections": status.counters.sessions,
         "held_keys": status.key_count,
         "waiters": status.waiter_count,

@@ -143,6 +143,8 @@ impl Metrics {
         let own = node.step_downs;
         self.counter("auto_step_downs_total", "Hand-overs that this node has begun by itself.")
             .by("reason", [("slow", own.slow_count), ("unreachable", own.unreachable_count)]);
+        self.counter("long_redirects_total", "Times that a client kept being sent to one leader.")
+            .set(node.long_redirect_count);
         self.histogram("commit_seconds", "Time until a majority has a log entry.", &node.commits);
         self.gauge("proposals_pending", "Log entries that a majority does not have yet.")
             .set(node.pending_count as u64);

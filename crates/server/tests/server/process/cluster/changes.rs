@@ -77,9 +77,7 @@ fn a_drain_that_is_interrupted_without_a_majority_does_not_begin_when_that_retur
     let mut cluster = Cluster::with_directories();
     (1..NODE_COUNT).for_each(|slot| drop(cluster.take(slot)));
     // The real command does not show when the node has its request.
-    let settings = cluster.settings(0);
-    let socket = settings.iter().find(|(name, _)| *name == "TICKETING_ADMIN_SOCKET");
-    let mut command = UnixStream::connect(&socket.expect("set").1).expect("it listens");
+    let mut command = UnixStream::connect(cluster.admin_socket(0)).expect("it listens");
     command.write_all(b"drain begin\n").expect("open");
     command.read_exact(&mut [0]).expect("it is told to wait");
     command.shutdown(Shutdown::Both).expect("open");

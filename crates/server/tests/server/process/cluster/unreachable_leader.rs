@@ -44,3 +44,34 @@ fn the_setting_turns_that_off() {
     });
     assert_eq!(metric(http, STEP_DOWNS), Some(0.0));
 }
+
+#[test]
+fn the_follower_names_that_client_and_stays_healthy() {
+    let mut cluster = Cluster::new();
+    // A busy machine must not move the leader to the client.
+    let settings =
+        [("TICKETING_HTTP_LISTEN", "127.0.0.1:0"), ("TICKETING_AUTO_STEP_DOWN", "false")];
+    let lines: Vec<_> = (0..NODE_COUNT).map(|slot| cluster.start(slot, &settings)).collect();
+    (0..NODE_COUNT).for_each(|slot| drop(cluster.ready(slot)));
+    // Each reaches one node, so one of them is served.
+    let mut clients = [0, 1, 2].map(|slot| cluster.client(slot).named("night\u{202e}job"));
+    let pages = [0, 1, 2].map(|slot| Http::of(&lines[slot]).expect("an address"));
+    let follower = || pages.iter().position(|it| metric(*it, "long_redirects_total") > Some(0.0));
+    eventually("a follower counts its client", || {
+        clients.iter_mut().for_each(|client| _ = is_granted(client));
+        follower().is_some()
+    });
+    let slot = follower().expect("it has counted");
+    let address = clients[slot].socket().local_addr().expect("open").to_string();
+    let named = format!(r#"the client "night\u{{202e}}job" at {address} has reached this node"#);
+    eventually("the status warns, and is healthy", || {
+        let status = cluster.status(slot).expect("it answers");
+        status.text().contains(&format!("\nwarning {named}"))
+            && status.value("healthy") == Some("true")
+    });
+    cluster.wait_for_log(slot, &["WARN", "but not the leader", "night", &address]);
+    assert!(live(pages[slot])["cut_off"].as_str().is_some_and(|text| text.starts_with(&named)));
+    let request = "GET /live.json HTTP/1.1\r\nHost: locks.example\r\nConnection: close\r\n\r\n";
+    let public = pages[slot].send(request).expect("a response").body;
+    assert!(public.contains("a client has reached") && !public.contains(&address), "{public}");
+}

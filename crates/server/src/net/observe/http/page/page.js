@@ -83,7 +83,7 @@ const isEnding = (certificate) => certificate.seconds_left <= WARNING_CERTIFICAT
 const isShort = ({ used_bytes: used, left_for_locks_bytes: left }) => left < WARNING_MEMORY_LEFT_SHARE * (used + left);
 
 /** Why nothing is granted. A server can be ready all the same. */
-function* outageFindings({ ready, waiting_for, draining, cluster, samples, waiters, connections }) {
+function* outageFindings({ ready, waiting_for, draining, cluster, samples, connections }) {
   if (!ready) yield bad(cluster?.leader_slot === null ? "No leader" : "Not ready", sentence(`Reason: ${waiting_for}`));
   if (draining) yield bad("Draining", "An operator has stopped new grants. To end that, run “ticketing-server drain --cancel”.");
   if (!ready) return;
@@ -96,16 +96,13 @@ function* outageFindings({ ready, waiting_for, draining, cluster, samples, waite
   if (connections === 0 && goesOn("failed_logins")) {
     yield bad("Clients are locked out", "Every client fails in the handshake. Check the tokens and the certificate.");
   }
-  if (waiters === 0 && goesOn("redirects")) {
-    const text = `This node keeps sending clients to slot ${cluster.leader_slot}, which grants nothing.`;
-    yield bad("Clients do not reach the leader", `${text} Run “ticketing-server step-down” there, and check its firewall.`);
-  } else if (goesOn("misses_clients")) {
+  if (goesOn("misses_clients")) {
     const text = "The other nodes keep sending clients to this one, but none arrives.";
     yield bad("Clients do not reach the leader", `${text} Run “ticketing-server step-down” here, and check the firewall.`);
   }
 }
 
-function* serviceFindings({ faults, cluster, certificates }) {
+function* serviceFindings({ cut_off, faults, cluster, certificates }) {
   for (const { setting, seconds_left } of certificates) {
     if (seconds_left <= 0) yield bad("A certificate has ended", `${setting} ended ${seconds(Math.abs(seconds_left))} ago.`);
   }
@@ -116,6 +113,7 @@ function* serviceFindings({ faults, cluster, certificates }) {
   if (missing.length > 1) {
     yield warning("Nodes are missing", `Slots ${missing.join(", ")} are silent. Check their processes and the network.`);
   }
+  if (cut_off) yield warning("A client does not reach the leader", sentence(cut_off));
   for (const fault of faults) yield warning("The server reports a fault", sentence(fault));
   for (const { slot } of nodes.filter(isJoining)) {
     yield warning("A node is joining", `Slot ${slot} does not vote yet. Do not stop another node.`);

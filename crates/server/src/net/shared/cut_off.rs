@@ -1,0 +1,47 @@
+//! Tells operators of a client that reaches this node but not the leader.
+
+use crate::limits::REFUSAL_LOG_PAUSE;
+use ticketing_auth::visible;
+use ticketing_engine::cluster::health::redirects::CutOffClient;
+use ticketing_engine::cluster::health::status::NodeStatus;
+use ticketing_lock_core::Instant;
+use tracing::warn;
+
+const REMEDY: &str =
+    "check the leader's firewall, its certificate and its address in the client's URL";
+
+/// The warning of the status and the live page.
+pub(crate) fn warning(cut_off: &CutOffClient, shows_names: bool) -> String {
+    let CutOffClient { client, leader_slot } = cut_off;
+    let mut who = String::from(if shows_names { "the client" } else { "a client" });
+    if shows_names {
+        who.extend(client.name.as_deref().map(|name| format!(" \"{}\"", visible(name))));
+        who.extend(client.application().map(|name| format!(" of the application {name}")));
+        who.extend(client.address.map(|address| format!(" at {address}")));
+    }
+    format!("{who} has reached this node but not the leader (slot {leader_slot}); {REMEDY}")
+}
+
+/// Logs such clients at a limited rate.
+#[derive(Debug, Default)]
+pub(crate) struct CutOffLog {
+    logged_count: u64,
+    quiet_until: Instant,
+}
+
+impl CutOffLog {
+    pub(crate) fn update(&mut self, status: &NodeStatus, now: Instant) {
+        let is_due = status.long_redirect_count > self.logged_count && now >= self.quiet_until;
+        if is_due && let Some(CutOffClient { client, leader_slot }) = &status.cut_off {
+            self.logged_count = status.long_redirect_count;
+            self.quiet_until = now.after(REFUSAL_LOG_PAUSE);
+            warn!(
+                name = client.name.as_deref(),
+                application = client.application(),
+                client = client.address.map(display),
+                leader_slot,
+                "a client has reached this node but not the leader; {REMEDY}"
+            );
+        }
+    }
+}
