@@ -150,7 +150,10 @@ impl fmt::Display for NoLeader {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { silent, fresh, outlook } = self;
         f.write_str(match outlook {
-            Some(_) => "a majority of the nodes is missing, so no lock is granted or released: ",
+            Some(_) => {
+                "a majority of the nodes is missing, as far as this node can tell, so it grants \
+                 and releases no lock: "
+            }
             None => "this node knows no leader, although it hears a majority of the nodes: ",
         })?;
         if !silent.is_empty() {

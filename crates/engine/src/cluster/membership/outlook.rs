@@ -36,7 +36,7 @@ impl fmt::Display for Outlook {
             ),
             Self::Unknown { has_directory: true } => f.write_str(
                 "check the network, and start every node that does not run, with its own \
-                 TICKETING_STATE_DIR; the cluster goes on with all locks once a majority is back",
+                 TICKETING_STATE_DIR; any connected majority goes on with all locks",
             ),
             Self::Unknown { has_directory: false } => f.write_str(
                 "check the network, and start every node that does not run; if a majority has \

@@ -17,7 +17,9 @@ fn a_node_without_a_majority_says_what_to_start() {
     let mut cluster = Cluster::with_directories();
     cluster.nodes[0] = None;
     cluster.nodes[1] = None;
-    cluster.waits_for(2, &["no answer from slots 0 and 1", START_ALL]);
+    // It cannot know whether the others serve without it.
+    let own_view = "a majority of the nodes is missing, as far as this node can tell, so it grants";
+    cluster.waits_for(2, &[own_view, "no answer from slots 0 and 1", START_ALL]);
 }
 
 #[test]
