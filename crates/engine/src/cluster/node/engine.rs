@@ -205,6 +205,11 @@ impl Engine<Node> {
         self.locks.take_final_state(now)
     }
 
+    /// How much of the memory that is left may go to further locks, after this node's reserves.
+    pub fn own_room_bytes(&self) -> usize {
+        self.locks.capacity.own_room_bytes(self.locks.log.as_ref(), &self.locks.replica)
+    }
+
     pub fn status(&self, now: Instant) -> NodeStatus {
         self.locks.status(now)
     }

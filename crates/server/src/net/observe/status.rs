@@ -53,7 +53,11 @@ pub(crate) struct Status {
 impl Status {
     /// Takes a few microseconds, however many locks there are.
     pub(crate) fn read(shared: &Shared, credentials: &CredentialStatus) -> Self {
-        let log = shared.cluster(|engine, now| (engine.status(now), engine.is_single()));
+        let mut memory = memory::usage();
+        let log = shared.cluster(|engine, now| {
+            memory.left_for_locks_bytes = engine.own_room_bytes();
+            (engine.status(now), engine.is_single())
+        });
         let syncs = log.as_ref().and_then(|(node, _)| node.syncs);
         let (key_count, grant_count, waiter_count) = match &log {
             Some((node, _)) => (node.key_count, node.grant_count, node.waiter_count),
@@ -88,7 +92,7 @@ impl Status {
             waiter_count,
             counters: shared.counters(),
             outcomes: shared.outcomes.counts().collect(),
-            memory: memory::usage(),
+            memory,
             dropped_line_count: log::dropped_line_count(),
             tokens: credentials.usage(&shared.logins()),
             grant_count,

@@ -8,6 +8,7 @@ use crate::support::{
 use rustls::version::TLS13;
 use std::io::{Read, Write};
 use std::net::TcpStream;
+use std::path::Path;
 use ticketing_server::limits::{
     HANDSHAKE_TIME_MAX, MEMORY_PAUSE, MEMORY_PAUSE_MIN, STRANGER_INPUT_SIZE_BYTES_MAX,
 };
@@ -300,16 +301,35 @@ fn the_memory_of_short_keys_that_were_released_serves_long_ones() {
     server.stop();
 }
 
+fn megabytes_left(socket: &Path) -> u64 {
+    let status = Status::read(socket).expect("it answers");
+    status.value("memory_left_for_locks_megabytes").expect("shown").parse().expect("a number")
+}
+
+#[test]
+fn a_server_with_a_log_shows_the_memory_that_locks_can_get() {
+    let home = tempfile::tempdir().expect("a directory");
+    let (state, socket) = (home.path().join("state"), home.path().join("admin"));
+    let [state, path] = [&state, &socket].map(|path| path.to_str().expect("text"));
+    let limit = budget(60).to_string();
+    let places = ["--state-dir", state, "--admin-socket", path];
+    let server = Server::start(&[&["--durable", "--memory-limit", &limit], &places[..]].concat());
+    let mut client = Client::open(server.address());
+    client.take(1, "k", 250);
+    let empty = megabytes_left(&socket);
+    let count = fill(&mut client).len();
+    let full = megabytes_left(&socket);
+    // The reserve for the log alone is 16 MiB. Some memory may have come back since the refusal.
+    assert!(full < empty.min(8), "{empty} MB at first, and {full} MB with {count} keys");
+}
+
 #[test]
 fn connections_that_have_come_and_gone_leave_their_memory_to_the_locks() {
     let home = tempfile::tempdir().expect("a directory");
     let socket = home.path().join("admin");
     let path = socket.to_str().expect("text");
     let server = Server::start(&["--memory-limit", "64M", "--admin-socket", path]);
-    let left = || -> u64 {
-        let status = Status::read(&socket).expect("it answers");
-        status.value("memory_left_for_locks_megabytes").expect("shown").parse().expect("a number")
-    };
+    let left = || megabytes_left(&socket);
     let mut history = Vec::new();
     for _ in 0..40 {
         for _ in 0..100 {
