@@ -15,7 +15,7 @@ from servers import PATIENCE_SECONDS, SLOTS, eventually, free_address, temporary
 
 LEASE_SECONDS = 250
 FIRST_LINE = "TICKETING_TOKEN_FILE:1"
-SECOND_LINE = "TICKETING_TOKEN_FILE:2"
+THIRD_LINE = "TICKETING_TOKEN_FILE:3"
 
 
 def run(directory, *command):
@@ -45,15 +45,16 @@ class Node:
         places = re.findall(r"(?m)^token place=(\S+) .*connections=(\d+)", self.ask("status"))
         return {place: int(count) for place, count in places}
 
-    def accept(self, *tokens):
-        """Write the client tokens, and wait until the server has read them."""
-        (self.directory / "token").write_text("".join(f"{token}\n" for token in tokens))
+    def accept(self, *lines):
+        """Write the file of client tokens, and wait until the server has read it."""
+        (self.directory / "token").write_text("".join(f"{line}\n" for line in lines))
         self.process.send_signal(signal.SIGHUP)
-        eventually(self.check_token_count, len(tokens))
+        numbers = [number for number, line in enumerate(lines, 1) if not line.startswith("#")]
+        eventually(self.check_places, {f"TICKETING_TOKEN_FILE:{number}" for number in numbers})
 
-    def check_token_count(self, count):
-        """The server has this many client tokens."""
-        assert len(self.connections().keys() - {"removed"}) == count
+    def check_places(self, places: set[str]) -> None:
+        """The server has client tokens at these places."""
+        assert self.connections().keys() - {"removed"} == places
 
     def lose(self):
         """End the server, and destroy its files."""
@@ -139,13 +140,15 @@ def main():
         # "Rotate the client token" in docs/src/tls.md.
         for node in site.nodes:
             node.wait_healthy()
-            node.accept(new, old)
+            node.accept(old, new)
+        for node in site.nodes:
+            node.accept(new, "# old", old)
         with site.broker(old) as broker, broker.acquire("old", wait=PATIENCE_SECONDS, lease=60):
-            assert site.connections(SECOND_LINE) > 0
+            assert site.connections(THIRD_LINE) > 0
         with site.broker(new) as broker, contextlib.ExitStack() as stack:
             ticket = broker.acquire("held", wait=PATIENCE_SECONDS, lease=LEASE_SECONDS)
             assert site.connections(FIRST_LINE) > 0
-            eventually(check_unused, site, SECOND_LINE)
+            eventually(check_unused, site, THIRD_LINE)
 
             # "If the token has leaked". The thief's ticket is kept, or Python would release it.
             thief = stack.enter_context(site.broker(old))

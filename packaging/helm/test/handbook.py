@@ -16,10 +16,13 @@ KUBECTL = f"""kubectl() {{
 """
 
 
-def blocks(heading, page="kubernetes.md"):
+def section(heading: str, page: str = "kubernetes.md") -> str:
     text = (REPOSITORY / "docs/src" / page).read_text()
-    section = re.split(r"\n##+ ", text.split(f"# {heading}\n")[1])[0]
-    return re.findall(r"^```\w+\n(.*?)^```", section, re.DOTALL | re.MULTILINE)
+    return re.split(r"\n##+ ", text.split(f"# {heading}\n")[1])[0]
+
+
+def blocks(heading, page="kubernetes.md"):
+    return re.findall(r"^```\w+\n(.*?)^```", section(heading, page), re.DOTALL | re.MULTILINE)
 
 
 CREATE_TOKENS, CREATE_VALUES, INSTALL, WAIT = blocks("Install a cluster")
@@ -34,6 +37,10 @@ GROWING = blocks("With the Helm chart", "growing.md")
 MOVING = blocks("With the Helm chart", "moving.md")
 PEER_TLS = blocks("Between the pods", "securing.md")
 CLIENT_TLS = blocks("Between clients and pods", "securing.md")
+#: What the reader waits for in `status`.
+ROTATION_SIGNS = re.findall(
+    "`(TICKETING_TOKEN_FILE[ :].*?)`", section("Rotate the client token", "tls.md")
+)
 
 
 def follow(*scripts):

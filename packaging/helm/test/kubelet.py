@@ -20,6 +20,8 @@ class Kubelet:
         self.pods = {}
         #: While it is set, names keep their old addresses.
         self.is_caching_names = False
+        #: While it is set, running pods keep the old files of their Secrets.
+        self.is_caching_secrets = False
         self._api, self._namespace = api, namespace
         self._path = f"/api/v1/namespaces/{namespace}"
         self._stopping = set()
@@ -72,7 +74,8 @@ class Kubelet:
         if name not in self.pods:
             self.pods[name] = Pod(manifest, files, claims)
         pod = self.pods[name]
-        pod.project(files)
+        if not self.is_caching_secrets:
+            pod.project(files)
         if pod.process.poll() is not None:
             pod.start()
         is_ready = str(pod.passes("startupProbe") and pod.passes("readinessProbe"))

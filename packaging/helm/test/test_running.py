@@ -15,6 +15,7 @@ import operators
 from clients import client_environment, url_of_notes
 from commands import CommandError, eventually, run
 from kubelet import Kubelet
+from pod import Pod
 
 LONGEST_LEASE_SECONDS = 250
 #: Time for Kubernetes to do what it must not do. A slow machine cannot fail a test by it.
@@ -198,19 +199,37 @@ def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kube
         assert_held(kubelet, after)
 
 
-def test_a_new_token_needs_no_restart(kubelet, single):
-    def has_read_both():
+def test_a_rotation_needs_no_restart_and_admits_clients_that_are_ahead_of_the_server(
+    kubelet: Kubelet, single: Pod
+) -> None:
+    def start_client_with(*lines: str) -> None:
+        kubelet.is_caching_secrets = True
+        change = {"stringData": {"token": "\n".join(lines)}}
+        run("kubectl patch secret ticketing-tokens --patch", json.dumps(change))
+        run("ticketing lock seat --wait 60s -- true", env=client_environment(kubelet))
+
+    def status() -> str:
         # By itself, the server would take up to a minute.
         process.send_signal(signal.SIGHUP)
-        return "tokens=2" in single.execute("status")
+        return single.execute("status")
+
+    def wait_for_server(sign: str) -> None:
+        assert sign not in status()
+        kubelet.is_caching_secrets = False
+        eventually(lambda: sign in status())
 
     process = single.process
+    assert_url_of_notes_works(kubelet)
     old = Path(client_environment(kubelet)["TICKETING_TOKEN_FILE"]).read_text()
-    change = {"stringData": {"token": f"the-new-token-of-this-test\n{old}\n"}}
-    run("kubectl patch secret ticketing-tokens --patch", json.dumps(change))
-    eventually(has_read_both, despite=CommandError)
-    variables = client_environment(kubelet)
-    eventually(lambda: run("ticketing ping --count 1", env=variables), despite=CommandError)
+    new = "the-new-token-of-this-test"
+    is_added, is_moved, is_unused = handbook.ROTATION_SIGNS
+    start_client_with(old, new)
+    wait_for_server(is_added)
+    start_client_with(new, "# old", old)
+    wait_for_server(is_moved)
+    eventually(lambda: is_unused in status())
+    start_client_with(new, "# old")
+    wait_for_server("TICKETING_TOKEN_FILE tokens=1")
     assert process.poll() is None
 
 

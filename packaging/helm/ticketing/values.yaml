@@ -24,7 +24,8 @@ cluster:
   fingerprint: ""
 
 tokens:
-  # Required: an existing Secret. Each of its two keys has one token per line, newest first.
+  # Required: an existing Secret. Each of its two keys has one token per line. Clients use the first line, so add a
+  # new client token as the last, and move it up when every server has it.
   secretName: ""
   clientKey: token
   # Only a cluster needs it.

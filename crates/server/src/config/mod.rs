@@ -82,8 +82,8 @@ pub struct Settings {
     #[arg(help_heading = CLIENTS)]
     pub token: Option<Secret>,
 
-    /// File with the accepted client tokens, one per line, newest first. To rotate a token, list
-    /// both the new and the old token.
+    /// File with the accepted client tokens, one per line. To rotate a token, list both the new and
+    /// the old token.
     #[arg(long, env = "TICKETING_TOKEN_FILE", value_name = "PATH")]
     #[arg(help_heading = CLIENTS)]
     pub token_file: Option<PathBuf>,
@@ -215,10 +215,10 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,
 
-    /// File with the tokens of operators, one per line, newest first. With it, a server answers
-    /// `status`, `locks` and `release` from other machines, on its client port. That requires TLS,
-    /// unless the server listens only on loopback. Those commands use the file's first token when
-    /// they are given --url.
+    /// File with the tokens of operators, one per line. With it, a server answers `status`, `locks`
+    /// and `release` from other machines, on its client port. That requires TLS, unless the server
+    /// listens only on loopback. Those commands use the file's first token when they are given
+    /// --url.
     #[arg(long, env = "TICKETING_OPERATOR_TOKEN_FILE", value_name = "PATH", global = true)]
     #[arg(help_heading = OPERATION)]
     pub operator_token_file: Option<PathBuf>,
