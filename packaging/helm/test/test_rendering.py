@@ -83,6 +83,26 @@ def test_wrong_values_are_refused(values, change, message):
         render(values, "--set", change)
 
 
+@pytest.mark.parametrize("helm", ["helm", "helm3"])
+def test_settings_reach_the_server_as_they_are_written(helm: str) -> None:
+    settings = {
+        "TICKETING_AUTO_STEP_DOWN": "false",
+        "TICKETING_LOG": "warn",
+        "TICKETING_LONG_HOLDS": "true",
+        "TICKETING_MAX_KEYS": "4000000",
+    }
+    unquoted = {name: yaml.safe_load(value) for name, value in settings.items()}
+    objects = render("three", "--set-json", f"settings={json.dumps(unquoted)}", helm=helm)
+    (server,) = spec("StatefulSet", objects)["template"]["spec"]["containers"]
+    assert settings.items() <= {(each["name"], each.get("value")) for each in server["env"]}
+
+
+def test_a_server_that_hangs_gets_less_time_to_stop_than_a_healthy_one() -> None:
+    pod = spec("StatefulSet", render("single"))["template"]["spec"]
+    grace = "terminationGracePeriodSeconds"
+    assert pod["containers"][0]["livenessProbe"][grace] < pod[grace]
+
+
 def test_a_single_server_is_durable_only_on_request():
     def variables(*flags):
         (server,) = spec("StatefulSet", render("single", *flags))["template"]["spec"]["containers"]

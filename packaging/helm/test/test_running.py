@@ -199,6 +199,13 @@ def test_a_single_server_that_was_made_durable_keeps_its_locks_over_a_crash(kube
         assert_held(kubelet, after)
 
 
+def test_a_lost_volume_is_replaced(kubelet: Kubelet, single: Pod) -> None:
+    handbook.follow(handbook.REPLACE_VOLUME.replace("ticketing-1", "ticketing-0"))
+    wait_for_new_pods(kubelet, {single.address})
+    assert kubelet.pods["ticketing-0"].claims != single.claims
+    assert_url_of_notes_works(kubelet)
+
+
 def test_a_rotation_needs_no_restart_and_admits_clients_that_are_ahead_of_the_server(
     kubelet: Kubelet, single: Pod
 ) -> None:

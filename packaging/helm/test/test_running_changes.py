@@ -11,8 +11,6 @@ from clients import url_of_notes
 from commands import eventually
 from load import Load
 
-LONG_HOLDS = 'settings: { TICKETING_LONG_HOLDS: "true" }\n'
-
 
 @pytest.fixture
 def load(kubelet):
@@ -25,7 +23,7 @@ def write_values(replicas):
         handbook.follow(handbook.INSTALL_SINGLE.replace(handbook.INSTALL, ""))
     else:
         handbook.follow(handbook.CREATE_VALUES)
-    handbook.add_values(LONG_HOLDS)
+    handbook.add_values(handbook.SETTINGS)
 
 
 def begin(kubelet, load, replicas):

@@ -37,7 +37,7 @@
 {{- end }}
 {{- range $name, $value := .Values.settings }}
 {{- /* Helm would print the number 4000000 as 4e+06. */}}
-- { name: {{ $name }}, value: {{ kindIs "string" $value | ternary $value (int64 $value) | quote }} }
+- { name: {{ $name }}, value: {{ or (kindIs "string" $value) (kindIs "bool" $value) | ternary $value (int64 $value) | quote }} }
 {{- end }}
 {{- end }}
 

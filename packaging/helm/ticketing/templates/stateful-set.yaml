@@ -57,6 +57,8 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            # Such a process hardly reacts to SIGTERM, so the pod's grace period would only add another minute.
+            terminationGracePeriodSeconds: 10
           # Updates and drains wait for it. Clients do not.
           readinessProbe:
             httpGet: { path: /readyz, port: http }
