@@ -71,7 +71,7 @@ test("a real host", async (t) => {
     const owners = await sh("cd /etc/ticketing; stat --format '%G %a' key.pem server.env token");
     assert.equal(owners, "ticketing 640\n".repeat(3));
     await sh(`cp --archive /etc/ticketing good\n${reload}`);
-    await eventually(`${showLog} | grep 'A server would start'`);
+    await eventually(`${showLog} | grep 'in use by a running server'`);
   });
 
   for (const [mistake, edit, words] of [
@@ -90,10 +90,20 @@ test("a real host", async (t) => {
     });
   }
 
+  await t.test("a start logs the settings that `export` hides, and succeeds", async () => {
+    // The reload above has logged the same words.
+    const start = (await sh(`sed -i '/_TLS_/s/^/export /' ${SETTINGS}\njournalctl --sync\ndate +@%s.%6N`)).trim();
+    const [exitCode, output] = await machine.attempt("systemctl restart ticketing-server");
+    await sh("cp --archive good/. /etc/ticketing");
+    assert.equal(exitCode, 0, output);
+    await eventually(`journalctl -u ticketing-server -p err --since ${start} -o cat | grep 'does not get TICKETING_TLS_CERT'`);
+  });
+
   await t.test("the journal has priorities, and wrong settings are not tried again", async () => {
     await logged("info", "starts with these limits");
     await sh(`printf 'TICKETING_LOG_FORMAT=json\\nTICKETING_MAX_KEYS=0\\n' >>${SETTINGS}\n! systemctl restart ticketing-server`);
-    assert.equal(JSON.parse(await logged("err", "--max-keys")).level, "ERROR");
+    assert.match(JSON.parse(await logged("err", '"level":"ERROR"')).message, /--max-keys/);
+    assert.equal(await sh("systemctl show --property ExecMainStatus --value ticketing-server"), "78\n");
     await sh("systemctl is-failed ticketing-server\ncp --archive good/. /etc/ticketing\nsystemctl start ticketing-server");
     await sh("! ticketing ping --addresses 127.0.0.1:5300");
     await logged("warning", " WARN ");
