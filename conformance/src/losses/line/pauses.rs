@@ -8,6 +8,7 @@ use crate::cluster_process::ClusterProcess;
 use crate::driver::Pending;
 use crate::failure::{Check, fail, hex};
 use crate::limits::{SILENCE, SUSPICION};
+use crate::losses::contest::granted;
 use crate::losses::{extended, server_failure};
 use crate::scenario::one_of;
 use crate::tls::Authority;
@@ -22,6 +23,8 @@ const ELECTED_MAX: Duration = Duration::from_secs(1);
 const SILENT_RELEASE_MAX: Duration = Duration::from_secs(3);
 const SILENT_ACQUIRE_MAX: Duration = Duration::from_secs(4);
 const WAITS_MS: [u64; 3] = [0, 5_000, 30_000];
+/// An unoptimised server computes for about 10 s for the TLS handshakes of a thousand clients.
+const RECONNECT_WAIT_MS: u64 = 90_000;
 
 fn key(number: usize) -> String {
     hex(number.to_string().as_bytes())
@@ -152,6 +155,10 @@ async fn wait_through(
     tokio::time::sleep(Duration::from_secs(1)).await;
     pause.await?;
     tokio::time::sleep(SUSPICION * 2).await;
+    // A release call ends after 5 s, but the holder may be the last of a thousand clients to
+    // reconnect. An acquire can wait for that.
+    let mut reconnected = clients[0].broker.acquire(&key(0), RECONNECT_WAIT_MS, LONG_LEASE_SECONDS);
+    granted(&clients[0].language, &mut reconnected).await?;
     clients[0].release(&held).await?;
     queue.drain().await?;
     new_connections(&clients, target).await.map(|(count, language)| (count, language.to_owned()))
