@@ -95,7 +95,7 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
-    /// Takes back a bounded number of the grants of skipped waiters, where the log does not do that.
+    /// Takes back a bounded number of the grants of skipped waiters, unless the log does that.
     fn reclaim_skipped(&mut self, _sessions: &mut Sessions, _now: Instant) {}
 
     /// Turns random bits into those that distinguish a new session from others with its index.
