@@ -55,24 +55,35 @@ def test_one_of_two_locks_holds_a_name(ticketing_broker: Broker) -> None:
 @pytest.mark.parametrize(
     ("seconds", "expected"),
     [
-        (-1, [0]),
-        (5, [5]),
-        (600, [600]),
-        (604_890, [604_800, 90]),
-        (1.6, [1.6]),
+        (-1, [(0, 0)]),
+        (5, [(0, 5)]),
+        (600, [(0, 600)]),
+        (604_890, [(0, 604_800), (0.1, 89.9)]),
+        (1.6, [(0, 1.6)]),
     ],
 )
 def test_a_wait_is_split_into_requests(
     ticketing_broker: Broker,
     monkeypatch: pytest.MonkeyPatch,
     seconds: float,
-    expected: list[float],
+    expected: list[tuple[float, float]],
 ) -> None:
-    tries: list[float] = []
-    monkeypatch.setattr(locks, "monotonic", lambda: sum(tries))
+    tries: list[tuple[float, float]] = []
+    monkeypatch.setattr(locks, "monotonic", lambda: sum(map(sum, tries)))
     for one in Lock(ticketing_broker, "k", 10)._tries(0.25, True, seconds, None):
         tries.append(one)  # noqa: PERF402 - The clock reads the list.
     assert tries == expected
+
+
+@pytest.mark.parametrize("is_blocking", [True, False])
+def test_a_broker_that_times_out_at_once_causes_no_busy_loop(is_blocking: bool) -> None:
+    acquire_set = Mock(side_effect=ticketing.TimeoutError)
+    broker = Mock(spec=Broker if is_blocking else AsyncBroker, acquire_set=acquire_set)
+    if is_blocking:
+        assert not Lock(broker, "k", blocking_timeout=0.3).acquire()
+    else:
+        assert not asyncio.run(AsyncLock(broker, "k", blocking_timeout=0.3).acquire())
+    assert acquire_set.call_count <= 4
 
 
 @pytest.mark.usefixtures("ticketing_server")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import math
 import threading
+import time
 from collections.abc import Iterator
 from types import SimpleNamespace, TracebackType
 from typing import Any, Final, Generic, Literal, NamedTuple, NoReturn, TypeVar, cast
@@ -40,8 +41,8 @@ T = TypeVar("T", bound=Ticket | AsyncTicket)
 
 #: What the time in the queue can cost of a lease.
 _QUEUE_COST_SECONDS_MAX: Final = 2
-#: If a request times out early, a shorter rest of the wait is not worth another.
-_REST_SECONDS_MIN: Final = 0.1
+#: Pause after a request that has timed out early, as that of a mock or a wrapper may do at once.
+_RETRY_PAUSE_SECONDS: Final = 0.1
 #: An extension by more than this many leases causes a warning, once for each broker.
 _QUIET_EXTENSION_LEASES_MAX: Final = 2
 _WARNED_BROKERS: Final[WeakSet[Broker | AsyncBroker]] = WeakSet()
@@ -220,8 +221,8 @@ class _BaseLock(Generic[B, T]):
 
     def _tries(
         self, sleep: float | None, blocking: bool | None, seconds: float | None, token: object
-    ) -> Iterator[float]:
-        """Yield the wait of each request."""
+    ) -> Iterator[tuple[float, float]]:
+        """Yield the pause before each request, and its wait."""
         if token is not None:
             raise NotImplementedError(
                 "token= is not offered, because the server chooses tokens; read ticket.token"
@@ -234,9 +235,9 @@ class _BaseLock(Generic[B, T]):
         if math.isnan(left):
             raise InvalidInputError("blocking_timeout is nan: give a number of seconds, or None")
         end = monotonic() + left
-        yield min(max(left, 0), LONG_WAIT_SECONDS_MAX)
-        while (left := end - monotonic()) >= _REST_SECONDS_MIN:
-            yield min(left, LONG_WAIT_SECONDS_MAX)
+        yield 0, min(max(left, 0), LONG_WAIT_SECONDS_MAX)
+        while (left := end - monotonic() - _RETRY_PAUSE_SECONDS) >= 0:
+            yield _RETRY_PAUSE_SECONDS, min(left, LONG_WAIT_SECONDS_MAX)
 
     def _request(self, wait: float) -> LockRequest:
         return LockRequest((self._key,), wait, *self._terms(wait))
@@ -354,7 +355,9 @@ class Lock(_BaseLock[Broker, Ticket]):
             TicketingError: any reason but another holder, such as NotConnectedError.
 
         """
-        for wait in self._tries(sleep, blocking, blocking_timeout, token):
+        for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
+            if pause:
+                time.sleep(pause)
             request = self._request(wait)
             try:
                 ticket = acquire_in_turn(self._broker, request)
@@ -453,7 +456,9 @@ class AsyncLock(_BaseLock[AsyncBroker, AsyncTicket]):
         sleep: float | None = None,
     ) -> bool:
         """See Lock.acquire()."""
-        for wait in self._tries(sleep, blocking, blocking_timeout, token):
+        for pause, wait in self._tries(sleep, blocking, blocking_timeout, token):
+            if pause:
+                await asyncio.sleep(pause)
             request = self._request(wait)
             try:
                 ticket = await acquire_in_turn_async(self._broker, request)
