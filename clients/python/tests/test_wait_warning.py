@@ -8,7 +8,9 @@ import dataclasses
 import logging
 import socket
 import threading
+import time
 from collections.abc import Iterator
+from unittest.mock import Mock
 
 import pytest
 
@@ -188,3 +190,33 @@ def test_a_blocked_handler_gets_only_the_latest_messages() -> None:
         handler.unblocked.set()
         log.flush(PATIENCE)
     assert handler.messages == ["first", *numbers[1:]]
+
+
+def test_a_message_is_logged_although_no_thread_can_start(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(threading.Thread, "start", Mock(side_effect=RuntimeError))
+    log = BackgroundLog()
+    log.log(logging.WARNING, "first")
+    log.log(logging.WARNING, "second")
+    assert caplog.messages == ["first", "second"]
+
+
+def test_closing_an_async_broker_waits_for_its_messages(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class PatientBroker(AsyncBroker):
+        _timing = dataclasses.replace(QUICK, close_log=PATIENCE)
+
+    def slow_filter(record: logging.LogRecord) -> bool:
+        time.sleep(0.1)
+        return True
+
+    async def main(address: str) -> None:
+        async with PatientBroker(address) as broker:
+            broker._backend.engine.log.log(logging.WARNING, "last")
+        assert "last" in caplog.messages
+
+    monkeypatch.setattr(logging.getLogger("ticketing"), "filters", [slow_filter])
+    with serve() as server:
+        asyncio.run(main(server.address))

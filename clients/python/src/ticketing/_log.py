@@ -42,8 +42,8 @@ class BackgroundLog:
         try:
             thread.start()
             self._thread = thread
-        except RuntimeError:  # The system has no more threads. The next message tries again.
-            self._writing.release()
+        except RuntimeError:  # The system has no more threads, or Python 3.12 is shutting down.
+            self._write()
 
     def flush(self, seconds: float) -> None:
         """Wait up to this time until the messages have been logged."""

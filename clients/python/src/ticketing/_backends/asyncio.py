@@ -177,6 +177,7 @@ class AsyncioBackend:
             self._renewal_thread.backend.close()  # It has no release to wait for.
         if self._timer is not None:
             self._timer.cancel()
+        self.engine.log.flush(self.engine.timers.timing.close_log)
 
     # Transports.
 
