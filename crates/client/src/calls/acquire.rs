@@ -172,6 +172,7 @@ pub(crate) async fn acquire(
     let mut waiter = Waiter { shared, call, begun_at, error, grant: None, permit: None };
     let mut backoff = Backoff::retry();
     let mut last_answer = None;
+    let mut tried_at = begun_at;
     let result = loop {
         if !shared.pool.submit_acquire(&waiter.call) {
             break Err(Error::Closed);
@@ -199,10 +200,15 @@ pub(crate) async fn acquire(
                 }
             },
         }
-        if clock::now() >= deadline {
+        let now = clock::now();
+        if now >= deadline {
             break Err(wait_ended(shared, &waiter.call, last_answer));
         }
-        waiter.check_outage(last_answer);
+        // A longer attempt has had its token checks, and may end because the outage is over.
+        if now < tried_at + TOKEN_CHECK_PERIOD {
+            waiter.check_outage(last_answer);
+        }
+        tried_at = now;
     };
     if waiter.error.is_some() {
         waiter.error = result.as_ref().err().cloned();

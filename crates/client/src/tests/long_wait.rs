@@ -138,3 +138,18 @@ async fn the_log_gets_one_warning_a_minute_and_its_panic_ends_no_call() {
     }
     assert!(!calls.iter().any(JoinHandle::is_finished));
 }
+
+/// The withdrawal is confirmed 10 s after the loss, but before the next token check.
+#[tokio::test(start_paused = true)]
+async fn the_end_of_an_outage_causes_no_warning() {
+    let (broker, mut network) = single();
+    let mut peer = network.accept().await;
+    let (warnings, call) = (broker.divert_warnings(), acquiring(&broker, "k", long(604_800)));
+    peer.request().await;
+    wait(&mut peer, seconds(6)).await;
+    drop(peer);
+    outage(&mut network, seconds(10)).await;
+    tokio::spawn(network.accept().await.serve(8));
+    drop(granted(call).await);
+    assert_eq!(warnings.len(), 0);
+}
