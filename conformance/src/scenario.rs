@@ -187,8 +187,8 @@ impl TestContext {
         self.connected(Identity::cluster(voter_count), "").await
     }
 
-    /// Like [`Self::cluster`], with three nodes that never seem silent, whatever they leave
-    /// unanswered.
+    /// Like [`Self::cluster`], with three nodes that do not seem silent when they leave a request
+    /// unanswered, unless that is a probe.
     pub(crate) async fn lively(&self, more: &str) -> Check<(MockServer, Broker)> {
         let (mut server, broker) = self.connected(Identity::cluster(3), more).await?;
         server.heartbeat = Some(NO_SLOT);

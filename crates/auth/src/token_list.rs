@@ -16,7 +16,7 @@ use std::path::Path;
 /// Most kinds of characters that one warning names.
 const NAMED_CHARACTER_COUNT_MAX: usize = 4;
 
-/// The tokens of a file or a variable, newest first, and what their owner should know about them.
+/// The tokens of a file or a variable, in order, and what their owner should know about them.
 #[derive(Clone, Debug)]
 pub struct TokenList {
     tokens: Vec<TokenForms>,
@@ -117,7 +117,7 @@ impl TokenList {
         }
     }
 
-    /// Returns the tokens, at least one, newest first.
+    /// Returns the tokens, at least one, in order.
     pub fn tokens(&self) -> &[TokenForms] {
         &self.tokens
     }

@@ -5,7 +5,7 @@ use crate::token::{ClientToken, PROOF_SIZE_BYTES};
 use crate::token_list::{TokenForms, TokenList};
 use std::path::Path;
 
-/// The accepted tokens, newest first. Without authentication, only the empty token.
+/// The accepted tokens, in order. Without authentication, only the empty token.
 #[derive(Clone, Debug)]
 pub struct TokenSet {
     /// The forms of each token, the literal one first. Neither list is empty.
@@ -31,7 +31,7 @@ impl TokenSet {
         TokenList::from_value(name, value).map(Self::new)
     }
 
-    /// Reads the tokens from a file with one token per line, newest first. Blank lines and lines
+    /// Reads the tokens from a file with one token per line, in order. Blank lines and lines
     /// that begin with `#` are skipped.
     ///
     /// # Errors

@@ -234,7 +234,7 @@ class AcquireCall:
     def _begin_fraction(self, now: float) -> None:
         """Ask for one more second at the same place in the queue, and give up before its end.
 
-        The server has just said that the key is held, so that timeout cannot hide an outage.
+        The server has just said that the key is held, so a timeout is true even after an outage.
         """
         terms = self._terms
         self._deadline = self.called_at + terms.wait + terms.wait_fraction
