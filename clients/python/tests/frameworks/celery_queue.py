@@ -6,6 +6,7 @@ import fcntl
 from collections.abc import Callable
 from pathlib import Path
 
+from celery.backends.filesystem import FilesystemBackend
 from kombu.transport.filesystem import Channel
 
 QUEUE = {
@@ -31,3 +32,6 @@ def _in_turn(method: Callable[..., object]) -> Callable[..., object]:
 
 # Otherwise a worker can read the file of a message before it is written, and then exits.
 Channel._put, Channel._get = _in_turn(Channel._put), _in_turn(Channel._get)  # type: ignore[method-assign]
+# Celery reads a task's state and then writes it, so one worker's RETRY could replace the SUCCESS of
+# the retry on another worker.
+FilesystemBackend._store_result = _in_turn(FilesystemBackend._store_result)
