@@ -26,8 +26,6 @@ const OPEN_COUNT_PER_TURN_MAX: usize = 200;
 const PAUSE: Duration = Duration::from_millis(1);
 /// Time for all nodes to give back the memory of ended locks, and to report that.
 const SHRINK_TIME: Duration = Duration::from_secs(2);
-/// Some memory comes back later, so refusals are not final before this time.
-const RECOVERY_TIME_MAX: Duration = Duration::from_secs(60);
 
 struct Load {
     name: &'static str,
@@ -135,9 +133,8 @@ fn fill_afterwards(cluster: &Cluster, plan: Plan) -> Result<u64, String> {
     // Most leases of the last load end in this time.
     sleep(plan.attack * 2 + SHRINK_TIME);
     cluster.acquire("afterwards", 1)?;
-    let (count_min, end) = (plan.small_key_count_min / 2, now() + RECOVERY_TIME_MAX);
-    let key_count = fill(cluster, |count| count < count_min && now() < end)?;
-    if key_count < count_min {
+    let key_count = fill(cluster)?;
+    if key_count < plan.small_key_count_min / 2 {
         return Err(format!("only {key_count} keys were granted after the attacks"));
     }
     cluster.wait_for_same_state().map(|()| key_count)

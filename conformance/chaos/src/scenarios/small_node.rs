@@ -18,7 +18,7 @@ pub(super) fn small_node(server: &Path, plan: Plan) -> Result<String, String> {
     let mut cluster = Cluster::new(server, MEMORY.len())?;
     cluster.limit_memory(&MEMORY);
     cluster.start_all()?;
-    let key_count = fill(&cluster, |_| false)?;
+    let key_count = fill(&cluster)?;
     if key_count < plan.small_key_count_min {
         return Err(format!("only {key_count} keys were granted"));
     }
@@ -27,14 +27,13 @@ pub(super) fn small_node(server: &Path, plan: Plan) -> Result<String, String> {
     let leader = cluster.leader(REJOIN_TIME_MAX)?;
     cluster.kill(leader)?;
     rejoin(&mut cluster, leader)?;
-    fill(&cluster, |_| false)?;
+    fill(&cluster)?;
     cluster.wait_for_same_state()?;
     Ok(format!("{key_count} keys with {} for the smallest node", MEMORY[1]))
 }
 
 /// Acquires keys until none of a batch is granted. Returns their number.
-/// It goes on after refusals while the caller `expects_more` than the keys so far.
-pub(super) fn fill(cluster: &Cluster, expects_more: impl Fn(u64) -> bool) -> Result<u64, String> {
+pub(super) fn fill(cluster: &Cluster) -> Result<u64, String> {
     let leader = cluster.leader(REJOIN_TIME_MAX)?;
     let mut client = cluster.connect()?;
     let (mut key_count, mut has_waited) = (0, false);
@@ -43,7 +42,7 @@ pub(super) fn fill(cluster: &Cluster, expects_more: impl Fn(u64) -> bool) -> Res
             (0..BATCH_COUNT).map(|key| format!("order-{leader}-{batch:010}-{key:013}")).collect();
         let granted = client.acquire_all(&keys, 250);
         match granted.map_err(|error| format!("after {key_count} keys: {error}"))? {
-            0 if std::mem::replace(&mut has_waited, true) && !expects_more(key_count) => break,
+            0 if std::mem::replace(&mut has_waited, true) => break,
             0 => sleep(REPORT_TIME),
             granted => key_count += granted,
         }

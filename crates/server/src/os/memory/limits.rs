@@ -2,6 +2,7 @@
 
 use super::counting::allocated_bytes;
 use super::files::{Files, value};
+use crate::limits::MEMORY_AMPLE_SIZE_BYTES_MIN;
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -108,8 +109,10 @@ impl Limit {
         let used = match &self.source {
             Source::Group { directory, names } => {
                 let mut used = files.number(&directory.join(names.usage))?;
-                // Reading the statistics takes longer, so they are read only if they matter.
-                if used > self.size_bytes / 2 {
+                // The statistics of a large group, such as that of all pods, can be slow to read.
+                // So they are read only if they matter.
+                let ample = (self.size_bytes / 2).max(MEMORY_AMPLE_SIZE_BYTES_MIN);
+                if self.size_bytes.saturating_sub(used) < ample {
                     let statistics = files.text(directory.join("memory.stat"))?;
                     let sizes = names.reclaimable.iter().filter_map(|of| value(&statistics, of));
                     used = used.saturating_sub(sizes.sum());
@@ -222,6 +225,31 @@ mod tests {
             let found = Files::look_with(&|file| read_in_group(version, file), of_other);
             assert_eq!(found, Some(Vec::new()), "the group of another controller");
         }
+    }
+
+    /// What a group leaves of its limit while it uses 30 MB, of which 25 MB are cached files.
+    fn left_beside_cache(names: &'static GroupFiles, size_bytes: usize) -> Option<usize> {
+        let read = |file: &Path| match file.to_str() {
+            Some("memory.stat") => Ok(format!("{} 25000000\n", names.reclaimable[0])),
+            Some(name) if name == names.usage => Ok("30000000\n".to_owned()),
+            _ => Err(io::ErrorKind::NotFound.into()),
+        };
+        let source = Source::Group { directory: PathBuf::new(), names };
+        Files::look_with(&read, |files| Limit { size_bytes, source }.left_bytes(files).ok())?
+    }
+
+    #[test]
+    fn cached_files_take_nothing_from_a_small_group() {
+        for version in &GROUP_VERSIONS {
+            for size_bytes in [50_000_000, 64_000_000, 512_000_000] {
+                assert_eq!(left_beside_cache(version, size_bytes), Some(size_bytes - 5_000_000));
+            }
+        }
+    }
+
+    #[test]
+    fn the_statistics_of_a_group_with_ample_memory_are_not_read() {
+        assert_eq!(left_beside_cache(&GROUP_VERSIONS[0], 2_030_000_000), Some(2_000_000_000));
     }
 
     #[test]
