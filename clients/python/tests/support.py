@@ -18,6 +18,7 @@ from ticketing._core.lease import Grant
 from ticketing._core.outbox import Action
 from ticketing._core.timers import Clocks
 from ticketing._limits import Timing
+from ticketing._log import Log
 
 SOURCES = Path(__file__).resolve().parents[1] / "src"
 VECTORS = Path(__file__).resolve().parents[3] / "vectors"
@@ -181,7 +182,7 @@ class World:
         #: How far the wall clock is ahead of the monotonic one.
         self.lead = 1e9
         clocks = Clocks(lambda: self.now, lambda: self.now + self.lead)
-        self.engine = Engine(self.settings, self.timing, lambda: 1, clocks)
+        self.engine = Engine(self.settings, self.timing, Log(), lambda: 1, clocks)
         self.connections = list(self.engine._router.connections)
         #: The look-ups, which end at once unless `resolves` is false.
         self.look_ups: list[Connection] = []

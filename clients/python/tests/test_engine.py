@@ -10,6 +10,7 @@ from ticketing import RejectionCode
 from ticketing._core.engine import Engine
 from ticketing._core.lease import Grant
 from ticketing._limits import OUTSTANDING_MAX, Timing
+from ticketing._log import Log
 
 
 def single(**changes: object) -> World:
@@ -367,7 +368,7 @@ def test_only_a_long_session_resets_the_back_off() -> None:
 def test_the_pauses_of_many_clients_differ() -> None:
     pauses = set()
     for _ in range(20):
-        engine = Engine(settings(), Timing())
+        engine = Engine(settings(), Timing(), Log())
         engine.start(0)
         connection = engine._router.connections[0]
         for _ in range(5):

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import ticketing
-from support import PATIENCE, World, settings
+from support import World, settings
 from ticketing import Listener
 
 
@@ -113,7 +113,6 @@ def test_an_exception_of_the_listener_is_logged(caplog: pytest.LogCaptureFixture
     world = World(settings(listener=Broken())).up()
     with caplog.at_level(logging.ERROR, "ticketing"):
         world.engine.report()
-    world.engine.log.flush(PATIENCE)
     assert "LookupError" in caplog.text
     assert world.acquire("k")._promise is not None
 

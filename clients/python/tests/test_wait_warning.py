@@ -8,7 +8,6 @@ import dataclasses
 import logging
 import socket
 import threading
-import time
 from collections.abc import Iterator
 from unittest.mock import Mock
 
@@ -202,21 +201,25 @@ def test_a_message_is_logged_although_no_thread_can_start(
     assert caplog.messages == ["first", "second"]
 
 
-def test_closing_an_async_broker_waits_for_its_messages(
-    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+def test_an_async_broker_logs_in_its_loop_and_outlives_a_failing_log(
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    class PatientBroker(AsyncBroker):
-        _timing = dataclasses.replace(QUICK, close_log=PATIENCE)
+    loops = []
 
-    def slow_filter(record: logging.LogRecord) -> bool:
-        time.sleep(0.1)
-        return True
+    def failing_filter(record: logging.LogRecord) -> bool:
+        loops.append(asyncio.get_running_loop())
+        raise LookupError
 
     async def main(address: str) -> None:
-        async with PatientBroker(address) as broker:
-            broker._backend.engine.log.log(logging.WARNING, "last")
-        assert "last" in caplog.messages
+        async with EagerAsyncBroker(address) as broker:
+            call = asyncio.create_task(AsyncLock(broker, "k").acquire())
+            await asyncio.to_thread(until, lambda: len(loops) > 1)
+            assert not call.done()
+        with pytest.raises(ticketing.ClosedError):
+            await call
+        assert set(loops) == {asyncio.get_running_loop()}
 
-    monkeypatch.setattr(logging.getLogger("ticketing"), "filters", [slow_filter])
-    with serve() as server:
-        asyncio.run(main(server.address))
+    monkeypatch.setattr(logging.getLogger("ticketing"), "filters", [failing_filter])
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        asyncio.run(main("{}:{}".format(*refusing.getsockname())))

@@ -119,7 +119,7 @@ class Timing:
     retry_max: float = 0.1
     #: Time that closing waits for pending releases and withdrawals.
     close_drain: float = 5.0
-    #: Time that closing a broker waits for its last messages to be logged.
+    #: Time that closing a blocking broker waits for its last messages to be logged.
     close_log: float = 1.0
     #: Time after the start of a release or withdrawal at which it ends even in the background.
     background_window: float = 600.0

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable
 
 from ._errors import TicketingError
-from ._log import BackgroundLog
+from ._log import Log
 
 _LOGGER = logging.getLogger("ticketing")
 
@@ -44,7 +44,7 @@ class Listener:
 def run(
     callback: Callable[[], object],
     caught: type[BaseException] = Exception,
-    log: logging.Logger | BackgroundLog = _LOGGER,
+    log: logging.Logger | Log = _LOGGER,
 ) -> None:
     """Call a function of the program. Its exceptions do not disturb the broker."""
     try:

@@ -1,4 +1,4 @@
-"""Keeps the program's log handlers away from the thread that renews leases and reads replies."""
+"""Keeps the program's log handlers from disturbing an engine."""
 
 from __future__ import annotations
 
@@ -16,8 +16,24 @@ from ._limits import LOG_BACKLOG_COUNT_MAX
 _LOGGER: Final = logging.getLogger("ticketing")
 
 
-class BackgroundLog:
-    """Logs an engine's messages in order, in one thread that runs only while there are any."""
+class Log:
+    """Logs at once. An event loop does so, because a handler may need that loop."""
+
+    __slots__ = ()
+
+    def log(
+        self, level: int, message: str, *arguments: object, exc_info: BaseException | None = None
+    ) -> None:
+        """Log a message."""
+        with contextlib.suppress(Exception):  # A failing log cannot report itself.
+            _LOGGER.log(level, message, *arguments, exc_info=exc_info)
+
+
+class BackgroundLog(Log):
+    """Keeps handlers away from a thread that renews leases and reads replies.
+
+    It logs the messages in order, in one thread that runs only while there are any.
+    """
 
     __slots__ = ("_backlog", "_thread", "_writing")
 

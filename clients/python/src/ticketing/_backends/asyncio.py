@@ -18,6 +18,7 @@ from .._core.outbox import Action
 from .._core.renewal import Hold
 from .._errors import ClosedError
 from .._limits import Timing
+from .._log import Log
 from . import resolver
 from .connectors import LoopConnector
 from .dialer import Dialer
@@ -93,7 +94,7 @@ class AsyncioBackend:
         self.owner = Owner()
         self.loop = asyncio.get_running_loop()
         self._thread = get_ident()
-        self.engine = Engine(settings, timing)
+        self.engine = Engine(settings, timing, Log())
         self._settings = settings
         self._transports: dict[Connection, _Transport] = {}
         self._live: set[_Transport] = set()
@@ -177,7 +178,6 @@ class AsyncioBackend:
             self._renewal_thread.backend.close()  # It has no release to wait for.
         if self._timer is not None:
             self._timer.cancel()
-        self.engine.log.flush(self.engine.timers.timing.close_log)
 
     # Transports.
 

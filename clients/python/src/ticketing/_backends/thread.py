@@ -19,6 +19,7 @@ from .._core.connection import Connection, Phase
 from .._core.engine import Engine
 from .._core.outbox import Action
 from .._limits import Timing
+from .._log import BackgroundLog
 from . import resolver
 from .connectors import SelectorConnector
 from .dialer import Dialer
@@ -53,7 +54,8 @@ class ThreadBackend:
         _check_gevent()
         self._settings = settings
         self.owner = Owner()
-        self.engine = Engine(settings, timing)
+        self._log = BackgroundLog()
+        self.engine = Engine(settings, timing, self._log)
         self._transports: dict[Connection, Dialer | Transport] = {}
         self._inbox: deque[Callable[[], object]] = deque()
         #: The number of the current sleep, or 0 while the thread is awake.
@@ -125,7 +127,7 @@ class ThreadBackend:
             self.stop()
             timing = self.engine.timers.timing
             self._thread.join(timing.close_drain + timing.caller_margin)
-            self.engine.log.flush(timing.close_log)
+            self._log.flush(timing.close_log)
 
     @property
     def ended(self) -> bool:

@@ -234,7 +234,8 @@ class AcquireCall:
     def _begin_fraction(self, now: float) -> None:
         """Ask for one more second at the same place in the queue, and give up before its end.
 
-        The server has just said that the key is held, so a timeout is true even after an outage.
+        The server has just said that the key is held, so reporting a timeout is correct even if an
+        outage follows.
         """
         terms = self._terms
         self._deadline = self.called_at + terms.wait + terms.wait_fraction

@@ -23,7 +23,7 @@ from .._errors import (
     TicketingError,
 )
 from .._limits import Timing
-from .._log import BackgroundLog
+from .._log import Log
 from .acquire import AcquireCall
 from .connection import Connection
 from .events import Events
@@ -56,6 +56,7 @@ class Engine:
         self,
         settings: Settings,
         timing: Timing,
+        log: Log,
         jitter: Callable[[], float] = _jitter,
         clocks: Clocks = _CLOCKS,
     ) -> None:
@@ -63,10 +64,9 @@ class Engine:
         self.outbox: Final[Outbox[Connection]] = Outbox()
         self._pending_limit = settings.pending_limit
         self._has_listener = settings.listener is not None
-        self.log: Final = BackgroundLog()
-        self._events = Events(settings.listener, self.log)
+        self._events = Events(settings.listener, log)
         self._router = Router(settings, self.timers, self.outbox, self._events, jitter)
-        self.wait_warning = WaitWarning(self._router, timing, self.log)
+        self.wait_warning = WaitWarning(self._router, timing, log)
         self._background = BackgroundRetries()
         self._acquires: set[AcquireCall] = set()
         self._releases: set[ReleaseCall] = set()

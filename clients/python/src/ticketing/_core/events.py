@@ -12,7 +12,7 @@ from .._config.keys import decoded
 from .._config.settings import Address
 from .._errors import TicketingError
 from .._listener import Listener, run
-from .._log import BackgroundLog
+from .._log import Log
 
 
 class Events:
@@ -20,7 +20,7 @@ class Events:
 
     __slots__ = ("_listener", "_log", "_queue")
 
-    def __init__(self, listener: Listener | None, log: BackgroundLog) -> None:
+    def __init__(self, listener: Listener | None, log: Log) -> None:
         self._listener = listener
         self._log = log
         self._queue: deque[tuple[Context | None, Callable[[], None]]] = deque()

@@ -7,7 +7,7 @@ from math import inf
 
 from .._errors import BusyError, NoLeaderError, quoted
 from .._limits import Timing
-from .._log import BackgroundLog
+from .._log import Log
 from .router import Router
 
 
@@ -16,7 +16,7 @@ class WaitWarning:
 
     __slots__ = ("_log", "_quiet_until", "_router", "_timing")
 
-    def __init__(self, router: Router, timing: Timing, log: BackgroundLog) -> None:
+    def __init__(self, router: Router, timing: Timing, log: Log) -> None:
         self._router = router
         self._timing = timing
         self._log = log
