@@ -184,8 +184,8 @@ pub const MEMORY_RESERVE_SIZE_BYTES_MAX: usize = 256_000_000;
 pub const STRANGERS_RESERVE_DIVISOR: usize = 4;
 /// Kernel memory of an open connection without its buffers.
 pub const CONNECTION_KERNEL_SIZE_BYTES: usize = 4 * 1024;
-/// While a control group has less left than this, its cached files always count as free. Otherwise
-/// the cached log and the reserves together could leave a small node no room for locks.
+/// Cached files count as free while a control group has less than half of its limit left, or less
+/// than this. In a small group, the reserves alone can take half of the limit.
 pub(crate) const MEMORY_AMPLE_SIZE_BYTES_MIN: usize = 1_000_000_000;
 /// Interval at which the server asks the system how much memory is left.
 pub const MEMORY_PAUSE: Duration = Duration::from_secs(1);
