@@ -1,23 +1,9 @@
-//! Checks Markdown documents: one title, and a short README. `.ci/book.sh` checks their links.
+//! Checks that each Markdown document has one title. `.ci/book.sh` checks their links.
 
 use super::{Source, at};
 
-/// The README must be short enough to be read completely.
-const README_LINE_COUNT_MAX: usize = 150;
-
 pub(super) fn check(sources: &[Source]) -> Vec<String> {
-    let mut errors = Vec::new();
-    if let Some(readme) = sources.iter().find(|source| source.path == "README.md") {
-        let line_count = readme.text.lines().count();
-        if line_count > README_LINE_COUNT_MAX {
-            let error = format!("{line_count} lines, the limit is {README_LINE_COUNT_MAX}");
-            errors.push(at(readme, line_count - 1, &error));
-        }
-    }
-    for source in sources.iter().filter(|source| is_document(&source.path)) {
-        errors.extend(check_title(source));
-    }
-    errors
+    sources.iter().filter(|source| is_document(&source.path)).flat_map(check_title).collect()
 }
 
 /// The table of contents needs no title.

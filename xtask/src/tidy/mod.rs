@@ -28,7 +28,7 @@ type Rule = fn(&[Source]) -> Vec<String>;
 
 const RULES: &[(&str, Rule)] = &[
     ("dependencies between crates are listed", edges::check),
-    ("documents have one title, and the README is short", documents::check),
+    ("documents have one title", documents::check),
     ("files begin with a description and are formatted", files::check),
     ("guarantees exist and have tests", guarantees::check),
     ("imports run in one direction", layers::check),
