@@ -155,10 +155,10 @@ test("a real host", async (t) => {
     await sh("docker rm --force plain");
   });
 
-  await t.test("the README's container serves the host, and the command line of the image", async () => {
+  await t.test("the handbook's container serves the host, and the command line of the image", async () => {
     // A build would have to download its base image.
     const tag = `docker tag ticketing-server:${version} ticketing-server`;
-    const start = code("../../README.md", "docker run").replace("docker build --tag ticketing-server .", tag);
+    const start = code("install.md", "docker run").replace("docker build --tag ticketing-server .", tag);
     await sh(`${start}export -p >variables`);
     await eventually(". ./variables; ticketing lock seat -- true");
     const address = "$(docker inspect --format '{{.NetworkSettings.IPAddress}}' $(docker ps --quiet))";
