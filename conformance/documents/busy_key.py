@@ -1,0 +1,103 @@
+"""Tests the handler and the schema of docs/src/busy-key.md. Run it with .ci/busy-key.sh."""
+
+from concurrent.futures import as_completed
+from itertools import islice
+from uuid import uuid4
+
+import sale
+from busy_key_shop import Shop, open_shop
+from servers import PATIENCE_SECONDS, eventually
+
+
+def a_crowd_that_clicks_twice_buys_each_seat_once(shop: Shop) -> None:
+    show = shop.add_show(21)
+    attempts = [
+        (order, shop.threads.submit(worker.insist, show, order, 2))
+        for order in [uuid4() for _ in range(15)]
+        for worker in shop.workers
+    ]
+    answers = [(order, attempt.result()) for order, attempt in attempts]
+    sold = shop.audit(show)
+    assert len(sold) == 10, sold
+    for order, answer in answers:
+        assert answer == ((200, sold[order]) if order in sold else (409, "sold out")), answer
+
+
+def a_retry_finds_the_last_order_that_commits_during_its_claim(shop: Shop) -> None:
+    def check_blocked() -> None:
+        assert shop.database.execute("SELECT 1 FROM pg_locks WHERE NOT granted").fetchone()
+
+    _, patient = shop.workers
+    show, order = shop.add_show(1), uuid4()
+    with shop.database.transaction():
+        shop.database.execute("UPDATE stock SET free = '{}' WHERE show = %s", (show,))
+        shop.database.execute("INSERT INTO orders VALUES (%s, %s, '{0}')", (show, order))
+        retry = shop.threads.submit(patient.insist, show, order)
+        eventually(check_blocked)
+    assert retry.result() == (200, [0]), retry.result()
+
+
+def a_frozen_holder_is_overtaken_and_refused(shop: Shop) -> None:
+    # No timeout stops the patient worker, so only the token can.
+    plain, patient = shop.workers
+    show, order = shop.add_show(1), uuid4()
+    with patient.freezing():
+        late = shop.threads.submit(patient.insist, show, uuid4())
+    assert plain.insist(show, order) == (200, [0])
+    patient.thaw()
+    assert late.result() == (409, "sold out"), late.result()
+    assert shop.audit(show) == {order: [0]}
+
+
+def a_full_key_leaves_room_for_other_keys(shop: Shop) -> None:
+    # The waiters outnumber the pool's connections, so they would use it up if they held any.
+    _, patient = shop.workers
+    count = sale.BUYERS_MAX + 3
+    show = shop.add_show(count)
+    with shop.broker.acquire(f"show/{show}", wait=PATIENCE_SECONDS, lease=PATIENCE_SECONDS):
+        attempts = [shop.threads.submit(patient.buy, show, uuid4()) for _ in range(count)]
+        for refused in islice(as_completed(attempts), 3):
+            assert refused.result() == (503, "queue full"), refused.result()
+        assert patient.insist(shop.add_show(1), uuid4()) == (200, [0])
+    assert [attempt.result().body for attempt in attempts].count("queue full") == 3
+    assert patient.insist(show, uuid4()).status == 200
+    shop.audit(show)
+
+
+def a_write_that_hangs_has_an_unknown_outcome(shop: Shop) -> None:
+    def check_unknown() -> None:
+        assert plain.buy(show, order) == (504, "outcome unknown")
+
+    plain, _ = shop.workers
+    show, order = shop.add_show(2), uuid4()
+    with shop.database.transaction():
+        shop.database.execute("LOCK orders IN SHARE MODE")
+        eventually(check_unknown)
+    assert plain.insist(show, order) == (200, [0])
+    assert shop.audit(show) == {order: [0]}
+
+
+def other_failures_do_not_look_like_a_sell_out(shop: Shop) -> None:
+    def check_refused() -> None:
+        assert plain.buy(show, uuid4()) == (503, "fencing token refused")
+
+    plain, _ = shop.workers
+    show = shop.add_show(0)
+    assert plain.insist(show + 1, uuid4()).status == 404
+    assert plain.buy(2**31, uuid4()).status == 422
+    assert plain.buy(show, uuid4(), -1).status == 422
+    shop.database.execute("UPDATE stock SET fence = %s WHERE show = %s", (2**63 - 1, show))
+    eventually(check_refused)
+
+
+with open_shop(["plain", "patient"]) as opened:
+    for test in (
+        a_crowd_that_clicks_twice_buys_each_seat_once,
+        a_retry_finds_the_last_order_that_commits_during_its_claim,
+        a_frozen_holder_is_overtaken_and_refused,
+        a_full_key_leaves_room_for_other_keys,
+        a_write_that_hangs_has_an_unknown_outcome,
+        other_failures_do_not_look_like_a_sell_out,
+    ):
+        test(opened)
+        print("busy key:", test.__name__.replace("_", " "), flush=True)
