@@ -41,6 +41,12 @@ def transaction(lock_seconds_max=10):
         raise ConnectionError(f"database: {error}") from error
 
 
+def update(sql, *values):
+    """Execute and commit one statement. Return whether it matched a row."""
+    with transaction() as execute:
+        return execute(sql, *values).rowcount > 0
+
+
 def create():
     """Create a hall in which all seats are free."""
     with transaction() as execute:

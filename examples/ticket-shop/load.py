@@ -106,7 +106,9 @@ def report(buyers, seats, payments):
         (owners.total(), "buyers have a ticket", len(seats)),
         (answers[500], "requests failed", 0),
     ]
-    if payments is not None:
+    if payments is None:
+        facts.append((answers[409], "payments bought no seat", 0))
+    else:
         facts += [
             (payments["collected"], "payments are collected", len(seats)),
             (payments["open"], "payments are still open", 0),

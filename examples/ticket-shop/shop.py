@@ -6,7 +6,7 @@ import pathlib
 import ticketing
 
 import web
-from database import SEAT_COUNT, transaction
+from database import SEAT_COUNT, transaction, update
 
 BANK = os.environ["SHOP_BANK"]
 NAME = os.environ["SHOP_NAME"]
@@ -24,32 +24,31 @@ class OvertakenError(Exception):
     """The lease has ended, and a newer holder has left its token."""
 
 
+CLAIM = "UPDATE seats SET fence = ? WHERE id = ? AND buyer IS NULL AND fence <= ?"
+SALE = """UPDATE seats SET buyer = ?, payment = ?, shop = ?
+           WHERE id = ? AND fence = ? AND (buyer IS NULL OR buyer = ?)"""
+
+
 def sell(seat, buyer):
-    """Look, take the money, write. No other sale of this seat runs meanwhile."""
+    """Claim, take the money, write. No other buyer pays for this seat meanwhile."""
     with locks.acquire(f"seat-{seat}", **TIMES) as lock:
-        owner, _ = look(seat, lock.token)
-        if owner:
+        if not update(CLAIM, lock.token, seat, lock.token):
+            owner, _ = look(seat, lock.token)
             return owner == buyer  # True if the first answer got lost and the buyer asks again.
         payment = authorise(seat)  # Slow, so no transaction is open meanwhile.
-        with transaction() as execute:
-            fence(execute, seat, lock.token)
-            sale = "UPDATE seats SET buyer = ?, payment = ?, shop = ? WHERE id = ?"
-            execute(sale, buyer, payment, NAME, seat)
+        if not update(SALE, buyer, payment, NAME, seat, lock.token, buyer):
+            raise OvertakenError
         return True
 
 
 def look(seat, token):
-    """Read who has a seat. From now on, no older holder of the lock can change it."""
+    """Read who has a seat, and by which payment. Fail if a higher fencing token is there."""
     with transaction() as execute:
-        fence(execute, seat, token)
-        return execute("SELECT buyer, payment FROM seats WHERE id = ?", seat).fetchone()
-
-
-def fence(execute, seat, token):
-    """Store the fencing token with the seat. Fail if a higher one is there."""
-    rule = "UPDATE seats SET fence = ? WHERE id = ? AND fence <= ?"
-    if execute(rule, token, seat, token).rowcount == 0:
+        query = "SELECT buyer, payment, fence > ? FROM seats WHERE id = ?"
+        buyer, payment, is_overtaken = execute(query, token, seat).fetchone()
+    if is_overtaken:
         raise OvertakenError
+    return buyer, payment
 
 
 def authorise(seat):
@@ -88,8 +87,11 @@ def buy(seat, buyer):
 
 def verdict(seat, token):
     """Return the payment that bought a seat. The worker asks, with the token of its lock."""
+    token = int(token)
+    # Without the claim, a late shop could sell the seat after its payment was given back.
+    update(CLAIM, token, seat, token)
     try:
-        _, payment = look(seat, int(token))
+        _, payment = look(seat, token)
     except OvertakenError:
         return 409, {"error": "a newer holder has this lock"}
     return 200, {"payment": payment}

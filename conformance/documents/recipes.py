@@ -1,0 +1,41 @@
+"""Reads the code of README.md, docs/src/fencing.md and the clients' READMEs."""
+
+import pathlib
+import re
+
+REPOSITORY = pathlib.Path(__file__).resolve().parent.parent.parent
+
+
+def blocks(text, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
+
+
+def recipe(heading, language="sql"):
+    """Return the block below a heading of the fencing guide."""
+    text = (REPOSITORY / "docs/src/fencing.md").read_text()
+    (block,) = blocks(text.split(f"\n## {heading}\n")[1].split("\n## ")[0], language)
+    return block
+
+
+def sale_in(readme):
+    """Return the SQL of a README."""
+    (block,) = blocks((REPOSITORY / readme).read_text(), "sql")
+    return block
+
+
+def statements(sql):
+    """Return each statement, with the drivers' placeholders, and the comment beside it."""
+    text = re.sub(r"\$(\w+)", r"%(\1)s", sql)
+    return re.findall(r"^(\w[^;]*);(?: +-- (.*))?$", text, re.MULTILINE)
+
+
+def around_payment(sql):
+    """Split a sale into what comes before the payment, and what comes after it."""
+    before, payment, after = sql.rpartition("-- Take the payment.")
+    return before, payment + after
+
+
+def seats_table():
+    """Return the statement that creates the seats, with the README's column."""
+    column = re.search("-- The column is: (.*)", sale_in("README.md"))[1]
+    return f"CREATE TABLE seats (id int PRIMARY KEY, owner text, {column})"
