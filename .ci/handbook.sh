@@ -7,7 +7,9 @@ cd "$(dirname "$0")/.."
 .ci/install/handbook.sh
 . .ci/lib/programs.sh
 
-"${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python" conformance/documents/fencing.py
+python="${CI_TOOLS:-$PWD/target/ci-tools}/handbook/bin/python"
+"$python" conformance/documents/fencing.py
+PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" conformance/documents/frameworks.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/changing.py
 PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B conformance/documents/inspecting.py

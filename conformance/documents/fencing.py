@@ -1,135 +1,184 @@
-"""Runs the writes that README.md and docs/src/fencing.md show, in the databases they are for.
+"""Runs the statements of README.md and docs/src/fencing.md in the databases they are for.
 
-Each is tried by a holder, twice by the next one, and again by the first, which has to be refused.
+Holders overtake each other, repeat themselves, and round their tokens.
 """
 
 import json
-import pathlib
-import re
-import sys
 
 import boto3
 import moto
 import psycopg
 import pymysql
 from databases import mysql, postgresql
+from recipes import REPOSITORY, around_payment, recipe, sale_in, seats_table, statements
 
-REPOSITORY = pathlib.Path(__file__).resolve().parent.parent.parent
-ATTEMPTS = [(33, True), (34, True), (34, True), (33, False)]  # Token, and whether it may write.
-# What the page's statements find, for a stock of 5 items.
+# As floating-point numbers, these tokens are equal.
+FIRST, SECOND, THIRD, FOURTH = range(1884812463271051265, 1884812463271051269)
 TABLES = """
-    CREATE TABLE seats (id int, owner text, buyer text, fence bigint NOT NULL DEFAULT 0);
-    INSERT INTO seats (id) VALUES (5), (17);
-    CREATE TABLE stock (id int, amount int);
-    INSERT INTO stock VALUES (5, 5);
-    CREATE TABLE orders (id int, state text);
-    INSERT INTO orders VALUES (1234, 'new');
-    CREATE TABLE ledger (order_id int, amount int)
+    CREATE TABLE stock (id int PRIMARY KEY, amount int, fence bigint NOT NULL DEFAULT 0);
+    INSERT INTO stock (id, amount) VALUES (5, 2);
+    CREATE TABLE orders (id varchar(36) PRIMARY KEY);
+    CREATE TABLE fences (resource varchar(128) PRIMARY KEY, token bigint NOT NULL);
+    INSERT INTO fences VALUES ('invoice-1234', 0);
+    CREATE TABLE invoices (id int PRIMARY KEY, amount int, state text);
+    INSERT INTO invoices VALUES (1234, 990, 'open');
+    CREATE TABLE ledger (invoice int, amount int)
 """
-# Done once, before the first holder comes.
-PREPARATIONS = ("ALTER TABLE", "CREATE TABLE", "INSERT IGNORE")
+# What the comment beside a statement begins with, and the numbers of rows that it means.
+STOPS = {"": (), "no row": (0,), "a row": (1,), "fewer than 2 rows": (0, 1)}
 
 
-def blocks(page, heading):
-    """Return the code blocks below a heading."""
-    text = (REPOSITORY / page).read_text()
-    section = text.split(f"\n## {heading}\n")[1].split("\n## ")[0]
-    return re.findall(r"^```\w+\n(.*?)^```$", section, re.DOTALL | re.MULTILINE)
+class Database:
+    """One connection to PostgreSQL or MySQL."""
 
+    def __init__(self, connection):
+        self.cursor = connection.cursor()
 
-def check(write, shown):
-    """Let both holders try a write, which tells whether it was allowed."""
-    for token, is_allowed in ATTEMPTS:
-        if write(token) != is_allowed:
-            sys.exit(
-                f"under token {token} this must be {'done' if is_allowed else 'refused'}:\n{shown}"
-            )
-
-
-def check_sql(execute, sql):
-    """Run one block of statements for each attempt. `execute` takes SQL and named values."""
-    text = re.sub(r"\$(\w+)", r"%(\1)s", re.sub("--.*", "", sql)).replace("?", "%(token)s")
-    statements = [statement.strip() for statement in text.split(";") if statement.strip()]
-    for statement in statements:
-        if statement.startswith(PREPARATIONS):
-            execute(statement, None)
-    writes = [statement for statement in statements if not statement.startswith(PREPARATIONS)]
-
-    def write(token):
-        for statement in writes:
-            cursor = execute(statement, {"token": token, "owner": "Ada"})
-            if statement.endswith("FOR UPDATE"):
-                is_late = cursor.fetchone()[0] > token
-            else:
-                is_late = statement.startswith(("INSERT", "UPDATE")) and cursor.rowcount == 0
-            if is_late:
-                execute("ROLLBACK", None)
+    def run(self, sql, token, owner=None):
+        """Follow a recipe and its comments. Return whether it ran to its end."""
+        for statement, comment in statements(sql):
+            self.cursor.execute(statement, {"token": token, "owner": owner})
+            if self.cursor.rowcount in STOPS[comment.partition(":")[0]]:
+                self.cursor.execute("ROLLBACK")
                 return False
         return True
 
-    check(write, sql)
+    def column(self, query):
+        self.cursor.execute(query)
+        return [value for (value,) in self.cursor.fetchall()]
+
+    def free_seats(self):
+        self.cursor.execute("DELETE FROM seats")
+        self.cursor.execute("INSERT INTO seats (id) VALUES (5), (6)")
+
+
+class DynamoDB:
+    """A table of seats in a simulated DynamoDB."""
+
+    def __init__(self):
+        keys = {"aws_access_key_id": "-", "aws_secret_access_key": "-"}
+        self.table = boto3.resource("dynamodb", region_name="eu-west-1", **keys).create_table(
+            TableName="seats",
+            KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
+            AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "N"}],
+            BillingMode="PAY_PER_REQUEST",
+        )
+
+    def run(self, request, token, owner=None):
+        values = {":token": token} | ({":owner": owner} if owner else {})
+        try:
+            self.table.update_item(Key={"id": 5}, ExpressionAttributeValues=values, **request)
+        except self.table.meta.client.exceptions.ConditionalCheckFailedException:
+            return False
+        return True
+
+    def free_seats(self):
+        self.table.put_item(Item={"id": 5})
+
+
+def check_sale(store, claim, sale):
+    store.free_seats()
+    assert store.run(claim, FIRST)
+    assert store.run(claim, SECOND)
+    assert store.run(claim, SECOND), "a claim can be repeated"
+    assert not store.run(claim, FIRST), "a late holder cannot claim"
+    assert not store.run(sale, FIRST, "a"), "a late holder cannot sell"
+    assert store.run(sale, SECOND, "b")
+    assert not store.run(claim, THIRD), "nobody pays for a sold seat"
+    assert store.run(sale, SECOND, "b"), "a repeated sale must not lead to a refund"
+    assert not store.run(sale, SECOND, "a"), "a token that was rounded to the same number"
+
+
+def check_no_row(database):
+    def reason(token):
+        database.run(recipe("When no row matches"), token)
+        return database.cursor.fetchone()
+
+    claim, sale = around_payment(recipe("Sell a seat"))
+    database.free_seats()
+    database.run(claim, SECOND)
+    assert reason(FIRST) == (None, True)
+    database.run(sale, SECOND, "b")
+    assert reason(THIRD) == ("b", False)
+
+
+def check_several_seats(database):
+    claim, sale = around_payment(recipe("Several seats"))
+    check_sale(database, claim, sale)
+    owners = "SELECT owner FROM seats ORDER BY id"
+    database.free_seats()
+    assert database.run(claim, FIRST)
+    assert database.run(recipe("Sell a seat"), SECOND, "b")
+    assert not database.run(sale, FIRST, "a")
+    assert database.column(owners) == ["b", None]
+    assert not database.run(sale.replace("BEGIN;", ""), FIRST, "a")
+    assert database.column(owners) == ["b", "a"], "the transaction is needed"
+
+    database.free_seats()
+    assert database.run(recipe("Sell a seat"), FIRST, "a")
+    assert not database.run(claim, SECOND), "nobody pays for two seats if one is sold"
+
+
+def check_stock(database):
+    claim, sale = around_payment(recipe("A stock"))
+    assert database.run(claim, FIRST, "a")
+    assert database.run(claim + sale, SECOND, "a")
+    assert not database.run(sale, FIRST, "a"), "the retry has overtaken the first attempt"
+    assert not database.run(claim, THIRD, "a"), "a double click"
+    assert database.run(claim + sale, THIRD, "b")
+    assert not database.run(claim, FOURTH, "c"), "nobody pays for an empty stock"
+    assert database.column("SELECT amount FROM stock") == [0]
+    assert database.column("SELECT id FROM orders ORDER BY id") == ["a", "b"]
+
+
+def check_fence_row(database, other):
+    sql = recipe("Read, decide, write")
+    database.cursor.execute(f"UPDATE fences SET token = {SECOND}")
+    assert not database.run(sql, FIRST)
+    # A framework has begun the next holder's transaction, and has read before the lock.
+    other.cursor.execute("BEGIN")
+    assert other.column("SELECT state FROM invoices") == ["open"]
+    assert database.run(sql, SECOND)
+    assert not other.run(sql.replace("BEGIN;", ""), THIRD)
+    assert database.column("SELECT amount FROM ledger") == [990]
+
+
+def check_sql(connect):
+    with connect() as first, connect() as second:
+        database = Database(first)
+        for statement in seats_table(), *TABLES.split(";"):
+            database.cursor.execute(statement)
+        check_sale(database, *around_payment(recipe("Sell a seat")))
+        check_no_row(database)
+        check_several_seats(database)
+        check_stock(database)
+        check_fence_row(database, Database(second))
 
 
 def check_postgresql():
-    with postgresql() as url, psycopg.connect(url, autocommit=True) as connection:
-        connection.execute(TABLES)
-        for sql in (
-            blocks("README.md", "Use it in your language")[-1],
-            *blocks("docs/src/fencing.md", "Read, decide, write"),
-            *blocks("docs/src/fencing.md", "PostgreSQL"),
-        ):
-            check_sql(connection.execute, sql)
+    with postgresql() as url:
+        check_sql(lambda: psycopg.connect(url, autocommit=True))
 
 
 def check_mysql():
     # It counts matched rows, as the page demands.
-    flags = pymysql.constants.CLIENT.FOUND_ROWS
+    options = {"client_flag": pymysql.constants.CLIENT.FOUND_ROWS, "autocommit": True}
     with mysql() as socket:
-        connection = pymysql.connect(unix_socket=socket, client_flag=flags, autocommit=True)
-
-        def execute(statement, values):
-            cursor = connection.cursor()
-            cursor.execute(statement, values)
-            return cursor
-
-        execute("CREATE DATABASE shop", None)
-        connection.select_db("shop")
-        for statement in TABLES.split(";"):
-            execute(statement, None)
-        for sql in blocks("docs/src/fencing.md", "MySQL"):
-            check_sql(execute, sql)
-        connection.close()
+        with pymysql.connect(unix_socket=socket) as connection:
+            connection.query("CREATE DATABASE shop")
+        check_sql(lambda: pymysql.connect(unix_socket=socket, database="shop", **options))
 
 
 @moto.mock_aws
 def check_dynamodb():
-    (shown,) = blocks("docs/src/fencing.md", "One conditional write")
-    request = json.loads(shown)
-    place = {"region_name": "eu-west-1", "aws_access_key_id": "-", "aws_secret_access_key": "-"}
-    store = boto3.client("dynamodb", **place)
-    store.create_table(
-        TableName="stock",
-        KeySchema=[{"AttributeName": "id", "KeyType": "HASH"}],
-        AttributeDefinitions=[{"AttributeName": "id", "AttributeType": "S"}],
-        BillingMode="PAY_PER_REQUEST",
-    )
-    store.put_item(TableName="stock", Item=request["Key"] | {"amount": {"N": "5"}})
-
-    def write(token):
-        request["ExpressionAttributeValues"][":token"]["N"] = str(token)
-        try:
-            store.update_item(TableName="stock", **request)
-        except store.exceptions.ConditionalCheckFailedException:
-            return False
-        return True
-
-    check(write, shown)
+    check_sale(DynamoDB(), *json.loads(recipe("One conditional write", "json")))
 
 
-for name, function in [
-    ("PostgreSQL", check_postgresql),
-    ("MySQL", check_mysql),
-    ("DynamoDB", check_dynamodb),
-]:
-    function()
-    print(f"fencing: {name} refuses the late write", flush=True)
+def check_readmes():
+    for readme in "README.md", "crates/client/README.md", *REPOSITORY.glob("clients/*/README.md"):
+        assert sale_in(readme) == recipe("Sell a seat"), f"{readme} shows other statements"
+
+
+for check in check_postgresql, check_mysql, check_dynamodb, check_readmes:
+    check()
+    print(f"fencing: {check.__name__} passed", flush=True)
