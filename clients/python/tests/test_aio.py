@@ -153,7 +153,7 @@ def test_cancelling_just_after_the_grant_releases_it() -> None:
         peer, request = await table.next()
         engine = table.broker._backend.engine
         peer.reply("A", request.request_id, 7)
-        while engine._acquires:
+        while engine._acquires.calls():
             # Ends after the reply was handled, but before the task continues.
             await asyncio.sleep(0)
         if not task.done():

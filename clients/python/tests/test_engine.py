@@ -34,7 +34,7 @@ def test_acquire_and_release() -> None:
     assert (request.op, request.token, request.keys) == ("R", 2**64 - 1, (b"k",))
     world.reply(connection, "R", request.request_id)
     assert release.outcome is True
-    assert not world.engine._acquires
+    assert not world.engine._acquires.calls()
 
 
 def test_a_set_is_one_request() -> None:
@@ -144,7 +144,7 @@ def test_an_older_server_without_any_reply_is_left_after_the_answer_grace() -> N
     world.pass_time(0.1)
     assert isinstance(call.outcome, ticketing.IndeterminateError)
     assert world.disconnects == [connection]
-    assert not world.engine._acquires
+    assert not world.engine._acquires.calls()
 
 
 def test_a_grant_after_the_grace_is_released() -> None:
@@ -169,7 +169,7 @@ def test_an_acquire_cancelled_in_the_queue_is_not_sent() -> None:
     call.cancel(world.now)
     assert isinstance(call.outcome, ticketing.CancelledError)
     assert world.sent() == []
-    assert not world.engine._acquires
+    assert not world.engine._acquires.calls()
 
 
 def test_discarding_a_granted_acquire_releases_the_lock() -> None:

@@ -17,7 +17,7 @@ def test_a_cancelled_acquire_is_withdrawn_once_over_its_own_connection() -> None
     connection, acquire = world.one()
     call.cancel(world.now)
     assert isinstance(call.outcome, ticketing.CancelledError)
-    assert not world.engine._acquires
+    assert not world.engine._acquires.calls()
     over, request = world.withdrawal(connection, acquire)
     assert over is connection
     world.reply(connection, "T", acquire.request_id)
@@ -112,7 +112,7 @@ def test_a_lost_acquire_is_indeterminate_without_an_answer_within_the_grace() ->
     assert call.outcome is None
     world.pass_time(0.1)
     assert isinstance(call.outcome, ticketing.IndeterminateError)
-    assert not world.engine._acquires
+    assert not world.engine._acquires.calls()
 
 
 def test_a_cancelled_acquire_is_withdrawn_until_that_is_confirmed_if_its_connection_is_lost() -> (

@@ -20,7 +20,7 @@ from ._api.ticket import BaseTicket
 from ._backends import Backend
 from ._backends.asyncio import AsyncioBackend
 from ._clocks import monotonic
-from ._config.settings import ExactWait, Terms
+from ._config.settings import ExactWait, Terms, WholeWait, turn_seconds
 from ._core.lease import Grant
 from ._core.renewal import Hold
 from ._core.request import Promise
@@ -37,8 +37,7 @@ MARKER_SUFFIX: Final = "#min"
 _NAME_SIZE_BYTES_MAX: Final = KEY_SIZE_BYTES_MAX - len(MARKER_SUFFIX)
 #: How much of a longer name stays readable before its hash.
 _HEAD_SIZE_BYTES_MAX: Final = 59
-#: How long a call with a shorter wait tries while its broker is at the pending limit.
-_TURN_SECONDS_MIN: Final = 5
+#: Pause after a full broker has refused a call early, because a wrapper has replaced its wait.
 _TURN_PAUSE_SECONDS: Final = 0.1
 
 
@@ -92,11 +91,8 @@ class LockRequest(NamedTuple):
         return max(self.wait - waited, 0)
 
     def gives_up_after(self, waited: float) -> bool:
-        """Whether the call has waited long enough for its turn.
-
-        The pending calls may all wait for a lock that this caller holds, so even a long wait ends.
-        """
-        return waited >= min(max(self.wait, _TURN_SECONDS_MIN), WAIT_SECONDS_MAX)
+        """Whether the call has waited long enough for its turn."""
+        return waited >= turn_seconds(self.wait)
 
 
 def _waiting(broker: Broker | AsyncBroker, wait: float) -> dict[str, Any]:
@@ -104,9 +100,9 @@ def _waiting(broker: Broker | AsyncBroker, wait: float) -> dict[str, Any]:
     method: object = broker.acquire_set
     # A proxy passes isinstance, and shows the function that it wraps.
     if wait > WAIT_SECONDS_MAX and type(method) is MethodType and _takes_wait_max(method.__func__):
-        return {"wait": WAIT_SECONDS_MAX, "wait_max": wait}
+        return {"wait": WholeWait(WAIT_SECONDS_MAX), "wait_max": wait}
     wait = min(wait, WAIT_SECONDS_MAX)
-    return {"wait": ExactWait(wait) if wait % 1 else int(wait)}
+    return {"wait": ExactWait(wait) if wait % 1 else WholeWait(wait)}
 
 
 def _takes_wait_max(acquire: Callable[..., object]) -> bool:

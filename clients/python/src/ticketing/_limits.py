@@ -57,6 +57,8 @@ OUTSTANDING_MAX: Final = 2 * PENDING_LIMIT_MAX
 #: Releases and withdrawals that continue in the background. Further ones end with their leases.
 BACKGROUND_RETRY_COUNT_MAX: Final = 16_384
 
+#: How long an adapter's call with a shorter wait waits for a place under the pending limit.
+TURN_SECONDS_MIN: Final = 5
 #: Messages that wait for a slow log handler. A further one displaces the oldest.
 LOG_BACKLOG_COUNT_MAX: Final = 1024
 

@@ -224,6 +224,8 @@ class Broker(BaseBroker):
         call = engine.new_acquire(keys, terms, waiter, monotonic())
         timing = self._timing
         limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
+        if terms.turn_wait:  # A turn at the last moment is followed by a try.
+            limit += max(terms.turn_wait - terms.wait, 0) + timing.immediate_find
         if terms.hold_max:
             limit += timing.release_window
         try:

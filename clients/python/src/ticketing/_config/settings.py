@@ -227,13 +227,33 @@ def is_loopback(host: str) -> bool:
         return False
 
 
-class ExactWait(float):
-    """A wait in seconds that is not rounded up, for adapters.
+class AdapterWait:
+    """A wait in seconds that is not rounded up, and whose call waits its turn at a full broker.
 
     It is a number and no further argument, so that it passes through a program's own acquire_set.
     """
 
     __slots__ = ()
+
+
+class WholeWait(AdapterWait, int):
+    """An adapter's wait of whole seconds."""
+
+    __slots__ = ()
+
+
+class ExactWait(AdapterWait, float):
+    """An adapter's wait with a fraction of a second."""
+
+    __slots__ = ()
+
+
+def turn_seconds(wait: float) -> float:
+    """Return how long an adapter's call with this wait waits for its turn.
+
+    The pending calls may all wait for a lock that this caller holds, so even a long wait ends.
+    """
+    return min(max(wait, limits.TURN_SECONDS_MIN), limits.WAIT_SECONDS_MAX)
 
 
 class Terms(NamedTuple):
@@ -248,6 +268,8 @@ class Terms(NamedTuple):
     is_long_wait: bool = False
     #: The part of a second that an ExactWait has beyond `wait`.
     wait_fraction: float = 0
+    #: How long the call may wait for a place under the pending limit.
+    turn_wait: float = 0
 
 
 def check_terms(
@@ -304,6 +326,8 @@ def _check_terms(
             f"{limits.HOLD_SECONDS_MAX} s (30 days)"
         )
     terms = Terms(whole_wait, int(lease), float(budget), int(hold_max or 0), bool(wait_max))
+    if isinstance(wait, AdapterWait):
+        terms = terms._replace(turn_wait=turn_seconds(wait))
     if isinstance(wait, ExactWait) and wait_max is None:
         return terms._replace(wait=int(wait), wait_fraction=wait % 1)
     return terms

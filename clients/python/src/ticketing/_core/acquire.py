@@ -41,6 +41,12 @@ class AcquireOwner(Protocol):
 
     wait_warning: WaitWarning
 
+    def admit(self, call: AcquireCall, now: float) -> None:
+        """Start an acquire if a place is free, and refuse it otherwise."""
+
+    def give_turns(self, now: float) -> None:
+        """Start waiting acquires, because a place may have become free."""
+
     def acquire_ended(self, call: AcquireCall, outcome: Grant | TicketingError, now: float) -> None:
         """Handle the end of an acquire."""
 
@@ -69,6 +75,7 @@ class AcquireCall:
         "_found_connection",
         "_hold",
         "_is_in_fraction",
+        "_is_in_line",
         "_named_leader",
         "_owner",
         "_pauses",
@@ -79,6 +86,7 @@ class AcquireCall:
         "_timers",
         "_token_check",
         "_untaken_since",
+        "_wait_end",
         "_was_busy",
         "_was_resent",
         "_went_silent",
@@ -126,6 +134,7 @@ class AcquireCall:
         self.context = context
         #: The end of the time in which a request can be sent.
         self._deadline = now + (terms.wait or timers.timing.immediate_find)
+        self._wait_end = now + terms.wait + terms.wait_fraction
         #: None after the end of the call. An error is not kept: it refers to its caller, which
         #: refers to the call.
         self._promise: Promise[Grant | TicketingError] | None = promise
@@ -145,6 +154,8 @@ class AcquireCall:
         self._pauses: Pauses | None = None
         #: Whether the call waits for its last part of a second, which the server cannot time.
         self._is_in_fraction = False
+        #: Whether the call waits for a place under the pending limit.
+        self._is_in_line = False
         # Only a long wait needs the rest.
         self._was_resent = False
         #: When the call began, or last left a server's queue.
@@ -155,8 +166,30 @@ class AcquireCall:
         #: The withdrawal of a lost request. It has no deadline until the call ends.
         self._withdrawal: RetryLoop | None = None
 
+    @property
+    def waits_for_turn(self) -> bool:
+        """Whether a full broker lets the call wait, instead of refusing it."""
+        return self._terms.turn_wait > 0
+
+    def wait_for_turn(self) -> None:
+        """Wait for begin(). That time is part of the wait."""
+        self._is_in_line = True
+        self._timers.set(self, self.called_at + self._terms.turn_wait)
+
+    def _leave_line(self, now: float) -> None:
+        """Keep what is left of the wait. If nothing is, try once: only the server knows the key."""
+        self._is_in_line = False
+        self._untaken_since = now
+        wait, fraction = divmod(max(self._wait_end - now, 0), 1)
+        if not (self._terms.is_long_wait and wait):
+            terms = self._terms
+            self._terms = terms._replace(wait=int(wait), wait_fraction=fraction, is_long_wait=False)
+            self._deadline = now + (wait or self._timers.timing.immediate_find)
+
     def begin(self, now: float) -> None:
         """Start the call. It may end at once."""
+        if self._is_in_line:
+            self._leave_line(now)
         self.began_at = now
         self._timers.set(self, self._deadline)
         self.dispatch(now)
@@ -237,9 +270,8 @@ class AcquireCall:
         The server has just said that the key is held, so reporting a timeout is correct even if an
         outage follows.
         """
-        terms = self._terms
-        self._deadline = self.called_at + terms.wait + terms.wait_fraction
-        self._terms = terms._replace(wait=1, wait_fraction=0)
+        self._deadline = self._wait_end
+        self._terms = self._terms._replace(wait=1, wait_fraction=0)
         self._is_in_fraction = True
         self._timers.set(self, self._deadline)
         self._remember_answer()
@@ -254,6 +286,7 @@ class AcquireCall:
         self._withdrawals.forget(self)
         if op in wire.ACQUIRES:
             self._owner.release(self.keys, value, now, now, context=self.context)
+        self._owner.give_turns(now)
 
     def lost(self, session: Session[Request] | None, now: float) -> None:
         """Retry at once if no byte was sent. Otherwise withdraw the request first."""
@@ -267,6 +300,7 @@ class AcquireCall:
         elif self._promise is None:
             until = now + self._timers.timing.release_window
             self._withdrawals.withdraw_lost(self, session, until, now)
+            self._owner.give_turns(now)
         elif self._terms.is_long_wait:
             self._request_failed(now)
             self._withdrawal = self._withdrawals.withdraw_lost(self, session, math.inf, now)
@@ -285,9 +319,11 @@ class AcquireCall:
             self._finish(IndeterminateError(), now)
 
     def expired(self, now: float) -> None:
-        """Handle the end of a pause, of the wait, or of the time for an answer."""
+        """Handle the end of a pause, of the wait, or of the time for a turn or an answer."""
         session, connection = self.session, self.connection
-        if session is not None and self._is_in_fraction:
+        if self._is_in_line:
+            self._owner.admit(self, now)
+        elif session is not None and self._is_in_fraction:
             self._give_up(timed_out(self.keys), now)
         elif session is not None:
             if now < self._answer_due:

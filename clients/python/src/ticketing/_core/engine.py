@@ -30,6 +30,7 @@ from .events import Events
 from .lease import Grant
 from .lease_end import LeaseEnd
 from .outbox import Outbox
+from .pending import PendingCalls
 from .ready import ReadyCall
 from .release import ReleaseCall
 from .renewal import Hold
@@ -62,17 +63,16 @@ class Engine:
     ) -> None:
         self.timers: Final = Timers(timing, clocks)
         self.outbox: Final[Outbox[Connection]] = Outbox()
-        self._pending_limit = settings.pending_limit
         self._has_listener = settings.listener is not None
         self._events = Events(settings.listener, log)
         self._router = Router(settings, self.timers, self.outbox, self._events, jitter)
         self.wait_warning = WaitWarning(self._router, timing, log)
         self._background = BackgroundRetries()
-        self._acquires: set[AcquireCall] = set()
         self._releases: set[ReleaseCall] = set()
         self._withdrawals = Withdrawals(
             self._router, self.timers, self._background, self._end_if_drained
         )
+        self._acquires = PendingCalls(settings.pending_limit, self._withdrawals)
         self._holds: set[Hold] = set()
         self._closing = False
         self._closed = False
@@ -120,10 +120,18 @@ class Engine:
         self._router.start(now)
 
     def acquire(self, call: AcquireCall, now: float) -> None:
-        """Start an acquire, unless too many are pending."""
+        """Start an acquire, unless too many are pending. That of an adapter then waits its turn."""
         if self._closing:
             call.end(ClosedError(self._cause), now)
-        elif len(self._acquires) + self._withdrawals.kept_count >= self._pending_limit:
+        elif call.waits_for_turn and self._acquires.must_wait(call):
+            self._acquires.line_up(call)
+            call.wait_for_turn()
+        else:
+            self.admit(call, now)
+
+    def admit(self, call: AcquireCall, now: float) -> None:
+        """Start an acquire if a place is free, and refuse it otherwise."""
+        if self._acquires.room <= 0:
             call.end(ClientCapacityError(), now)
         else:
             self._acquires.add(call)
@@ -184,7 +192,7 @@ class Engine:
         if self._closing:
             return
         self._closing = True
-        for acquire in list(self._acquires):
+        for acquire in self._acquires.calls():
             acquire.close(now)
         for hold in self.holds:
             hold.stop()
@@ -200,7 +208,7 @@ class Engine:
         self.timers.clear()
         self.outbox.clear()
         self._router.abort()
-        for acquire in list(self._acquires):
+        for acquire in self._acquires.calls():
             acquire.end(IndeterminateError() if acquire.was_sent else ClosedError(self._cause), now)
         for release in list(self._releases):
             release.end(ReleaseUnconfirmedError(), now)
@@ -219,6 +227,12 @@ class Engine:
         """Remove an acquire that has ended."""
         self._acquires.discard(call)
         self._events.acquire_ended(call.keys, outcome, now - call.called_at, call.context)
+        self.give_turns(now)
+
+    def give_turns(self, now: float) -> None:
+        """Start waiting acquires, because a place may have become free."""
+        while not self._closing and (call := self._acquires.next_in_turn()) is not None:
+            self.admit(call, now)
 
     def release_ended(self, call: ReleaseCall, outcome: bool | TicketingError, now: float) -> None:
         """Remove a release that has ended."""

@@ -1,0 +1,85 @@
+"""The acquires of a broker that count towards its pending limit, and those that wait their turn."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from typing import TypeAlias
+
+from .acquire import AcquireCall
+from .withdrawal import Withdrawals
+
+_Keys: TypeAlias = tuple[bytes, ...]
+
+
+class PendingCalls:
+    """Gives free places to the calls that wait, in the order of their arrival.
+
+    The last place goes only to keys without a pending call. Otherwise the crowd for a key would
+    take every place as it becomes free, and the key's holder could never acquire a second key.
+    """
+
+    __slots__ = ("_counts", "_limit", "_lines", "_pending", "_unasked", "_waiting", "_withdrawals")
+
+    def __init__(self, limit: int, withdrawals: Withdrawals) -> None:
+        self._limit = limit
+        self._withdrawals = withdrawals
+        self._pending: set[AcquireCall] = set()
+        #: How many pending calls ask for these keys.
+        self._counts: dict[_Keys, int] = {}
+        # A plain dict takes linear time to find its first entry after many removals.
+        self._waiting: OrderedDict[AcquireCall, None] = OrderedDict()
+        #: The waiting calls again, by their keys.
+        self._lines: dict[_Keys, OrderedDict[AcquireCall, None]] = {}
+        #: The keys that have a line but no pending call.
+        self._unasked: OrderedDict[_Keys, None] = OrderedDict()
+
+    @property
+    def room(self) -> int:
+        """The number of free places."""
+        return self._limit - len(self._pending) - self._withdrawals.kept_count
+
+    def calls(self) -> list[AcquireCall]:
+        """Return all calls, pending or waiting."""
+        return [*self._pending, *self._waiting]
+
+    def must_wait(self, call: AcquireCall) -> bool:
+        """Whether a new call finds no place, or would overtake a call for the same keys."""
+        return self.room <= 0 or call.keys in self._lines
+
+    def line_up(self, call: AcquireCall) -> None:
+        """Let a call wait for its turn."""
+        self._waiting[call] = None
+        self._lines.setdefault(call.keys, OrderedDict())[call] = None
+        if call.keys not in self._counts:
+            self._unasked[call.keys] = None
+
+    def next_in_turn(self) -> AcquireCall | None:
+        """Return the waiting call that may have a place now."""
+        if self._waiting and self.room > 1:
+            return next(iter(self._waiting))
+        if self._unasked and self.room == 1:
+            return next(iter(self._lines[next(iter(self._unasked))]))
+        return None
+
+    def add(self, call: AcquireCall) -> None:
+        """Give a place to a new or a waiting call."""
+        if self._waiting:
+            self.discard(call)
+            self._unasked.pop(call.keys, None)
+        self._pending.add(call)
+        self._counts[call.keys] = self._counts.get(call.keys, 0) + 1
+
+    def discard(self, call: AcquireCall) -> None:
+        """Remove a call, if it is pending or waiting."""
+        keys = call.keys
+        if call in self._pending:
+            self._pending.remove(call)
+            if others := self._counts.pop(keys) - 1:
+                self._counts[keys] = others
+            elif keys in self._lines:
+                self._unasked[keys] = None
+        elif call in self._waiting:
+            del self._waiting[call], self._lines[keys][call]
+            if not self._lines[keys]:
+                del self._lines[keys]
+                self._unasked.pop(keys, None)

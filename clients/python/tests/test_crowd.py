@@ -1,0 +1,156 @@
+"""More calls of adapters than the broker's pending limit."""
+
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import Mock
+
+import pytest
+
+import ticketing
+from support import Acquire, World, settings
+from ticketing import AsyncBroker, Broker, Listener
+from ticketing._adapting import _waiting
+from ticketing.jobs import run_once
+from ticketing.locks import AsyncLock, Lock
+
+CROWD = range(64)
+
+with_server = pytest.mark.usefixtures("ticketing_server")
+one_key_and_many = pytest.mark.parametrize("key_count", [1, len(CROWD)])
+
+
+@with_server
+@one_key_and_many
+def test_each_task_asks_once(key_count: int) -> None:
+    async def buy(broker: AsyncBroker, number: int) -> None:
+        async with AsyncLock(broker, number % key_count, 200):
+            pass
+
+    async def main() -> None:
+        async with AsyncBroker.from_env(pending_limit=4, listener=listener) as broker:
+            await asyncio.gather(*(buy(broker, number) for number in CROWD))
+
+    listener = Mock(spec=Listener)
+    asyncio.run(main())
+    assert (listener.acquired.call_count, listener.acquire_failed.call_count) == (len(CROWD), 0)
+
+
+@with_server
+@one_key_and_many
+def test_each_thread_asks_once(key_count: int) -> None:
+    def buy(number: int) -> None:
+        with Lock(broker, number % key_count, 200):
+            pass
+
+    listener = Mock(spec=Listener)
+    with Broker.from_env(pending_limit=1, listener=listener) as broker:
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(buy, CROWD))
+    assert (listener.acquired.call_count, listener.acquire_failed.call_count) == (len(CROWD), 0)
+
+
+@with_server
+def test_each_job_asks_once() -> None:
+    async def main() -> list[str | None]:
+        async with AsyncBroker.from_env(pending_limit=2, listener=listener) as broker:
+            jobs = {name: run_once(broker, name, hold_min=60)(asyncio.sleep) for name in "abcd"}
+            return await asyncio.gather(*(job(0, name) for name, job in jobs.items()))
+
+    listener = Mock(spec=Listener)
+    assert asyncio.run(main()) == list("abcd")
+    assert listener.acquire_failed.call_count == 0
+
+
+def ask(world: World, key: str, seconds: float = 60) -> Acquire:
+    """Start the call of an adapter."""
+    return world.acquire(key, **_waiting(Broker.__new__(Broker), seconds))
+
+
+def grant(world: World, call: Acquire) -> None:
+    assert call.connection is not None
+    world.reply(call.connection, "A", call.request_id, 7)
+
+
+@pytest.mark.parametrize("keys", ["kkkkkkkk", "abcdefgh"])
+@pytest.mark.parametrize("limit", [1, 3])
+def test_turns_come_in_order_and_skip_a_cancelled_call(keys: str, limit: int) -> None:
+    world = World(settings(pending_limit=limit)).up()
+    calls = [ask(world, key) for key in keys]
+    assert isinstance(world.acquire("plain").outcome, ticketing.ClientCapacityError)
+    calls.pop(4).cancel(world.now)
+    while calls:
+        world.sent()
+        sent = [call for call in calls if call.was_sent]
+        assert sent == calls[: min(len(sent), limit)]
+        grant(world, calls.pop(0))
+    pending = world.engine._acquires
+    assert not (pending.calls() or pending._counts or pending._lines or pending._unasked)
+
+
+def test_a_crowd_leaves_its_holder_a_place_for_a_second_key() -> None:
+    world = World(settings(pending_limit=3)).up()
+    for holder in [ask(world, "k") for _ in range(8)]:
+        world.sent()
+        grant(world, holder)
+        ask(world, "k")
+        second = ask(world, "account")
+        world.sent()
+        assert second.was_sent
+        grant(world, second)
+
+
+@pytest.mark.parametrize(("wait", "turn"), [(0, 5), (0.9, 5), (7.5, 7.5), (60, 60), (900, 255)])
+def test_the_wait_for_a_turn_ends(wait: float, turn: float) -> None:
+    world = World(settings(pending_limit=1))
+    world.acquire("other", wait_max=3600)
+    call = ask(world, "k", wait)
+    world.pass_time(turn - 0.01)
+    assert call.outcome is None
+    world.pass_time(0.02)
+    assert isinstance(call.outcome, ticketing.ClientCapacityError)
+
+
+@pytest.mark.parametrize(
+    ("wait", "requests"), [(0, [0]), (2, [0]), (10, [7]), (10.5, [7, 1]), (300, [255, 42])]
+)
+def test_the_time_until_the_turn_is_part_of_the_wait(wait: float, requests: list[int]) -> None:
+    world = World(settings(pending_limit=1)).up()
+    first, call = ask(world, "k"), ask(world, "k", wait)
+    world.one()
+    world.now += 3
+    grant(world, first)
+    for seconds in requests:
+        connection, request = world.one()
+        assert request.wait == seconds
+        world.now += seconds
+        world.reply(connection, "T", request.request_id)
+    assert isinstance(call.outcome, ticketing.TimeoutError)
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+def test_the_place_that_an_older_server_has_kept_is_passed_on(is_answered: bool) -> None:
+    world = World(settings(pending_limit=1)).up()
+    world.cut(world.connections[1])
+    world.make_old(world.connections[0])
+    first, call = ask(world, "k"), ask(world, "k")
+    connection, request = world.one()
+    first.cancel(world.now)
+    world.withdrawal(connection, request)
+    if is_answered:
+        world.reply(connection, "T", request.request_id)
+    else:
+        world.cut(connection)
+        world.pass_time(1)
+        world.up()
+    world.sent()
+    assert call.was_sent
+
+
+def test_closing_ends_the_calls_that_wait() -> None:
+    world = World(settings(pending_limit=1)).up()
+    calls = [ask(world, key) for key in "aab"]
+    world.engine.close(world.now)
+    assert all(isinstance(call.outcome, ticketing.ClosedError) for call in calls)
+    assert world.sent() == []
