@@ -1,8 +1,9 @@
-"""The locks that a program has given up just before its end are released."""
+"""A program ends soon and quietly, and the locks that it has just given up are released."""
 
 from __future__ import annotations
 
 import os
+import socket
 import subprocess
 import sys
 
@@ -10,6 +11,7 @@ import pytest
 
 from lock_server import serve_locks
 from support import PATIENCE, SOURCES
+from ticketing.testing import DevServer
 
 PROGRAM = """
 import sys
@@ -36,3 +38,65 @@ def test_the_end_of_a_program(end: str) -> None:
             timeout=PATIENCE,
         )
         server.expect_free()
+
+
+def run(program: str) -> subprocess.CompletedProcess[str]:
+    """Run a program whose server refuses connections."""
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        url = "ticketing://{}:{}".format(*refusing.getsockname())
+        return subprocess.run(
+            [sys.executable, "-c", program],
+            env={**os.environ, "PYTHONPATH": str(SOURCES), "TICKETING_URL": url},
+            check=True,
+            timeout=PATIENCE,
+            capture_output=True,
+            text=True,
+        )
+
+
+ENDLESS_LOG = """
+import logging, threading, time
+from ticketing._log import BackgroundLog
+
+class Slow(logging.Handler):
+    def emit(self, record):
+        threading.main_thread().join()
+        time.sleep(0.02)
+        print(record.msg, flush=True)
+        log.log(logging.WARNING, "late")  # As a broker that reconnects meanwhile.
+        if record.msg == "late":
+            has_logged_late.set()
+
+logging.getLogger("ticketing").addHandler(Slow())
+log, has_logged_late = BackgroundLog(), threading.Event()
+for message in "abc":
+    log.log(logging.WARNING, message)
+"""
+
+
+def test_the_exit_waits_only_for_the_messages_that_were_queued() -> None:
+    assert run(ENDLESS_LOG).stdout.split()[:3] == ["a", "b", "c"]
+
+
+def test_a_program_that_outlives_its_main_thread_still_logs() -> None:
+    worker = "threading.Thread(target=has_logged_late.wait).start()"
+    assert run(ENDLESS_LOG + worker).stdout.split()[:4] == ["a", "b", "c", "late"]
+
+
+OUTLIVING_THE_MODULES = """
+import asyncio, os, sys, ticketing
+
+async def hold():
+    broker = ticketing.AsyncBroker.from_url({url!r})
+    return await broker.acquire("a", wait=15, lease=200)
+
+sys.kept = list(sys.modules.values())  # Python then sets their globals to None, one by one.
+os.kept = [ticketing.Broker.from_url({url!r}), asyncio.run(hold())]
+"""
+
+
+def test_brokers_and_tickets_that_outlive_the_modules_end_quietly(
+    ticketing_server: DevServer,
+) -> None:
+    assert "ticketing" not in run(OUTLIVING_THE_MODULES.format(url=ticketing_server.url)).stderr

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import logging
 import threading
@@ -9,8 +10,9 @@ from collections import deque
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
-from typing import Final
+from typing import ClassVar, Final, NamedTuple
 
+from ._clocks import monotonic
 from ._limits import LOG_BACKLOG_COUNT_MAX
 
 _LOGGER: Final = logging.getLogger("ticketing")
@@ -29,16 +31,26 @@ class Log:
             _LOGGER.log(level, message, *arguments, exc_info=exc_info)
 
 
+class _Message(NamedTuple):
+    write: Callable[[], None]
+    #: Whether the main thread had ended when it was queued.
+    is_late: bool
+
+
 class BackgroundLog(Log):
     """Keeps handlers away from a thread that renews leases and reads replies.
 
-    It logs the messages in order, in one thread that runs only while there are any.
+    It logs the messages in order, in one thread that runs only while there are any. The exit of
+    the program waits for those that were queued before the main thread ended. Later ones go to a
+    daemon thread, because a broker that reconnects never stops adding them.
     """
 
     __slots__ = ("_backlog", "_thread", "_writing")
 
+    has_ended: ClassVar[bool] = False
+
     def __init__(self) -> None:
-        self._backlog: deque[Callable[[], None]] = deque(maxlen=LOG_BACKLOG_COUNT_MAX)
+        self._backlog: deque[_Message] = deque(maxlen=LOG_BACKLOG_COUNT_MAX)
         self._thread: threading.Thread | None = None
         #: An atomic flag that says whether a thread writes. Nothing waits for it.
         self._writing = threading.Lock()
@@ -50,29 +62,47 @@ class BackgroundLog(Log):
         if not _LOGGER.isEnabledFor(level):
             return
         write = partial(_LOGGER.log, level, message, *arguments, exc_info=exc_info)
-        self._backlog.append(partial(copy_context().run, write))
-        if not self._writing.acquire(blocking=False):
-            return
-        # A daemon thread would lose the last messages of a program.
-        thread = threading.Thread(target=self._write, name="ticketing-log", daemon=False)
-        try:
-            thread.start()
-            self._thread = thread
-        except RuntimeError:  # The system has no more threads, or Python 3.12 is shutting down.
-            self._write()
+        is_late = not threading.main_thread().is_alive()
+        self._backlog.append(_Message(partial(copy_context().run, write), is_late))
+        if self._writing.acquire(blocking=False) and not self._start(is_late):
+            self._write(takes_late=True)
 
     def flush(self, seconds: float) -> None:
         """Wait up to this time until the messages have been logged."""
-        thread = self._thread
-        if thread is not None and thread is not threading.current_thread():
-            thread.join(seconds)
+        end, joined = monotonic() + seconds, threading.current_thread()
+        while (thread := self._thread) is not None and thread is not joined:
+            thread.join(end - monotonic())
+            joined = thread
 
-    def _write(self) -> None:
-        while True:
-            while self._backlog:
-                with contextlib.suppress(BaseException):  # A failing log cannot report itself.
-                    self._backlog.popleft()()
-            self._writing.release()
-            # A message that came just before that release has started no thread.
-            if not (self._backlog and self._writing.acquire(blocking=False)):
+    def _start(self, is_late: bool) -> bool:
+        """Start a thread that writes, and return whether that was possible."""
+        thread = threading.Thread(
+            target=self._write, args=(is_late,), name="ticketing-log", daemon=is_late
+        )
+        try:
+            thread.start()
+        except RuntimeError:  # The system has no more threads, or Python 3.12 is shutting down.
+            return False
+        self._thread = thread
+        return True
+
+    def _write(self, takes_late: bool) -> None:
+        while not BackgroundLog.has_ended:
+            if not self._backlog:
+                self._writing.release()
+                # A message that came just before that release has started no thread.
+                if not (self._backlog and self._writing.acquire(blocking=False)):
+                    return
+            elif self._backlog[0].is_late and not takes_late:
+                if not self._start(is_late=True):
+                    self._writing.release()
                 return
+            else:
+                with contextlib.suppress(BaseException):  # A failing log cannot report itself.
+                    self._backlog.popleft().write()
+
+
+@atexit.register
+def _end_background_logs() -> None:
+    """Free the handlers for logging.shutdown(), which comes next. The brokers have closed."""
+    BackgroundLog.has_ended = True

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable, Coroutine, Generator, Iterable
 from types import TracebackType
 from typing import Any, TypeVar
@@ -180,9 +181,10 @@ class AsyncBroker(BaseBroker):
         hold_max: float | None = None,
         wait_max: float | None = None,
     ) -> _Acquire:
-        """Acquire the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+        """Acquire the locks on 1 to 16 keys under one token: all or none.
 
-        The order of the keys does not matter, and duplicates are ignored. See acquire().
+        The order of the keys does not matter, and duplicates are ignored. Take all keys as one set,
+        because a holder that asks for a further key can deadlock with a set. See acquire().
         """
         return _Acquire(self._acquire(check_keys, keys, wait, lease, budget, hold_max, wait_max))
 
@@ -238,7 +240,9 @@ class AsyncBroker(BaseBroker):
             call.cancel()
             del future  # As in unwrap().
 
-    def __del__(self) -> None:
+    def __del__(self, _is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if _is_finalizing():  # Python may have cleared the globals of any module.
+            return
         backend: AsyncioBackend | None = getattr(
             self, "_backend", None
         )  # None after an invalid setting.

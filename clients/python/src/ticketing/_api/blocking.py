@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 from collections.abc import Callable, Iterable
 from types import TracebackType
@@ -205,9 +206,10 @@ class Broker(BaseBroker):
         wait_max: float | None = None,
         cancellation: Cancellation | None = None,
     ) -> Ticket:
-        """Acquire the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+        """Acquire the locks on 1 to 16 keys under one token: all or none.
 
-        The order of the keys does not matter, and duplicates are ignored. See acquire().
+        The order of the keys does not matter, and duplicates are ignored. Take all keys as one set,
+        because a holder that asks for a further key can deadlock with a set. See acquire().
         """
         checked = check_keys(keys)
         return self._acquire(
@@ -258,7 +260,9 @@ class Broker(BaseBroker):
         backend.post(lambda: backend.engine.ready(timeout, waiter, monotonic()))
         unwrap(waiter.wait(limit, stalled))
 
-    def __del__(self) -> None:
+    def __del__(self, _is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if _is_finalizing():  # Python may have cleared the globals of any module.
+            return
         # The attribute is missing after an invalid setting.
         backend = getattr(self, "_backends", {}).get(current_process())
         if backend is not None and not backend.stopping:

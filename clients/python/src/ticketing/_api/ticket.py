@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import inspect
 import logging
+import sys
 import warnings
 from collections.abc import Callable
 from contextvars import Context
@@ -148,7 +149,9 @@ class BaseTicket:
         self._check_process()
         self._backend.post(work)
 
-    def __del__(self) -> None:
+    def __del__(self, _is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
+        if _is_finalizing():  # Python may have cleared the globals of any module.
+            return
         try:
             if self._release is not None:
                 return
