@@ -53,10 +53,13 @@ def test_each_thread_asks_once(key_count: int) -> None:
 
 @with_server
 def test_each_job_asks_once() -> None:
+    async def work(name: str) -> str:
+        return name
+
     async def main() -> list[str | None]:
         async with AsyncBroker.from_env(pending_limit=2, listener=listener) as broker:
-            jobs = {name: run_once(broker, name, hold_min=60)(asyncio.sleep) for name in "abcd"}
-            return await asyncio.gather(*(job(0, name) for name, job in jobs.items()))
+            jobs = {name: run_once(broker, name, hold_min=60)(work) for name in "abcd"}
+            return await asyncio.gather(*(job(name) for name, job in jobs.items()))
 
     listener = Mock(spec=Listener)
     assert asyncio.run(main()) == list("abcd")
@@ -86,7 +89,7 @@ def test_turns_come_in_order_and_skip_a_cancelled_call(keys: str, limit: int) ->
         assert sent == calls[: min(len(sent), limit)]
         grant(world, calls.pop(0))
     pending = world.engine._acquires
-    assert not (pending.calls() or pending._counts or pending._lines or pending._unasked)
+    assert not any((pending.calls(), pending._counts, pending._lines, pending._unasked))
 
 
 def test_a_crowd_leaves_its_holder_a_place_for_a_second_key() -> None:

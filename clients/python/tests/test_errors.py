@@ -56,12 +56,24 @@ def test_an_earlier_release_finds_the_class_of_a_pickled_domain() -> None:
 @pytest.mark.parametrize(
     ("keys", "end"), [(["é"], 'key "é"'), (['a"', "b\x1b", "c\\"], r'keys "a\"", "b\x1b", "c\\"')]
 )
-def test_a_timeout_names_its_keys(keys: list[str], end: str) -> None:
+@pytest.mark.parametrize(
+    ("op", "text"),
+    [("T", "ticketing-server locks shows who holds"), ("B", "its limits; it refused")],
+)
+def test_timeout_and_busy_name_their_keys(keys: list[str], end: str, op: str, text: str) -> None:
     world = World().up()
     call = world.acquire(*keys)
     connection, request = world.one()
-    world.reply(connection, "T", request.request_id)
-    assert str(call.outcome).endswith(f"ticketing-server locks shows who holds the {end}")
+    world.reply(connection, op, request.request_id)
+    assert str(call.outcome).endswith(f"{text} the {end}")
+
+
+@pytest.mark.parametrize("lease", [0, 1.5, 251, 300.5])
+def test_only_a_lease_that_is_too_long_names_the_long_hold(lease: float) -> None:
+    with pytest.raises(ticketing.InvalidInputError) as refusal:
+        World().acquire("k", lease=lease)
+    remedy = "; for longer work, ask for a long hold with hold_max" if lease > 250 else ""
+    assert str(refusal.value) == f"lease {lease} s: it must be 1 to 250 whole seconds{remedy}"
 
 
 def test_a_full_broker_names_its_option() -> None:

@@ -9,6 +9,7 @@ import pytest
 import ticketing
 from support import Acquire, Request, World
 from ticketing._core.lease import Grant
+from ticketing._wire import NOT_ACTIVE
 from ticketing.locks import Lock
 
 pytestmark = pytest.mark.parametrize("seconds", [0.9, 1.5, 254.25])
@@ -51,6 +52,15 @@ def test_it_withdraws_in_time_and_releases_a_late_grant(seconds: float) -> None:
     world.reply(connection, "A", request.request_id, 7)
     _, release = world.one()
     assert (release.op, release.token) == ("R", 7)
+
+
+def test_a_restart_in_the_fraction_leaves_it_a_timeout(seconds: float) -> None:
+    world, call, request = in_fraction(seconds)
+    world.reply(world.connections[0], "E", request.request_id, NOT_ACTIVE)
+    for connection in world.connections:
+        world.cut(connection)
+    world.pass_time(0.02)
+    assert isinstance(call.outcome, ticketing.TimeoutError)
 
 
 def test_a_silent_server_does_not_look_like_another_holder(seconds: float) -> None:

@@ -146,9 +146,9 @@ def test_invalid_terms(wait: Any, lease: Any, budget: Any) -> None:
 
 
 def test_terms() -> None:
-    assert check_terms(0, 1, 0) == (0, 1, 0.0, 0, False, 0)
-    assert check_terms(0.001, 250.0, 249.999) == (1, 250, 249.999, 0, False, 0)
-    assert check_terms(255, 2, 1) == (255, 2, 1.0, 0, False, 0)
+    assert check_terms(0, 1, 0) == (0, 1, 0.0, 0, False, 0, 0)
+    assert check_terms(0.001, 250.0, 249.999) == (1, 250, 249.999, 0, False, 0, 0)
+    assert check_terms(255, 2, 1) == (255, 2, 1.0, 0, False, 0, 0)
 
 
 def test_keys() -> None:

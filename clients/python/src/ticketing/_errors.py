@@ -203,6 +203,12 @@ def timed_out(keys: tuple[bytes, ...]) -> TimeoutError:
     return TimeoutError(f"{TimeoutError._message}{plural} {', '.join(map(quoted, keys))}")
 
 
+def busy(keys: tuple[bytes, ...]) -> BusyError:
+    """Return the error for keys that a server at capacity has refused."""
+    noun = "key" if len(keys) == 1 else "keys"
+    return BusyError(f"{BusyError._message}; it refused the {noun} {', '.join(map(quoted, keys))}")
+
+
 def quoted(key: bytes) -> str:
     """Return a key in double quotes, with the escapes of repr()."""
     text = key.decode()

@@ -312,9 +312,11 @@ def _check_terms(
     # Comparisons with NaN are false, so NaN is refused.
     whole_wait = _check_wait(wait, wait_max)
     if not limits.LEASE_SECONDS_MIN <= lease <= limits.LEASE_SECONDS_MAX or lease % 1:
+        remedy = "; for longer work, ask for a long hold with hold_max"
         raise InvalidInputError(
             f"lease {lease} s: it must be {limits.LEASE_SECONDS_MIN} to "
             f"{limits.LEASE_SECONDS_MAX} whole seconds"
+            + (remedy if lease > limits.LEASE_SECONDS_MAX else "")
         )
     if not 0 <= budget < lease:
         raise InvalidInputError(

@@ -9,7 +9,6 @@ from typing import Protocol
 from .. import _wire as wire
 from .._config.settings import Address, Terms
 from .._errors import (
-    BusyError,
     CancelledError,
     ClosedError,
     HoldRefusedError,
@@ -18,6 +17,7 @@ from .._errors import (
     NotConnectedError,
     RejectedError,
     TicketingError,
+    busy,
     rejected,
     stalled,
     timed_out,
@@ -260,7 +260,7 @@ class AcquireCall:
         elif op == wire.TIMED_OUT:
             self._finish(timed_out(self.keys), now)
         elif op == wire.BUSY:
-            self._finish(BusyError(), now)
+            self._finish(busy(self.keys), now)
         else:
             self._finish(rejected(value, self.keys), now)
 
@@ -458,6 +458,8 @@ class AcquireCall:
 
     def _exhausted(self) -> TicketingError:
         """Return the error if the wait ends between attempts."""
+        if self._is_in_fraction:
+            return timed_out(self.keys)
         if not self._found_connection:
             return self._router.unreachable()
         if self._went_silent is not None:
@@ -467,7 +469,7 @@ class AcquireCall:
             )
         if self._named_leader is not None:
             return self._router.leaderless(self._named_leader)
-        return BusyError() if self._was_busy else timed_out(self.keys)
+        return busy(self.keys) if self._was_busy else timed_out(self.keys)
 
     def _finish(self, outcome: Grant | TicketingError, now: float) -> None:
         self.connection = self._hold = None
