@@ -15,4 +15,4 @@ mypy
 scripts/public-api.sh
 python -m build --no-isolation --outdir "$packages" >/dev/null
 pytest
-../scripts/run_examples.py . tests/released/*.md
+../scripts/run_examples.py . adapters/README.md tests/released/*.md

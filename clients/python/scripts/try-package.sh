@@ -3,8 +3,8 @@
 . "$(dirname "$0")/../../scripts/try-package.sh"
 program example.py
 program example_asyncio.py
-program lock.py
-program job.py
+client="$client/adapters" program lock.py
+client="$client/adapters" program job.py
 for package in "ticketing_client-$version-py3-none-any.whl" "ticketing_client-$version.tar.gz"; do
   python3 -m venv --clear venv
   venv/bin/pip install --quiet --disable-pip-version-check "$packages/$package"

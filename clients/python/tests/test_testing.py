@@ -12,7 +12,7 @@ import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from unittest.mock import create_autospec
+from unittest.mock import AsyncMock, create_autospec
 
 import pytest
 
@@ -274,3 +274,16 @@ def test_a_mock_can_replace_the_broker() -> None:
     broker.acquire.return_value.__enter__.return_value.token = 7
     with broker.acquire("a", wait=5, lease=30) as ticket:
         assert ticket.token == 7
+
+
+def test_a_mock_can_replace_the_async_broker() -> None:
+    async def main() -> None:
+        broker = create_autospec(AsyncBroker, instance=True)
+        broker.acquire.return_value.__aenter__.return_value.token = 7
+        async with broker.acquire("a", wait=5, lease=30) as ticket:
+            assert ticket.token == 7
+        broker.acquire = AsyncMock()
+        ticket = await broker.acquire("a", wait=5, lease=30)
+        assert await ticket.release()
+
+    asyncio.run(main())
