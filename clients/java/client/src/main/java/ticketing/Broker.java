@@ -9,14 +9,21 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
+import ticketing.internal.Turns;
 
 /**
  * A client of one lock server or one cluster. It connects in the background and reconnects until it is closed, so it
  * survives a restart of the server. Thread-safe.
  */
 public final class Broker implements LockBroker, AutoCloseable {
+    static {
+        Turns.register(Broker::acquireInTurn);
+    }
+
     final Timers timers = new Timers();
 
     private final Callbacks callbacks;
@@ -43,7 +50,7 @@ public final class Broker implements LockBroker, AutoCloseable {
         this.router = new Router(options, timers, wallClock, events);
         this.releaser = new Releaser(router, timers, events);
         this.domain = Domain.of(options.fingerprint());
-        this.permits = new Semaphore(options.pendingCountMax());
+        this.permits = new Semaphore(options.pendingCountMax(), true);
     }
 
     /**
@@ -121,7 +128,8 @@ public final class Broker implements LockBroker, AutoCloseable {
     }
 
     /**
-     * Acquires the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+     * Acquires the locks on 1 to 16 keys under one token: all or none. Callers cannot deadlock if each takes all its
+     * keys as one set.
      *
      * @param keys the keys, in any order; duplicates are ignored
      * @param options wait, lease and work budget
@@ -172,6 +180,8 @@ public final class Broker implements LockBroker, AutoCloseable {
                 return;
             }
             closed = true;
+            // Each thread that waits for a turn gets this permit, fails, and passes it on.
+            permits.release();
             long bound = System.nanoTime() + Limits.RELEASE_WINDOW.toNanos() + Limits.CALLER_MARGIN.toNanos();
             releaser.holds.close();
             calls.forEach(Call::close);
@@ -186,9 +196,37 @@ public final class Broker implements LockBroker, AutoCloseable {
 
     private Ticket acquire(List<byte[]> keys, AcquireOptions times) {
         Blocking blocking = new Blocking();
-        Call call = begin(keys, times, blocking);
-        return blocking.await(
-                call.future, call.acquire.bound(), call::giveUp, "interrupted while waiting for the lock");
+        return begin(keys, times, blocking).await(blocking);
+    }
+
+    /** See {@link Turns#acquire}. */
+    private Ticket acquireInTurn(String key, Duration turnWait, Supplier<AcquireOptions> options) {
+        List<byte[]> keys = List.of(Keys.checked(key));
+        awaitPermit(keys, turnWait);
+        Blocking blocking = new Blocking();
+        Call call;
+        try {
+            if (closed) {
+                throw refused(keys, new TicketingException.Closed());
+            }
+            call = new Call(keys, options.get(), blocking);
+        } catch (RuntimeException failure) {
+            permits.release();
+            throw failure;
+        }
+        call.begin();
+        return call.await(blocking);
+    }
+
+    private void awaitPermit(List<byte[]> keys, Duration turnWait) {
+        try {
+            if (!permits.tryAcquire(turnWait.toNanos(), TimeUnit.NANOSECONDS)) {
+                throw refused(keys, new TicketingException.ClientCapacity());
+            }
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+            throw refused(keys, new TicketingException.Cancelled("interrupted before the request was sent"));
+        }
     }
 
     private CompletableFuture<Ticket> acquireAsync(List<byte[]> keys, AcquireOptions times) {
@@ -246,6 +284,10 @@ public final class Broker implements LockBroker, AutoCloseable {
                 // close() may have ended the pending calls before this one was added.
                 close();
             }
+        }
+
+        Ticket await(Blocking blocking) {
+            return blocking.await(future, acquire.bound(), this::giveUp, "interrupted while waiting for the lock");
         }
 
         void close() {

@@ -6,6 +6,7 @@ import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
 import ticketing.TicketingException;
+import ticketing.internal.Turns;
 
 /** Keeps {@code lockAtLeastFor} with a second key, whose lease outlives the process. Only the lock's holder sets it. */
 final class Marker {
@@ -38,12 +39,10 @@ final class Marker {
         }
         long seconds = Times.wholeSeconds(minimum).toSeconds();
         long lease = Math.max(LEASE_SECONDS_MIN, Math.min(seconds, LEASE_SECONDS_MAX));
-        AcquireOptions options = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
-        if (seconds > lease) {
-            options = options.withHoldMax(Duration.ofSeconds(seconds));
-        }
+        AcquireOptions plain = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
+        AcquireOptions options = seconds > lease ? plain.withHoldMax(Duration.ofSeconds(seconds)) : plain;
         long begunAt = System.nanoTime();
-        Ticket taken = Turns.acquire(broker, key, options);
+        Ticket taken = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, () -> options);
         if (seconds <= 0) {
             Run.release(taken);
             return;

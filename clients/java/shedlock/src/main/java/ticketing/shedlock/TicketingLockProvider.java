@@ -14,6 +14,7 @@ import ticketing.Broker;
 import ticketing.LockNames;
 import ticketing.Ticket;
 import ticketing.TicketingException;
+import ticketing.internal.Turns;
 
 /**
  * ShedLock's locks as long holds. If a lock is lost or reaches {@code lockAtMostFor}, the provider logs an error. A
@@ -70,7 +71,7 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
         try {
             String key = LockNames.key(prefix + name);
             long begunAt = System.nanoTime();
-            ticket = Turns.acquire(broker, key, options.withHoldMax(bound));
+            ticket = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, () -> options.withHoldMax(bound));
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
             // The marker may have waited for its turn or for a server.

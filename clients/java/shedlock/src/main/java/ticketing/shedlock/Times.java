@@ -7,6 +7,9 @@ import java.util.concurrent.TimeUnit;
 
 /** ShedLock's times are finer than the server's seconds, so timers keep them. */
 final class Times {
+    /** How long a job waits for its turn while the broker has as many pending calls as it allows. */
+    static final Duration TURN_WAIT_MAX = Duration.ofSeconds(30);
+
     private static final long IDLE_SECONDS = 60;
     private static final ScheduledThreadPoolExecutor TIMERS = new ScheduledThreadPoolExecutor(1, task -> {
         Thread thread = new Thread(task, "ticketing-shedlock");

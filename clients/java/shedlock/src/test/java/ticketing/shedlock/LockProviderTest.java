@@ -29,6 +29,7 @@ import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
+import ticketing.Crowd;
 import ticketing.ErrorLog;
 import ticketing.LateGrantServer;
 import ticketing.RealServer;
@@ -121,6 +122,13 @@ class LockProviderTest {
         broker.acquireAsync("app:busy", AcquireOptions.of(Duration.ofSeconds(1), LEASE));
         assertTrue(new DefaultLockingTaskExecutor(host(broker)).executeWithLock(() -> 1, job("free")).wasExecuted());
         busy.unlock();
+    }
+
+    @Test
+    @Timeout(60)
+    void aCrowdWaitsInOrderWithoutPolling() throws Exception {
+        Crowd.assertWaitsInOrder(
+                (broker, key) -> new TicketingLockProvider(broker).lock(job(key)).orElseThrow().unlock());
     }
 
     @Test

@@ -1,13 +1,12 @@
 package ticketing.spring;
 
 import java.time.Duration;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.locks.LockSupport;
 import org.springframework.dao.CannotAcquireLockException;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
 import ticketing.TicketingException;
+import ticketing.internal.Turns;
 
 /** Waits for a key for as long as a caller likes. It blocks, so it needs no thread of the callback executor. */
 final class Acquirer {
@@ -16,8 +15,6 @@ final class Acquirer {
 
     /** The pending calls may be waiting for a lock of the caller, so it must give up at some time. */
     private static final Duration TURN_WAIT_MAX = Duration.ofSeconds(255);
-
-    private static final Duration TURN_PAUSE_MAX = Duration.ofMillis(100);
 
     /** Any time above this needs a long wait. */
     private static final Duration SHORT_WAIT_MAX = Duration.ofSeconds(255);
@@ -82,20 +79,10 @@ final class Acquirer {
     private Ticket acquireInTurn(String key, long waitNanos) {
         long begunAt = System.nanoTime();
         long turnWait = Math.max(TURN_WAIT_MIN.toNanos(), Math.min(waitNanos, TURN_WAIT_MAX.toNanos()));
-        while (true) {
+        return Turns.acquire(broker, key, Duration.ofNanos(turnWait), () -> {
             Duration wait = Duration.ofNanos(Math.min(left(waitNanos, begunAt), waitMax.toNanos()));
-            try {
-                return broker.acquire(key, options(wait).withHoldMax(holdMax));
-            } catch (TicketingException.ClientCapacity full) {
-                if (left(turnWait, begunAt) == 0) {
-                    throw full;
-                }
-            }
-            LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(TURN_PAUSE_MAX.toNanos()));
-            if (Thread.currentThread().isInterrupted()) {
-                throw new TicketingException.Cancelled("interrupted while the broker was full");
-            }
-        }
+            return options(wait).withHoldMax(holdMax);
+        });
     }
 
     private AcquireOptions options(Duration wait) {

@@ -35,6 +35,7 @@ import org.springframework.integration.support.locks.ExpirableLockRegistry;
 import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
+import ticketing.Crowd;
 import ticketing.ErrorLog;
 import ticketing.RealServer;
 import ticketing.RoundsServer;
@@ -138,6 +139,15 @@ class LockRegistryTest {
         rival.obtain("busy").lock();
         broker.acquireAsync("app:busy", AcquireOptions.of(Duration.ofSeconds(1), LEASE));
         assertTrue(host(broker).obtain("free").tryLock());
+    }
+
+    @Test
+    void aCrowdWaitsInOrderWithoutPolling() throws Exception {
+        Crowd.assertWaitsInOrder((broker, key) -> {
+            TicketingLock lock = new TicketingLockRegistry(broker, HOUR).obtain(key);
+            lock.lock();
+            lock.unlock();
+        });
     }
 
     @Test

@@ -1,0 +1,54 @@
+package ticketing;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import ticketing.internal.Turns;
+
+/** How the wait for a turn ends without a lock. */
+@Timeout(60)
+class TurnsTest {
+    private static final Duration HOUR = Duration.ofHours(1);
+
+    @Test
+    void closingTheBrokerEndsEveryWait() throws Exception {
+        try (Crowd crowd = new Crowd()) {
+            Callable<Ticket> call = () -> acquire(crowd, HOUR);
+            List<Future<Ticket>> calls = List.of(Crowd.join(call), Crowd.join(call), Crowd.join(call));
+            crowd.broker.close();
+            for (Future<Ticket> ended : calls) {
+                Throwable failure = assertThrows(ExecutionException.class, ended::get).getCause();
+                assertInstanceOf(TicketingException.Closed.class, failure);
+            }
+        }
+    }
+
+    @Test
+    void aCallThatFailsNeitherAddsNorKeepsATurn() throws Exception {
+        try (Crowd crowd = new Crowd()) {
+            Thread.currentThread().interrupt();
+            assertThrows(TicketingException.Cancelled.class, () -> acquire(crowd, HOUR));
+            assertTrue(Thread.interrupted());
+            assertThrows(TicketingException.ClientCapacity.class, () -> acquire(crowd, Duration.ofMillis(1)));
+            assertThrows(TicketingException.ClientCapacity.class, () -> crowd.broker.acquire("k", Crowd.TIMES));
+            crowd.makeRoom();
+            assertThrows(
+                    TicketingException.InvalidInput.class,
+                    () -> Turns.acquire(crowd.broker, "k", HOUR, () -> AcquireOptions.of(HOUR, HOUR)));
+            assertEquals(List.of("k"), acquire(crowd, HOUR).keys());
+        }
+    }
+
+    private static Ticket acquire(Crowd crowd, Duration turnWait) {
+        return Turns.acquire(crowd.broker, "k", turnWait, () -> Crowd.TIMES);
+    }
+}
