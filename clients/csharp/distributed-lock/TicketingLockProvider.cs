@@ -13,8 +13,8 @@ namespace Ticketing.DistributedLock
         /// <summary>Creates a provider. It does not close the broker.</summary>
         /// <param name="broker">The broker.</param>
         /// <param name="lease">
-        /// Whole seconds, 1 to 250: the longest time of a lock, or with <paramref name="holdMax"/> the time after which the
-        /// lock of a dead process is free.
+        /// Whole seconds, 1 to 250: the longest time of a lock without <paramref name="holdMax"/>. The lock of a dead
+        /// process is free within this time plus an eighth.
         /// </param>
         /// <param name="holdMax">Makes each lock a long hold with this bound: whole seconds, from the lease to 30 days.</param>
         /// <param name="prefix">Stands before each name in its key.</param>

@@ -30,7 +30,7 @@ public final class TicketingLockRegistry
      *
      * @param broker stays the caller's to close
      * @param prefix comes before the name of each lock
-     * @param lease time after which the lock of a dead process is free: 1 to 250 whole seconds
+     * @param lease 1 to 250 whole seconds. The lock of a dead process is free within this time plus an eighth
      * @param holdMax time after which a lock ends in any case: whole seconds, from the lease to 30 days
      * @throws TicketingException.InvalidInput if a time is out of range
      */
