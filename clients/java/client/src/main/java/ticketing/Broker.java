@@ -33,6 +33,9 @@ public final class Broker implements LockBroker, AutoCloseable {
     private final WaitWarnings warnings;
     private final Domain domain;
     private final Semaphore permits;
+    /** An adapter's call that is not urgent needs one of these too. They are fewer than the permits. */
+    private final Semaphore ordinaryTurns;
+
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
     /** Unlike {@code synchronized}, it lets a virtual thread wait without its carrier. */
     private final ReentrantLock closeLock = new ReentrantLock();
@@ -50,7 +53,9 @@ public final class Broker implements LockBroker, AutoCloseable {
         this.router = new Router(options, timers, wallClock, events);
         this.releaser = new Releaser(router, timers, events);
         this.domain = Domain.of(options.fingerprint());
-        this.permits = new Semaphore(options.pendingCountMax(), true);
+        int countMax = options.pendingCountMax();
+        this.permits = new Semaphore(countMax, true);
+        this.ordinaryTurns = new Semaphore(countMax - countMax / Limits.PENDING_COUNT_PER_URGENT_PLACE, true);
     }
 
     /**
@@ -200,9 +205,22 @@ public final class Broker implements LockBroker, AutoCloseable {
     }
 
     /** See {@link Turns#acquire}. */
-    private Ticket acquireInTurn(String key, Duration turnWait, Supplier<AcquireOptions> options) {
+    private Ticket acquireInTurn(String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options) {
         List<byte[]> keys = List.of(Keys.checked(key));
-        awaitPermit(keys, turnWait);
+        long deadline = System.nanoTime() + turnWait.toNanos();
+        if (isUrgent) {
+            return acquireWhenPermitted(keys, deadline, options);
+        }
+        awaitTurn(ordinaryTurns, keys, deadline);
+        try {
+            return acquireWhenPermitted(keys, deadline, options);
+        } finally {
+            ordinaryTurns.release();
+        }
+    }
+
+    private Ticket acquireWhenPermitted(List<byte[]> keys, long deadline, Supplier<AcquireOptions> options) {
+        awaitTurn(permits, keys, deadline);
         Blocking blocking = new Blocking();
         Call call;
         try {
@@ -218,9 +236,9 @@ public final class Broker implements LockBroker, AutoCloseable {
         return call.await(blocking);
     }
 
-    private void awaitPermit(List<byte[]> keys, Duration turnWait) {
+    private void awaitTurn(Semaphore turns, List<byte[]> keys, long deadline) {
         try {
-            if (!permits.tryAcquire(turnWait.toNanos(), TimeUnit.NANOSECONDS)) {
+            if (!turns.tryAcquire(deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
                 throw refused(keys, new TicketingException.ClientCapacity());
             }
         } catch (InterruptedException interrupted) {

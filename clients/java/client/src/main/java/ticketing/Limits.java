@@ -147,5 +147,8 @@ final class Limits {
     /** Size at which a batch of requests is full. */
     static final int WRITE_BATCH_SIZE_BYTES = 65_536;
 
+    /** Of so many places for pending calls, the adapters keep one free for their urgent calls. */
+    static final int PENDING_COUNT_PER_URGENT_PLACE = 64;
+
     private Limits() {}
 }

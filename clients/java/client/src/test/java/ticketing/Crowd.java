@@ -61,7 +61,7 @@ public final class Crowd implements AutoCloseable {
     }
 
     /** Makes the call in a new thread, and returns when that thread waits. */
-    static <T> Future<T> join(Callable<T> call) throws InterruptedException {
+    public static <T> Future<T> join(Callable<T> call) throws InterruptedException {
         FutureTask<T> task = new FutureTask<>(call);
         Thread thread = Threads.daemon(task, "crowd");
         thread.start();

@@ -43,12 +43,12 @@ class TurnsTest {
             crowd.makeRoom();
             assertThrows(
                     TicketingException.InvalidInput.class,
-                    () -> Turns.acquire(crowd.broker, "k", HOUR, () -> AcquireOptions.of(HOUR, HOUR)));
+                    () -> Turns.acquire(crowd.broker, "k", HOUR, false, () -> AcquireOptions.of(HOUR, HOUR)));
             assertEquals(List.of("k"), acquire(crowd, HOUR).keys());
         }
     }
 
     private static Ticket acquire(Crowd crowd, Duration turnWait) {
-        return Turns.acquire(crowd.broker, "k", turnWait, () -> Crowd.TIMES);
+        return Turns.acquire(crowd.broker, "k", turnWait, false, () -> Crowd.TIMES);
     }
 }

@@ -18,7 +18,8 @@ public final class Turns {
 
     /** The private method of {@link Broker}. */
     public interface Access {
-        Ticket acquire(Broker broker, String key, Duration turnWait, Supplier<AcquireOptions> options);
+        Ticket acquire(
+                Broker broker, String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options);
     }
 
     /** {@link Broker} calls this when its class is initialised, and so before any broker exists. */
@@ -29,10 +30,13 @@ public final class Turns {
     /**
      * Like {@link Broker#acquire}, but calls that find the broker full get their turns in the order of their arrival.
      *
+     * @param isUrgent lets the call use the places that the others leave free. It is for a try, which ends at once, and
+     *     for a caller that holds a lock, because the pending calls may all be waiting for that lock
      * @param options is called when the turn has come, so that it can deduct the time that has passed
      * @throws TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
      */
-    public static Ticket acquire(Broker broker, String key, Duration turnWait, Supplier<AcquireOptions> options) {
-        return access.acquire(broker, key, turnWait, options);
+    public static Ticket acquire(
+            Broker broker, String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options) {
+        return access.acquire(broker, key, turnWait, isUrgent, options);
     }
 }

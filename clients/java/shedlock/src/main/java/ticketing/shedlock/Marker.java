@@ -42,7 +42,7 @@ final class Marker {
         AcquireOptions plain = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
         AcquireOptions options = seconds > lease ? plain.withHoldMax(Duration.ofSeconds(seconds)) : plain;
         long begunAt = System.nanoTime();
-        Ticket taken = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, () -> options);
+        Ticket taken = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, true, () -> options);
         if (seconds <= 0) {
             Run.release(taken);
             return;

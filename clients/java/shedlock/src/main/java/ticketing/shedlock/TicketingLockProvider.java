@@ -71,7 +71,7 @@ public final class TicketingLockProvider implements ExtensibleLockProvider {
         try {
             String key = LockNames.key(prefix + name);
             long begunAt = System.nanoTime();
-            ticket = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, () -> options.withHoldMax(bound));
+            ticket = Turns.acquire(broker, key, Times.TURN_WAIT_MAX, true, () -> options.withHoldMax(bound));
             Marker marker = new Marker(broker, key);
             marker.set(configuration.getLockAtLeastFor());
             // The marker may have waited for its turn or for a server.

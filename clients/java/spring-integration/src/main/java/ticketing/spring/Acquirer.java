@@ -35,13 +35,13 @@ final class Acquirer {
     }
 
     /** Like {@link #acquire}, but it asks again after an interrupt, which it keeps for later. */
-    Ticket acquireUninterruptibly(String key, long waitNanos) {
+    Ticket acquireUninterruptibly(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
         boolean interrupted = Thread.interrupted();
         try {
             while (true) {
                 try {
-                    return acquire(key, left(waitNanos, begunAt));
+                    return acquire(key, left(waitNanos, begunAt), isUrgent);
                 } catch (TicketingException.Cancelled again) {
                     interrupted |= Thread.interrupted();
                 }
@@ -56,13 +56,14 @@ final class Acquirer {
     /**
      * Returns {@code null} after the wait.
      *
+     * @param isUrgent see {@link Turns#acquire}
      * @throws TicketingException.Cancelled if the thread is interrupted
      */
-    Ticket acquire(String key, long waitNanos) {
+    Ticket acquire(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
         do {
             try {
-                return acquireInTurn(key, left(waitNanos, begunAt));
+                return acquireInTurn(key, left(waitNanos, begunAt), isUrgent);
             } catch (TicketingException.Timeout timeout) {
                 continue;
             } catch (TicketingException.Cancelled interrupted) {
@@ -76,10 +77,10 @@ final class Acquirer {
         return null;
     }
 
-    private Ticket acquireInTurn(String key, long waitNanos) {
+    private Ticket acquireInTurn(String key, long waitNanos, boolean isUrgent) {
         long begunAt = System.nanoTime();
         long turnWait = Math.max(TURN_WAIT_MIN.toNanos(), Math.min(waitNanos, TURN_WAIT_MAX.toNanos()));
-        return Turns.acquire(broker, key, Duration.ofNanos(turnWait), () -> {
+        return Turns.acquire(broker, key, Duration.ofNanos(turnWait), isUrgent, () -> {
             Duration wait = Duration.ofNanos(Math.min(left(waitNanos, begunAt), waitMax.toNanos()));
             return options(wait).withHoldMax(holdMax);
         });

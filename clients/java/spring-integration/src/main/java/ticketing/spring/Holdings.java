@@ -91,7 +91,10 @@ final class Holdings {
             left.freeKey();
         }
         long wait = Math.max(0, waitNanos);
-        Ticket ticket = interruptible ? acquirer.acquire(key, wait) : acquirer.acquireUninterruptibly(key, wait);
+        boolean isUrgent = wait == 0 || !ofThread.get().isEmpty();
+        Ticket ticket = interruptible
+                ? acquirer.acquire(key, wait, isUrgent)
+                : acquirer.acquireUninterruptibly(key, wait, isUrgent);
         if (ticket != null) {
             ofThread.get().put(key, Holding.begin(ticket, lease, keyHoldMax.minus(lease), renewsByItself ? null : ttl));
         }

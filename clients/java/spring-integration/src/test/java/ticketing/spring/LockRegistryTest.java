@@ -151,6 +151,20 @@ class LockRegistryTest {
     }
 
     @Test
+    void aCrowdLeavesRoomForATryAndForTheSecondLockOfItsHolder() throws Exception {
+        int pendingCountMax = 64;
+        try (Broker broker = server.broker(options -> options.withPendingCountMax(pendingCountMax))) {
+            var registry = new TicketingLockRegistry(broker, HOUR);
+            registry.obtain("sale").lock();
+            for (int count = 0; count <= pendingCountMax; count++) {
+                Crowd.join(() -> registry.obtain("sale").tryLock(1, TimeUnit.MINUTES));
+            }
+            assertTrue(registry.obtain("account").tryLock(20, TimeUnit.SECONDS));
+            assertTrue(inThread(registry.obtain("unrelated")::tryLock).get());
+        }
+    }
+
+    @Test
     void aBrokerThatStaysFullIsAnErrorAndNoContention() {
         Broker broker = server.broker(options -> options.withPendingCountMax(1));
         rival.obtain("crowded").lock();
