@@ -270,7 +270,7 @@ namespace Ticketing
                 case 'T':
                     throw new LockTimeoutException(keys);
                 case 'B':
-                    throw new BusyException();
+                    throw new BusyException(keys);
                 default:
                     throw new RejectedException(reply.Detail, keys);
             }
@@ -310,7 +310,7 @@ namespace Ticketing
 
             if (refusal is { Op: 'B' })
             {
-                return new BusyException();
+                return new BusyException(keys);
             }
 
             // Without a connection the last answer is out of date, and would hide the cause.

@@ -83,9 +83,16 @@ namespace Ticketing
     /// <summary>The server is at capacity: too many keys, waiters or requests. The lock is not held.</summary>
     public sealed class BusyException : TicketingException
     {
+        private const string Text = "the server is at capacity; try again later or raise its limits";
+
         /// <summary>Creates the exception, for a fake broker or ticket.</summary>
         public BusyException()
-            : base(ErrorCode.Busy, "the server is at capacity; try again later or raise its limits")
+            : base(ErrorCode.Busy, Text)
+        {
+        }
+
+        internal BusyException(byte[][] keys)
+            : base(ErrorCode.Busy, Text + "; it refused the key" + (keys.Length == 1 ? " " : "s ") + Keys.Quoted(keys))
         {
         }
     }

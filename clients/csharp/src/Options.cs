@@ -149,8 +149,11 @@ namespace Ticketing
                 || lease < TimeSpan.FromSeconds(Limits.LeaseSecondsMin)
                 || lease > TimeSpan.FromSeconds(Limits.LeaseSecondsMax))
             {
+                string remedy = lease > TimeSpan.FromSeconds(Limits.LeaseSecondsMax)
+                    ? "; for longer work, ask for a long hold with WithHoldMax, or holdMax in the adapter"
+                    : "";
                 throw new InvalidInputException(
-                    $"lease {lease}: it must be {Limits.LeaseSecondsMin} to {Limits.LeaseSecondsMax} whole seconds");
+                    $"lease {lease}: it must be {Limits.LeaseSecondsMin} to {Limits.LeaseSecondsMax} whole seconds{remedy}");
             }
 
             if (budget < TimeSpan.Zero || budget >= lease)

@@ -71,6 +71,8 @@ namespace Ticketing.Tests
             await Fails(ErrorCode.Timeout, () => broker.AcquireAsync("k", Times));
             server.Script(request => request.Peer.Reply('B', request.RequestId));
             await Fails(ErrorCode.Busy, () => broker.AcquireAsync("k", Times));
+            BusyException? busy = Assert.ThrowsAsync<BusyException>(() => broker.AcquireSetAsync(new[] { "a", "b" }, Times));
+            Assert.That(busy!.Message, Does.EndWith("keys \"a\", \"b\""));
             server.Script(request => request.Peer.Reply('E', request.RequestId, 2));
             RejectedException? rejected = Assert.ThrowsAsync<RejectedException>(() => broker.AcquireAsync("k", Times));
             Assert.That(rejected!.RejectionCode, Is.EqualTo(2));

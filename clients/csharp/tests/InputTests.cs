@@ -38,6 +38,7 @@ namespace Ticketing.Tests
         public void TheErrorOfALimitNamesTheWayBeyondIt()
         {
             Refuses("WithWaitMax", () => new AcquireOptions(TimeSpan.FromSeconds(256), TimeSpan.FromSeconds(30)));
+            Refuses("a long hold with WithHoldMax", () => new AcquireOptions(TimeSpan.Zero, TimeSpan.FromMinutes(5)));
             Refuses("Broker.KeyForName", () => Keys.Checked("uploads/Q3 report.pdf"));
             Assert.That(new ClientCapacityException().Message, Does.EndWith(nameof(BrokerOptions.PendingCountMax)));
         }

@@ -374,7 +374,7 @@ final class Acquire {
         done();
         return switch (reply.op()) {
             case 'T' -> new TicketingException.Timeout(keys);
-            case 'B' -> new TicketingException.Busy();
+            case 'B' -> new TicketingException.Busy(keys);
             default -> TicketingException.Rejected.of(reply.detail(), keys);
         };
     }
@@ -459,7 +459,7 @@ final class Acquire {
             return new TicketingException.Timeout(keys);
         }
         if (refusal != null && refusal.op() == 'B') {
-            return new TicketingException.Busy();
+            return new TicketingException.Busy(keys);
         }
         // Without a connection the last answer is out of date, and would hide the cause.
         boolean answerCounts = refusal != null && router.anyUsable();

@@ -41,8 +41,11 @@ public final class AcquireOptions {
         if (lease.toNanosPart() != 0
                 || leaseSeconds < Limits.LEASE_SECONDS_MIN
                 || leaseSeconds > Limits.LEASE_SECONDS_MAX) {
+            String remedy = lease.compareTo(Duration.ofSeconds(Limits.LEASE_SECONDS_MAX)) > 0
+                    ? "; for longer work, ask for a long hold with withHoldMax, or holdMax in Kotlin and the adapters"
+                    : "";
             throw new TicketingException.InvalidInput("lease " + lease + ": it must be " + Limits.LEASE_SECONDS_MIN
-                    + " to " + Limits.LEASE_SECONDS_MAX + " whole seconds");
+                    + " to " + Limits.LEASE_SECONDS_MAX + " whole seconds" + remedy);
         }
         return new AcquireOptions(roundedUp(wait), false, (int) leaseSeconds, Duration.ZERO, 0);
     }

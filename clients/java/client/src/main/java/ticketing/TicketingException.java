@@ -43,10 +43,16 @@ public abstract sealed class TicketingException extends RuntimeException {
     /** The server is at capacity: too many keys, waiters or requests. The lock is not held. */
     public static final class Busy extends TicketingException {
         private static final long serialVersionUID = 1L;
+        private static final String MESSAGE = "the server is at capacity; try again later or raise its limits";
+        private static final String KEY_MESSAGE = "; it refused the key";
 
         /** Creates the exception, for a fake broker or ticket. */
         public Busy() {
-            super(ErrorCode.BUSY, "the server is at capacity; try again later or raise its limits", null);
+            super(ErrorCode.BUSY, MESSAGE, null);
+        }
+
+        Busy(List<byte[]> keys) {
+            super(ErrorCode.BUSY, MESSAGE + KEY_MESSAGE + (keys.size() > 1 ? "s " : " ") + Keys.quoted(keys), null);
         }
     }
 

@@ -138,6 +138,8 @@ class BrokerTest {
         assertFails(ErrorCode.TIMEOUT, () -> broker.acquire("k", TIMES));
         op.set('B');
         assertFails(ErrorCode.BUSY, () -> broker.acquire("k", TIMES));
+        Exception busy = assertThrows(TicketingException.Busy.class, () -> broker.acquireSet(List.of("a", "b"), TIMES));
+        assertTrue(busy.getMessage().endsWith("keys \"a\", \"b\""), busy.getMessage());
         server.script(r -> r.peer().reply('E', r.requestId(), (byte) 2));
         TicketingException.Rejected rejected =
                 assertThrows(TicketingException.Rejected.class, () -> broker.acquire("k", TIMES));

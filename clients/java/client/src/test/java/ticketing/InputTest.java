@@ -45,6 +45,7 @@ class InputTest {
     @Test
     void theErrorOfALimitNamesTheWayBeyondIt() {
         assertRefused("withWaitMax", () -> AcquireOptions.of(Duration.ofSeconds(256), Duration.ofSeconds(30)));
+        assertRefused("a long hold with withHoldMax", () -> AcquireOptions.of(Duration.ZERO, Duration.ofMinutes(5)));
         assertRefused("LockNames.key", () -> Keys.checked("uploads/Q3 report.pdf"));
         assertTrue(new TicketingException.ClientCapacity().getMessage().endsWith("BrokerOptions.withPendingCountMax"));
     }
