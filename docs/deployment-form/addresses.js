@@ -7,6 +7,8 @@
   const PORT_MAX = 65535;
   /** A node's port for other nodes is this much higher than its port for clients. */
   const PEER_PORT_OFFSET = 1000;
+  /** And its port for metrics this much, which gives the handbook's 9225. */
+  const HTTP_PORT_OFFSET = 4000;
   const LOOPBACK = /^(127(\.\d+){3}|\[::1\])$/;
   const HOST = /^([\w-]+(\.[\w-]+)*|\[[0-9a-f:.]+\])$/i;
   const OCTET = /^(25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$/;
@@ -71,8 +73,15 @@
     return { host: isLocal ? "127.0.0.1" : usual, port: port === undefined ? PORT : Number(port) };
   };
 
+  /** How far each port of a node is above its port for clients. @type {(count: number, hasMetrics: boolean) => number[]} */
+  const portOffsets = (count, hasMetrics) => [
+    0,
+    ...(count > 1 ? [PEER_PORT_OFFSET] : []),
+    ...(hasMetrics ? [HTTP_PORT_OFFSET] : []),
+  ];
+
   /** The error in an address, which continues "The address ...". */
-  const addressFault = (text, place, count) => {
+  const addressFault = (text, place, count, hasMetrics) => {
     if (text === "") return "is missing. Type the name or the IP address of the machine.";
     if (characterFault(text)) return characterFault(text);
     if (text.includes("://")) return 'begins with a scheme. Leave out everything up to "://".';
@@ -84,15 +93,17 @@
     if (count > 1 && CONTAINER_PLACES.includes(place) && isIpv6(address.host)) {
       return "is IPv6, which containers do not reach by default. Type a name or an IPv4 address.";
     }
-    const portMax = count === 1 ? PORT_MAX : PORT_MAX - PEER_PORT_OFFSET;
+    const offset = Math.max(...portOffsets(count, hasMetrics));
+    const portMax = PORT_MAX - offset;
     if (address.port >= 1 && address.port <= portMax) return undefined;
-    const reason = count === 1 ? "" : `: nodes talk to each other ${PEER_PORT_OFFSET} ports higher`;
+    const use = hasMetrics ? "metrics are served" : "nodes talk to each other";
+    const reason = offset === 0 ? "" : `: ${use} ${offset} ports higher`;
     return `has port ${address.port}. Take one from 1 to ${portMax}${reason}.`;
   };
 
   /** A conflict of a node with earlier ones, which continues "Node 2 ...". */
-  const conflict = (node, before, place) => {
-    const ports = ({ port }) => [port, port + PEER_PORT_OFFSET];
+  const conflict = (node, before, place, offsets) => {
+    const ports = ({ port }) => offsets.map((offset) => port + offset);
     const neighbours = before.filter(({ host }) => host === node.host);
     const rival = neighbours.find((other) => ports(other).some((port) => ports(node).includes(port)));
     if (rival) {
@@ -111,11 +122,11 @@
   };
 
   /** The nodes with the typed addresses, and the error of each, if any. */
-  const readNodes = (place, typed) => {
+  const readNodes = (place, typed, hasMetrics = false) => {
     const texts = typed.map((text) => text.trim());
     const nodes = texts.map((text, at) => ({ number: at + 1, ...parse(text) }));
     const faults = texts.map((text) => {
-      const found = addressFault(text, place, texts.length);
+      const found = addressFault(text, place, texts.length, hasMetrics);
       return found && `The address ${found}`;
     });
     nodes.forEach((node, at) => {
@@ -124,11 +135,22 @@
         node,
         nodes.slice(0, at).filter((_, other) => !faults[other]),
         place,
+        portOffsets(texts.length, hasMetrics),
       );
       faults[at] = found && `Node ${node.number} ${found}`;
     });
     return { nodes, faults };
   };
 
-  Object.assign(deployment, { PEER_PORT_OFFSET, PORT, characterFault, isIpv6, isLoopback, isTrial, proposed, readNodes });
+  Object.assign(deployment, {
+    HTTP_PORT_OFFSET,
+    PEER_PORT_OFFSET,
+    PORT,
+    characterFault,
+    isIpv6,
+    isLoopback,
+    isTrial,
+    proposed,
+    readNodes,
+  });
 }

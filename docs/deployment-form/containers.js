@@ -4,7 +4,7 @@
   const deployment = (globalThis.deployment ??= {});
   const { PEER_PORT_OFFSET, isCluster, isLoopback, machines, nodeSettings, quoted, secretFiles, textOfEach, yamlString } =
     deployment;
-  const { certificateStep, certificatesOf } = deployment;
+  const { certificateStep, certificatesOf, httpAddress } = deployment;
 
   const OPEN_FILES = 20000;
   /** A server that is killed before its stop is complete has crashed. Docker allows only 10 s by default. */
@@ -36,13 +36,17 @@
   const hostsOf = (plan) => (node) => [node.host, ...(isCluster(plan) && isLoopback(node.host) ? [serviceName(plan, node)] : [])];
 
   const settings = (plan, node) =>
-    nodeSettings(plan, node, PATHS, { listen: `0.0.0.0:${node.port}`, slots: slots(plan).join(",") });
+    nodeSettings(plan, node, PATHS, {
+      listen: `0.0.0.0:${node.port}`,
+      http: `0.0.0.0:${httpAddress(plan, node).port}`,
+      slots: slots(plan).join(","),
+    });
 
   /** The published ports in Docker's notation. */
   const publishedPorts = (plan, node) => {
-    if (isLoopback(node.host)) return [`${node.host}:${node.port}:${node.port}`];
-    const ports = isCluster(plan) ? [node.port, node.port + PEER_PORT_OFFSET] : [node.port];
-    return ports.map((port) => `${port}:${port}`);
+    const peers = isCluster(plan) && !isLoopback(node.host) ? [{ ...node, port: node.port + PEER_PORT_OFFSET }] : [];
+    const addresses = [node, ...peers, ...(plan.metrics ? [httpAddress(plan, node)] : [])];
+    return addresses.map(({ host, port }) => (isLoopback(host) ? `${host}:${port}:${port}` : `${port}:${port}`));
   };
 
   const copyCertificates = (plan, node) =>
@@ -104,7 +108,7 @@ ${textOfEach(settings(plan, node), (name, value) => `      ${name}: ${yamlString
       <<: *settings
       TICKETING_LISTEN: "${settings(plan, node).TICKETING_LISTEN}"
       TICKETING_SLOT: "${settings(plan, node).TICKETING_SLOT}"
-`;
+${plan.metrics ? `      TICKETING_HTTP_LISTEN: "${settings(plan, node).TICKETING_HTTP_LISTEN}"\n` : ""}`;
 
   const composeText = (plan, nodes) => {
     const [first, ...others] = nodes;

@@ -26,6 +26,15 @@
     { value: "plain", title: "Without TLS", help: "For a trusted network. Keys and locks are sent in the clear." },
     { value: "tls", title: "With TLS", help: "One more command makes the certificates." },
   ];
+  const LONG_HOLDS = [
+    { value: "allowed", title: "Allow long holds", help: "For migrations, long jobs and the adapters for frameworks." },
+    { value: "refused", title: "Refuse long holds", help: "Every lock ends with its first lease, of at most 250 s." },
+  ];
+  const METRICS = [
+    { value: "local", title: "Its own machine", help: "At the clients' port + 4000, so usually at 127.0.0.1:9225." },
+    { value: "network", title: "The network too", help: "For Prometheus. That port asks for no token, so use a firewall." },
+    { value: "", title: "Nobody", help: "No metrics, alerts or live page." },
+  ];
 
   /** Explains the proposed addresses if they are those of one machine. */
   const TRIAL_HELP = {
@@ -121,9 +130,9 @@
   };
 
   /** The nodes, or nothing if a field is wrong. The field then shows the error. */
-  const answeredNodes = ({ count, place }, fields) => {
+  const answeredNodes = ({ count, place, metrics }, fields) => {
     const values = fields.map(({ input }) => input.value);
-    const { nodes, faults } = place === "kubernetes" ? readPods(values[0], count) : readNodes(place, values);
+    const { nodes, faults } = place === "kubernetes" ? readPods(values[0], count) : readNodes(place, values, Boolean(metrics));
     fields.forEach(({ show }, at) => show(faults[at]));
     return faults.some(Boolean) ? undefined : nodes;
   };
@@ -142,6 +151,8 @@
       crashQuestion,
       question("How do you run them?", element("div", { class: "places" }, ...choice("place", PLACES))),
       question("Are the connections encrypted?", element("div", { class: "cards" }, ...choice("transport", TRANSPORTS))),
+      question("May holders renew their leases?", element("div", { class: "cards" }, ...choice("holds", LONG_HOLDS))),
+      question("Who can read a server's metrics?", element("div", { class: "cards" }, ...choice("metrics", METRICS))),
       where,
     );
     const note = element("p");
@@ -160,8 +171,13 @@
     let secrets;
 
     const answers = () => {
-      const { count, crash, place, transport, image } = questions.elements;
-      const switches = { hasTls: transport.value === "tls", isDurable: crash.value === "durable" };
+      const { count, crash, place, transport, holds, metrics, image } = questions.elements;
+      const switches = {
+        hasTls: transport.value === "tls",
+        isDurable: crash.value === "durable",
+        hasLongHolds: holds.value === "allowed",
+        metrics: metrics.value,
+      };
       return { count: Number(count.value), place: place.value, ...switches, image: image?.value, version: root.dataset.version };
     };
     const write = () => {

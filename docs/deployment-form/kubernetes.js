@@ -3,7 +3,7 @@
 {
   const deployment = (globalThis.deployment ??= {});
   const { PEER_PORT_OFFSET, PORT, clientText, clientUrl, isCluster, nodeSettings, secretFiles, textOfEach } = deployment;
-  const { certificatesCommand, certificatesOf, characterFault, yamlString } = deployment;
+  const { HTTP_PORT_OFFSET, certificatesCommand, certificatesOf, characterFault, yamlString } = deployment;
 
   const PATHS = {
     token: "/run/secrets/ticketing/token",
@@ -154,7 +154,7 @@ ${isCluster(plan) ? antiAffinity : ""}      automountServiceAccountToken: false
           env:
 ${textOfEach(nodeSettings(plan, plan.nodes[0], PATHS), variable)}          ports:
             - { name: clients, containerPort: ${PORT} }
-${isCluster(plan) ? `            - { name: nodes, containerPort: ${PORT + PEER_PORT_OFFSET} }\n` : ""}          # No liveness probe: a restart loses the node's memory, and a node that cannot continue exits by itself.
+${plan.metrics === "network" ? `            - { name: http, containerPort: ${PORT + HTTP_PORT_OFFSET} }\n` : ""}${isCluster(plan) ? `            - { name: nodes, containerPort: ${PORT + PEER_PORT_OFFSET} }\n` : ""}          # No liveness probe: a restart loses the node's memory, and a node that cannot continue exits by itself.
           readinessProbe:
             exec: { command: [/ticketing-server, status] }
             periodSeconds: 5

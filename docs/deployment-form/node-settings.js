@@ -2,7 +2,7 @@
 "use strict";
 {
   const deployment = (globalThis.deployment ??= {});
-  const { isIpv6, isLoopback } = deployment;
+  const { HTTP_PORT_OFFSET, isIpv6, isLoopback } = deployment;
 
   const isCluster = ({ nodes }) => nodes.length > 1;
 
@@ -12,13 +12,27 @@
     return `${isIpv6(host) ? "[::]" : "0.0.0.0"}:${port}`;
   };
 
+  /**
+   * Where a node's metrics are reached. `plan.metrics` is "local", "network", or empty if they are off.
+   * @type {(plan: { metrics: string }, node: { host: string, port: number }) => { host: string, port: number }}
+   */
+  const httpAddress = ({ metrics }, { host, port }) => ({
+    host: metrics === "local" && !isLoopback(host) ? "127.0.0.1" : host,
+    port: port + HTTP_PORT_OFFSET,
+  });
+
   const clientAddresses = ({ nodes }) => nodes.map(({ host, port }) => `${host}:${port}`).join(",");
 
   /**
    * Settings and values, in the order of the handbook's table. `paths` has the paths of `token`, `peerToken`, `state` and
-   * `socket`, and of the directory `tls`. Containers replace `listen` and `slots`.
+   * `socket`, and of the directory `tls`. Containers replace `listen`, `http` and `slots`.
    */
-  const nodeSettings = (plan, node, paths, { listen = listenAddress(node), slots = clientAddresses(plan) } = {}) => ({
+  const nodeSettings = (
+    plan,
+    node,
+    paths,
+    { listen = listenAddress(node), http = listenAddress(httpAddress(plan, node)), slots = clientAddresses(plan) } = {},
+  ) => ({
     TICKETING_LISTEN: listen,
     TICKETING_TOKEN_FILE: paths.token,
     ...(plan.hasTls && { TICKETING_TLS_CERT: `${paths.tls}/cert.pem`, TICKETING_TLS_KEY: `${paths.tls}/key.pem` }),
@@ -36,6 +50,8 @@
     ...(paths.state && { TICKETING_STATE_DIR: paths.state }),
     ...(plan.isDurable && !isCluster(plan) && { TICKETING_DURABLE: "true" }),
     ...(paths.socket && { TICKETING_ADMIN_SOCKET: paths.socket }),
+    ...(plan.metrics && { TICKETING_HTTP_LISTEN: http }),
+    ...(plan.hasLongHolds && { TICKETING_LONG_HOLDS: "true" }),
   });
 
   /** Names and contents of a node's files with secrets. */
@@ -62,5 +78,15 @@
   /** YAML reads a JSON string as that string, whatever is in it. */
   const yamlString = (text) => JSON.stringify(text);
 
-  Object.assign(deployment, { clientAddresses, isCluster, machines, nodeSettings, quoted, secretFiles, textOfEach, yamlString });
+  Object.assign(deployment, {
+    clientAddresses,
+    httpAddress,
+    isCluster,
+    machines,
+    nodeSettings,
+    quoted,
+    secretFiles,
+    textOfEach,
+    yamlString,
+  });
 }

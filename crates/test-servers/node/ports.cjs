@@ -4,6 +4,7 @@
 const { createServer } = require("node:net");
 
 const PEER_PORT_OFFSET = 1000;
+const HTTP_PORT_OFFSET = 4000;
 
 const isFree = (port) =>
   new Promise((resolve) => {
@@ -11,11 +12,12 @@ const isFree = (port) =>
     server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
   });
 
-/** Three free ports whose peer ports are free, too. They are below the ports that the kernel gives to connections. */
+/** Three free ports with free ports for peers and HTTP. All are below the ports that the kernel gives to connections. */
 const freePorts = async () => {
   const found = [];
-  for (let port = 20_000 + (process.pid % 10_000); found.length < 3; port += 1) {
-    if ((await isFree(port)) && (await isFree(port + PEER_PORT_OFFSET))) found.push(port);
+  for (let port = 20_000 + (process.pid % 8_000); found.length < 3; port += 1) {
+    const ports = [port, port + PEER_PORT_OFFSET, port + HTTP_PORT_OFFSET];
+    if ((await Promise.all(ports.map(isFree))).every(Boolean)) found.push(port);
   }
   return found;
 };

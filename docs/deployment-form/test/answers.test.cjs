@@ -83,6 +83,13 @@ test("nodes that cannot be together are named", () => {
   assert.match(faults("shell", "a", "localhost", "b")[1], /Node 2 and node 1 cannot reach each other/);
 });
 
+test("metrics need a port of their own", () => {
+  const fault = (...typed) => deployment.readNodes("shell", typed, true).faults.find(Boolean);
+  assert.equal(fault("a:61535"), undefined);
+  assert.match(fault("a:61536"), /from 1 to 61535: metrics are served 4000 ports higher/);
+  for (const rival of ["a:9225", "a:8225"]) assert.match(fault("a", rival, "b"), /Node 2 and node 1 need the same port/);
+});
+
 test("an identity is the one that the server makes of the same bytes", () => {
   const printed = run(`${PROGRAMS}/ticketing-server`, ["cluster", "new", "--slots", "a:1,b:1,c:1"]);
   const [, id] = /^TICKETING_CLUSTER_ID=(.*)$/m.exec(printed);

@@ -74,11 +74,17 @@ const tryCluster = async (t, hasTls) => {
   const status = await textOf(page, "Check that it is ready");
   run("sh", ["-c", status.replace("status", "status --wait-ready")], { env, timeout: CLUSTER_START_MS });
   assert.match(run("sh", ["-c", client], { env }), /^round trip: min/m);
-  const lock = client.replace("ticketing ping", "ticketing lock seat-1 -- echo sold");
+  const lock = client.replace("ticketing ping", "ticketing lock seat-1 --hold-max 20m -- echo sold");
   assert.equal(run("sh", ["-c", lock], { env }), "sold\n");
+  for (const port of ports) {
+    const metrics = await fetch(`http://127.0.0.1:${port + 4000}/metrics`);
+    assert.match(await metrics.text(), /^ticketing_ready /m);
+  }
 };
 
-test("three shells with the page's text are a cluster that grants locks", { timeout: TEST_MS }, (t) => tryCluster(t, false));
+test("three shells with the page's text are a cluster with long holds and metrics", { timeout: TEST_MS }, (t) =>
+  tryCluster(t, false),
+);
 
 test("the same holds with TLS", { timeout: TEST_MS }, (t) => tryCluster(t, true));
 
@@ -94,6 +100,17 @@ test("a single server keeps its locks over a crash unless you choose otherwise",
   await answer(page, "Three").check();
   assert.equal(await answer(page, "Keep all locks").count(), 0);
   assert.doesNotMatch(await textOf(page, "Node 1"), /durable/);
+});
+
+test("metrics stay on their machine unless you choose otherwise, and long holds can be refused", async (t) => {
+  const page = await open(t);
+  await page.getByLabel("Address").fill("locks.example");
+  assert.match(await textOf(page, "Server"), /--http-listen 127\.0\.0\.1:9225/);
+  await answer(page, "The network too").check();
+  assert.match(await textOf(page, "Server"), /--http-listen 0\.0\.0\.0:9225/);
+  await answer(page, "Nobody").check();
+  await answer(page, "Refuse long holds").check();
+  assert.doesNotMatch(await textOf(page, "Server"), /http-listen|long-holds/);
 });
 
 test("no answer makes a phone scroll sideways", async (t) => {

@@ -70,7 +70,8 @@ test("Compose has a file for each machine", (t) => {
 test("Kubernetes and the server understand the manifest", (t) => {
   const file = join(directory(t), "ticketing.yaml");
   for (const count of [1, 3, 5]) {
-    const { parts, plan } = results("kubernetes", count);
+    const plan = { ...results("kubernetes", count).plan, hasLongHolds: true, metrics: "network" };
+    const { parts } = deployment.places.kubernetes(plan);
     writeFileSync(file, parts[0].text);
     // The first version that numbers pods, and the newest one that the validator knows.
     for (const version of [["--kubernetes-version", "1.28"], []]) {
@@ -114,4 +115,28 @@ test("every place sets durability, but only for a single server that asks for it
       setting.test(deployment.places[place]({ ...results(place, count).plan, isDurable }).parts[0].text);
     assert.deepEqual([isSet(1, true), isSet(1, false), isSet(3, true)], [true, false, false], place);
   }
+});
+
+test("every place sets long holds and metrics on every node, but only if it is asked to", () => {
+  for (const [place, write] of Object.entries(deployment.places)) {
+    const { plan, parts } = results(place, 3, ["a.example", "b.example", "c.example"]);
+    for (const { text } of parts) assert.doesNotMatch(text, /long.holds|http.listen|:\s?9225/i, place);
+    for (const { text } of write({ ...plan, hasLongHolds: true, metrics: "network" }).parts) {
+      assert.match(text, /long.holds.*true/i, place);
+      assert.match(text, /http.listen.*0\.0\.0\.0:9225/i, place);
+    }
+  }
+});
+
+test("each container publishes its own metrics, no further than it is asked to", (t) => {
+  const published = (metrics, typed) => {
+    const [{ text }] = deployment.places.compose({ ...results("compose", typed.length, typed).plan, metrics }).parts;
+    return composed(t, text).map(({ service }) => [service.environment.TICKETING_HTTP_LISTEN, service.ports.at(-1)]);
+  };
+  assert.deepEqual(published("local", ["a.example"]), [["0.0.0.0:9225", "127.0.0.1:9225:9225"]]);
+  assert.deepEqual(published("network", ["a.example"]), [["0.0.0.0:9225", "9225:9225"]]);
+  assert.deepEqual(
+    published("local", deployment.proposed("compose", 3)),
+    [9225, 9226, 9227].map((port) => [`0.0.0.0:${port}`, `127.0.0.1:${port}:${port}`]),
+  );
 });
