@@ -3,6 +3,6 @@
 set -euo pipefail
 . "$(dirname "$0")/../lib/install.sh"
 
-debian lintian systemd
+debian lintian sudo systemd
 "$(dirname "$0")/javascript.sh"
 "$(dirname "$0")/python.sh"

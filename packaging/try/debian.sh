@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # Installs, upgrades and removes the Debian package on a temporary overlay of this machine's files: debian.sh FOLDER
-[ -n "${HAS_OWN_MOUNTS:-}" ] || HAS_OWN_MOUNTS=1 exec unshare --mount "$0" "$@"
+# No mount or process outlives these namespaces.
+[ -n "${HAS_OWN_MOUNTS:-}" ] || HAS_OWN_MOUNTS=1 exec unshare --pid --mount-proc --kill-child "$0" "$@"
 . "$(dirname "$0")/empty-place.sh"
 need lintian lintian
+need sudo sudo
 name="ticketing-server_${version/-/\~}_amd64.deb"
 lintian --fail-on error,warning "$packages/$name"
 
@@ -31,14 +33,37 @@ inside install --directory --owner=ticketing --mode=700 /var/lib/ticketing
 serves "$user" "$root/usr/bin/ticketing" \
   chroot --userspec=ticketing:ticketing "$root" ticketing-server --listen 127.0.0.1:0 --state-dir /var/lib/ticketing
 
-# An upgrade that ships other settings keeps the administrator's.
-echo TICKETING_THREADS=1 >>"$root/etc/ticketing/server.env"
+# The service runs under a stand-in for systemd, and has granted a lock.
+install "$checkout/conformance/documents/systemctl.sh" "$root/usr/local/sbin/systemctl"
+ln --symbolic /usr/lib/systemd/system/ticketing-server.service "$root/etc"
+mkdir --parents "$root/run/systemd/system"
+rm --force "$root/usr/sbin/policy-rc.d"
+echo "127.0.0.1 $(uname --nodename)" >>"$root/etc/hosts"
+echo TICKETING_LISTEN=127.0.0.1:0 >>"$root/etc/ticketing/server.env"
+inside sudo systemctl start ticketing-server
+inside sudo ticketing-server status --wait-healthy >/dev/null
+address=$(sed -n 's/^ticketing-server listening on \([0-9.:]*\) .*/\1/p' "$root/run/server.log")
+inside ticketing lock seat --addresses "$address" --hold-min 250s -- true
+old_server=$(cat "$root/run/server.pid")
+
+# The handbook's commands upgrade it to a package that ships other settings.
+upgrade=$(sed -n '/debian\.sh -->$/,/^```$/ { /sudo/ { s/VERSION/later/; p } }' "$checkout/docs/src/upgrading.md")
 dpkg-deb --raw-extract "$packages/$name" "$work/later"
 sed --in-place "s/^Version: .*/&.1/" "$work/later/DEBIAN/control"
 echo "# later" >>"$work/later/etc/ticketing/server.env"
-dpkg-deb --build "$work/later" "$root/later.deb" >/dev/null
-inside dpkg --install --force-confdef --force-confold /later.deb
-grep --quiet '^TICKETING_THREADS=1$' "$root/etc/ticketing/server.env" || fail "an upgrade changed the settings"
+dpkg-deb -Znone --build "$work/later" "$root/ticketing-server_later_amd64.deb" >/dev/null
+
+echo TICKETING_MAX_KEYS=0 >>"$root/etc/ticketing/server.env"
+! inside sh -c "$upgrade" </dev/null || fail "upgrading.md accepts wrong settings"
+kill -0 "$old_server" || fail "upgrading.md stops the server although its settings are wrong"
+
+sed --in-place /MAX_KEYS/d "$root/etc/ticketing/server.env"
+inside sh -c "$upgrade" </dev/null
+[ "$(cat "$root/run/server.pid")" != "$old_server" ] || fail "upgrading.md leaves the old server running"
+inside sudo ticketing-server locks | grep '^seat#min ' || fail "an upgrade lost a lock"
+inside sudo systemctl stop ticketing-server
+rm --recursive "$root/usr/local/sbin/systemctl" "$root/run/systemd"
+grep --quiet '^TICKETING_LISTEN=' "$root/etc/ticketing/server.env" || fail "an upgrade changed the settings"
 [ "$(owner /etc/ticketing/server.env)" = "root:ticketing 640" ] || fail "settings: $(owner /etc/ticketing/server.env)"
 
 inside dpkg --remove ticketing-server

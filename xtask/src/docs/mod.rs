@@ -38,7 +38,6 @@ fn blocks() -> Result<Vec<Block>, String> {
         Block { page: PROTOCOL_PAGE, name: "limits", content: tables::limits() },
         Block { page: DEPLOYMENT_PAGE, name: "form", content: settings::form() },
         Block { page: SETTINGS_PAGE, name: "settings", content: settings::table()? },
-        Block { page: DEPLOYMENT_PAGE, name: "unit", content: settings::unit() },
         Block { page: "clients/c/src/bounds.h", name: "limits", content: client_limits::c() },
         Block {
             page: "clients/csharp/src/Limits.cs",

@@ -28,9 +28,3 @@ pub(super) fn form() -> String {
          </div>\n"
     )
 }
-
-/// Returns the systemd unit, for systems without the Debian package.
-pub(super) fn unit() -> String {
-    let unit = include_str!("../../../packaging/ticketing-server.service");
-    format!("```ini\n{unit}```\n")
-}

@@ -110,10 +110,10 @@ test("a real host", async (t) => {
     assert.doesNotMatch(await sh(code("monitoring.md", "--priority warning")), / INFO /);
   });
 
-  await t.test("a lock survives a restart, a reinstall, a crash and a power cut", async () => {
+  await t.test("a lock survives a restart, an upgrade, a crash and a power cut", async () => {
     const events = [
       () => sh(code("upgrading.md", "systemctl restart")),
-      () => sh("dpkg --install ticketing-server_*.deb\nsync"),
+      () => sh(`${code("upgrading.md", "dpkg --unpack").trim()} && sync`),
       () => sh("systemctl kill --signal KILL ticketing-server"),
       () => machine.cutPower().then(() => machine.boot()),
     ];
@@ -132,10 +132,10 @@ test("a real host", async (t) => {
     await eventually(`ticketing ping --url '${url.replace("ticketing-certificates", "renewed")}'`);
   });
 
-  await t.test("the page's unit works without the package, and without settings", async () => {
+  await t.test("the unit works without the package, and without settings", async () => {
     await sh(`cp /usr/bin/ticketing* /tmp; dpkg --purge ticketing-server; userdel ticketing; rm -r /etc/ticketing
       mv /tmp/ticketing /tmp/ticketing-server /usr/bin
-      cat >/etc/systemd/system/ticketing-server.service <<'END'\n${code("deployment.md", "ExecStart=")}END
+      cat >/etc/systemd/system/ticketing-server.service <<'END'\n${readFileSync(join(DOCS, "../packaging/ticketing-server.service"), "utf8")}END
       ${code("deployment.md", "useradd")}${code("moving.md", "enable --now")}${reload}
       ticketing lock seat -- true`);
   });
