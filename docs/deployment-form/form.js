@@ -126,7 +126,7 @@
     const help = isTrial(place, count)
       ? TRIAL_HELP[count]
       : "Replace these examples by the names or IP addresses of your machines.";
-    return { title: "Where do clients reach them?", help, fields };
+    return { title: "Where do clients connect?", help, fields };
   };
 
   /** The nodes, or nothing if a field is wrong. The field then shows the error. */
