@@ -24,6 +24,9 @@ const (
 	turnWaitMax = 5 * time.Second
 	// turnPause is the time between its attempts.
 	turnPause = 10 * time.Millisecond
+	// retryingCountMax is how many jobs make such attempts at once. The others queue, because their attempts
+	// would take the processor from the pending calls. Half of the default limit keeps the broker busy.
+	retryingCountMax = 512
 )
 
 var (
@@ -38,7 +41,7 @@ var (
 type Options struct {
 	// HoldMax is the longest time of one run, or of an Elector's runs that overlap: from Lease to 30 days.
 	HoldMax time.Duration
-	// Lease is the time after which the lock of a dead process is free: 1 to 250 s, 30 s by default.
+	// Lease is 1 to 250 s, 30 s by default. The lock of a dead process is free within Lease plus an eighth.
 	Lease time.Duration
 	// Prefix stands before each name in its key.
 	Prefix string
@@ -53,7 +56,8 @@ type Work func(ctx context.Context, ticket *ticketing.Ticket) error
 // holds takes long holds and reports their faults.
 type holds struct {
 	Options
-	broker *ticketing.Broker
+	broker   *ticketing.Broker
+	retrying chan struct{} // Has an element for each job that retries at the pending limit.
 }
 
 func newHolds(broker *ticketing.Broker, options Options) (holds, error) {
@@ -66,7 +70,7 @@ func newHolds(broker *ticketing.Broker, options Options) (holds, error) {
 	if broker == nil {
 		return holds{}, fmt.Errorf("%w: the broker is nil; get one from ticketing.Open", ticketing.ErrInvalidInput)
 	}
-	return holds{options, broker}, errors.Join(
+	return holds{options, broker, make(chan struct{}, retryingCountMax)}, errors.Join(
 		checkTime("Lease", options.Lease, time.Second, leaseMax),
 		checkTime("HoldMax", options.HoldMax, options.Lease, holdMaxMax),
 	)
@@ -81,11 +85,9 @@ func checkTime(name string, value, least, most time.Duration) error {
 
 // acquire waits its turn if many jobs are due at once. It returns ErrTaken if the wait ends, and logs other errors.
 func (h holds) acquire(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
-	began := time.Now()
 	ticket, err := h.broker.Acquire(ctx, key, options)
-	for errors.Is(err, ticketing.ErrClientCapacity) && time.Since(began) < turnWaitMax {
-		time.Sleep(turnPause)
-		ticket, err = h.broker.Acquire(ctx, key, options)
+	if errors.Is(err, ticketing.ErrClientCapacity) {
+		ticket, err = h.acquireInTurn(ctx, key, options)
 	}
 	if errors.Is(err, ticketing.ErrTimeout) {
 		return nil, ErrTaken
@@ -94,6 +96,25 @@ func (h holds) acquire(ctx context.Context, key string, options ticketing.Acquir
 		h.Logger.Error("ticketing: the lock cannot be acquired, so the job is skipped", "key", key, "error", err)
 	}
 	return ticket, err
+}
+
+// acquireInTurn repeats an acquire that has met the pending limit, for up to turnWaitMax.
+func (h holds) acquireInTurn(ctx context.Context, key string, options ticketing.AcquireOptions) (*ticketing.Ticket, error) {
+	// A full broker refuses even a cancelled call, so giving up with ctx would log a shutdown as an overload.
+	turn, cancel := context.WithTimeout(context.Background(), turnWaitMax)
+	defer cancel()
+	select {
+	case h.retrying <- struct{}{}:
+		defer func() { <-h.retrying }()
+	case <-turn.Done(): // A last attempt gives the error.
+	}
+	for {
+		ticket, err := h.broker.Acquire(ctx, key, options)
+		if !errors.Is(err, ticketing.ErrClientCapacity) || turn.Err() != nil {
+			return ticket, err
+		}
+		time.Sleep(turnPause)
+	}
 }
 
 // held is a long hold whose end is logged, unless its release comes first.
