@@ -1,7 +1,7 @@
 package ticketing
 
 import (
-	"log"
+	"log/slog"
 	"time"
 )
 
@@ -16,7 +16,7 @@ func isFakeTime(now time.Time) bool { return now == now.Round(0) }
 // warnOfFakeTime is for a new broker. Calls that need no timer work in its bubble, so it is not refused.
 func warnOfFakeTime(now time.Time) {
 	if isFakeTime(now) {
-		log.Print("ticketing: a broker stops the clock of its testing/synctest bubble while it is connected, " +
+		slog.Warn("ticketing: a broker stops the clock of its testing/synctest bubble while it is connected, " +
 			"so time.Sleep hangs and no lease is renewed; " + fakeTimeRemedy)
 	}
 }

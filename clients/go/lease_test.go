@@ -87,7 +87,7 @@ func TestCollectedTicketWarnsUnlessItsLeaseHasEnded(t *testing.T) {
 			return broker.pending == 0
 		})
 	}
-	if line := await(t, lines); !strings.Contains(line, `"held\x1b\u009b\u202e"] was garbage-collected`) || len(lines) > 0 {
+	if line := await(t, lines); !strings.Contains(line, `WARN ticketing: the ticket for ["held\x1b\u009b\u202e"] was garbage-collected`) || len(lines) > 0 {
 		t.Errorf("%s, and %d more lines", line, len(lines))
 	}
 }

@@ -1,7 +1,8 @@
 package ticketing
 
 import (
-	"log"
+	"fmt"
+	"log/slog"
 	"runtime/debug"
 	"time"
 )
@@ -71,6 +72,6 @@ func (l *Listener) released(keys []string, err error, grantedAt time.Time) {
 
 func logPanic() {
 	if reason := recover(); reason != nil {
-		log.Printf("ticketing: the listener panicked: %v\n%s", reason, debug.Stack())
+		slog.Warn(fmt.Sprintf("ticketing: the listener panicked: %v\n%s", reason, debug.Stack()))
 	}
 }

@@ -107,7 +107,7 @@ func TestPanicOfTheListenerDisturbsNoCall(t *testing.T) {
 	request := next(t, requests)
 	request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
 	expect(t, await(t, done), nil)
-	if count := strings.Count(output.String(), "the listener panicked: a fault of the listener"); count != 2 {
+	if count := strings.Count(output.String(), "WARN ticketing: the listener panicked: a fault of the listener"); count != 2 {
 		t.Errorf("%d panics logged:\n%s", count, &output)
 	}
 }

@@ -1,7 +1,8 @@
 package ticketing
 
 import (
-	"log"
+	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -51,8 +52,8 @@ func (w *outageWatch) warn(length time.Duration, wasBusy bool) {
 	}
 	cause := router.whyUnserved(uint8(router.namedLeader.Load()), refusal)
 	defer func() { _ = recover() }() // Only the log could report it.
-	log.Printf("ticketing: still waiting for %q, but no server has taken the request for %d s: %s",
-		w.key, length/time.Second, strings.TrimPrefix(cause.Error(), "ticketing: "))
+	slog.Warn(fmt.Sprintf("ticketing: still waiting for %q, but no server has taken the request for %d s: %s",
+		w.key, length/time.Second, strings.TrimPrefix(cause.Error(), "ticketing: ")))
 }
 
 // warningGate lets the warnings of a broker pass one at a time, with a pause between their beginnings.

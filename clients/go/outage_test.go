@@ -22,7 +22,7 @@ func captureWarnings(t *testing.T, then func()) <-chan string {
 	lines, before := make(chan string, 1024), log.Writer()
 	t.Cleanup(func() { log.SetOutput(before) })
 	log.SetOutput(writerFunc(func(line string) {
-		if strings.Contains(line, "ticketing: still waiting for ") {
+		if strings.Contains(line, "WARN ticketing: still waiting for ") {
 			lines <- line
 			then()
 		}

@@ -3,7 +3,7 @@ package ticketing
 import (
 	"context"
 	"fmt"
-	"log"
+	"log/slog"
 	"runtime"
 	"sync"
 	"time"
@@ -32,8 +32,8 @@ type Ticket struct {
 // collected is the finalizer of a ticket that was not released.
 func (t *Ticket) collected() {
 	if t.Remaining() > 0 && t.broker.ended.Err() == nil {
-		log.Printf("ticketing: the ticket for %q was garbage-collected, so its lock is released; "+
-			"keep the ticket while the work runs, for example with defer ticket.Release(ctx)", t.keys)
+		slog.Warn(fmt.Sprintf("ticketing: the ticket for %q was garbage-collected, so its lock is released; "+
+			"keep the ticket while the work runs, for example with defer ticket.Release(ctx)", t.keys))
 	}
 	t.Abandon()
 }

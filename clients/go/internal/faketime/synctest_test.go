@@ -53,7 +53,8 @@ func TestABrokerOfTheBubbleLocksAndWarnsThatTimeStandsStill(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if !strings.Contains(logged.String(), "testing/synctest") || !strings.Contains(logged.String(), "FakeTicket") {
+	if !strings.Contains(logged.String(), "WARN ticketing: a broker stops the clock of its testing/synctest") ||
+		!strings.Contains(logged.String(), "FakeTicket") {
 		t.Errorf("it logged %q", logged.String())
 	}
 }
