@@ -9,6 +9,8 @@ copied=$(mktemp --directory)
 trap 'rm -rf "$copied"' EXIT
 export PATH="${CI_TOOLS:-$PWD/target/ci-tools}/busy-key/bin:$PROGRAMS:$PATH"
 export PYTHONPATH="$copied:$PWD/clients/python/src"
+# Otherwise each process would compile FastAPI anew.
+export PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX="$copied/bytecode"
 
 # block LANGUAGE: prints the page's code in that language.
 block() {
@@ -24,6 +26,9 @@ fi
 sources=("$copied/sale.py" conformance/documents/busy_key*.py)
 ruff check --no-cache --select ASYNC,B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py311 "${sources[@]}"
 ruff format --no-cache --diff --line-length 100 "${sources[@]}"
-# The modules that start servers and databases have no annotations.
-mypy --strict --allow-untyped-calls --follow-imports silent --cache-dir /dev/null "${sources[@]}"
-python conformance/documents/busy_key.py
+# The tests mostly wait, so the type checker runs beside them.
+mypy --config-file conformance/documents/busy_key_mypy.ini "${sources[@]}" &
+status=0
+python conformance/documents/busy_key.py || status=$?
+wait $!
+exit "$status"

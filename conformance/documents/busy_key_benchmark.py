@@ -61,7 +61,7 @@ def sales_per_second(attempts: list[Attempt]) -> float:
 
 def never_empty_queue(shop: Shop) -> float:
     """Return the sales per second when two buyers at each worker order without a pause."""
-    show, end = shop.add_show(SEAT_COUNT), monotonic() + PHASE_SECONDS
+    show, end = shop.add_show(SEAT_COUNT), monotonic() + PHASE_SECONDS / 2
 
     def keep_buying(worker: Worker) -> list[Attempt]:
         attempts = []
@@ -96,6 +96,8 @@ def measure_overload(shop: Shop, pace: float) -> None:
     show, other_show = shop.add_show(SEAT_COUNT), shop.add_show(SEAT_COUNT)
     beside = shop.threads.submit(crowd, shop, other_show, OTHER_BUYERS_PER_SECOND)
     attempts, others = crowd(shop, show, OVERLOAD_FACTOR * pace), beside.result()
+    # The machine's speed may drift, so the reference is measured on both sides of the crowd.
+    pace = (pace + never_empty_queue(shop)) / 2
     heard = {each.order for each in answered(attempts, 200) if each.seconds < BUYER_LEAVES_SECONDS}
     slowest = max(each.seconds for each in attempts)
     refusal = median(each.seconds for each in answered(attempts, 503))

@@ -40,6 +40,8 @@ class Worker:
         with contextlib.closing(connection):
             connection.request("PUT", f"/shows/{show}/orders/{order}?count={count}")
             response = connection.getresponse()
+            if response.status == 500:
+                return Answer(500, response.read())
             body = json.load(response)
             return Answer(response.status, body if response.status == 200 else body["detail"])
 
