@@ -63,6 +63,7 @@
             <version>3.12.0</version>
             <configuration>
               <doclint>all</doclint>
+              <excludePackageNames>ticketing.internal</excludePackageNames>
               <failOnWarnings>true</failOnWarnings>
               <notimestamp>true</notimestamp>
             </configuration>
