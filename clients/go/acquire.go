@@ -47,7 +47,10 @@ func (o AcquireOptions) check() (terms, error) {
 		return terms{}, invalidf("wait %v: it must be 0 to %d s; to wait longer, set WaitMax instead", o.Wait, wire.WaitSecondsMax)
 	case o.WaitMax < 0 || o.WaitMax > longWaitMax:
 		return terms{}, invalidf("WaitMax %v: it must be 0 to 7 days", o.WaitMax)
-	case o.Lease < leaseMin || o.Lease > leaseMax || o.Lease%time.Second != 0:
+	case o.Lease > leaseMax:
+		return terms{}, invalidf("lease %v: it must be %d to %d whole seconds; for longer work, ask for a long hold with HoldMax",
+			o.Lease, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
+	case o.Lease < leaseMin || o.Lease%time.Second != 0:
 		return terms{}, invalidf("lease %v: it must be %d to %d whole seconds",
 			o.Lease, wire.LeaseSecondsMin, wire.LeaseSecondsMax)
 	case o.Budget < 0 || o.Budget >= o.Lease:
@@ -80,7 +83,8 @@ func (b *Broker) Acquire(ctx context.Context, key string, options AcquireOptions
 }
 
 // AcquireSet acquires 1 to 16 keys under one token: all of them or none. Order and duplicates do
-// not matter. Concurrent sets cannot deadlock. Otherwise it works like Acquire.
+// not matter. Take all keys as one set: a caller that holds one key and asks for another can
+// deadlock with a waiting set. Otherwise it works like Acquire.
 func (b *Broker) AcquireSet(ctx context.Context, keys []string, options AcquireOptions) (*Ticket, error) {
 	set, err := wire.KeySet(keys)
 	if err != nil {

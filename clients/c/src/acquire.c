@@ -424,7 +424,11 @@ static const char *options_problem(const ticketing_acquire_options *options, uin
     if (wait_max_seconds > LONG_WAIT_SECONDS_MAX) {
         return "wait_max: it must be 0 to 7 days";
     }
-    if (options->lease_seconds < LEASE_SECONDS_MIN || options->lease_seconds > LEASE_SECONDS_MAX) {
+    if (options->lease_seconds > LEASE_SECONDS_MAX) {
+        return "lease: it must be 1 to 250 whole seconds; for longer work, ask for a long hold with "
+               "hold_max_seconds of ticketing_hold";
+    }
+    if (options->lease_seconds < LEASE_SECONDS_MIN) {
         return "lease: it must be 1 to 250 whole seconds";
     }
     if (hold_max_seconds != NULL &&

@@ -179,7 +179,7 @@ static void invalid_input_is_rejected(void **state) {
     assert_null(ticketing_acquire_problem(good, 2, &TIMES));
     assert_string_equal(ticketing_acquire_problem(good, 1, &bad[0]),
                         "wait: it must be 0 to 255 s; to wait longer, pass wait_max_seconds to ticketing_long_wait");
-    assert_string_equal(ticketing_acquire_problem(good, 1, &bad[2]), "lease: it must be 1 to 250 whole seconds");
+    assert_string_equal(ticketing_acquire_problem(good, 1, &bad[1]), "lease: it must be 1 to 250 whole seconds");
     assert_string_equal(ticketing_acquire_problem(good, 1, &bad[3]), "work budget: it must be less than the lease");
     assert_string_equal(ticketing_acquire_problem(good, 0, &TIMES),
                         "the number of keys is wrong: give 1 to 16 distinct keys");

@@ -177,6 +177,17 @@ TEST_F(BrokerTest, TheDestructorReleasesTheLockAndMovingDoesNot) {
     EXPECT_EQ(server().releases, 1);
 }
 
+TEST_F(BrokerTest, BusyNamesItsKeys) {
+    server().acquire_answer = 'B';
+    try {
+        (void)broker_.acquire_set({"b", "a"}, times);
+        FAIL() << "not refused";
+    } catch (const ticketing::Busy &busy) {
+        EXPECT_STREQ(busy.what(), "the server is at capacity; try again later or raise its limits; "
+                                  "it refused the keys \"a\", \"b\"");
+    }
+}
+
 TEST_F(BrokerTest, EachRefusalHasItsOwnExceptionClass) {
     server().acquire_answer = 'T';
     EXPECT_THROW((void)broker_.acquire("k", times), ticketing::Timeout);

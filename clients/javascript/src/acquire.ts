@@ -3,6 +3,7 @@
 import { onAbort } from "./abort.js";
 import { Alarm, now, type Moment } from "./clock.js";
 import {
+  busy,
   BusyError,
   CancelledError,
   ClosedError,
@@ -216,7 +217,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
         return this.attempt();
       case "B":
         if (this.#isLongWait && this.#isResent) break;
-        return this.#end(new BusyError());
+        return this.#end(busy(quotedKeys(this.#call.keys)));
       case "E":
         if (!isNotServing(reply)) return this.#end(rejected(reply.code, quotedKeys(this.#call.keys)));
     }
@@ -302,7 +303,7 @@ export class Acquire implements Caller, PendingCall, QueuePosition {
         ? new NotConnectedError("no server answered within the wait; try again")
         : timedOut(quotedKeys(this.#call.keys));
     }
-    if (refusal.op === "B") return new BusyError();
+    if (refusal.op === "B") return busy(quotedKeys(this.#call.keys));
     // Without a connection the last answer is out of date, and would hide the cause.
     if (!router.anyUsable) return router.unreachable();
     const leader = refusal.op === "M" ? refusal.leader : undefined;

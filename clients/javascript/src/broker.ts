@@ -114,8 +114,8 @@ export class Broker {
   }
 
   /**
-   * Acquires the locks on 1 to 16 keys under one token: all or none, without deadlocks. The order does not matter, and
-   * duplicates are ignored.
+   * Acquires the locks on 1 to 16 keys under one token: all or none. The order does not matter, and duplicates are ignored.
+   * Take all keys as one set: a caller that holds one key and asks for another can deadlock with a waiting set.
    *
    * @throws As {@link Broker.acquire}.
    */

@@ -267,6 +267,13 @@ export function timedOut(quotedKeys: readonly string[]): TimeoutError {
   return error;
 }
 
+/** Returns the error for a full server, which names the keys of its request. */
+export function busy(quotedKeys: readonly string[]): BusyError {
+  const error = new BusyError();
+  error.message += `; it refused the key${quotedKeys.length === 1 ? "" : "s"} ${quotedKeys.join(", ")}`;
+  return error;
+}
+
 /** Returns the error for a refused token. One with a colon may come from a URL with a user name, as other services take it. */
 export function unauthorized(hasColon: boolean): TicketingError {
   const error = new UnauthorizedError();

@@ -200,8 +200,10 @@ export function checkedTimes(options: Partial<AcquireOptions> & Pick<AcquireOpti
   }
   const leaseSeconds = options.lease;
   if (!Number.isInteger(leaseSeconds) || leaseSeconds < LEASE_SECONDS_MIN || leaseSeconds > LEASE_SECONDS_MAX) {
+    const isTooLong = typeof leaseSeconds === "number" && leaseSeconds > LEASE_SECONDS_MAX;
+    const remedy = isTooLong ? "; for longer work, ask for a long hold with holdMax" : "";
     throw new InvalidInputError(
-      `lease ${shown(leaseSeconds)}: it must be a whole number from ${LEASE_SECONDS_MIN} to ${LEASE_SECONDS_MAX} (seconds)`,
+      `lease ${shown(leaseSeconds)}: it must be a whole number from ${LEASE_SECONDS_MIN} to ${LEASE_SECONDS_MAX} (seconds)${remedy}`,
     );
   }
   const budget = options.budget ?? 0;

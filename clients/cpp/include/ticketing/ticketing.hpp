@@ -518,6 +518,7 @@ class Broker {
     static constexpr std::size_t failure_size = 4096;
     // The longest wait of one request.
     static constexpr std::int64_t wait_ms_max = 255000;
+    static constexpr std::int64_t lease_seconds_max = 250;
     // The protocol's BadKey.
     static constexpr int bad_key_code = 1;
 
@@ -578,6 +579,10 @@ class Broker {
         if (status == TICKETING_ERROR_TIMEOUT) {
             // The library's text ends with "the key".
             throw_status(status, (ticketing_strerror(status) + names_of(distinct(keys))).c_str());
+        }
+        if (status == TICKETING_ERROR_BUSY) {
+            const std::string refused = "; it refused the key" + names_of(distinct(keys));
+            throw_status(status, (ticketing_strerror(status) + refused).c_str());
         }
         if (status == TICKETING_ERROR_CLIENT_CAPACITY) {
             throw_status(status, "too many calls are pending on this broker; wait for some to end or raise its limit "
@@ -668,6 +673,11 @@ class Broker {
     }
 
     static ticketing_acquire_options c_options(const AcquireOptions &options) {
+        if (options.lease.count() > lease_seconds_max) {
+            throw_status(TICKETING_ERROR_INVALID_INPUT,
+                         "lease: it must be 1 to 250 whole seconds; "
+                         "for longer work, ask for a long hold with hold_max of Broker::hold");
+        }
         return ticketing_acquire_options{
             c_number(options.wait.count(), "wait: it must be 0 to 255 s; to wait longer, pass wait_max to long_wait", 0,
                      wait_ms_max),

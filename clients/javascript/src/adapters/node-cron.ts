@@ -18,7 +18,7 @@ const MINIMUM_MS_MAX = 2 ** 31 - 1;
 export interface CoordinatorOptions {
   /** Longest time of one run: whole seconds, from the lease to 30 days. */
   readonly holdMax: number;
-  /** Time after which the lock of a dead process is free: whole seconds, 1 to 250. Default: 30. */
+  /** Whole seconds, 1 to 250. A dead process's lock is free within the lease plus an eighth. Default: 30. */
   readonly lease?: number | undefined;
   /** Stands before each name in its key. Default: none. */
   readonly prefix?: string | undefined;

@@ -16,7 +16,7 @@ const HOLD_MIN_SECONDS_MAX = HOLD_SECONDS_MAX - LEASE_SECONDS_MAX;
 export interface RunOnceOptions {
   /** Seconds from the beginning of a run in which no other begins: more than the hosts' clocks differ, less than the period. */
   readonly holdMin: number;
-  /** Whole seconds, 1 to 250: the longest run, or with `holdMax` the time after which a dead process's lock is free. Default: 30. */
+  /** Whole seconds, 1 to 250: the longest run without `holdMax`. A dead process's lock lasts an eighth longer. Default: 30. */
   readonly lease?: number | undefined;
   /** Makes the lock a long hold. The longest run in whole seconds, from the lease to 30 days. */
   readonly holdMax?: number | undefined;

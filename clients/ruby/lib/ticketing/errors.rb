@@ -50,7 +50,16 @@ module Ticketing
 
   # The server is at capacity. The lock is not held.
   class BusyError < Error
-    def initialize(message = "the server is at capacity; try again later or raise its limits") = super
+    MESSAGE = "the server is at capacity; try again later or raise its limits"
+    private_constant :MESSAGE
+
+    # Returns the error that names these keys.
+    # @api private
+    def self.of(keys)
+      new("#{MESSAGE}; it refused the key#{"s" unless keys.one?} #{Settings.shown(keys)[1...-1]}")
+    end
+
+    def initialize(message = MESSAGE) = super
 
     def retryable? = true
   end

@@ -126,7 +126,8 @@ module Ticketing
     end
 
     # Acquires 1-16 keys under one token: all of them or none. Order and duplicates do not matter.
-    # Concurrent sets cannot deadlock. Otherwise it works like {#acquire}.
+    # Take all keys as one set: a caller that holds one key and asks for another can deadlock with a
+    # waiting set. Otherwise it works like {#acquire}.
     #
     # @param keys [Enumerable<String>]
     # @return [Ticket, Object]

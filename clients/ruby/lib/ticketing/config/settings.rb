@@ -192,8 +192,9 @@ module Ticketing
         return if lease >= Limits::LEASE_SECONDS_MIN && lease <= Limits::LEASE_SECONDS_MAX &&
                   (lease % 1).zero?
 
+        remedy = "; for longer work, ask for a long hold with hold_max" if lease > Limits::LEASE_SECONDS_MAX
         raise InvalidInputError, "lease #{lease} s: it must be #{Limits::LEASE_SECONDS_MIN} to " \
-                                 "#{Limits::LEASE_SECONDS_MAX} whole seconds"
+                                 "#{Limits::LEASE_SECONDS_MAX} whole seconds#{remedy}"
       end
     end
 

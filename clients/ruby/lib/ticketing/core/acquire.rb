@@ -187,7 +187,7 @@ module Ticketing
     def refusal(reply)
       case reply.op
       when Wire::TIMED_OUT then TimeoutError.of(@keys)
-      when Wire::BUSY then BusyError.new
+      when Wire::BUSY then BusyError.of(@keys)
       when Wire::REFUSED then RejectedError.of(reply.value, @keys)
       else IndeterminateError.new
       end

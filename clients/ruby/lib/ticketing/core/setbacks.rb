@@ -28,7 +28,7 @@ module Ticketing
       elsif @named_leader
         router.leaderless(@named_leader)
       else
-        @was_busy ? BusyError.new : TimeoutError.of(keys)
+        @was_busy ? BusyError.of(keys) : TimeoutError.of(keys)
       end
     end
   end
