@@ -75,9 +75,9 @@ def never_empty_queue(shop: Shop) -> float:
 def crowd(shop: Shop, show: int, per_second: float) -> list[Attempt]:
     """Send requests at random times to random workers, whatever the answers are."""
     chance = random.Random(SEED + show)
-    due, order, futures = monotonic(), uuid4(), []
-    end = due + PHASE_SECONDS
-    while (due := due + chance.expovariate(per_second)) < end:
+    start, order, futures = monotonic(), uuid4(), []
+    count = round(per_second * PHASE_SECONDS)
+    for due in sorted(start + chance.uniform(0, PHASE_SECONDS) for _ in range(count)):
         sleep(max(0, due - monotonic()))
         order = order if chance.random() < REPEATED_SHARE else uuid4()
         futures.append(shop.threads.submit(attempt, chance.choice(shop.workers), show, order, due))
