@@ -19,14 +19,13 @@ scripts/public-api.sh
 go test -race -vet=off -count=1 -v ./...
 # The README's metrics need Prometheus, in a module of its own.
 go -C metrics test -count=1 -v ./...
-# Each release gets servers of its own, because the minimum hold of one's gocron job would skip that of the next.
 # The programs import the placeholder of the module path, which the first public release replaces.
 pages=$(mktemp --directory)
 trap 'rm -r "$pages"' EXIT
 for page in testdata/released/*.md; do
   sed "s|ticketing\.example/ticketing-client|$(go list -m)|g" "$page" >"$pages/${page##*/}"
-  ../scripts/run_examples.py . "$pages/${page##*/}"
 done
+../scripts/run_examples.py . "$pages"/*.md
 
 # The adapter for gocron is a module of its own too.
 cd gocron

@@ -15,7 +15,4 @@ mypy
 scripts/public-api.sh
 python -m build --no-isolation --outdir "$packages" >/dev/null
 pytest
-# Each page gets new servers, because the minimum hold of its job would skip the next page's job.
-for page in adapters/README.md tests/released/*.md; do
-  ../scripts/run_examples.py . "$page"
-done
+../scripts/run_examples.py . adapters/README.md tests/released/*.md

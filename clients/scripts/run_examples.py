@@ -204,18 +204,21 @@ def main() -> int:
     client = Path(sys.argv[1]).resolve()
     found = [example for page in sys.argv[2:] for example in examples(Path(page))]
     status = 0
-    services: dict[bool, Service] = {}
+    services: dict[Path | None, Service] = {}
     failures: dict[Example, str | None] = {}
     with tempfile.TemporaryDirectory() as work, ExitStack() as stack:
         for example in found:
-            if example.needs_cluster not in services:
+            # Each page gets its own single server, or the minimum hold of its job would skip that
+            # of the next page. The pages share the cluster.
+            user = None if example.needs_cluster else example.page
+            if user not in services:
                 start = start_cluster if example.needs_cluster else start_single
-                services[example.needs_cluster] = start(stack, Path(work))
+                services[user] = start(stack, Path(tempfile.mkdtemp(dir=work)))
             # An example that several pages share runs once.
             content = example._replace(page=Path())
             if content not in failures:
                 directory = Path(tempfile.mkdtemp(dir=work))
-                failures[content] = run(example, services[example.needs_cluster], client, directory)
+                failures[content] = run(example, services[user], client, directory)
             failure = failures[content]
             verdict = "ok" if failure is None else f"FAIL: {failure}"
             print(f"{example.page}: {example.file}: {verdict}", flush=True)
