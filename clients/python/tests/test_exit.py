@@ -100,3 +100,20 @@ def test_brokers_and_tickets_that_outlive_the_modules_end_quietly(
     ticketing_server: DevServer,
 ) -> None:
     assert "ticketing" not in run(OUTLIVING_THE_MODULES.format(url=ticketing_server.url)).stderr
+
+
+AFTER_OUR_EXIT_HANDLERS = """
+import atexit, logging
+
+@atexit.register
+def clean_up():
+    log = BackgroundLog()
+    log.log(logging.WARNING, "last words")
+    log.flush(60)
+
+from ticketing._log import BackgroundLog
+"""
+
+
+def test_a_broker_that_a_later_exit_handler_creates_still_logs() -> None:
+    assert "last words" in run(AFTER_OUR_EXIT_HANDLERS).stderr

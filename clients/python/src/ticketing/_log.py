@@ -45,12 +45,14 @@ class BackgroundLog(Log):
     daemon thread, because a broker that reconnects never stops adding them.
     """
 
-    __slots__ = ("_backlog", "_thread", "_writing")
+    __slots__ = ("_backlog", "_began_after_end", "_thread", "_writing")
 
     has_ended: ClassVar[bool] = False
 
     def __init__(self) -> None:
         self._backlog: deque[_Message] = deque(maxlen=LOG_BACKLOG_COUNT_MAX)
+        #: Whether an exit handler that runs after ours has created the broker.
+        self._began_after_end = BackgroundLog.has_ended
         self._thread: threading.Thread | None = None
         #: An atomic flag that says whether a thread writes. Nothing waits for it.
         self._writing = threading.Lock()
@@ -87,7 +89,7 @@ class BackgroundLog(Log):
         return True
 
     def _write(self, takes_late: bool) -> None:
-        while not BackgroundLog.has_ended:
+        while self._began_after_end or not BackgroundLog.has_ended:
             if not self._backlog:
                 self._writing.release()
                 # A message that came just before that release has started no thread.
