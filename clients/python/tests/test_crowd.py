@@ -9,9 +9,10 @@ from unittest.mock import Mock
 import pytest
 
 import ticketing
-from support import Acquire, World, settings
+from support import PATIENCE, Acquire, World, settings
 from ticketing import AsyncBroker, Broker, Listener
 from ticketing._adapting import _waiting
+from ticketing._config.settings import WholeWait, check_terms
 from ticketing.jobs import run_once
 from ticketing.locks import AsyncLock, Lock
 
@@ -157,3 +158,40 @@ def test_closing_ends_the_calls_that_wait() -> None:
     world.engine.close(world.now)
     assert all(isinstance(call.outcome, ticketing.ClosedError) for call in calls)
     assert world.sent() == []
+
+
+@with_server
+def test_tasks_that_hold_a_key_get_a_second_one_before_those_that_wait_for_them() -> None:
+    async def buy(broker: AsyncBroker, number: int) -> None:
+        async with AsyncLock(broker, f"seat {number // 4}", 200, blocking_timeout=PATIENCE):
+            await asyncio.sleep(0.02)
+            async with AsyncLock(broker, f"account {number}", 200, blocking_timeout=PATIENCE):
+                pass
+
+    async def main() -> None:
+        async with AsyncBroker.from_env(pending_limit=8) as broker:
+            await asyncio.gather(*(buy(broker, number) for number in CROWD))
+            pending = broker._backend.engine._acquires
+            assert not any((pending._holders, pending._held_counts, pending._nested))
+
+    asyncio.run(main())
+
+
+def test_holders_keep_at_most_half_of_the_places_and_go_first() -> None:
+    world = World(settings(pending_limit=4)).up()
+    calls = [ask(world, key) for key in "abcdefghij"]
+    for caller, call in enumerate(calls[:5], 1):
+        call.caller = caller
+        world.sent()
+        grant(world, call)
+    terms = check_terms(WholeWait(60), 30, 0, None, None)
+    nested = [Acquire(world.engine, (b"j",), terms, world.now) for _ in range(3)]
+    for caller, call in enumerate(nested, 1):
+        call.caller = caller
+        world.engine.acquire(call, world.now)
+    world.sent()
+    assert [call.was_sent for call in nested] == [True, True, False]
+    calls[5].cancel(world.now)
+    world.sent()
+    assert nested[2].was_sent
+    assert not calls[7].was_sent

@@ -205,6 +205,7 @@ class AsyncBroker(BaseBroker):
         future: asyncio.Future[Grant | TicketingError] = backend.loop.create_future()
         now = monotonic()
         call = backend.engine.new_acquire(checked, terms, future, now)
+        call.caller = id(asyncio.current_task(backend.loop))
         backend.engine.acquire(call, now)
         backend.pump_soon()
         try:

@@ -224,6 +224,7 @@ class Broker(BaseBroker):
         backend.check_caller()
         waiter: Waiter[Grant | TicketingError] = Waiter()
         call = engine.new_acquire(keys, terms, waiter, monotonic())
+        call.caller = threading.get_ident()
         timing = self._timing
         limit = (terms.wait or timing.immediate_find) + timing.answer_grace + timing.caller_margin
         if terms.turn_wait:  # A turn at the last moment is followed by a try.

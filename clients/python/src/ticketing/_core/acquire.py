@@ -94,6 +94,7 @@ class AcquireCall:
         "_withdrawals",
         "began_at",
         "called_at",
+        "caller",
         "connection",
         "context",
         "grant",
@@ -130,6 +131,8 @@ class AcquireCall:
         self.keys = keys
         self._terms = terms
         self.called_at = now
+        #: Identifies the thread or task that calls, or is 0.
+        self.caller = 0
         #: The caller's context, if there is a listener.
         self.context = context
         #: The end of the time in which a request can be sent.

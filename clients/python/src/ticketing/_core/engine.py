@@ -155,6 +155,8 @@ class Engine:
         else:
             self._releases.add(call)
             call.begin(now + self.timers.timing.release_window, now)
+            self._acquires.forget_holder(keys)
+            self.give_turns(now)
         return call
 
     def ready(
@@ -226,6 +228,8 @@ class Engine:
     def acquire_ended(self, call: AcquireCall, outcome: Grant | TicketingError, now: float) -> None:
         """Remove an acquire that has ended."""
         self._acquires.discard(call)
+        if call.grant is not None:
+            self._acquires.note_holder(call)
         self._events.acquire_ended(call.keys, outcome, now - call.called_at, call.context)
         self.give_turns(now)
 

@@ -14,11 +14,23 @@ _Keys: TypeAlias = tuple[bytes, ...]
 class PendingCalls:
     """Gives free places to the calls that wait, in the order of their arrival.
 
-    The last place goes only to keys without a pending call. Otherwise the crowd for a key would
-    take every place as it becomes free, and the key's holder could never acquire a second key.
+    A holder that needs a second key would deadlock if the calls that wait for it had all places.
+    So its call goes first, and the waiting calls leave a place for each holder, up to half of all.
+    Their last place goes only to keys without a pending call, which one key's crowd would starve.
     """
 
-    __slots__ = ("_counts", "_limit", "_lines", "_pending", "_unasked", "_waiting", "_withdrawals")
+    __slots__ = (
+        "_counts",
+        "_held_counts",
+        "_holders",
+        "_limit",
+        "_lines",
+        "_nested",
+        "_pending",
+        "_unasked",
+        "_waiting",
+        "_withdrawals",
+    )
 
     def __init__(self, limit: int, withdrawals: Withdrawals) -> None:
         self._limit = limit
@@ -32,6 +44,12 @@ class PendingCalls:
         self._lines: dict[_Keys, OrderedDict[AcquireCall, None]] = {}
         #: The keys that have a line but no pending call.
         self._unasked: OrderedDict[_Keys, None] = OrderedDict()
+        #: The callers that were granted these keys while calls waited, until they release them.
+        self._holders: dict[_Keys, int] = {}
+        #: How many of those grants each caller has.
+        self._held_counts: dict[int, int] = {}
+        #: The waiting calls of those callers.
+        self._nested: OrderedDict[AcquireCall, None] = OrderedDict()
 
     @property
     def room(self) -> int:
@@ -44,7 +62,7 @@ class PendingCalls:
 
     def must_wait(self, call: AcquireCall) -> bool:
         """Whether a new call finds no place, or would overtake a call for the same keys."""
-        return self.room <= 0 or call.keys in self._lines
+        return self.room <= 0 or (call.keys in self._lines and call.caller not in self._held_counts)
 
     def line_up(self, call: AcquireCall) -> None:
         """Let a call wait for its turn."""
@@ -52,12 +70,19 @@ class PendingCalls:
         self._lines.setdefault(call.keys, OrderedDict())[call] = None
         if call.keys not in self._counts:
             self._unasked[call.keys] = None
+        if call.caller in self._held_counts:
+            self._nested[call] = None
 
     def next_in_turn(self) -> AcquireCall | None:
         """Return the waiting call that may have a place now."""
-        if self._waiting and self.room > 1:
+        if not self._waiting:
+            return None
+        if self._nested and self.room > 0:
+            return next(iter(self._nested))
+        room = self.room - min(len(self._held_counts), self._limit // 2)
+        if room > 1:
             return next(iter(self._waiting))
-        if self._unasked and self.room == 1:
+        if self._unasked and room == 1:
             return next(iter(self._lines[next(iter(self._unasked))]))
         return None
 
@@ -80,6 +105,20 @@ class PendingCalls:
                 self._unasked[keys] = None
         elif call in self._waiting:
             del self._waiting[call], self._lines[keys][call]
+            self._nested.pop(call, None)
             if not self._lines[keys]:
                 del self._lines[keys]
                 self._unasked.pop(keys, None)
+
+    def note_holder(self, call: AcquireCall) -> None:
+        """Keep a place for the caller of a granted call, if other calls wait."""
+        if self._waiting and call.caller:
+            self.forget_holder(call.keys)  # Its lease may have ended without a release.
+            self._holders[call.keys] = call.caller
+            self._held_counts[call.caller] = self._held_counts.get(call.caller, 0) + 1
+
+    def forget_holder(self, keys: _Keys) -> None:
+        """Stop keeping a place for the holder of these keys."""
+        caller = self._holders.pop(keys, 0)
+        if caller and (others := self._held_counts.pop(caller) - 1):
+            self._held_counts[caller] = others
