@@ -17,9 +17,8 @@ FIRST, SECOND, THIRD, FOURTH = range(1884812463271051265, 1884812463271051269)
 TABLES = """
     CREATE TABLE stock (id int PRIMARY KEY, amount int, fence bigint NOT NULL DEFAULT 0);
     INSERT INTO stock (id, amount) VALUES (5, 2);
-    CREATE TABLE orders (id varchar(36) PRIMARY KEY);
+    CREATE TABLE orders (id varchar(36) PRIMARY KEY, payment text);
     CREATE TABLE fences (resource varchar(128) PRIMARY KEY, token bigint NOT NULL);
-    INSERT INTO fences VALUES ('invoice-1234', 0);
     CREATE TABLE invoices (id int PRIMARY KEY, amount int, state text);
     INSERT INTO invoices VALUES (1234, 990, 'open');
     CREATE TABLE ledger (invoice int, amount int)
@@ -37,7 +36,7 @@ class Database:
     def run(self, sql, token, owner=None):
         """Follow a recipe and its comments. Return whether it ran to its end."""
         for statement, comment in statements(sql):
-            self.cursor.execute(statement, {"token": token, "owner": owner})
+            self.cursor.execute(statement, {"token": token, "owner": owner, "payment": str(token)})
             if self.cursor.rowcount in STOPS[comment.partition(":")[0]]:
                 self.cursor.execute("ROLLBACK")
                 return False
@@ -133,7 +132,9 @@ def check_stock(database):
 
 def check_fence_row(database, other):
     sql = recipe("Read, decide, write")
-    database.cursor.execute(f"UPDATE fences SET token = {SECOND}")
+    if isinstance(database.cursor, pymysql.cursors.Cursor):
+        sql = sql.replace("INSERT", "INSERT IGNORE", 1).replace(" ON CONFLICT DO NOTHING", "")
+    assert database.run(sql.partition("SELECT")[0] + "COMMIT;", SECOND)
     assert not database.run(sql, FIRST)
     # A framework has begun the next holder's transaction, and has read before the lock.
     other.cursor.execute("BEGIN")
@@ -171,7 +172,10 @@ def check_mysql():
 
 @moto.mock_aws
 def check_dynamodb():
-    check_sale(DynamoDB(), *json.loads(recipe("One conditional write", "json")))
+    store = DynamoDB()
+    claim, sale = json.loads(recipe("One conditional write", "json"))
+    assert not store.run(claim, FIRST), "there is no such seat"
+    check_sale(store, claim, sale)
 
 
 def check_readmes():
