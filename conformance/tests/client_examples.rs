@@ -38,7 +38,7 @@ async fn a_nightly_job_runs_on_one_machine() {
 async fn a_late_write_is_refused() {
     let server = ServerProcess::start(&[]).await.expect("the server starts");
     let output = run("fenced-worker", &[&server.address.to_string()]).await;
-    assert!(output.ends_with("first worker: sold 1 seat, accepted: false\n8 seats left\n"));
+    assert!(output.ends_with("first worker: sold: false\nsecond worker: sold: true\n"));
 }
 
 #[tokio::test]

@@ -76,7 +76,7 @@ impl Broker {
     ///     Err(Error::Timeout) => return Ok(()), // Another process holds the lock.
     ///     Err(error) => return Err(error),
     /// };
-    /// // update … where fence <= ticket.token()
+    /// // Store ticket.token() in the row, work, and write only if the row still has that token.
     /// ticket.release().await?;
     /// # Ok(())
     /// # }
@@ -95,9 +95,10 @@ impl Broker {
         Ok(Ticket::new(Arc::clone(&self.anchor), grant))
     }
 
-    /// Acquires the locks on 1 to 16 keys under one token: all or none, without deadlocks.
+    /// Acquires the locks on 1 to 16 keys under one token: all or none.
     ///
-    /// The order of the keys does not matter, and duplicates are ignored.
+    /// The order of the keys does not matter, and duplicates are ignored. Take all keys as one set:
+    /// a caller that holds one key and asks for another can deadlock with a waiting set.
     ///
     /// ```no_run
     /// use ticketing_client::{AcquireOptions, Broker, Error};
