@@ -8,6 +8,10 @@ use crate::scenario::{Broker, Group, Scenario, TestContext, options_of};
 use crate::vectors::Vectors;
 use crate::warm_up::show_older_server;
 
+const TIMEOUT_TEXT: &str = "the lock was not granted within the wait; wait longer or try again; \
+                            ticketing-server locks shows who holds the key";
+const BUSY_TEXT: &str = "the server is at capacity; try again later or raise its limits";
+
 pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     let mut all: Vec<Scenario> = bad_acquires()
         .into_iter()
@@ -43,7 +47,14 @@ pub(super) fn scenarios(vectors: &Vectors) -> Vec<Scenario> {
     all.push(Scenario::new(Group::Limits, "pending-limit-older-server", pending_cancelled));
     all.push(Scenario::new(Group::Limits, "pending-limit-frees-releases", releases_apart));
     all.push(Scenario::new(Group::Limits, "pending-limit-names-its-option", pending_explained));
-    all.push(Scenario::new(Group::Limits, "Timeout-names-the-key", timeout_explained));
+    for (op, error, text, before_key) in
+        [('T', "Timeout", TIMEOUT_TEXT, ""), ('B', "Busy", BUSY_TEXT, "; it refused the key")]
+    {
+        all.push(Scenario::new(Group::Limits, format!("{error}-names-the-key"), move |context| {
+            names_key(context, op, error, text, before_key)
+        }));
+    }
+    all.push(Scenario::new(Group::Limits, "long-lease-names-the-long-hold", lease_explained));
     all.push(Scenario::new(Group::Limits, "driver-bad-command", bad_command));
     all
 }
@@ -215,9 +226,13 @@ async fn pending_explained(context: TestContext) -> Check {
     call.explains("ClientCapacity", &["or raise its limit with "]).await.map(drop)
 }
 
-async fn timeout_explained(context: TestContext) -> Check {
-    const TEXT: &str = "the lock was not granted within the wait; wait longer or try again; \
-                        ticketing-server locks shows who holds the key";
+async fn names_key(
+    context: TestContext,
+    op: char,
+    error: &str,
+    text: &str,
+    before_key: &str,
+) -> Check {
     const CONTROLS: [char; 4] = ['\u{1b}', '\u{7f}', '\u{9b}', '\u{202e}'];
     /// Their text is fixed. The driver of C++ uses callbacks.
     const WITHOUT_KEY: [&str; 4] = ["go", "rust", "c", "cpp"];
@@ -230,11 +245,26 @@ async fn timeout_explained(context: TestContext) -> Check {
     ] {
         let mut call = broker.send(verb, &format!("{keys} wait_ms=9000 lease=30 explain=yes"));
         let request = server.request().await?;
-        server.reply(request.conn, &answer('T', request.id())).await?;
-        let end = if WITHOUT_KEY.contains(&&*context.language) { "" } else { end };
-        let message = call.explains("Timeout", &[&format!("{TEXT}{end}")]).await?;
+        server.reply(request.conn, &answer(op, request.id())).await?;
+        let named = format!("{text}{before_key}{end}");
+        let expected = if WITHOUT_KEY.contains(&&*context.language) { text } else { &named };
+        let message = call.explains(error, &[expected]).await?;
         if message.contains(CONTROLS) {
             return fail("a message without control characters", format!("{message:?}"));
+        }
+    }
+    Ok(())
+}
+
+async fn lease_explained(context: TestContext) -> Check {
+    const REMEDY: &str = "; for longer work, ask for a long hold with ";
+    let (_server, broker) = context.single().await?;
+    for (lease, is_too_long) in [(0, false), (251, true), (300, true)] {
+        let words = format!("key=61 wait_ms=1000 lease={lease} explain=yes");
+        let message = broker.send("acquire", &words).explains("InvalidInput", &["250"]).await?;
+        let option = message.split_once(REMEDY).map_or("", |(_, option)| option);
+        if option.to_lowercase().replace('_', "").contains("holdmax") != is_too_long {
+            return fail(format!("`{REMEDY}hold_max` just for a lease above 250 s"), message);
         }
     }
     Ok(())

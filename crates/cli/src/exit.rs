@@ -74,9 +74,19 @@ impl Failure {
 
     /// The keys stayed taken. The client's message ends with "the key", and cannot name it.
     pub(crate) fn of_timeout(code: Code, keys: &[String]) -> Self {
+        Self::naming(code, Error::Timeout, keys)
+    }
+
+    /// The server had no room for the keys.
+    pub(crate) fn of_busy(keys: &[String]) -> Self {
+        Self::naming(NOT_ACQUIRED, format_args!("{}; it refused the key", Error::Busy), keys)
+    }
+
+    /// Continues a `problem` that ends with "the key".
+    fn naming(code: Code, problem: impl Display, keys: &[String]) -> Self {
         let keys = quoted(keys);
         let plural = if keys.len() == 1 { "" } else { "s" };
-        Self::new(code, format_args!("{}{plural} {}", Error::Timeout, keys.join(", ")))
+        Self::new(code, format_args!("{problem}{plural} {}", keys.join(", ")))
     }
 
     /// The server has refused keys that follow the key rule.

@@ -116,6 +116,7 @@ impl Held {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
             Err(Error::Timeout) => return Err(Failure::of_timeout(skipped, &lock.keys())),
+            Err(Error::Busy) => return Err(Failure::of_busy(&lock.keys())),
             Err(Error::Rejected(ErrorCode::BadKey)) => {
                 return Err(Failure::of_rights(&lock.keys()));
             }

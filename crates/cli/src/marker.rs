@@ -55,6 +55,7 @@ impl Marker {
     pub(crate) async fn acquire(&self, broker: &Broker, waits: bool) -> Result<TicketSet, Failure> {
         self.take(broker, self.lease, waits).await.map_err(|error| match error {
             Error::Timeout => self.skip(),
+            Error::Busy => Failure::of_busy(&self.keys),
             Error::Rejected(ErrorCode::BadKey) => Failure::of_rights(&self.keys),
             error => error.into(),
         })

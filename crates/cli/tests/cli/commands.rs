@@ -163,7 +163,7 @@ async fn without_the_lock_the_command_does_not_run() {
     type Script = fn(&Request) -> Act;
     let cases: [(Script, i32, &str); 5] = [
         (|r| Act::Reply(Reply::TimedOut { request_id: r.id }), 75, "within the wait"),
-        (|r| Act::Reply(Reply::Busy { request_id: r.id }), 75, "at capacity"),
+        (|r| Act::Reply(Reply::Busy { request_id: r.id }), 75, r#"it refused the key "k""#),
         (|r| Act::Reply(Reply::Indeterminate { request_id: r.id }), 76, "no definite answer"),
         (|_| Act::Cut, 76, "no definite answer"),
         (

@@ -114,8 +114,14 @@ impl AcquireOptions {
         if self.lease.subsec_nanos() != 0
             || !(LEASE_SECONDS_MIN..=LEASE_SECONDS_MAX).contains(&lease_seconds)
         {
+            let remedy = if self.lease > Duration::from_secs(LEASE_SECONDS_MAX.into()) {
+                "; for longer work, ask for a long hold with hold_max"
+            } else {
+                ""
+            };
             return Err(Error::invalid(format!(
-                "lease {:?}: it must be {LEASE_SECONDS_MIN} to {LEASE_SECONDS_MAX} whole seconds",
+                "lease {:?}: it must be {LEASE_SECONDS_MIN} to {LEASE_SECONDS_MAX} whole \
+                 seconds{remedy}",
                 self.lease
             )));
         }
