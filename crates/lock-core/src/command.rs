@@ -151,12 +151,14 @@ pub enum RefusedReason {
 pub enum Event {
     /// A lease ended. No request is answered.
     Expired { token: u64 },
-    /// The request holds its keys.
+    /// The request holds its keys. [`Command::Acquire`] grants only its own request, and every
+    /// other command grants only waiters.
     Granted {
         owner: Owner,
         token: u64,
         /// Number of keys; more than 1 for a set.
         key_count: u8,
+        lease_seconds: u8,
     },
     /// The token is current, but was granted for other keys.
     GroupMismatch { owner: Owner },
@@ -213,10 +215,6 @@ pub trait EventSink {
     /// For statistics: a waiter is granted after this time. Unlike events, times differ between
     /// replicas.
     fn waited(&mut self, _nanoseconds: u64) {}
-
-    /// The next [`Event::Granted`] is that of a waiter with this lease.
-    #[doc(hidden)]
-    fn waiter_lease(&mut self, _seconds: u8) {}
 
     /// For statistics: a grant ends after this time, for whichever reason.
     fn held(&mut self, _nanoseconds: u64) {}

@@ -15,7 +15,7 @@
 //! let acquire = Command::Acquire { owner, wait_seconds: 5, lease_seconds: 30, keys, since: 0 };
 //! let mut events = Vec::new();
 //! table.apply(acquire, Instant::from_nanos(0), &mut |event| events.push(event));
-//! assert_eq!(events, [Event::Granted { owner, token: 1, key_count: 1 }]);
+//! assert_eq!(events, [Event::Granted { owner, token: 1, key_count: 1, lease_seconds: 30 }]);
 //! ```
 #![no_std]
 #![forbid(unsafe_code)]

@@ -237,7 +237,7 @@ fn record(
     counts: &mut Counts,
 ) {
     match event {
-        Event::Granted { owner, token, key_count } => {
+        Event::Granted { owner, token, key_count, .. } => {
             let (first, count) = requested[owner.request_id as usize % requested.len()];
             assert_eq!(usize::from(key_count), count);
             assert!(grants.len() < grants.capacity());

@@ -156,7 +156,7 @@ fn write_event(text: &mut String, event: Event) {
     };
     let line = match event {
         Event::Expired { token } => format!("#{token} expired"),
-        Event::Granted { owner, token, key_count } => {
+        Event::Granted { owner, token, key_count, .. } => {
             format!("{} granted #{token} ({key_count})", name(owner))
         }
         Event::GroupMismatch { owner } => format!("{} group mismatch", name(owner)),

@@ -357,6 +357,7 @@ impl Model {
             owner: request.owner,
             token: request.token,
             key_count: request.keys.len() as u8,
+            lease_seconds: request.lease_seconds,
         });
     }
 }

@@ -7,7 +7,7 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
         name: "frozen-waiter-granted",
         package: ENGINE,
         file: "cluster/node/apply.rs",
-        right: "self.skips(sessions, owner, lease, now)",
+        right: "self.skips(sessions, owner, lease_seconds, now)",
         wrong: "false",
     },
     Mutant {
@@ -22,7 +22,7 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
         package: ENGINE,
         file: "cluster/node/apply.rs",
         right: "self.skip(sessions, Orphan { owner, token })",
-        wrong: "{ self.route(sessions, cause, event, now); \
+        wrong: "{ self.answer(sessions, Answered::Waiter, cause, event, now); \
                 self.skip(sessions, Orphan { owner, token }) }",
     },
     Mutant {
@@ -43,8 +43,8 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
         name: "silence-counted-before-the-answer",
         package: ENGINE,
         file: "cluster/node/apply.rs",
-        right: "!has_waited",
-        wrong: "false",
+        right: "sessions.get(owner.session).silence.restart(now)",
+        wrong: "()",
     },
     Mutant {
         name: "silence-counted-across-a-stall",

@@ -123,11 +123,6 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
         self.0.reclaimed += 1;
     }
 
-    #[inline]
-    fn waiter_lease(&mut self, seconds: u8) {
-        self.1.waiter_lease(seconds);
-    }
-
     fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         self.1.expired(first_key, grant);
     }

@@ -114,11 +114,6 @@ impl<S: EventSink> EventSink for Noting<'_, S> {
         self.1.event(event);
     }
 
-    #[inline]
-    fn waiter_lease(&mut self, seconds: u8) {
-        self.1.waiter_lease(seconds);
-    }
-
     fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         if let Some(expiries) = &mut self.0 {
             expiries.note(first_key, grant);

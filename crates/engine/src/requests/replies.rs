@@ -41,8 +41,6 @@ pub(crate) struct Replies<'a, 'o> {
     current: Option<&'a mut Current<'o>>,
     cause: Cause,
     now: Instant,
-    /// Set just before the grant of a waiter.
-    waiter_lease: Option<u8>,
 }
 
 impl Cause {
@@ -74,7 +72,7 @@ impl<'a, 'o> Replies<'a, 'o> {
         cause: Cause,
         now: Instant,
     ) -> Self {
-        Self { sessions, grants, current, cause, now, waiter_lease: None }
+        Self { sessions, grants, current, cause, now }
     }
 
     #[cfg_attr(not(debug_assertions), inline(always))]
@@ -99,11 +97,11 @@ impl EventSink for Replies<'_, '_> {
     #[inline(always)]
     fn event(&mut self, event: Event) {
         match event {
-            Event::Granted { owner, token, .. } => {
+            Event::Granted { owner, token, lease_seconds, .. } => {
                 assert!(token > self.grants.token_last, "tokens grow with every grant");
                 self.grants.token_last = token;
                 self.leave_queue(owner.session);
-                if let Some(lease_seconds) = self.waiter_lease.take()
+                if self.cause != Cause::Acquire
                     && self.sessions.skips(owner.session, lease_seconds, self.now)
                 {
                     self.grants.skipped.push_back((owner, token));
@@ -131,11 +129,6 @@ impl EventSink for Replies<'_, '_> {
         }
     }
 
-    #[inline]
-    fn waiter_lease(&mut self, seconds: u8) {
-        self.waiter_lease = Some(seconds);
-    }
-
     fn expired(&mut self, _: &[u8], grant: ExpiredGrant) {
         self.sessions.note_expiry(grant.owner.session, grant.held, self.now);
     }
@@ -147,7 +140,7 @@ impl EventSink for Replies<'_, '_> {
 pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
     let (owner, reply) = match event {
         Event::Expired { .. } | Event::Queued { .. } | Event::WaiterDropped { .. } => return None,
-        Event::Granted { owner, token, key_count } => {
+        Event::Granted { owner, token, key_count, .. } => {
             let request_id = request_id(owner);
             let token = Token::new(token).expect("the lock table grants no token 0");
             if key_count > 1 {

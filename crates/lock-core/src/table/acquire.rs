@@ -160,8 +160,8 @@ impl LockTable {
     /// Grants a request that is in the queues of its keys.
     pub(super) fn grant(&mut self, index: u32, events: &mut impl EventSink) {
         let token = self.begin_holding(index);
-        let Node { owner, key_count, .. } = *self.store.nodes().get(index);
-        self.emit(Event::Granted { owner, token, key_count }, events);
+        let Node { owner, key_count, lease_seconds, .. } = *self.store.nodes().get(index);
+        self.emit(Event::Granted { owner, token, key_count, lease_seconds }, events);
     }
 
     /// Returns the token.

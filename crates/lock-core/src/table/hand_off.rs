@@ -241,7 +241,6 @@ impl LockTable {
         if self.store.nodes().get(request).state == State::Waiting && self.is_grantable(request) {
             self.export_before_change(request);
             events.waited(self.store.nodes().get(request).waited_nanoseconds(self.clock));
-            events.waiter_lease(self.store.nodes().get(request).lease_seconds);
             self.store.stop_waiting(request);
             self.grant(request, events);
         }

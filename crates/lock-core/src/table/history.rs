@@ -41,7 +41,8 @@ impl History {
     pub(crate) fn event(&mut self, event: &Event) {
         match *event {
             Event::Expired { token } => self.fold(1, token),
-            Event::Granted { owner, token, key_count } => {
+            // Replicas of earlier versions leave the lease out, and must get the same checksum.
+            Event::Granted { owner, token, key_count, lease_seconds: _ } => {
                 self.answer(2 + ((key_count as u64) << 8), owner);
                 self.fold(0, token);
             }
@@ -102,9 +103,9 @@ mod tests {
             let owner = Owner { session: SessionId::new(session, 0), request_id };
             let (capacity, malformed) = (RefusedReason::Capacity, RefusedReason::Malformed);
             events.extend([
-                Event::Granted { owner, token: 1, key_count: 1 },
-                Event::Granted { owner, token: 2, key_count: 1 },
-                Event::Granted { owner, token: 1, key_count: 2 },
+                Event::Granted { owner, token: 1, key_count: 1, lease_seconds: 1 },
+                Event::Granted { owner, token: 2, key_count: 1, lease_seconds: 1 },
+                Event::Granted { owner, token: 1, key_count: 2, lease_seconds: 1 },
                 Event::GroupMismatch { owner },
                 Event::NotHeld { owner },
                 Event::Queued { owner, arrival: 1 },
@@ -125,7 +126,18 @@ mod tests {
     }
 
     #[test]
-    fn every_field_and_the_order_of_effects_matter() {
+    fn the_lease_of_a_grant_is_left_out() {
+        let owner = Owner { session: SessionId::new(1, 0), request_id: 1 };
+        let [short, long] = [1, 250].map(|lease_seconds| {
+            let mut history = History::new();
+            history.event(&Event::Granted { owner, token: 1, key_count: 1, lease_seconds });
+            history
+        });
+        assert_eq!(short, long);
+    }
+
+    #[test]
+    fn every_other_field_and_the_order_of_effects_matter() {
         let events = events();
         let mut seen = BTreeSet::from([0]);
         for first in &events {

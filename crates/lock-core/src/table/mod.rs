@@ -93,7 +93,10 @@ impl LockTable {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys: &[key], since } => {
                 let request = Request { owner, wait_seconds, lease_seconds, since };
                 match self.take_free_key(request, key) {
-                    Ok(token) => self.emit(Event::Granted { owner, token, key_count: 1 }, events),
+                    Ok(token) => {
+                        let granted = Event::Granted { owner, token, key_count: 1, lease_seconds };
+                        self.emit(granted, events);
+                    }
                     Err(admitted) => self.finish_acquire(request, 1, admitted, events),
                 }
             }

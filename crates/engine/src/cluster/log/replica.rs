@@ -25,8 +25,6 @@ use ticketing_raft_log::{Applied, ProposalId, SnapshotFault, StateMachine};
 pub(crate) enum Answer {
     /// An effect of one of its commands.
     Event(Cause, Event),
-    /// The next event grants a waiter with this lease, in seconds.
-    WaiterLease(u8),
     /// A lock of this session has expired, so long after its grant.
     Expired(SessionId, Duration),
     /// The entry is applied. All its events came before.
@@ -42,11 +40,6 @@ impl<F: FnMut(Answer)> EventSink for Answering<F> {
         if !matches!(event, Event::Expired { .. }) {
             self.1(Answer::Event(self.0, event));
         }
-    }
-
-    #[inline]
-    fn waiter_lease(&mut self, seconds: u8) {
-        self.1(Answer::WaiterLease(seconds));
     }
 
     fn expired(&mut self, _: &[u8], grant: ExpiredGrant) {
