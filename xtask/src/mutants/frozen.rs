@@ -26,6 +26,20 @@ pub(super) const OF_FROZEN: &[Mutant] = &[
                 self.skip(sessions, Orphan { owner, token }) }",
     },
     Mutant {
+        name: "skip-without-the-leader",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "self.announce_leader(sessions, owner.session)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "single-server-names-a-leader",
+        package: ENGINE,
+        file: "cluster/node/drive.rs",
+        right: "self.leader_slot.is_some() && «self.single.is_none()»",
+        wrong: "true",
+    },
+    Mutant {
         name: "skip-during-a-hand-over",
         package: ENGINE,
         file: "cluster/node/apply.rs",

@@ -151,6 +151,9 @@ impl Node {
         let owner = grant.owner;
         if self.take_request(sessions, owner, Answered::Waiter) {
             sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
+            // The refusal makes the client forget the leader. It would send its next renewal to a
+            // follower, and a process that is often blocked may have no time for that detour.
+            self.announce_leader(sessions, owner.session);
         }
         #[cfg(test)]
         self.replica.note_skipped(owner, grant.token);

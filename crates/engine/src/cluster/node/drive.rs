@@ -8,7 +8,7 @@ use crate::limits::{PENDING_SIZE_BYTES_MAX, READY_LAG_ENTRIES_MAX, SUCCESSOR_WAI
 use crate::peer::message::PeerMessage;
 use crate::requests::EndReason;
 use crate::requests::sessions::Sessions;
-use ticketing_lock_core::{Command, Instant};
+use ticketing_lock_core::{Command, Instant, SessionId};
 use ticketing_raft_log::{Event as LogEvent, Role};
 use ticketing_wire_codec::{Reply, Slot};
 
@@ -191,8 +191,15 @@ impl Node {
         self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
     }
 
+    /// Tells a client which node leads. The client of a single server would close its connection.
+    pub(super) fn announce_leader(&self, sessions: &mut Sessions, session: SessionId) {
+        if self.leader_slot.is_some() && self.single.is_none() {
+            sessions.post(session, self.leader_reply());
+        }
+    }
+
     /// An `L` reply with the current leader.
-    pub(super) fn leader_reply(&self) -> Reply {
+    fn leader_reply(&self) -> Reply {
         Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
     }
 }

@@ -191,9 +191,7 @@ impl Locks for Node {
     }
 
     fn session_opened(&mut self, sessions: &mut Sessions, session: SessionId) {
-        if self.leader_slot.is_some() && self.single.is_none() {
-            sessions.post(session, self.leader_reply());
-        }
+        self.announce_leader(sessions, session);
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {

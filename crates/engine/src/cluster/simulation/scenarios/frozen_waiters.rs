@@ -6,7 +6,7 @@ use crate::cluster::simulation::world::caller::{Caller, KEY, release};
 use crate::requests::tests::{acquire, id};
 use ticketing_lock_core::Owner;
 use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
-use ticketing_wire_codec::{ClientName, ErrorCode, Reply, Token};
+use ticketing_wire_codec::{ClientName, ErrorCode, Reply, Slot, Token};
 
 const CALL_COUNT: usize = 8;
 const LEASE_SECONDS: u8 = 8;
@@ -72,6 +72,27 @@ fn a_standby_that_froze_a_lease_ago_costs_nothing() {
         queue.release();
         assert_eq!(queue.outcome_after(STEP_MICROSECONDS), (0, CALL_COUNT));
         assert!(queue.simulation.try_key().is_some());
+    }
+}
+
+#[test]
+fn only_a_cluster_names_its_leader_after_each_skip() {
+    for slot_count in [1, 3] {
+        let mut queue = Queue::frozen(slot_count);
+        queue.client.read(&mut queue.simulation);
+        queue.release();
+        queue.simulation.run(STEP_MICROSECONDS);
+        let slot = queue.simulation.leader().expect("a leader");
+        let mut expected = Vec::<u8>::new();
+        for request_id in (2..).take(CALL_COUNT).map(id) {
+            let refused = Reply::Refused { request_id, code: ErrorCode::NotActive };
+            expected.extend(refused.encode().as_bytes());
+            if slot_count > 1 {
+                expected.extend(Reply::Leader { leader: Slot::new(slot) }.encode().as_bytes());
+            }
+        }
+        let (_, sent) = queue.simulation.turn_of(slot, queue.client.session, &[]);
+        assert_eq!(sent, expected, "replies to the skips of {slot_count} nodes");
     }
 }
 
