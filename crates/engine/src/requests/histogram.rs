@@ -6,12 +6,15 @@ use std::time::Duration;
 
 /// The bounds that are shown, as powers of two of nanoseconds: 66 µs to 275 s.
 const SHOWN: RangeInclusive<usize> = 16..=38;
-const BUCKET_COUNT: usize = u64::BITS as usize;
+/// So many bits after the highest one choose the bucket within a power of two.
+const PART_BITS: u32 = 2;
+const PART_COUNT: usize = 1 << PART_BITS;
+const BUCKET_COUNT: usize = u64::BITS as usize * PART_COUNT;
 
-/// Numbers of times, in buckets that are powers of two.
+/// Numbers of times, in four buckets for each power of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Histogram {
-    /// Bucket `n` counts the times from 2^n nanoseconds up to twice that, and the first one 0 too.
+    /// The buckets from `4 * n` on divide the times from 2^n nanoseconds up to twice that evenly.
     counts: [u64; BUCKET_COUNT],
     /// A million locks that are held all the time would fill 64 bits in five hours.
     sum_nanoseconds: u128,
@@ -21,7 +24,9 @@ impl Histogram {
     /// Adds one time.
     #[inline]
     pub fn record(&mut self, nanoseconds: u64) {
-        self.counts[(nanoseconds | 1).ilog2() as usize] += 1;
+        let power = (nanoseconds | 1 << PART_BITS).ilog2();
+        let part = (nanoseconds >> (power - PART_BITS)) as usize % PART_COUNT;
+        self.counts[power as usize * PART_COUNT + part] += 1;
         self.sum_nanoseconds += u128::from(nanoseconds);
     }
 
@@ -43,20 +48,31 @@ impl Histogram {
 
     /// Each bound, and the number of times below it.
     pub fn cumulative(&self) -> impl Iterator<Item = (Duration, u64)> {
-        SHOWN.map(|power| (Duration::from_nanos(1 << power), self.counts[..power].iter().sum()))
+        SHOWN.map(|power| {
+            (Duration::from_nanos(1 << power), self.counts[..power * PART_COUNT].iter().sum())
+        })
     }
 
-    /// Estimates the time that this share of all times stays below. `None` if there are none.
+    /// Estimates the time that this share of all times stays below, to within an eighth. `None` if
+    /// there are none.
     pub fn quantile(&self, share: f64) -> Option<Duration> {
-        let mut rank = share * self.count() as f64;
-        for (power, count) in self.counts.map(|count| count as f64).into_iter().enumerate() {
-            if count > 0.0 && rank <= count {
-                let lower = Duration::from_nanos(if power == 0 { 0 } else { 1 << power });
-                return Some(lower.mul_f64(1.0 + rank / count));
-            }
-            rank -= count;
-        }
-        None
+        let (rank, mut total) = (share * self.count() as f64, 0);
+        let bucket = self.counts.iter().position(|count| {
+            total += count;
+            total > 0 && total as f64 >= rank
+        });
+        bucket.map(middle)
+    }
+}
+
+/// The middle of a bucket. Interpolating could be off by its whole width, because the waits of an
+/// overloaded key all lie just below the callers' limit.
+fn middle(bucket: usize) -> Duration {
+    let (start, part) = (1_u64 << (bucket / PART_COUNT), (bucket % PART_COUNT) as u64);
+    match start >> PART_BITS {
+        // These buckets have the times of zero.
+        0 | 1 => Duration::ZERO,
+        width => Duration::from_nanos(start + part * width + width / 2),
     }
 }
 
@@ -109,11 +125,22 @@ mod tests {
     }
 
     #[test]
+    fn equal_times_are_estimated_to_within_an_eighth() {
+        let times = std::iter::successors(Some(1_000_u64), |time| time.checked_add(time / 16));
+        for time in [5_000_000_000, 0, 1 << 32, u64::MAX].into_iter().chain(times) {
+            for share in [0.5, 0.99] {
+                let estimate = of(&[time; 3]).quantile(share).expect("times").as_nanos() as u64;
+                assert!(estimate.abs_diff(time) <= time / 8, "{estimate} ns for {time} ns");
+            }
+        }
+    }
+
+    #[test]
     fn quantiles_are_within_the_bucket_of_the_true_time() {
         let earlier = of(&[1 << 30]);
         let recent = earlier + of(&[1_500, 1_500]).filled_to(100) - earlier;
         assert_eq!(recent.quantile(0.5), Some(Duration::ZERO));
-        assert_eq!(recent.quantile(0.99), Some(Duration::from_nanos(1_536)));
+        assert_eq!(recent.quantile(0.99), Some(Duration::from_nanos(1_408)));
         assert_eq!(of(&[]).quantile(0.5), None);
     }
 }
