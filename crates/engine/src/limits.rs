@@ -188,6 +188,15 @@ pub(crate) const SKIP_LOG_PERIOD: Duration = Duration::from_secs(60);
 /// Most connections that are logged in that time.
 pub(crate) const SKIP_LOG_COUNT_MAX: usize = 20;
 
+/// The failed acquires of each key are counted for this time, and then logged.
+pub(crate) const BUSY_KEY_PERIOD: Duration = Duration::from_secs(5);
+/// Fewer timeouts of one key in that time are ordinary.
+pub(crate) const BUSY_KEY_TIMEOUT_COUNT_MIN: u64 = 5;
+/// Most keys that are counted at once. Each failed acquire is compared with all of them.
+pub(crate) const BUSY_KEY_COUNT_MAX: usize = 16;
+/// Most of them that are logged in a period.
+pub(crate) const BUSY_KEY_LOG_COUNT_MAX: usize = 3;
+
 /// The period for the two limits below.
 pub const EXPIRY_LOG_PERIOD: Duration = Duration::from_secs(60);
 /// Most expired locks of each of two kinds that are logged in a period. The rest is counted.

@@ -207,6 +207,34 @@ pub struct ExpiredGrant {
     pub waiter_count: u32,
 }
 
+/// The grant that holds a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The request that was granted.
+    pub owner: Owner,
+    /// The fencing token.
+    pub token: u64,
+    /// Number of keys that the grant holds.
+    pub key_count: u8,
+    /// Time since the grant. A replica that has copied the state counts from then on.
+    pub held: Duration,
+    /// Time until the lease ends.
+    pub lease_left: Duration,
+    /// Whether its lease was renewed.
+    pub is_long_hold: bool,
+}
+
+/// A key's queue at the moment at which an acquire fails because of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Contention {
+    /// The wait that has run out, or `None` if the queue was too long to join.
+    pub wait_seconds: Option<u8>,
+    /// Number of requests that wait for the key, with the one whose wait has run out.
+    pub waiter_count: u32,
+    /// `None` while the first waiter also needs another key, which is not free.
+    pub holder: Option<Holder>,
+}
+
 /// Receives the events of a command, in order.
 pub trait EventSink {
     /// Handles one event.
@@ -224,6 +252,10 @@ pub trait EventSink {
 
     /// For the log: the details of an [`Event::Expired`].
     fn expired(&mut self, _first_key: &[u8], _grant: ExpiredGrant) {}
+
+    /// For the log: a wait for this key has run out, or its queue has refused an acquire. Tries
+    /// with a wait of 0 and withdrawn waiters are not reported.
+    fn contended(&mut self, _key: &[u8], _contention: Contention) {}
 }
 
 impl<F: FnMut(Event)> EventSink for F {

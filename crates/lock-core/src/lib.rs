@@ -32,9 +32,10 @@ mod table;
 mod time;
 
 pub use command::{
-    Command, Event, EventSink, ExpiredGrant, Owner, RefusedReason, SessionId, TableLimits,
+    Command, Contention, Event, EventSink, ExpiredGrant, Holder, Owner, RefusedReason, SessionId,
+    TableLimits,
 };
 pub use snapshot::Stored;
 pub use snapshot::decode::SnapshotFault;
-pub use table::{Due, Holder, KeyState, Lease, Loader, LockTable, QueuePlace, Waiter};
+pub use table::{Due, KeyState, Lease, Loader, LockTable, QueuePlace, Waiter};
 pub use time::{Instant, lease_time};

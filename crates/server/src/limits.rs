@@ -311,6 +311,8 @@ pub const PAGE_SAMPLE_PAUSE: Duration = Duration::from_secs(1);
 pub const PAGE_SAMPLE_COUNT_MAX: usize = 120;
 /// Events that it shows.
 pub const PAGE_EVENT_COUNT_MAX: usize = 20;
+/// Events about busy keys that it shows beside those, so that neither kind displaces the other.
+pub(crate) const PAGE_BUSY_KEY_COUNT_MAX: usize = 10;
 /// Refusals or expiries with a shorter time between them are one event.
 pub const PAGE_EVENT_MERGE_TIME: Duration = Duration::from_secs(60);
 /// Longest lines that it shows, and oldest holders.

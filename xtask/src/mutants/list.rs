@@ -123,6 +123,20 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         wrong: "()",
     },
     Mutant {
+        name: "follower-logs-busy-keys",
+        package: ENGINE,
+        file: "cluster/log/replica.rs",
+        right: "«is_own».then_some(key_log)",
+        wrong: "true",
+    },
+    Mutant {
+        name: "replicated-timeout-not-logged",
+        package: TABLE,
+        file: "table/hand_off.rs",
+        right: "self.expire_wait(waiter, events)",
+        wrong: "self.time_out_waiter(waiter, events)",
+    },
+    Mutant {
         name: "lost-expiry-not-repeated",
         package: ENGINE,
         file: "cluster/log/replica.rs",

@@ -3,7 +3,7 @@
 
 use super::busy::BusyCounts;
 use super::histogram::Histogram;
-use ticketing_lock_core::{Event, EventSink, ExpiredGrant};
+use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
 use ticketing_wire_codec::Operation;
 
 /// Counters for the status, metrics, the log and tests. In a cluster, an event counts on the node
@@ -125,5 +125,9 @@ impl<S: EventSink> EventSink for Counting<'_, S> {
 
     fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         self.1.expired(first_key, grant);
+    }
+
+    fn contended(&mut self, key: &[u8], contention: Contention) {
+        self.1.contended(key, contention);
     }
 }

@@ -3,7 +3,7 @@
 use super::clients::ClientInfo;
 use super::holders::Holders;
 use crate::limits::{EXPIRY_LOG_COUNT_MAX, EXPIRY_LOG_PER_SESSION_COUNT_MAX, EXPIRY_LOG_PERIOD};
-use ticketing_lock_core::{Event, EventSink, ExpiredGrant, Instant, SessionId};
+use ticketing_lock_core::{ExpiredGrant, Instant, SessionId};
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
 /// The end of the key that `--hold-min` and the adapters use for a minimum hold. It has to expire.
@@ -68,7 +68,7 @@ impl Quota {
 
 impl Expiries {
     #[inline(never)]
-    fn note(&mut self, first_key: &[u8], grant: ExpiredGrant) {
+    pub(super) fn note(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         if grant.key_count == 1 && first_key.ends_with(MINIMUM_HOLD_SUFFIX) {
             return;
         }
@@ -83,8 +83,7 @@ impl Expiries {
         self.pending.push(Expiry { grant, client: ClientInfo::default(), key, key_size_bytes });
     }
 
-    /// Looks up the clients of new expiries. Must be called before another session opens, which may
-    /// cause clients without a grant to be forgotten.
+    /// Looks up the clients of new expiries.
     pub(crate) fn identify(&mut self, holders: Holders<'_>) {
         for Expiry { grant, client, .. } in &mut self.pending[self.identified_count..] {
             *client = holders.of_grant(grant.owner.session, grant.is_long_hold);
@@ -102,22 +101,5 @@ impl Expiries {
         self.missed.0.clear();
         self.others.0.clear();
         ExpiryReport { expiries, omitted_count: std::mem::take(&mut self.omitted_count) }
-    }
-}
-
-/// Notes expiries, if there is a place for them, and passes all events on to another sink.
-pub(crate) struct Noting<'a, S>(pub(crate) Option<&'a mut Expiries>, pub(crate) S);
-
-impl<S: EventSink> EventSink for Noting<'_, S> {
-    #[inline(always)]
-    fn event(&mut self, event: Event) {
-        self.1.event(event);
-    }
-
-    fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
-        if let Some(expiries) = &mut self.0 {
-            expiries.note(first_key, grant);
-        }
-        self.1.expired(first_key, grant);
     }
 }

@@ -3,8 +3,8 @@
 use super::clients::Clients;
 use super::command::{KeyList, withdrawn_by};
 use super::counters::Counting;
-use super::expiries::{Expiries, ExpiryReport, Noting};
 use super::holders::Holders;
+use super::key_log::{KeyLog, Noting};
 use super::locks::{Admission, Inspect, Locks};
 use super::persisted_limits::{Durability, Persisted, PersistedLimits};
 use super::replies::{Cause, Current, Grants, Replies};
@@ -37,7 +37,7 @@ pub struct FinalState {
 pub struct Local {
     table: LockTable,
     counters: Counters,
-    expiries: Expiries,
+    key_log: KeyLog,
     grants: Grants,
     active_from: Instant,
     persisted: PersistedLimits,
@@ -61,7 +61,7 @@ impl Local {
         Self {
             table,
             counters: Counters::default(),
-            expiries: Expiries::default(),
+            key_log: KeyLog::default(),
             grants: Grants { token_last: floor, skipped: VecDeque::new() },
             active_from: settings.active_from,
             persisted: PersistedLimits::new(settings.persisted, settings.active_from),
@@ -118,10 +118,9 @@ impl Local {
         command: Command<'_>,
         now: Instant,
     ) {
-        let Self { table, counters, grants, .. } = self;
-        let cause = Cause::of(&command);
-        let mut replies = Counting(counters, Replies::new(sessions, grants, current, cause, now));
-        table.apply(command, now, &mut replies);
+        let Self { table, counters, key_log, grants, .. } = self;
+        let replies = Replies::new(sessions, grants, current, Cause::of(&command), now);
+        table.apply(command, now, &mut Counting(counters, Noting(Some(key_log), replies)));
     }
 
     /// Whether a request gets its answer at once and no grant.
@@ -136,8 +135,12 @@ impl Inspect for Local {
         &self.table
     }
 
-    fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.expiries.take(now)
+    fn key_log(&mut self) -> &mut KeyLog {
+        &mut self.key_log
+    }
+
+    fn identify_holders(&mut self, sessions: &Sessions) {
+        self.key_log.identify(Holders::new(sessions, None));
     }
 }
 
@@ -267,11 +270,11 @@ impl Locks for Local {
     }
 
     fn handle_timeouts(&mut self, sessions: &mut Sessions, now: Instant) {
-        let Self { table, counters, expiries, grants, .. } = self;
+        let Self { table, counters, key_log, grants, .. } = self;
         let replies = Replies::new(sessions, grants, None, Cause::Other, now);
-        let mut events = Counting(counters, Noting(Some(expiries), replies));
+        let mut events = Counting(counters, Noting(Some(key_log), replies));
         table.apply_due(now, DUE_COUNT_PER_TURN_MAX, &mut events);
-        expiries.identify(Holders::new(sessions, None));
+        self.identify_holders(sessions);
         self.reclaim_skipped(sessions, now);
         self.persisted.review(|| self.table.longest_lease(), now);
     }

@@ -2,7 +2,7 @@
 
 use super::Counters;
 use super::clients::Clients;
-use super::expiries::ExpiryReport;
+use super::key_log::KeyLog;
 use super::replies::Current;
 use super::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, Lease, LockTable, Owner, SessionId};
@@ -24,8 +24,11 @@ pub(crate) enum Admission {
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
 
-    /// Takes the expired locks that have to be logged.
-    fn take_expiries(&mut self, now: Instant) -> ExpiryReport;
+    /// What has to be logged about keys.
+    fn key_log(&mut self) -> &mut KeyLog;
+
+    /// See [`KeyLog::identify`].
+    fn identify_holders(&mut self, sessions: &Sessions);
 
     /// The clients in the log of a cluster, which include those of other nodes.
     fn recorded_clients(&self) -> Option<&Clients> {

@@ -5,6 +5,7 @@
 //! deadline.
 
 mod busy;
+pub mod busy_keys;
 pub mod clients;
 pub mod command;
 pub(crate) mod counters;
@@ -15,6 +16,7 @@ mod frozen;
 pub mod histogram;
 pub mod holders;
 mod intake;
+pub(crate) mod key_log;
 mod load_shedding;
 pub(crate) mod local;
 pub(crate) mod locks;

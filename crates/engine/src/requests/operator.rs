@@ -1,6 +1,7 @@
 //! What an operator can see and do.
 
 use super::Engine;
+use super::busy_keys::BusyKey;
 use super::clients::{Client, ClientInfo};
 use super::expiries::ExpiryReport;
 use super::holders::Holders;
@@ -28,7 +29,15 @@ impl<L: Locks> Engine<L> {
     /// that has ended it. Must be called regularly.
     #[doc(hidden)]
     pub fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.locks.take_expiries(now)
+        self.locks.key_log().expiries.take(now)
+    }
+
+    /// Takes the busy keys that have to be logged. In a cluster, each is reported by the leader
+    /// whose clients have failed. Must be called regularly.
+    #[doc(hidden)]
+    pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
+        self.locks.identify_holders(&self.sessions);
+        self.locks.key_log().busy_keys.take(now)
     }
 
     /// Takes the frozen clients that have lost a turn and have to be logged, each with the length
@@ -43,6 +52,7 @@ impl<L: Locks> Engine<L> {
     /// locks, so no further one is kept while `is_memory_short`.
     #[doc(hidden)]
     pub fn note_client(&mut self, session: SessionId, address: SocketAddr, is_memory_short: bool) {
+        self.locks.identify_holders(&self.sessions);
         if is_memory_short {
             self.sessions.clients.forget_predecessor(session);
         }

@@ -44,7 +44,7 @@ impl LockTable {
     pub(super) fn finish_acquire(
         &mut self,
         request: Request,
-        key_count: u8,
+        keys: &[&[u8]],
         admitted: Result<Admitted, AdmitError>,
         events: &mut impl EventSink,
     ) {
@@ -57,11 +57,24 @@ impl LockTable {
                 }
             }
             Err(AdmitError::Refused(reason)) => {
+                if reason == RefusedReason::Waiters {
+                    self.report_full_queue(keys, events);
+                }
                 self.emit(Event::Refused { owner: request.owner, reason }, events);
             }
             Err(AdmitError::Busy) => {
+                let key_count = keys.len() as u8;
                 self.emit(Event::TimedOut { owner: request.owner, key_count }, events);
             }
+        }
+    }
+
+    /// Looks for the queue again, so that requests which are admitted need not carry it along.
+    #[cold]
+    fn report_full_queue(&self, keys: &[&[u8]], events: &mut impl EventSink) {
+        let mut entries = keys.iter().filter_map(|key| self.store.keys().lookup(key));
+        if let Some(entry) = entries.find(|entry| self.check_queue(*entry).is_err()) {
+            self.report_contention(entry, None, events);
         }
     }
 

@@ -144,11 +144,23 @@ impl LockTable {
 
     pub(super) fn time_out(&mut self, arrival: u64, events: &mut impl EventSink) {
         if let Some(waiter) = self.store.find_waiter(arrival) {
-            self.time_out_waiter(waiter, events);
+            self.expire_wait(waiter, events);
         }
     }
 
-    pub(super) fn time_out_waiter(&mut self, waiter: u32, events: &mut impl EventSink) {
+    /// Ends a wait whose time is up. For a set, it reports the longest of the queues in which
+    /// another request is ahead.
+    pub(super) fn expire_wait(&mut self, waiter: u32, events: &mut impl EventSink) {
+        let (nodes, keys) = (self.store.nodes(), self.store.keys());
+        let behind = nodes.links(waiter).filter(|link| keys.first(nodes.get(*link).key) != *link);
+        let entries = behind.map(|link| nodes.get(link).key);
+        if let Some(entry) = entries.max_by_key(|entry| keys.member_count(*entry)) {
+            self.report_contention(entry, Some(nodes.get(waiter).wait_seconds), events);
+        }
+        self.time_out_waiter(waiter, events);
+    }
+
+    fn time_out_waiter(&mut self, waiter: u32, events: &mut impl EventSink) {
         let Node { owner, key_count, .. } = *self.store.nodes().get(waiter);
         self.emit(Event::TimedOut { owner, key_count }, events);
         self.end_waiter(waiter, events);

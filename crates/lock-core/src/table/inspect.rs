@@ -6,7 +6,7 @@
 use core::time::Duration;
 
 use super::LockTable;
-use crate::command::{Owner, SessionId};
+use crate::command::{Contention, EventSink, Holder, Owner, SessionId};
 use crate::limits::LEASE_SECONDS_MAX;
 use crate::store::node::{NIL, Node, QUEUE, State, TIMER};
 use crate::time::Instant;
@@ -25,23 +25,6 @@ pub struct KeyState<'a> {
     pub holder: Option<Holder>,
     /// Number of requests in the queue.
     pub waiter_count: u32,
-}
-
-/// The grant that holds a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Holder {
-    /// The request that was granted.
-    pub owner: Owner,
-    /// The fencing token.
-    pub token: u64,
-    /// Number of keys that the grant holds.
-    pub key_count: u8,
-    /// Time since the grant. A replica that has copied the state counts from then on.
-    pub held: Duration,
-    /// Time until the lease ends.
-    pub lease_left: Duration,
-    /// Whether its lease was renewed.
-    pub is_long_hold: bool,
 }
 
 /// A request that waits for a key.
@@ -272,6 +255,16 @@ impl LockTable {
             let request = self.store.nodes().get(self.store.nodes().request_of(member));
             matches!(request.state, State::Holding | State::Waiting) && request.number == number
         }
+    }
+
+    pub(super) fn report_contention(
+        &self,
+        entry: u32,
+        wait_seconds: Option<u8>,
+        events: &mut impl EventSink,
+    ) {
+        let KeyState { key, holder, waiter_count } = self.state_of(entry, self.clock);
+        events.contended(key, Contention { wait_seconds, waiter_count, holder });
     }
 
     fn state_of(&self, entry: u32, now: Instant) -> KeyState<'_> {

@@ -13,7 +13,7 @@ mod restore;
 mod shrink;
 mod snapshots;
 
-pub use inspect::{Holder, KeyState, Lease, QueuePlace, Waiter};
+pub use inspect::{KeyState, Lease, QueuePlace, Waiter};
 pub use load::Loader;
 
 use crate::command::{Command, Event, EventSink, Request, TableLimits};
@@ -97,7 +97,7 @@ impl LockTable {
                         let granted = Event::Granted { owner, token, key_count: 1, lease_seconds };
                         self.emit(granted, events);
                     }
-                    Err(admitted) => self.finish_acquire(request, 1, admitted, events),
+                    Err(admitted) => self.finish_acquire(request, &[key], admitted, events),
                 }
             }
             Command::Release { owner, token, keys: &[key] } => match self.free_key(token, key) {
@@ -117,7 +117,7 @@ impl LockTable {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys, since } => {
                 let request = Request { owner, wait_seconds, lease_seconds, since };
                 let admitted = self.admit(request, keys);
-                self.finish_acquire(request, keys.len() as u8, admitted, events);
+                self.finish_acquire(request, keys, admitted, events);
             }
             Command::ClearWaiters => self.clear_waiters(events),
             Command::CloseSession { session } => self.close_session(session, events),
@@ -215,7 +215,7 @@ impl LockTable {
             if self.store.nodes().get(request).state == State::Holding {
                 self.expire_grant(request, events);
             } else {
-                self.time_out_waiter(request, events);
+                self.expire_wait(request, events);
             }
         }
         count_max

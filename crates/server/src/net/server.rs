@@ -9,7 +9,7 @@ use super::observe::admin::remote::{self, Operators};
 use super::observe::drains::DrainLog;
 use super::observe::http::{self, Http};
 use super::observe::status::Status;
-use super::observe::{expiries, frozen};
+use super::observe::{busy_keys, expiries, frozen};
 use super::persist::single::report_active;
 use super::role::{End, Role};
 use super::shared::outcomes::{self, Outcome};
@@ -307,13 +307,14 @@ async fn end_connection(client: ServedClient, is_flushed: bool) {
     }
 }
 
-/// Handles deadlines that no connection's turn has handled, and logs expired locks, frozen
-/// clients and drains.
+/// Handles deadlines that no connection's turn has handled, and logs expired locks, busy keys,
+/// frozen clients and drains.
 async fn run_timers(shared: Arc<Shared>) {
     let mut drains = DrainLog::default();
     loop {
         let sleep = shared.handle_timeouts();
         expiries::log(&shared);
+        busy_keys::log(&shared);
         frozen::log(&shared);
         drains.update(shared.is_draining(), shared.now());
         if sleep.is_zero() {

@@ -71,6 +71,17 @@ test("an unfinished search does not deny the waiters", async () => {
   assert.match(await card(page, "Longest lines").innerText(), /None found yet/);
 });
 
+test("busy keys are among the events, in the order of time", async () => {
+  const named = { unix_ms: 2, key: "<b>\u202e", holder: { name: "web 1" }, timeouts: 930, refusals: 0, waiters: 950 };
+  const hidden = { unix_ms: 0, key: null, holder: null, timeouts: 0, refusals: 1, waiters: 2 };
+  await answer({ busy_keys: [named, hidden], events: EVENTS.slice(0, 1) });
+  assert.deepEqual(await page.locator("#events [data-field=text]").allInnerTexts(), [
+    "key <b>\\u{202e} was busy: 930 timeouts, up to 950 waiters, held by web 1",
+    "leases expired (3×)",
+    "a key was busy: 1 refusal, up to 2 waiters",
+  ]);
+});
+
 const NO_GRANTS = { grants: 0, wait_median_seconds: null, wait_p99_seconds: null };
 const LOCKED_OUT = { samples: samples({ ...NO_GRANTS, failed_logins: 2 }) };
 const STANDBY_LINE = line({ key: "mailer", held_ms: 3 * 86_400_000, has_only_standbys: true });

@@ -8,8 +8,8 @@ use crate::limits::{CHECKSUM_EVERY_ENTRIES, SNAPSHOT_SLICE_NODE_COUNT};
 use crate::peer::message::Checksum;
 use crate::requests::Clients;
 use crate::requests::counters::{Counters, Counting};
-use crate::requests::expiries::{Expiries, ExpiryReport, Noting};
 use crate::requests::holders::Holders;
+use crate::requests::key_log::{KeyLog, Noting};
 use crate::requests::replies::Cause;
 use crate::requests::sessions::Sessions;
 use bytes::Bytes;
@@ -78,8 +78,8 @@ pub(crate) struct Replica {
     /// The events of entries that this node has proposed, and of all others.
     led: Counters,
     followed: Counters,
-    /// The expiries that this node has proposed.
-    expiries: Expiries,
+    /// Filled only by the entries that this node has proposed.
+    key_log: KeyLog,
     /// Whether leases of the identity's last epoch may still run.
     has_old_leases: bool,
     /// The version of the protocol that all members know.
@@ -108,7 +108,7 @@ impl Replica {
             checksums: Vec::new(),
             led: Counters::default(),
             followed: Counters::default(),
-            expiries: Expiries::default(),
+            key_log: KeyLog::default(),
             has_old_leases: false,
             version: VERSION_FIRST,
             named_sessions: Vec::new(),
@@ -210,13 +210,13 @@ impl Replica {
         }
     }
 
-    /// See [`Expiries::identify`].
-    pub(crate) fn identify_expiries(&mut self, sessions: &Sessions) {
-        self.expiries.identify(Holders::new(sessions, Some(&self.clients)));
+    /// See [`KeyLog::identify`].
+    pub(crate) fn identify_holders(&mut self, sessions: &Sessions) {
+        self.key_log.identify(Holders::new(sessions, Some(&self.clients)));
     }
 
-    pub(crate) fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.expiries.take(now)
+    pub(crate) const fn key_log(&mut self) -> &mut KeyLog {
+        &mut self.key_log
     }
 
     pub(crate) fn take_checksums(&mut self) -> Vec<Checksum> {
@@ -256,7 +256,7 @@ impl Replica {
         let may_begin = matches!(command, Command::Acquire { owner: OLD_LEASES_OWNER, .. });
         let cause = Cause::of(&command);
         let is_own = entry.proposal.is_some();
-        let Self { table, answers, led, followed, expiries, .. } = self;
+        let Self { table, answers, led, followed, key_log, .. } = self;
         let mut answer = Answering(cause, |answer| {
             #[cfg(test)]
             if let Answer::Event(_, Event::Granted { owner, .. }) = answer {
@@ -272,7 +272,7 @@ impl Replica {
             self.note_old_leases();
         } else {
             let counters = if is_own { led } else { followed };
-            let events = Noting(is_own.then_some(expiries), answer);
+            let events = Noting(is_own.then_some(key_log), answer);
             table.apply(command, self.now, &mut Counting(counters, events));
         }
     }

@@ -45,7 +45,7 @@ impl Node {
         for session in self.replica.take_named_sessions() {
             self.end_session(sessions, session, EndReason::Withdrawn, now);
         }
-        self.replica.identify_expiries(sessions);
+        self.replica.identify_holders(sessions);
         self.route_answers(sessions, now);
         self.handle_log_events(sessions, now);
         self.send_messages();

@@ -15,8 +15,8 @@ use crate::cluster::log::versions::{
 use crate::limits::{DRAIN_REQUEST_TIME_MAX, DUE_COUNT_PER_TURN_MAX, PENDING_SIZE_BYTES_MAX};
 use crate::peer::message::Orphan;
 use crate::requests::command::{KeyList, withdrawn_by};
-use crate::requests::expiries::ExpiryReport;
 use crate::requests::holders::Holders;
+use crate::requests::key_log::KeyLog;
 use crate::requests::locks::{Admission, Inspect, Locks};
 use crate::requests::replies::Current;
 use crate::requests::sessions::Sessions;
@@ -31,8 +31,12 @@ impl Inspect for Node {
         self.replica.table()
     }
 
-    fn take_expiries(&mut self, now: Instant) -> ExpiryReport {
-        self.replica.take_expiries(now)
+    fn key_log(&mut self) -> &mut KeyLog {
+        self.replica.key_log()
+    }
+
+    fn identify_holders(&mut self, sessions: &Sessions) {
+        self.replica.identify_holders(sessions);
     }
 
     fn recorded_clients(&self) -> Option<&Clients> {

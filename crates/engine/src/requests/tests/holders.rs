@@ -25,7 +25,7 @@ impl Rig {
     }
 
     /// Lets so many clients come and go that all which hold nothing are forgotten.
-    fn churn(&mut self) {
+    pub(super) fn churn(&mut self) {
         for port in 1_000..1_020 {
             let sessions = [port, port + 100].map(|port| self.open_named(port, "other"));
             sessions.into_iter().for_each(|session| self.close(session));

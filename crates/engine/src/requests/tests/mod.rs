@@ -1,6 +1,7 @@
 //! Tests of the engine without sockets.
 
 mod bounds;
+mod busy_keys;
 mod counters;
 mod endings;
 mod frozen;

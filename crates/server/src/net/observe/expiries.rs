@@ -5,6 +5,9 @@ use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
 use ticketing_engine::requests::expiries::{Expiry, ExpiryReport};
 use tracing::info;
 
+/// Operators turn this target off to keep their keys out of the log, so busy keys use it too.
+pub(super) const TARGET: &str = module_path!();
+
 /// Logs what is new. The log escapes texts, and puts them in quotes.
 pub(crate) fn log(shared: &Shared) {
     let ExpiryReport { expiries, omitted_count } = shared.take_expiries();

@@ -1,6 +1,7 @@
 //! What operators see: the status, the admin socket and HTTP.
 
 pub(crate) mod admin;
+pub(crate) mod busy_keys;
 pub(crate) mod drains;
 pub(crate) mod expiries;
 pub(crate) mod frozen;

@@ -3,6 +3,7 @@
 
 use crate::clock::unix_milliseconds;
 use crate::net::shared::outcomes::Outcome;
+use crate::net::shared::overloads::Overload;
 use crate::net::shared::{NO_SPACE, Shared, cut_off};
 use crate::net::transport::credentials::comparison::Differences;
 use crate::net::transport::credentials::{CredentialFacts, CredentialStatus, Usage};
@@ -29,6 +30,7 @@ pub(crate) struct Status {
     /// Keys that are held or waited for.
     pub(crate) key_count: usize,
     pub(crate) waiter_count: usize,
+    pub(crate) overloads: Vec<Overload>,
     pub(crate) counters: Counters,
     pub(crate) outcomes: Vec<(Outcome, u64)>,
     pub(crate) memory: memory::Usage,
@@ -90,6 +92,7 @@ impl Status {
             syncs,
             key_count,
             waiter_count,
+            overloads: shared.overloads.all(),
             counters: shared.counters(),
             outcomes: shared.outcomes.counts().collect(),
             memory,

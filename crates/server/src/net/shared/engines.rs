@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::busy_keys::BusyKey;
 use ticketing_engine::requests::clients::ClientInfo;
 use ticketing_engine::requests::expiries::ExpiryReport;
 use ticketing_engine::requests::holders::Holders;
@@ -145,6 +146,10 @@ impl Engines {
 
     pub(crate) fn take_skipped(&mut self, now: Instant) -> Vec<(ClientInfo, Duration)> {
         either!(self, engine => engine.take_skipped(now))
+    }
+
+    pub(crate) fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
+        either!(self, engine => engine.take_busy_keys(now))
     }
 
     pub(crate) fn take_expiries(&mut self, now: Instant) -> ExpiryReport {

@@ -6,6 +6,7 @@ pub(crate) mod link_faults;
 mod most_connections;
 pub(crate) mod most_keys;
 pub(crate) mod outcomes;
+pub(crate) mod overloads;
 pub(crate) mod silence;
 pub(crate) mod turns;
 
@@ -13,6 +14,7 @@ use super::shared::engines::Engines;
 use super::shared::link_faults::LinkFaults;
 use super::shared::most_keys::MostKeys;
 use super::shared::outcomes::Outcomes;
+use super::shared::overloads::Overloads;
 use super::shared::turns::Turns;
 use crate::clock::{Clock, unix_milliseconds};
 use crate::limits::{
@@ -27,6 +29,7 @@ use std::task::Waker;
 use std::thread::Thread;
 use std::time::Duration;
 use ticketing_engine::cluster::node::Node;
+use ticketing_engine::requests::busy_keys::BusyKey;
 use ticketing_engine::requests::clients::ClientInfo;
 use ticketing_engine::requests::expiries::ExpiryReport;
 use ticketing_engine::requests::holders::Holders;
@@ -53,6 +56,7 @@ pub(crate) struct Shared {
     pub(crate) outcomes: Outcomes,
     pub(crate) link_faults: LinkFaults,
     pub(crate) most_keys: MostKeys,
+    pub(crate) overloads: Overloads,
     /// Notified when the engine needs other limits in the state directory.
     pub(crate) disk: tokio::sync::Notify,
     /// Woken when a cluster node has a job for its state directory.
@@ -125,6 +129,7 @@ impl Shared {
             outcomes: Outcomes::default(),
             link_faults: LinkFaults::default(),
             most_keys: MostKeys::default(),
+            overloads: Overloads::default(),
             disk: tokio::sync::Notify::new(),
             disk_thread: OnceLock::new(),
             is_disk_full: AtomicBool::new(false),
@@ -224,6 +229,11 @@ impl Shared {
     /// Takes the expired locks that have to be logged.
     pub(crate) fn take_expiries(&self) -> ExpiryReport {
         self.lock().engine.take_expiries(self.clock.now())
+    }
+
+    /// Takes the busy keys that have to be logged.
+    pub(crate) fn take_busy_keys(&self) -> Vec<BusyKey> {
+        self.lock().engine.take_busy_keys(self.clock.now())
     }
 
     /// Takes the frozen clients that have to be logged, each with the length of its silence.

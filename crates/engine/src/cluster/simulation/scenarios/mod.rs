@@ -2,6 +2,7 @@
 
 mod admission;
 mod bad_leaders;
+mod busy_keys;
 mod capacity;
 mod cut_off;
 mod dead_machines;

@@ -2,7 +2,9 @@
 
 use super::history::History;
 use super::hot_keys::HotKeys;
+use crate::admin::lock_lines::ClientFields;
 use crate::net::observe::status::Status;
+use crate::net::shared::overloads::Overload;
 use serde::Serialize;
 use serde_json::{Value, json};
 use ticketing_engine::cluster::health::status::NodeStatus;
@@ -49,6 +51,7 @@ fn server(status: &Status, shows_names: bool) -> Value {
         "connections": status.counters.sessions,
         "held_keys": status.key_count,
         "waiters": status.waiter_count,
+        "busy_keys": status.overloads.iter().map(|it| busy_key(it, shows_names)).collect::<Value>(),
         "memory": {
             "used_bytes": status.memory.used_bytes,
             "limit_bytes": status.memory.limit_bytes,
@@ -56,6 +59,17 @@ fn server(status: &Status, shows_names: bool) -> Value {
         },
         "certificates": status.certificate_seconds_left().map(certificate).collect::<Value>(),
         "cluster": status.node.as_ref().map(cluster),
+    })
+}
+
+fn busy_key(overload: &Overload, shows_names: bool) -> Value {
+    json!({
+        "unix_ms": overload.unix_milliseconds,
+        "key": shows_names.then_some(&*overload.key),
+        "holder": shows_names.then(|| ClientFields::from(overload.holder.clone())),
+        "timeouts": overload.timeout_count,
+        "refusals": overload.refusal_count,
+        "waiters": overload.waiter_count,
     })
 }
 

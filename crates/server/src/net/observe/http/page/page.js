@@ -337,7 +337,20 @@ function showProcess(card, { uptime_seconds, connections, memory, certificates }
   ]);
 }
 
-function showEvents(card, { events }) {
+function busyKeyEvent({ unix_ms, key, holder, timeouts, refusals, waiters }) {
+  const who = holder && clientLabel(holder);
+  const facts = [
+    timeouts > 0 && counted(timeouts, "timeout"),
+    refusals > 0 && counted(refusals, "refusal"),
+    `up to ${counted(waiters, "waiter")}`,
+    who && `held by ${who}`,
+  ];
+  const subject = key === null ? "a key" : `key ${visible(key)}`;
+  return { unix_ms, count: 1, text: `${subject} was busy: ${facts.filter(Boolean).join(", ")}` };
+}
+
+function showEvents(card, live) {
+  const events = [...live.busy_keys.map(busyKeyEvent), ...live.events].sort((a, b) => b.unix_ms - a.unix_ms);
   const rows = events.map(({ unix_ms, text, count }) => ({
     time: clock(unix_ms),
     text: count > 1 ? `${text} (${number(count)}×)` : text,
@@ -350,9 +363,10 @@ function showEvents(card, { events }) {
 /** Unlike a key, a name may have several words. */
 const clientName = ({ name }) => (name ?? "").split(" ").map(visible).join(" ");
 const withApplication = ({ application }, text) => [application, text].filter(Boolean).join("@");
+const clientLabel = (who) => withApplication(who, clientName(who) || who.client);
 
 function nextWaiter(waiter) {
-  const who = withApplication(waiter, clientName(waiter) || waiter.client);
+  const who = clientLabel(waiter);
   return who && `Next: ${who}`;
 }
 

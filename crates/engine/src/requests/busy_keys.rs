@@ -1,0 +1,122 @@
+//! Finds the keys whose waiters time out or whose queues refuse acquires, for the server's log.
+//!
+//! A key is noted at the moment of the failure, because the queue of a burst may be empty by the
+//! time anybody looks.
+
+use super::clients::ClientInfo;
+use super::holders::Holders;
+use crate::limits::{
+    BUSY_KEY_COUNT_MAX, BUSY_KEY_LOG_COUNT_MAX, BUSY_KEY_PERIOD, BUSY_KEY_TIMEOUT_COUNT_MIN,
+};
+use std::cmp::Reverse;
+use ticketing_lock_core::{Contention, Holder, Instant};
+use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX};
+
+/// The failed acquires of one key in one period.
+#[derive(Debug)]
+pub struct BusyKey {
+    /// Waits that have run out.
+    pub timeout_count: u64,
+    /// Acquires that found the queue full.
+    pub refusal_count: u64,
+    /// The longest queue at any of these failures.
+    pub waiter_count: u32,
+    /// The grant that held the key at that moment.
+    pub holder: Option<Holder>,
+    /// The client of that grant.
+    pub client: Option<ClientInfo>,
+    key: [u8; KEY_SIZE_BYTES_MAX],
+    key_size_bytes: usize,
+}
+
+impl BusyKey {
+    fn new(key: &[u8], first: Contention) -> Self {
+        let mut busy = Self {
+            timeout_count: 0,
+            refusal_count: 0,
+            waiter_count: first.waiter_count,
+            holder: first.holder,
+            client: None,
+            key: [0; KEY_SIZE_BYTES_MAX],
+            key_size_bytes: key.len(),
+        };
+        busy.key[..key.len()].copy_from_slice(key);
+        busy.add(first);
+        busy
+    }
+
+    /// The key.
+    pub fn key(&self) -> &[u8] {
+        &self.key[..self.key_size_bytes]
+    }
+
+    fn add(&mut self, Contention { wait_seconds, waiter_count, holder }: Contention) {
+        match wait_seconds {
+            Some(_) => self.timeout_count += 1,
+            None => self.refusal_count += 1,
+        }
+        if waiter_count > self.waiter_count {
+            (self.waiter_count, self.holder, self.client) = (waiter_count, holder, None);
+        }
+    }
+
+    /// The queue counts too, so a crowded key outweighs ordinary ones from its first failure on.
+    fn weight(&self) -> u64 {
+        self.timeout_count + self.refusal_count + u64::from(self.waiter_count)
+    }
+}
+
+/// Counts the failures of the busiest keys, in memory that is allocated once.
+#[derive(Debug)]
+pub(crate) struct BusyKeys {
+    keys: Vec<BusyKey>,
+    /// A period begins with a failure, so that a burst on a quiet server takes one line.
+    period_end: Option<Instant>,
+}
+
+impl Default for BusyKeys {
+    fn default() -> Self {
+        Self { keys: Vec::with_capacity(BUSY_KEY_COUNT_MAX), period_end: None }
+    }
+}
+
+impl BusyKeys {
+    #[inline(never)]
+    pub(super) fn note(&mut self, key: &[u8], contention: Contention) {
+        // The protocol does not mark the rounds of a long wait, but they ask for its longest wait.
+        if contention.wait_seconds == Some(WAIT_SECONDS_MAX) {
+            return;
+        }
+        if let Some(known) = self.keys.iter_mut().find(|known| known.key() == key) {
+            return known.add(contention);
+        }
+        let new = BusyKey::new(key, contention);
+        if self.keys.len() < BUSY_KEY_COUNT_MAX {
+            self.keys.push(new);
+        } else if let Some(lightest) = self.keys.iter_mut().min_by_key(|known| known.weight())
+            && lightest.weight() <= new.weight()
+        {
+            *lightest = new;
+        }
+    }
+
+    /// Looks up the clients of new holders.
+    pub(super) fn identify(&mut self, holders: Holders<'_>) {
+        for busy in self.keys.iter_mut().filter(|busy| busy.client.is_none()) {
+            busy.client = busy.holder.map(|it| holders.of_grant(it.owner.session, it.is_long_hold));
+        }
+    }
+
+    /// At the end of a period, takes the keys that have to be logged, the busiest first.
+    pub(super) fn take(&mut self, now: Instant) -> Vec<BusyKey> {
+        if self.keys.is_empty() || now < *self.period_end.get_or_insert(now.after(BUSY_KEY_PERIOD))
+        {
+            return Vec::new();
+        }
+        self.period_end = None;
+        self.keys
+            .retain(|it| it.refusal_count > 0 || it.timeout_count >= BUSY_KEY_TIMEOUT_COUNT_MIN);
+        self.keys.sort_unstable_by_key(|busy| Reverse(busy.weight()));
+        self.keys.drain(..).take(BUSY_KEY_LOG_COUNT_MAX).collect()
+    }
+}

@@ -1,0 +1,44 @@
+//! Collects what the lock table reports about single keys, until the server logs it.
+
+use super::busy_keys::BusyKeys;
+use super::expiries::Expiries;
+use super::holders::Holders;
+use ticketing_lock_core::{Contention, Event, EventSink, ExpiredGrant};
+
+#[derive(Debug, Default)]
+pub(crate) struct KeyLog {
+    pub(super) expiries: Expiries,
+    pub(super) busy_keys: BusyKeys,
+}
+
+impl KeyLog {
+    /// Looks up the clients of the holders that were noted. Must be called before another session
+    /// opens, which may cause clients without a grant to be forgotten.
+    pub(crate) fn identify(&mut self, holders: Holders<'_>) {
+        self.expiries.identify(holders);
+        self.busy_keys.identify(holders);
+    }
+}
+
+/// Fills a key log, if there is one, and passes events and expiries on to another sink.
+pub(crate) struct Noting<'a, S>(pub(crate) Option<&'a mut KeyLog>, pub(crate) S);
+
+impl<S: EventSink> EventSink for Noting<'_, S> {
+    #[inline(always)]
+    fn event(&mut self, event: Event) {
+        self.1.event(event);
+    }
+
+    fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
+        if let Some(log) = &mut self.0 {
+            log.expiries.note(first_key, grant);
+        }
+        self.1.expired(first_key, grant);
+    }
+
+    fn contended(&mut self, key: &[u8], contention: Contention) {
+        if let Some(log) = &mut self.0 {
+            log.busy_keys.note(key, contention);
+        }
+    }
+}

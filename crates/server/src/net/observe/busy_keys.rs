@@ -1,0 +1,40 @@
+//! Logs the keys whose callers have timed out or were refused.
+
+use super::expiries;
+use crate::clock::unix_milliseconds;
+use crate::net::shared::Shared;
+use crate::net::shared::overloads::Overload;
+use std::sync::Arc;
+use ticketing_engine::requests::busy_keys::BusyKey;
+use tracing::info;
+
+/// Logs what is new, and keeps it for the live page.
+pub(crate) fn log(shared: &Shared) {
+    for busy in shared.take_busy_keys() {
+        let key: Arc<str> = String::from_utf8_lossy(busy.key()).into();
+        let BusyKey { timeout_count, refusal_count, waiter_count, holder: grant, .. } = busy;
+        let holder = busy.client.unwrap_or_default();
+        info!(
+            target: expiries::TARGET,
+            key = &*key,
+            timeouts = timeout_count,
+            refusals = refusal_count,
+            waiters = waiter_count,
+            token = grant.map(|it| display(it.token)),
+            name = holder.name.as_deref(),
+            application = holder.application(),
+            client = holder.address.map(display),
+            held = grant.map(|it| display(format!("{:.1}s", it.held.as_secs_f64()))),
+            "a key was too busy for its callers; check its holder, or spread the work over more \
+             keys"
+        );
+        shared.overloads.add(Overload {
+            unix_milliseconds: unix_milliseconds(),
+            key,
+            timeout_count,
+            refusal_count,
+            waiter_count,
+            holder,
+        });
+    }
+}
