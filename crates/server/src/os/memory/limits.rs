@@ -108,12 +108,15 @@ impl Limit {
     pub(super) fn left_bytes(&self, files: &Files<'_>) -> io::Result<usize> {
         let used = match &self.source {
             Source::Group { directory, names } => {
-                let mut used = files.number(&directory.join(names.usage))?;
+                // Some sandboxes show a group's limit, but not its usage or its statistics.
+                let Ok(mut used) = files.number(&directory.join(names.usage)) else {
+                    return Self::set(self.size_bytes).left_bytes(files);
+                };
                 // The statistics of a large group, such as that of all pods, can be slow to read.
                 // So they are read only if they matter.
                 let ample = (self.size_bytes / 2).max(MEMORY_AMPLE_SIZE_BYTES_MIN);
                 if self.size_bytes.saturating_sub(used) < ample {
-                    let statistics = files.text(directory.join("memory.stat"))?;
+                    let statistics = files.text(directory.join("memory.stat")).unwrap_or_default();
                     let sizes = names.reclaimable.iter().filter_map(|of| value(&statistics, of));
                     used = used.saturating_sub(sizes.sum());
                 }
@@ -224,6 +227,30 @@ mod tests {
             let of_other = |files: &Files<'_>| group_limits(files, version, "3:pids:/a/b\n");
             let found = Files::look_with(&|file| read_in_group(version, file), of_other);
             assert_eq!(found, Some(Vec::new()), "the group of another controller");
+        }
+    }
+
+    /// What the group `a/b` leaves if it lacks a file.
+    fn left_without(version: &GroupFiles, name: &str) -> Option<usize> {
+        let read = |file: &Path| match file.ends_with(name) {
+            true => Err(io::ErrorKind::NotFound.into()),
+            false if file == Path::new(USAGE_FILE) => Ok("VmRSS: 0 kB\n".to_owned()),
+            false => read_in_group(version, file),
+        };
+        Files::look_with(&read, sizes_and_left)?.1
+    }
+
+    #[test]
+    fn a_group_without_statistics_has_no_cached_files() {
+        for version in &GROUP_VERSIONS {
+            assert_eq!(left_without(version, "memory.stat"), Some(100));
+        }
+    }
+
+    #[test]
+    fn a_group_that_hides_its_usage_still_limits_this_process() {
+        for version in &GROUP_VERSIONS {
+            assert_eq!(left_without(version, version.usage), Some(400));
         }
     }
 
