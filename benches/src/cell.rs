@@ -7,7 +7,7 @@ use crate::load::{Keys, Shape};
 use crate::report::text::count;
 use crate::system::System;
 
-/// The I/O threads of a server with eight processors and default settings.
+/// The I/O threads that would leave one of eight processors free.
 const EIGHT_CORES_THREAD_COUNT: usize = 7;
 
 /// A workload. The tables have one row for each.

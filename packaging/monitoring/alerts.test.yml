@@ -531,3 +531,29 @@ tests:
           - labels: '{alertname="TicketingClientsLockedOut", severity="critical", job="ticketing-a"}'
             value: 1
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
+
+  - name: an I/O thread is nearly always busy
+    interval: 1m
+    input_series:
+      - series: ticketing_io_busy_seconds_total{job="ticketing-a", instance="a0"}
+        values: 0+54x20 1080x5
+      - series: ticketing_io_threads{job="ticketing-a", instance="a0"}
+        values: 1x26
+      # Two threads share more work than that.
+      - series: ticketing_io_busy_seconds_total{job="ticketing-b", instance="b0"}
+        values: 0+84x26
+      - series: ticketing_io_threads{job="ticketing-b", instance="b0"}
+        values: 2x26
+      # A burst ends after 8 minutes.
+      - series: ticketing_io_busy_seconds_total{job="ticketing-c", instance="c0"}
+        values: 0+60x8 480x17
+      - series: ticketing_io_threads{job="ticketing-c", instance="c0"}
+        values: 1x26
+    promql_expr_test:
+      - { expr: *firing, eval_time: 8m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - labels: '{alertname="TicketingThreadsBusy", severity="warning", job="ticketing-a", instance="a0"}'
+            value: 1
+      - { expr: *firing, eval_time: 23m, exp_samples: [] }

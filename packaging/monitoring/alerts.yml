@@ -189,6 +189,15 @@ groups:
           summary: "The disk of {{ $labels.instance }} of {{ $labels.job }} syncs slowly."
           runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingslowdisk
 
+      - alert: TicketingThreadsBusy
+        expr: rate(ticketing_io_busy_seconds_total[5m]) / ticketing_io_threads > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The I/O threads of {{ $labels.instance }} of {{ $labels.job }} are nearly always busy."
+          runbook_url: https://ticketing.example/ticketing/blob/main/docs/src/runbooks.md#ticketingthreadsbusy
+
       # With `unless`, the first condition decides alone if there were no grants yesterday.
       - alert: TicketingWaitsGrowing
         expr: |

@@ -59,7 +59,6 @@ tls:
 
 # Further settings of the server, by the names of their variables.
 settings:
-  # The default follows from the machine's processors, however few of them the pod requests.
   TICKETING_THREADS: 1
 
 # The server refuses locks before it reaches the memory limit. With an equal request, its pod is among the last to be

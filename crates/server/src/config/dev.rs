@@ -32,7 +32,6 @@ pub(super) fn adapt(program: Command) -> Command {
         let is_accepted = setting.get_long().is_some_and(|long| ACCEPTED.contains(&long));
         match setting.get_long() {
             Some("log") => setting.default_value("warn"),
-            Some("threads") => setting.default_value("1"),
             _ => setting.hide(!is_accepted),
         }
     })

@@ -282,7 +282,8 @@ pub struct Settings {
     #[arg(help_heading = LIMITS)]
     pub memory_limit: Option<MemorySize>,
 
-    /// Number of I/O threads. The default is one less than the available processors (at least one).
+    /// Number of I/O threads. The default is 1. More can help only if that thread is nearly always
+    /// busy.
     #[arg(
         long, env = "TICKETING_THREADS", value_name = "COUNT",
         value_parser = count(THREAD_COUNT_MAX)
@@ -332,26 +333,8 @@ impl Settings {
         LISTEN_DEFAULT.parse::<SocketAddr>().is_ok_and(|default| self.listen == [default])
     }
 
-    /// The configured number of I/O threads, or the default for the available processors.
+    /// The configured number of I/O threads, or the default.
     pub fn thread_count(&self) -> usize {
-        let available = || std::thread::available_parallelism().map_or(1, usize::from);
-        self.threads.map_or_else(|| thread_count_on(available()), |count| count as usize)
-    }
-}
-
-/// Leaves one processor to the kernel and to clients on this machine. If they preempt a thread that
-/// holds the engine's lock, all other threads wait.
-const fn thread_count_on(processor_count: usize) -> usize {
-    if processor_count > 2 { processor_count - 1 } else { 1 }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn one_processor_is_left_free() {
-        let counts = [1, 2, 3, 4, 64].map(thread_count_on);
-        assert_eq!(counts, [1, 1, 2, 3, 63]);
+        self.threads.map_or(1, |count| count as usize)
     }
 }

@@ -6,4 +6,5 @@ pub(crate) mod drains;
 pub(crate) mod expiries;
 pub(crate) mod frozen;
 pub(crate) mod http;
+mod io_threads;
 pub(crate) mod status;

@@ -1,6 +1,7 @@
 //! The state of the server at one moment. `ticketing-server status`, the probes, the metrics and
 //! the live page all show this, so they cannot disagree.
 
+use super::io_threads::IoThreads;
 use crate::clock::unix_milliseconds;
 use crate::net::shared::outcomes::Outcome;
 use crate::net::shared::overloads::Overload;
@@ -34,6 +35,7 @@ pub(crate) struct Status {
     pub(crate) counters: Counters,
     pub(crate) outcomes: Vec<(Outcome, u64)>,
     pub(crate) memory: memory::Usage,
+    pub(crate) io_threads: IoThreads,
     pub(crate) dropped_line_count: u64,
     pub(crate) tokens: Usage,
     grant_count: usize,
@@ -96,6 +98,7 @@ impl Status {
             counters: shared.counters(),
             outcomes: shared.outcomes.counts().collect(),
             memory,
+            io_threads: IoThreads::read(),
             dropped_line_count: log::dropped_line_count(),
             tokens: credentials.usage(&shared.logins()),
             grant_count,

@@ -78,6 +78,18 @@ fn metrics_count_what_has_happened_and_name_no_key() {
 }
 
 #[test]
+fn metrics_count_the_io_threads_and_their_work() {
+    for (arguments, count) in [(&[][..], 1.0), (&["--threads", "3"], 3.0)] {
+        let (server, http) = start(arguments);
+        assert_eq!(metric(http, "io_threads"), Some(count));
+        let busy = || metric(http, "io_busy_seconds_total").expect("a time");
+        let before = busy();
+        Client::open(server.address()).take(1, "k", 60);
+        eventually("the work is counted", || busy() > before);
+    }
+}
+
+#[test]
 fn a_certificate_that_has_ended_and_a_full_log_show_in_the_metrics() {
     let home = tempfile::tempdir().expect("a directory");
     let [chain, key] = ["chain", "key"].map(|name| home.path().join(name).display().to_string());

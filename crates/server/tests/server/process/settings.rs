@@ -3,7 +3,6 @@
 use super::rig::{Server, fail};
 use crate::support::{Client, connect, eventually};
 use std::fs;
-use std::thread::available_parallelism;
 
 const TOKEN: &str = "0123456789abcdef";
 
@@ -32,14 +31,9 @@ fn several_addresses_of_both_families_are_served() {
 }
 
 #[test]
-fn the_thread_count_follows_the_setting_or_the_processors() {
-    let processors = available_parallelism().expect("a count").get();
-    let cases: [(&[&str], usize); 4] = [
-        (&["--threads", "1"], 1),
-        (&["--threads", "2"], 2),
-        (&["--threads", "5"], 5),
-        (&[], (processors - 1).max(1)),
-    ];
+fn the_thread_count_follows_the_setting_and_is_one_without_it() {
+    let cases: [(&[&str], usize); 4] =
+        [(&["--threads", "1"], 1), (&["--threads", "2"], 2), (&["--threads", "5"], 5), (&[], 1)];
     for (arguments, count) in cases {
         let server = Server::start(arguments);
         Client::open(server.address()).take(1, "k", 60);

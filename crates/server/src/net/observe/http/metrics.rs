@@ -79,6 +79,10 @@ impl Metrics {
             .set(status.memory.used_bytes as u64);
         self.gauge("memory_left_for_locks_bytes", "Memory that further locks may take.")
             .set(status.memory.left_for_locks_bytes as u64);
+        self.gauge("io_threads", "Threads that serve connections.")
+            .set(status.io_threads.count as u64);
+        self.counter("io_busy_seconds_total", "Time that all I/O threads together have worked.")
+            .series(&[], status.io_threads.busy_time.as_secs_f64());
     }
 
     fn locks(&mut self, counters: &Counters) {
