@@ -33,9 +33,7 @@ public final class Broker implements LockBroker, AutoCloseable {
     private final WaitWarnings warnings;
     private final Domain domain;
     private final Semaphore permits;
-    /** An adapter's call that is not urgent needs one of these too. They are fewer than the permits. */
-    private final Semaphore ordinaryTurns;
-
+    private final Headroom headroom;
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
     /** Unlike {@code synchronized}, it lets a virtual thread wait without its carrier. */
     private final ReentrantLock closeLock = new ReentrantLock();
@@ -53,9 +51,8 @@ public final class Broker implements LockBroker, AutoCloseable {
         this.router = new Router(options, timers, wallClock, events);
         this.releaser = new Releaser(router, timers, events);
         this.domain = Domain.of(options.fingerprint());
-        int countMax = options.pendingCountMax();
-        this.permits = new Semaphore(countMax, true);
-        this.ordinaryTurns = new Semaphore(countMax - countMax / Limits.PENDING_COUNT_PER_URGENT_PLACE, true);
+        this.permits = new Semaphore(options.pendingCountMax(), true);
+        this.headroom = new Headroom(options.pendingCountMax());
     }
 
     /**
@@ -206,21 +203,31 @@ public final class Broker implements LockBroker, AutoCloseable {
 
     /** See {@link Turns#acquire}. */
     private Ticket acquireInTurn(String key, Duration turnWait, boolean isUrgent, Supplier<AcquireOptions> options) {
+        if (headroom == null) {
+            // A mock of this class has no fields, and knows only the public methods.
+            return acquire(key, options.get());
+        }
         List<byte[]> keys = List.of(Keys.checked(key));
         long deadline = System.nanoTime() + turnWait.toNanos();
-        if (isUrgent) {
-            return acquireWhenPermitted(keys, deadline, options);
-        }
-        awaitTurn(ordinaryTurns, keys, deadline);
+        Supplier<Ticket> call = () -> acquireWhenPermitted(key, keys, deadline, options);
         try {
-            return acquireWhenPermitted(keys, deadline, options);
-        } finally {
-            ordinaryTurns.release();
+            return options.get().waitSeconds() == 0 ? call.get() : headroom.admit(key, isUrgent, deadline, call);
+        } catch (InterruptedException interrupted) {
+            throw interruptedInLine(keys);
         }
     }
 
-    private Ticket acquireWhenPermitted(List<byte[]> keys, long deadline, Supplier<AcquireOptions> options) {
-        awaitTurn(permits, keys, deadline);
+    private Ticket acquireWhenPermitted(
+            String key, List<byte[]> keys, long deadline, Supplier<AcquireOptions> options) {
+        if (permits.availablePermits() > 0 && !permits.hasQueuedThreads()) {
+            try {
+                // A test may spy on the public method.
+                return acquire(key, options.get());
+            } catch (TicketingException.ClientCapacity expected) {
+                // Another thread has taken the last permit.
+            }
+        }
+        awaitPermit(keys, deadline);
         Blocking blocking = new Blocking();
         Call call;
         try {
@@ -236,15 +243,19 @@ public final class Broker implements LockBroker, AutoCloseable {
         return call.await(blocking);
     }
 
-    private void awaitTurn(Semaphore turns, List<byte[]> keys, long deadline) {
+    private void awaitPermit(List<byte[]> keys, long deadline) {
         try {
-            if (!turns.tryAcquire(deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
+            if (!permits.tryAcquire(deadline - System.nanoTime(), TimeUnit.NANOSECONDS)) {
                 throw refused(keys, new TicketingException.ClientCapacity());
             }
         } catch (InterruptedException interrupted) {
-            Thread.currentThread().interrupt();
-            throw refused(keys, new TicketingException.Cancelled("interrupted before the request was sent"));
+            throw interruptedInLine(keys);
         }
+    }
+
+    private TicketingException interruptedInLine(List<byte[]> keys) {
+        Thread.currentThread().interrupt();
+        return refused(keys, new TicketingException.Cancelled("interrupted before the request was sent"));
     }
 
     private CompletableFuture<Ticket> acquireAsync(List<byte[]> keys, AcquireOptions times) {

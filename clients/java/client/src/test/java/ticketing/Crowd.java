@@ -11,6 +11,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import java.util.stream.IntStream;
@@ -62,10 +63,20 @@ public final class Crowd implements AutoCloseable {
 
     /** Makes the call in a new thread, and returns when that thread waits. */
     public static <T> Future<T> join(Callable<T> call) throws InterruptedException {
-        FutureTask<T> task = new FutureTask<>(call);
+        return join(() -> {}, call);
+    }
+
+    /** Like {@link #join(Callable)}, but the thread first runs the preparation, whose waits do not count. */
+    public static <T> Future<T> join(Runnable preparation, Callable<T> call) throws InterruptedException {
+        AtomicBoolean isPrepared = new AtomicBoolean();
+        FutureTask<T> task = new FutureTask<>(() -> {
+            preparation.run();
+            isPrepared.set(true);
+            return call.call();
+        });
         Thread thread = Threads.daemon(task, "crowd");
         thread.start();
-        while (thread.getState() != Thread.State.TIMED_WAITING && !task.isDone()) {
+        while (!(isPrepared.get() && thread.getState() == Thread.State.TIMED_WAITING) && !task.isDone()) {
             Thread.sleep(1);
         }
         return task;

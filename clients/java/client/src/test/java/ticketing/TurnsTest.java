@@ -12,9 +12,12 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.parallel.Isolated;
+import org.mockito.Mockito;
 import ticketing.internal.Turns;
 
 /** How the wait for a turn ends without a lock. */
+@Isolated("Mockito rewrites the class Broker")
 @Timeout(60)
 class TurnsTest {
     private static final Duration HOUR = Duration.ofHours(1);
@@ -45,6 +48,18 @@ class TurnsTest {
                     TicketingException.InvalidInput.class,
                     () -> Turns.acquire(crowd.broker, "k", HOUR, false, () -> AcquireOptions.of(HOUR, HOUR)));
             assertEquals(List.of("k"), acquire(crowd, HOUR).keys());
+        }
+    }
+
+    @Test
+    void aMockOrASpySeesThePublicAcquire() throws Exception {
+        try (ScriptedServer server = ScriptedServer.single(ScriptedServer.friendly());
+                Broker real = Broker.connect(BrokerOptions.single(server.address()))) {
+            for (Broker fake : List.of(Mockito.mock(Broker.class), Mockito.spy(real))) {
+                Mockito.doThrow(new TicketingException.Busy()).when(fake).acquire("k", Crowd.TIMES);
+                assertThrows(
+                        TicketingException.Busy.class, () -> Turns.acquire(fake, "k", HOUR, false, () -> Crowd.TIMES));
+            }
         }
     }
 

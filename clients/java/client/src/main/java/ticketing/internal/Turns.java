@@ -30,9 +30,9 @@ public final class Turns {
     /**
      * Like {@link Broker#acquire}, but calls that find the broker full get their turns in the order of their arrival.
      *
-     * @param isUrgent lets the call use the places that the others leave free. It is for a try, which ends at once, and
+     * @param isUrgent lets the call use the places that a crowd leaves free. It is for a try, which ends at once, and
      *     for a caller that holds a lock, because the pending calls may all be waiting for that lock
-     * @param options is called when the turn has come, so that it can deduct the time that has passed
+     * @param options is called again when the turn has come, so that it can deduct the time that has passed
      * @throws TicketingException.ClientCapacity if the turn has not come within {@code turnWait}
      */
     public static Ticket acquire(

@@ -165,6 +165,22 @@ class LockRegistryTest {
     }
 
     @Test
+    void aCrowdOfHoldersLeavesRoomForOtherKeysInASmallBroker() throws Exception {
+        int pendingCountMax = 8;
+        try (Broker broker = server.broker(options -> options.withPendingCountMax(pendingCountMax))) {
+            var registry = new TicketingLockRegistry(broker, HOUR);
+            registry.obtain("stock").lock();
+            for (int count = 0; count <= pendingCountMax; count++) {
+                TicketingLock cart = registry.obtain("cart-" + count);
+                Crowd.join(cart::lock, () -> registry.obtain("stock").tryLock(1, TimeUnit.MINUTES));
+            }
+            broker.acquire("receipt", AcquireOptions.of(Duration.ZERO, Duration.ofMinutes(1))).release();
+            assertTrue(registry.obtain("ledger").tryLock(20, TimeUnit.SECONDS));
+            assertFalse(inThread(registry.obtain("stock")::tryLock).get());
+        }
+    }
+
+    @Test
     void aBrokerThatStaysFullIsAnErrorAndNoContention() {
         Broker broker = server.broker(options -> options.withPendingCountMax(1));
         rival.obtain("crowded").lock();
