@@ -17,4 +17,4 @@ sealed=$(grep --recursive --files-with-matches --null PermittedSubclasses "${fol
   is_public && is_permitted { print type, $1 }' | tr / . | LC_ALL=C sort | awk '
   { subclasses[$1] = subclasses[$1] ", " $2 }
   END { for (type in subclasses) print type ": exactly {" substr(subclasses[type], 3) "}" }')
-printf '%s\n' "$entries" "$sealed" | ../scripts/compare-api.sh public-api.txt clients/java/scripts/public-api.sh "$@"
+printf '%s\n' "$entries" "$sealed" | grep -vF ticketing.internal | ../scripts/compare-api.sh public-api.txt clients/java/scripts/public-api.sh "$@"

@@ -1,8 +1,8 @@
 /** Client for the Ticketing lock server. */
-@SuppressWarnings("module") // The adapters are built later.
 module ticketing.client {
     requires jdk.net;
 
     exports ticketing;
-    exports ticketing.internal to ticketing.shedlock, ticketing.spring.integration;
+    // Only for the adapters, which may be on the class path and so have no name.
+    exports ticketing.internal;
 }

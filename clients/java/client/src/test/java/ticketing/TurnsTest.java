@@ -16,7 +16,7 @@ import org.junit.jupiter.api.parallel.Isolated;
 import org.mockito.Mockito;
 import ticketing.internal.Turns;
 
-/** How the wait for a turn ends without a lock. */
+/** How the adapters reach a broker, and how their wait for a turn ends without a lock. */
 @Isolated("Mockito rewrites the class Broker")
 @Timeout(60)
 class TurnsTest {
@@ -61,6 +61,13 @@ class TurnsTest {
                         TicketingException.Busy.class, () -> Turns.acquire(fake, "k", HOUR, false, () -> Crowd.TIMES));
             }
         }
+    }
+
+    @Test
+    void anAdapterOnTheClassPathCanUseTheModule() {
+        Module client = Turns.class.getModule();
+        assertTrue(client.isNamed());
+        assertTrue(client.isExported(Turns.class.getPackageName()));
     }
 
     private static Ticket acquire(Crowd crowd, Duration turnWait) {
