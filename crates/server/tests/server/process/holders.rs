@@ -55,6 +55,25 @@ fn the_log_names_the_holder_of_an_expired_lock() {
     }
 }
 
+#[test]
+fn the_log_names_a_busy_key_and_its_holder() {
+    let state = tempfile::tempdir().expect("a directory");
+    let durable = ["--durable", "--state-dir", state.path().to_str().expect("text")];
+    let crowded = [&[][..], &durable].map(|more| {
+        let rig = Rig::with(&[&["--max-waiters-per-key", "8"], more].concat());
+        assert!(rig.run(&["status", "--wait-ready"]).status.success());
+        let (mut holder, mut crowd) = (rig.client().named(ODD_NAME), rig.client());
+        let (token, client) = (holder.take(2, "k", 200).get(), address(&holder));
+        crowd.send(&(1..=10).flat_map(|id| acquire(id, 200, 9, "k")).collect::<Vec<_>>());
+        (rig, crowd, format!("token={token} {IN_THE_LOG} client={client} held="))
+    });
+    for (rig, _crowd, holder) in crowded {
+        let line = rig.logged("a key was too busy");
+        let fields = format!(r#"key="k" timeouts=0 refusals=2 waiters=8 {holder}"#);
+        assert!(line.contains(&fields), "{line}");
+    }
+}
+
 /// It has more calls than one step skips, and they would block the key for half an hour.
 #[test]
 fn a_frozen_client_loses_its_turns_and_is_named_in_the_log() {

@@ -151,6 +151,29 @@ fn the_page_shows_the_longest_lines_and_their_names_only_on_loopback() {
 }
 
 #[test]
+fn the_page_keeps_a_busy_key_and_its_name_stays_private() {
+    let log = tempfile::NamedTempFile::new().expect("a file");
+    let filter = ["--log", "info,ticketing_server::net::observe::expiries=off"];
+    let server = Server::start_service(&[LISTEN, filter].concat(), log.reopen().expect("ours"));
+    let http = Http::of(server.line()).expect("an address");
+    let mut client = Client::open(server.address()).named("secret-job");
+    client.take(2, "secret", 250);
+    client.send(&(10..30).flat_map(|id| acquire(id, 1, 9, "secret")).collect::<Vec<_>>());
+    eventually("the page has the key", || live(http)["busy_keys"][0]["timeouts"] == 20);
+    let shown = live(http)["busy_keys"][0].take();
+    assert_eq!([&shown["key"], &shown["holder"]["name"]], ["secret", "secret-job"]);
+
+    let foreign = http.send("GET /live.json HTTP/1.1\r\nHost: locks.example\r\n\r\n");
+    let body = foreign.expect("a response").body;
+    assert!(body.contains("\"key\":null") && body.contains("\"waiters\":20"), "{body}");
+    assert!(!body.contains("secret") && !body.contains("127.0.0.1"), "{body}");
+    drop(client);
+    server.stop();
+    let log = fs::read_to_string(log.path()).expect("text");
+    assert!(!log.is_empty() && !log.contains("secret"), "{log}");
+}
+
+#[test]
 fn the_page_names_the_waiter_that_is_next() {
     let (server, http) = start(&[]);
     let oldest = || live(http)["oldest_holders"][0].take();
