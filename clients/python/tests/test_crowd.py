@@ -179,7 +179,7 @@ def test_tasks_that_hold_a_key_get_a_second_one_before_those_that_wait_for_them(
 
 def test_holders_keep_at_most_half_of_the_places_and_go_first() -> None:
     world = World(settings(pending_limit=4)).up()
-    calls = [ask(world, key) for key in "abcdefghij"]
+    calls = [ask(world, key) for key in "abcdefjjjj"]
     for caller, call in enumerate(calls[:5], 1):
         call.caller = caller
         world.sent()
@@ -195,3 +195,16 @@ def test_holders_keep_at_most_half_of_the_places_and_go_first() -> None:
     world.sent()
     assert nested[2].was_sent
     assert not calls[7].was_sent
+
+
+def test_free_keys_use_the_places_of_holders_except_one() -> None:
+    world = World(settings(pending_limit=8)).up()
+    for _ in range(5):
+        ask(world, "busy")
+    calls = [ask(world, key) for key in "abcdefgh"]
+    for caller, call in enumerate(calls, 1):
+        call.caller = caller
+        world.sent()
+        assert call.was_sent
+        grant(world, call)
+        assert world.engine._acquires.room >= 1

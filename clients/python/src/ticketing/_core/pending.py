@@ -17,6 +17,7 @@ class PendingCalls:
     A holder that needs a second key would deadlock if the calls that wait for it had all places.
     So its call goes first, and the waiting calls leave a place for each holder, up to half of all.
     Their last place goes only to keys without a pending call, which one key's crowd would starve.
+    Such keys may be free, so they also use the holders' places, except one.
     """
 
     __slots__ = (
@@ -79,10 +80,10 @@ class PendingCalls:
             return None
         if self._nested and self.room > 0:
             return next(iter(self._nested))
-        room = self.room - min(len(self._held_counts), self._limit // 2)
-        if room > 1:
+        kept = min(len(self._held_counts), self._limit // 2)
+        if self.room > kept + 1:
             return next(iter(self._waiting))
-        if self._unasked and room == 1:
+        if self._unasked and self.room > min(kept, 1):
             return next(iter(self._lines[next(iter(self._unasked))]))
         return None
 
