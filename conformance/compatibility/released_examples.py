@@ -38,7 +38,9 @@ CLIENTS = [
         "clients/cpp/released",
         r"c++ -std=c++17 -Wall -Wextra -Werror \1 $EXAMPLE_FLAGS && ./a.out",
     ),
-    Client("C#", "clients/csharp", "clients/csharp/released"),
+    Client(
+        "C#", "clients/csharp", "clients/csharp/released", r'"$CLIENT/scripts/run-program.sh" \1'
+    ),
     Client("Go", "clients/go", "clients/go/testdata/released"),
     Client("Java and Kotlin", "clients/java", "clients/java/released"),
     Client("JavaScript", "clients/javascript", "clients/javascript/test/released"),
