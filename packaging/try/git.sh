@@ -78,7 +78,7 @@ try_pip() {
   program clients/python example.py
   locks python example.py
   for adapter in lock.py job.py; do
-    program clients/python $adapter
+    program clients/python/adapters $adapter
     locks python $adapter
   done
 }
