@@ -58,10 +58,13 @@ pub(crate) fn run(arguments: &Arguments) -> TaskResult {
     };
     // For few seeds, the optimised build takes longer than it saves.
     let is_long = arguments.seed.is_none() && arguments.count >= SEED_COUNT;
-    let profile = if is_long { "--profile=sim" } else { "--profile=test" };
     for Simulation { target: [package, target], module, .. } in SIMULATIONS {
         let test = format!("{module}{SEEDS_TEST}");
-        let words = ["test", profile, package, target, "--locked", "--quiet", &test];
+        let mut words = vec!["test", target, "--locked", "--quiet", &test];
+        // A short run selects no package, so that it reuses the build of `cargo test`.
+        if is_long {
+            words.extend(["--profile=sim", package]);
+        }
         // Cargo passes if no test has the name.
         if !read_cargo(&[&words[..], &["--", "--list"]].concat())?.contains(&test) {
             return Err(format!("{package} has no test {test}; update `SIMULATIONS`"));

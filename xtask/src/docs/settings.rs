@@ -13,8 +13,8 @@ pub(super) fn table() -> Result<String, String> {
     if let Some(program) = std::env::var_os(PROGRAM_VARIABLE) {
         return read(&mut command(program));
     }
-    let words = ["run", "--quiet", "--locked", "--package", "ticketing-server"];
-    read(cargo().args(words).args(["--example", "settings"]))
+    // With `--package`, cargo would choose other features and compile the server again.
+    read(cargo().args(["run", "--quiet", "--locked", "--example", "settings"]))
 }
 
 /// Returns the element that the form replaces, with the text for readers without the form.
