@@ -21,3 +21,4 @@ echo "shellcheck: ${#files[@]} files"
 
 "${CI_TOOLS:-target/ci-tools}/actionlint/bin/actionlint" .github/workflows/*.yml
 .ci/lib/checks-test.sh
+.ci/lib/run-test.sh

@@ -4,7 +4,7 @@
 
 # A check that hangs must not take the report with it.
 CHECK_SECONDS_MAX=3600
-declare -A commands=() needs=() chosen=()
+declare -A commands=() needs=() wholes=() chosen=()
 scratch=$(mktemp --directory)
 records="$scratch/records"
 mkdir "$records"
@@ -46,6 +46,12 @@ define() {
   needs[$1]="${*:3}"
 }
 
+# define_part WHOLE NAME COMMAND [NEEDED...]: defines a quicker check that does part of the work of the check WHOLE.
+define_part() {
+  wholes[$2]=$1
+  define "${@:2}"
+}
+
 # choose [NAME...]: only these checks will run. Without a name, all will.
 choose() {
   local name needed
@@ -58,9 +64,27 @@ choose() {
     chosen[$name]=yes
     for needed in ${needs[$name]}; do choose "$needed"; done
   done
+  # A part would only repeat the work of its whole.
+  for name in "${!wholes[@]}"; do
+    ! is_chosen "${wholes[$name]}" || unset "chosen[$name]"
+  done
 }
 
 is_chosen() { [ -n "${chosen[$1]:-}" ]; }
+
+# Prints which checks will run and which won't, apart from the installers.
+print_choice() {
+  local name picked=() skipped=()
+  for name in $(printf '%s\n' "${!commands[@]}" | grep --invert-match ^install/ | sort); do
+    if is_chosen "$name"; then
+      picked+=("$name")
+    elif [ -z "${wholes[$name]:-}" ]; then
+      skipped+=("$name")
+    fi
+  done
+  echo "picked: ${picked[*]}"
+  echo "skipped: ${skipped[*]:-nothing}"
+}
 
 # in_series NAME...: runs those of these checks that are chosen and have not run, one after the other.
 in_series() {
@@ -130,11 +154,12 @@ run_check() {
   } 9>"$records/printing"
 }
 
-# Repeats what has failed, and prints the times and the count. A chosen check that has not run has failed.
-report() {
-  local name record failed=()
-  printf '\n== done (%s s)\n' $SECONDS
-  for name in $(printf '%s\n' "${!chosen[@]}" | sort); do
+# repeat_failures NAME...: repeats the errors of these checks, and sets `failed`. A chosen check that has not run has failed.
+repeat_failures() {
+  local name record
+  failed=()
+  for name in $(printf '%s\n' "$@" | sort); do
+    is_chosen "$name" || continue
     record="$records/${name//\//-}"
     if [ ! -e "$record.row" ]; then
       failed+=("$name")
@@ -146,6 +171,12 @@ report() {
         tail -n 30 | cut -c -400 | sed 's/^/  | /'
     fi
   done
+}
+
+# Repeats what has failed, and prints the times and the count.
+report() {
+  printf '\n== done (%s s)\n' $SECONDS
+  repeat_failures "${!chosen[@]}"
   printf '\n%6s %6s %10s  (seconds)\n' start length processor
   find "$records" -name '*.row' -exec cat {} + | sort --numeric-sort
   [ ${#failed[@]} = 0 ] || echo "to repeat what has failed: $0 ${failed[*]}"

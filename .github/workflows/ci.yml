@@ -14,6 +14,25 @@ permissions:
   contents: read
 
 jobs:
+  # Reports a formatting error or a broken link within minutes. The other jobs don't wait for it.
+  static:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    # The same image as the full run, so that both use the same linters.
+    container: rust:1-bookworm
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The `shell` check uses the history to find the new scripts.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Let root use the checkout of the runner's user
+        run: git config --global --add safe.directory '*'
+      - run: .ci/run --static
+
   checks:
     strategy:
       fail-fast: false
@@ -70,8 +89,6 @@ jobs:
       run:
         shell: bash
     steps:
-      - name: Keep the line ends of the repository
-        run: git config --global core.autocrlf false
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
