@@ -33,7 +33,7 @@ KNOWN = {
         "events",
     },
     "ready": {"explain", "broker", "timeout_ms"},
-    "acquire": {"explain", "broker", "key", *TERMS},
+    "acquire": {"explain", "broker", "key", "drop", *TERMS},
     "acquire-set": {"explain", "broker", "keys", *TERMS},
     "cancel": {"target"},
     "release": {"ticket"},
@@ -269,6 +269,8 @@ class AsyncDriver:
 
     async def acquire(self, tag: str, options: Options) -> str:
         broker = self.brokers[options["broker"]]
+        if "drop" in options:
+            self.tickets[options["drop"]].abandon()
         self.tickets[tag] = await broker.acquire(text(options["key"]), **terms(options))
         return granted(tag, self.tickets[tag])
 
@@ -367,6 +369,8 @@ class BlockingDriver:
 
     def acquire(self, tag: str, options: Options) -> str:
         broker = self.brokers[options["broker"]]
+        if "drop" in options:
+            self.tickets[options["drop"]].abandon()
         self.tickets[tag] = broker.acquire(
             text(options["key"]), **terms(options), cancellation=self.cancellations[tag]
         )

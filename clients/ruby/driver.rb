@@ -11,7 +11,7 @@ class Driver
   KNOWN = {
     "open" => %w[addrs mode fingerprint token tls server_name name pending events explain],
     "ready" => %w[broker timeout_ms explain],
-    "acquire" => %w[broker key wait_ms wait_max_ms lease budget_ms hold_max explain],
+    "acquire" => %w[broker key wait_ms wait_max_ms lease budget_ms hold_max drop explain],
     "acquire-set" => %w[broker keys wait_ms wait_max_ms lease budget_ms hold_max explain],
     "cancel" => %w[target],
     "release" => %w[ticket],
@@ -180,6 +180,7 @@ class Driver
   end
 
   def acquire(tag, options)
+    @tickets.fetch(options["drop"]).abandon if options["drop"]
     granted(tag, broker(options).acquire(text(options.fetch("key")), **terms(options)))
   end
 

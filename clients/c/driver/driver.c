@@ -21,7 +21,7 @@
 static const char *const KNOWN[][1 + OPTION_COUNT_MAX] = {
     {"open", "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"},
     {"ready", "broker", "timeout_ms", "explain"},
-    {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
+    {"acquire", "broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"},
     {"acquire-set", "broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"},
     {"cancel", "target"},
     {"release", "ticket"},
@@ -305,17 +305,29 @@ static int parse_u32(const char *text, uint32_t *value) {
     return *end == 0 && parsed >= 0 && parsed <= UINT32_MAX;
 }
 
+/* Returns 0 if the tag has no ticket. */
+static int drop_ticket(const char *tag) {
+    entry *entry = find(tag);
+    if (entry == NULL || entry->ticket == NULL) {
+        return 0;
+    }
+    ticketing_ticket_free(entry->ticket);
+    entry->ticket = NULL;
+    return 1;
+}
+
 static void do_acquire(const command *command) {
     entry *broker = find(option(command, "broker"));
     const char *budget = option(command, "budget_ms");
     const char *hold_max = option(command, "hold_max");
     const char *wait_max = option(command, "wait_max_ms");
+    const char *dropped = option(command, "drop");
     const char *problem = NULL;
     uint32_t hold_max_seconds = 0;
     uint32_t wait_max_ms = 0;
     ticketing_acquire_options options = {0, 0, 0};
     ticketing_status status = TICKETING_ERROR_INVALID_INPUT;
-    if (broker == NULL || broker->broker == NULL) {
+    if (broker == NULL || broker->broker == NULL || (dropped != NULL && !drop_ticket(dropped))) {
         print(command->tag, "error BadCommand");
         return;
     }
@@ -413,14 +425,7 @@ static void do_remaining(const command *command) {
 }
 
 static void do_drop(const command *command) {
-    entry *entry = find(option(command, "ticket"));
-    if (entry == NULL || entry->ticket == NULL) {
-        print(command->tag, "error BadCommand");
-        return;
-    }
-    ticketing_ticket_free(entry->ticket);
-    entry->ticket = NULL;
-    print(command->tag, "ok");
+    print(command->tag, drop_ticket(option(command, "ticket")) ? "ok" : "error BadCommand");
 }
 
 static void do_cancel(const command *command) {

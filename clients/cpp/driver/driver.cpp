@@ -25,7 +25,7 @@ struct BadCommand {};
 const std::map<std::string, std::set<std::string>> known = {
     {"open", {"addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"}},
     {"ready", {"broker", "timeout_ms", "explain"}},
-    {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
+    {"acquire", {"broker", "key", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "drop", "explain"}},
     {"acquire-set", {"broker", "keys", "wait_ms", "lease", "budget_ms", "hold_max", "wait_max_ms", "explain"}},
     {"cancel", {"target"}},
     {"release", {"ticket"}},
@@ -184,6 +184,11 @@ std::string event_text(const EventCounts &counts) {
     return text;
 }
 
+void drop(const std::string &ticket) {
+    tickets.find(ticket);
+    tickets.remove(ticket);
+}
+
 void acquire(const std::string &tag, const Arguments &arguments) {
     const auto broker = brokers.find(arguments.at("broker"));
     ticketing::AcquireOptions options{
@@ -213,6 +218,9 @@ void acquire(const std::string &tag, const Arguments &arguments) {
     const bool is_long_hold = arguments.count("hold_max") != 0;
     if (is_long_hold) {
         bounds.hold_max = seconds(std::stoll(arguments.at("hold_max")));
+    }
+    if (arguments.count("drop")) {
+        drop(arguments.at("drop"));
     }
     // Only the exceptions of blocking calls have messages.
     if (arguments.count("explain")) {
@@ -315,8 +323,7 @@ void run(const std::string &verb, const std::string &tag, const Arguments &argum
         } else if (verb == "events") {
             print(tag, event_text(*events.find(arguments.at("broker"))));
         } else if (verb == "drop") {
-            tickets.find(arguments.at("ticket"));
-            tickets.remove(arguments.at("ticket"));
+            drop(arguments.at("ticket"));
             print(tag, "ok");
         } else if (verb == "close") {
             brokers.find(arguments.at("broker"))->close();

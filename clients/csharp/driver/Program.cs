@@ -19,7 +19,7 @@ namespace Ticketing.Conformance
         {
             ["open"] = new[] { "addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain" },
             ["ready"] = new[] { "broker", "timeout_ms", "explain" },
-            ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
+            ["acquire"] = new[] { "broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain" },
             ["acquire-set"] = new[] { "broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain" },
             ["cancel"] = new[] { "target" },
             ["release"] = new[] { "ticket" },
@@ -162,6 +162,11 @@ namespace Ticketing.Conformance
             if (options.TryGetValue("hold_max", out string? holdMax))
             {
                 times = times.WithHoldMax(TimeSpan.FromSeconds(long.Parse(holdMax, CultureInfo.InvariantCulture)));
+            }
+
+            if (options.TryGetValue("drop", out string? dropped))
+            {
+                Find(Tickets, dropped).Abandon();
             }
 
             using var cancel = new CancellationTokenSource();

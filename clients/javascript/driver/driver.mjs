@@ -53,7 +53,7 @@ function tlsOptions(tls) {
 
 async function acquire(
   tag,
-  { broker, key, keys, wait_ms: waitMs, lease, budget_ms: budgetMs, hold_max: holdMax, wait_max_ms: waitMaxMs },
+  { broker, key, keys, wait_ms: waitMs, lease, budget_ms: budgetMs, hold_max: holdMax, wait_max_ms: waitMaxMs, drop },
 ) {
   const cancel = new AbortController();
   cancels.set(tag, cancel);
@@ -63,6 +63,7 @@ async function acquire(
   if (holdMax !== undefined) options.holdMax = Number(holdMax);
   const client = find(brokers, broker);
   try {
+    if (drop !== undefined) verbs.drop(tag, { ticket: drop });
     const ticket =
       keys === undefined ? await client.acquire(keyOf(key), options) : await client.acquireSet(keysOf(keys), options);
     tickets.set(tag, ticket);
@@ -136,7 +137,7 @@ const verbs = {
 const known = {
   open: ["addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events", "explain"],
   ready: ["broker", "timeout_ms", "explain"],
-  acquire: ["broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
+  acquire: ["broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop", "explain"],
   "acquire-set": ["broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "explain"],
   cancel: ["target"],
   release: ["ticket"],

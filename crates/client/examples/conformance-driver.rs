@@ -314,12 +314,14 @@ impl Driver {
             terms = terms.hold_max(Duration::from_secs(seconds));
         }
         let is_explained = options.is_yes("explain")?;
+        let dropped = options.take("drop").ok().map(|tag| self.take_held(tag)).transpose()?;
         options.finish()?;
         let (cancel, cancelled) = oneshot::channel();
         lock(&self.acquires).insert(tag.to_owned(), cancel);
         let (driver, tag) = (Arc::clone(self), tag.to_owned());
         begin_now(async move {
             let acquired = async {
+                drop(dropped);
                 if is_set {
                     broker.acquire_set(&keys, terms).await.map(Held::Set)
                 } else {
@@ -364,6 +366,10 @@ impl Driver {
     fn held(&self, options: &mut Options<'_>) -> Result<Arc<Held>, Refusal> {
         let tag = options.take("ticket")?;
         lock(&self.tickets).get(tag).cloned().ok_or(Refusal::BadCommand)
+    }
+
+    fn take_held(&self, tag: &str) -> Result<Arc<Held>, Refusal> {
+        lock(&self.tickets).remove(tag).ok_or(Refusal::BadCommand)
     }
 
     fn release(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {
@@ -429,8 +435,7 @@ impl Driver {
     fn abandon(&self, tag: &str, mut options: Options<'_>) -> Result<(), Refusal> {
         let ticket = options.take("ticket")?;
         options.finish()?;
-        let held = lock(&self.tickets).remove(ticket).ok_or(Refusal::BadCommand)?;
-        drop(held);
+        drop(self.take_held(ticket)?);
         print(tag, "ok");
         Ok(())
     }

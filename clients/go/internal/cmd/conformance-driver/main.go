@@ -116,14 +116,14 @@ func (d *driver) command(line string) {
 		d.print("%s ok", tag)
 		cancel()
 	case "drop":
-		if ticket := d.ticket(options); ticket != nil {
+		if ticket := d.ticket(options["ticket"]); ticket != nil {
 			ticket.Abandon()
 			d.print("%s ok", tag)
 		} else {
 			d.fail(tag, errBadCommand)
 		}
 	case "remaining":
-		if ticket := d.ticket(options); ticket != nil {
+		if ticket := d.ticket(options["ticket"]); ticket != nil {
 			d.print("%s remaining ms=%d", tag, max(0, ticket.Remaining().Milliseconds()))
 		} else {
 			d.fail(tag, errBadCommand)
@@ -147,7 +147,7 @@ func (d *driver) command(line string) {
 var known = map[string]string{
 	"open":        " addrs mode fingerprint token tls server_name name pending events explain ",
 	"ready":       " broker timeout_ms explain ",
-	"acquire":     " broker key wait_ms lease budget_ms hold_max wait_max_ms explain ",
+	"acquire":     " broker key wait_ms lease budget_ms hold_max wait_max_ms drop explain ",
 	"acquire-set": " broker keys wait_ms lease budget_ms hold_max wait_max_ms explain ",
 	"cancel":      " target ",
 	"release":     " ticket ",
@@ -309,10 +309,10 @@ func (d *driver) broker(options map[string]string) *ticketing.Broker {
 	return d.brokers[options["broker"]]
 }
 
-func (d *driver) ticket(options map[string]string) *ticketing.Ticket {
+func (d *driver) ticket(tag string) *ticketing.Ticket {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.tickets[options["ticket"]]
+	return d.tickets[tag]
 }
 
 func (d *driver) ready(tag string, options map[string]string) {
@@ -348,6 +348,13 @@ func (d *driver) tryAcquire(ctx context.Context, options map[string]string) (*ti
 	terms, err := terms(options)
 	if broker == nil || err != nil {
 		return nil, errBadCommand
+	}
+	if tag, ok := options["drop"]; ok {
+		dropped := d.ticket(tag)
+		if dropped == nil {
+			return nil, errBadCommand
+		}
+		dropped.Abandon()
 	}
 	if digits, ok := options["key"]; ok {
 		key, err := bytes(digits)
@@ -404,7 +411,7 @@ func terms(options map[string]string) (ticketing.AcquireOptions, error) {
 }
 
 func (d *driver) release(tag string, options map[string]string) {
-	ticket := d.ticket(options)
+	ticket := d.ticket(options["ticket"])
 	if ticket == nil {
 		d.fail(tag, errBadCommand)
 		return
@@ -420,7 +427,7 @@ func (d *driver) release(tag string, options map[string]string) {
 }
 
 func (d *driver) leaseEnd(tag string, options map[string]string) {
-	ticket := d.ticket(options)
+	ticket := d.ticket(options["ticket"])
 	if ticket == nil {
 		d.fail(tag, errBadCommand)
 		return

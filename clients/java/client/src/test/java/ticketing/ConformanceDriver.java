@@ -31,7 +31,9 @@ public final class ConformanceDriver {
                     "open",
                     Set.of("addrs", "mode", "fingerprint", "token", "tls", "server_name", "name", "pending", "events")),
             Map.entry("ready", Set.of("broker", "timeout_ms")),
-            Map.entry("acquire", Set.of("broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
+            Map.entry(
+                    "acquire",
+                    Set.of("broker", "key", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max", "drop")),
             Map.entry(
                     "acquire-set",
                     Set.of("broker", "keys", "wait_ms", "wait_max_ms", "lease", "budget_ms", "hold_max")),
@@ -170,6 +172,9 @@ public final class ConformanceDriver {
         }
         if (options.containsKey("hold_max")) {
             times = times.withHoldMax(Duration.ofSeconds(Long.parseLong(options.get("hold_max"))));
+        }
+        if (options.containsKey("drop")) {
+            find(tickets, options.get("drop")).abandon();
         }
         CompletableFuture<Ticket> future = verb.equals("acquire")
                 ? broker(options).acquireAsync(key(options.get("key")), times)
