@@ -7,20 +7,28 @@ use super::text::{count, micros};
 use crate::cell::Cell;
 use crate::system::System;
 
-/// The workloads that decide a choice. The handbook has all.
-const CELLS: [Cell; 5] =
-    [Cell::HandOff, Cell::Shallow, Cell::Pipelined, Cell::SyncedShallow, Cell::DurableShallow];
+/// The workloads that decide a choice, each with the end of its label. The handbook has all.
+const ROWS: [(Cell, &str); 5] = [
+    (Cell::HandOff, "competing for one key"),
+    (Cell::Shallow, "using separate keys"),
+    (Cell::Pipelined, "using separate keys, each with 16 requests in flight"),
+    (Cell::SyncedShallow, "using separate keys, one server syncing to disk"),
+    (Cell::DurableShallow, "using separate keys, a three-node cluster syncing to disk"),
+];
+const WAIT_LABEL: &str = "Time spent waiting for that key: median / 99th percentile / longest";
 
 /// Returns the headline figures. The busy key comes first.
 pub(crate) fn table(report: &Report) -> String {
     let results = &report.results;
     let mut table = Table::new(report, &System::ALL[1..]);
-    for result in results.cells.iter().filter(|result| CELLS.contains(&result.cell)) {
-        let unit = if result.cell == Cell::HandOff { "hand-offs/s" } else { "pairs/s" };
-        let title = format!("{}: {unit}", result.title);
+    for result in &results.cells {
+        let Some((cell, load)) = ROWS.iter().find(|(cell, _)| *cell == result.cell) else {
+            continue;
+        };
+        let title = format!("Locks per second: {} clients {load}", cell.shape().connections);
         table.cell(&title, result, |sample| count(sample.pairs_per_second as usize));
         if result.cell == Cell::HandOff {
-            table.cell("their wait: median / 99th percentile / longest", result, |sample| {
+            table.cell(WAIT_LABEL, result, |sample| {
                 let wait = sample.wait_micros;
                 [wait.p50, wait.p99, sample.longest_wait_micros].map(micros).join(" / ")
             });
@@ -31,8 +39,8 @@ pub(crate) fn table(report: &Report) -> String {
         .filter_map(|peer| Some(format!(", {} {}", peer.system.name(), peer.version.as_ref()?)))
         .collect();
     let caption = format!(
-        "One core for each single server ({}, commit {}{versions}). A pair is an acquire and a \
-         release.",
+        "Each single server runs on one core ({}, commit {}{versions}). A lock counts once it has \
+         been acquired and released.",
         report.processor, report.commit
     );
     format!("{}\n{}", table.text(&caption), disk(results))

@@ -80,9 +80,24 @@ fn tables_show_figures_failures_and_missing_systems() {
 fn the_readme_begins_with_the_busy_key() {
     let text = readme::table(&busy_key());
     let table = "| Ticketing | Redis | Valkey |\n|---|---|---|---|\n\
-                 | 64 workers on 1 key: hand-offs/s | 26,000 | 20,000 | failed |\n\
-                 | their wait: median / 99th percentile / longest | 1.0 ms / 4.0 ms / 6.0 ms |";
+                 | Locks per second: 64 clients competing for one key \
+                 | 26,000 | 20,000 | failed |\n\
+                 | Time spent waiting for that key: median / 99th percentile / longest \
+                 | 1.0 ms / 4.0 ms / 6.0 ms |";
     assert_contains(&text, &[table, "commit abc1234, Redis 1.2, Valkey 1.2"]);
+}
+
+#[test]
+fn the_readme_has_the_labels_that_the_next_run_would_write() {
+    let samples = [(System::Ticketing, sample(300.0, 1.0))];
+    let all = <Cell as clap::ValueEnum>::value_variants();
+    let cells = all.iter().map(|workload| cell(*workload, &samples)).collect();
+    let text = readme::table(&report(Results { cells, ..Results::default() }));
+    let rows = text.lines().filter(|line| line.starts_with('|')).skip(2);
+    let labels: Vec<_> = rows.filter_map(|row| row.split('|').nth(1)).collect();
+    assert_eq!(labels.len(), 6, "{text}");
+    assert_contains(include_str!("../../../README.md"), &labels);
+    assert_contains(&text, &[&format!("with {} requests", Cell::Pipelined.shape().depth)]);
 }
 
 #[test]
