@@ -47,11 +47,12 @@ inside ticketing lock seat --addresses "$address" --hold-min 250s -- true
 old_server=$(cat "$root/run/server.pid")
 
 # The handbook's commands upgrade it to a package that ships other settings.
-upgrade=$(sed -n '/debian\.sh -->$/,/^```$/ { /sudo/ { s/VERSION/later/; p } }' "$checkout/docs/src/upgrading.md")
+steps=$(sed -n '/debian\.sh -->$/,/^```$/ { /sudo/p }' "$checkout/docs/src/upgrading.md")
+upgrade=${steps//VERSION/$version}
 dpkg-deb --raw-extract "$packages/$name" "$work/later"
 sed --in-place "s/^Version: .*/&.1/" "$work/later/DEBIAN/control"
 echo "# later" >>"$work/later/etc/ticketing/server.env"
-dpkg-deb -Znone --build "$work/later" "$root/ticketing-server_later_amd64.deb" >/dev/null
+dpkg-deb -Znone --build "$work/later" "$root/ticketing-server_${version}_amd64.deb" >/dev/null
 
 echo TICKETING_MAX_KEYS=0 >>"$root/etc/ticketing/server.env"
 ! inside sh -c "$upgrade" </dev/null || fail "upgrading.md accepts wrong settings"
@@ -61,6 +62,17 @@ sed --in-place /MAX_KEYS/d "$root/etc/ticketing/server.env"
 inside sh -c "$upgrade" </dev/null
 [ "$(cat "$root/run/server.pid")" != "$old_server" ] || fail "upgrading.md leaves the old server running"
 inside sudo ticketing-server locks | grep '^seat#min ' || fail "an upgrade lost a lock"
+
+# A policy that forbids the restart leaves a healthy server running, with another version than the reader has typed.
+printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
+chmod +x "$root/usr/sbin/policy-rc.d"
+mv "$root/ticketing-server_${version}_amd64.deb" "$root/ticketing-server_later_amd64.deb"
+old_server=$(cat "$root/run/server.pid")
+! inside sh -c "${steps//VERSION/later}" </dev/null >"$work/output" || fail "upgrading.md succeeds although the old version still runs"
+grep --quiet '^healthy true$' "$work/output" || fail "upgrading.md fails before it checks the version"
+kill -0 "$old_server" || fail "the package ignores policy-rc.d"
+rm "$root/usr/sbin/policy-rc.d"
+
 inside sudo systemctl stop ticketing-server
 rm --recursive "$root/usr/local/sbin/systemctl" "$root/run/systemd"
 grep --quiet '^TICKETING_LISTEN=' "$root/etc/ticketing/server.env" || fail "an upgrade changed the settings"
