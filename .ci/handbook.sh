@@ -13,4 +13,5 @@ PYTHONPATH=clients/python/src "$PROGRAMS/ticketing-server" dev -- "$python" conf
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/operating.py
 PATH="$PROGRAMS:$PATH" PYTHONPATH=clients/python/src python3 -B conformance/documents/changing.py
 PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src python3 -B conformance/documents/inspecting.py
+PATH="$PROGRAMS:$PATH:/usr/sbin" PYTHONPATH=clients/python/src unshare --net "$python" -B conformance/documents/compose.py
 .ci/lib/xtask docs --run

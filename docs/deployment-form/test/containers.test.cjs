@@ -6,7 +6,7 @@ const { mkdirSync, readFileSync, readdirSync, statSync, writeFileSync } = requir
 const { join } = require("node:path");
 const { test } = require("node:test");
 const yaml = require("yaml");
-const { VERSION, deployment, directory, results, run, standIns, understood } = require("./handbook.cjs");
+const { DOCS, VERSION, deployment, directory, results, run, standIns, understood } = require("./handbook.cjs");
 
 /**
  * All users may read the secrets, because the container's user must. But only their owner can enter the directory around
@@ -65,6 +65,13 @@ test("Compose has a file for each machine", (t) => {
     services.map(({ name, service }) => [name, ...service.ports]),
     [1, 2, 3].map((number) => [`node-${number}`, "5225:5225", "6225:6225"]),
   );
+});
+
+test("the handbook's Compose file has the service that the form writes for a durable server", (t) => {
+  const plan = { ...results("compose", 1, ["a.example"]).plan, isDurable: true, hasLongHolds: true, metrics: "local" };
+  const [{ name, service }] = composed(t, deployment.places.compose(plan).parts[0].text);
+  const [, file] = /^```yaml\n([^`]*)/m.exec(readFileSync(join(DOCS, "src/deployment.md"), "utf8"));
+  assert.deepEqual(yaml.parse(file.replace("VERSION", VERSION)).services, { [name]: service });
 });
 
 test("Kubernetes and the server understand the manifest", (t) => {

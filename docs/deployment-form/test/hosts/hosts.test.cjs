@@ -112,7 +112,7 @@ test("a real host", async (t) => {
 
   await t.test("a lock survives a restart, an upgrade, a crash and a power cut", async () => {
     const events = [
-      () => sh(code("upgrading.md", "systemctl restart")),
+      () => sh(code("upgrading.md", "systemctl restart ticketing-server &&")),
       () => sh(`${code("upgrading.md", "dpkg --unpack").trim()} && sync`),
       () => sh("systemctl kill --signal KILL ticketing-server"),
       () => machine.cutPower().then(() => machine.boot()),
@@ -172,6 +172,17 @@ test("a real host", async (t) => {
     await sh("docker kill ticketing-server\ndocker start ticketing-server");
     await eventually(`docker exec ticketing-server /ticketing-server locks | grep ${token}`);
     await sh("docker rm --force ticketing-server");
+  });
+
+  await t.test("the handbook's Compose file keeps a lock over a crash and `compose down`", async () => {
+    const start = code("deployment.md", "docker compose up");
+    const output = await sh(`mkdir single; cd single
+      cat >compose.yaml <<'END'\n${code("deployment.md", "services:")}END
+      ${start}${code("deployment.md", "cat secrets/token")}echo "$TICKETING_URL"`);
+    const token = await hold(output.trim().split("\n").at(-1), "seat");
+    await sh("cd single\ndocker compose kill\ndocker compose down\ndocker compose up --detach");
+    await eventually(`docker exec single-server-1 /ticketing-server locks | grep ${token}`);
+    await sh("cd single\ndocker compose down");
   });
 
   await t.test("the form's cluster keeps a lock over `compose down`", async () => {
