@@ -33,15 +33,15 @@ add_library(ticketing
   src/acquire.c src/blocking.c src/broker.c src/buffer.c src/ca_file.c src/choice.c src/client_name.c src/clock.c
   src/closing.c src/connection.c src/dial.c src/entry.c src/environment.c src/events.c src/failure.c src/file.c
   src/fork.c src/grants.c src/hold.c src/keys.c src/latch.c src/lease.c src/list.c src/lookup.c src/loop.c src/merge.c
-  src/note.c src/options.c src/pasted.c src/protocol.c src/release.c src/requests.c src/silence.c src/status.c
-  src/test_server.c src/text.c src/thread.c src/ticket.c src/timer.c src/tls.c src/token_file.c src/url.c
-  src/withdrawal.c)
+  src/note.c src/openssl_lifetime.c src/options.c src/pasted.c src/protocol.c src/release.c src/requests.c
+  src/silence.c src/status.c src/test_server.c src/text.c src/thread.c src/ticket.c src/timer.c src/tls.c
+  src/token_file.c src/url.c src/withdrawal.c)
 add_library(ticketing::ticketing ALIAS ticketing)
 target_compile_definitions(ticketing PRIVATE _GNU_SOURCE)
 target_include_directories(ticketing
   PUBLIC $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>
   PRIVATE src)
-target_link_libraries(ticketing PRIVATE OpenSSL::SSL OpenSSL::Crypto Threads::Threads)
+target_link_libraries(ticketing PRIVATE OpenSSL::SSL OpenSSL::Crypto Threads::Threads ${CMAKE_DL_LIBS})
 set_target_properties(ticketing PROPERTIES
   C_VISIBILITY_PRESET hidden POSITION_INDEPENDENT_CODE ON VERSION ${PROJECT_VERSION} SOVERSION 0)
 if(NOT BUILD_SHARED_LIBS)
@@ -60,6 +60,7 @@ install(FILES
   DESTINATION ${CMAKE_INSTALL_LIBDIR}/cmake/ticketing)
 # The path from the library folder to the headers is relative, so that the installed folder can be moved.
 file(RELATIVE_PATH TICKETING_PC_INCLUDEDIR ${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig ${CMAKE_INSTALL_FULL_INCLUDEDIR})
+list(TRANSFORM CMAKE_DL_LIBS PREPEND -l OUTPUT_VARIABLE TICKETING_PC_DL_LIBS)
 configure_file(cmake/ticketing.pc.in ticketing.pc @ONLY)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/ticketing.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig)
 

@@ -12,6 +12,7 @@
 #include "fork.h"
 #include "lookup.h"
 #include "loop.h"
+#include "openssl_lifetime.h"
 #include "release.h"
 #include "silence.h"
 #include "merge.h"
@@ -207,6 +208,7 @@ static ticketing_status start_broker(ticketing_options *options, int is_polled, 
 }
 
 static ticketing_status new_broker(ticketing_options *options, int is_polled, ticketing_broker **result) {
+    openssl_lifetime_extend();
     ticketing_options *merged = NULL;
     ticketing_status status = merge_options(options, &merged);
     if (status == TICKETING_OK) {

@@ -27,6 +27,23 @@ target_compile_definitions(test-portable-latch PRIVATE _GNU_SOURCE LATCH_IS_PORT
 target_link_libraries(test-portable-latch PRIVATE peers Threads::Threads)
 add_test(NAME portable-latch COMMAND test-portable-latch)
 
+add_executable(test-exit exit.c)
+target_link_libraries(test-exit PRIVATE ticketing OpenSSL::Crypto)
+add_test(NAME exit COMMAND ticketing-server dev -- $<TARGET_FILE:test-exit>)
+add_test(NAME exit-tls COMMAND ticketing-server dev --tls -- $<TARGET_FILE:test-exit>)
+
+# Linking to the target instead of its file would bring in the shared OpenSSL, which is never unloaded.
+add_library(plug-in MODULE plug_in.c)
+target_include_directories(plug-in PRIVATE ../include)
+target_link_libraries(plug-in PRIVATE $<TARGET_FILE:ticketing> -l:libssl.a -l:libcrypto.a)
+add_dependencies(plug-in ticketing)
+add_executable(test-unload unload.c)
+target_include_directories(test-unload PRIVATE ../include)
+target_compile_definitions(test-unload PRIVATE PLUG_IN="$<TARGET_FILE:plug-in>")
+target_link_libraries(test-unload PRIVATE Threads::Threads ${CMAKE_DL_LIBS})
+add_dependencies(test-unload plug-in)
+add_test(NAME unload COMMAND ticketing-server dev --tls -- $<TARGET_FILE:test-unload>)
+
 foreach(name url_checker vectors)
   add_executable(test-${name} ${name}.c)
   target_include_directories(test-${name} PRIVATE ../src)
@@ -39,4 +56,4 @@ add_test(NAME vectors COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/
   ${CMAKE_CURRENT_SOURCE_DIR}/../../../vectors $<TARGET_FILE:test-vectors>)
 add_test(NAME consumer COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/consumer.sh ${CMAKE_BINARY_DIR})
 set_tests_properties(unit blocking broker client_name dev dial events hold latch portable-latch lease line lookup release
-  wait withdrawal urls vectors consumer PROPERTIES TIMEOUT 120)
+  wait withdrawal exit exit-tls unload urls vectors consumer PROPERTIES TIMEOUT 120)
