@@ -48,6 +48,23 @@ try 'find_package(ticketing 0.1 REQUIRED)' 'find_package(ticketing-cpp 0.1 REQUI
 try "add_subdirectory(\"$clients/c\" c)" "add_subdirectory(\"$clients/cpp\" cpp)"
 try "add_subdirectory(\"$clients/cpp\" cpp)" "add_subdirectory(\"$clients/c\" c)"
 
+# An enclosing project decides on shared libraries and on the build type, even after it has added the clients.
+mkdir "$work/parent"
+cat >"$work/parent/CMakeLists.txt" <<CMAKE
+cmake_minimum_required(VERSION 3.16)
+project(parent C CXX)
+add_subdirectory("$clients/cpp" cpp)
+option(BUILD_SHARED_LIBS "" ON)
+if(NOT BUILD_SHARED_LIBS)
+  message(SEND_ERROR "the clients have turned off BUILD_SHARED_LIBS")
+endif()
+get_directory_property(type DIRECTORY "$clients/c" DEFINITION CMAKE_BUILD_TYPE)
+if(type)
+  message(SEND_ERROR "the clients have their own build type, so the project would install an incomplete package")
+endif()
+CMAKE
+cmake -S "$work/parent" -B "$work/parent/build" -DCMAKE_BUILD_TYPE= >/dev/null
+
 # The compiler warns if a returned ticket is not kept.
 cat >"$work/dropped.cpp" <<'C'
 #include <ticketing/ticketing.hpp>
