@@ -107,7 +107,8 @@ static const char *certificate_remedy(long verdict) {
         return "connect to a host that the certificate names, or set the server name to that host";
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        return "check this machine's clock, and renew the certificate or that of its authority";
+        return "check this machine's clock, and renew the certificate or that of its authority; "
+               "restart this program after changing its CA file";
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:

@@ -12,6 +12,7 @@
 #include "keys.h"
 #include "options.h"
 #include "timer.h"
+#include "tls.h"
 
 static void key_rule(void **state) {
     (void)state;
@@ -175,6 +176,20 @@ static void a_server_name_needs_tls(void **state) {
     ticketing_options_free(options);
 }
 
+static void an_expired_ca_asks_for_a_restart(void **state) {
+    (void)state;
+    tls session;
+    char text[REASON_SIZE_BYTES];
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    assert_true(tls_start(&session, context, "locks.example", 1));
+    SSL_set_verify_result(session.ssl, X509_V_ERR_CERT_HAS_EXPIRED);
+    assert_non_null(strstr(tls_failure(&session, text, sizeof text),
+                           "or that of its authority; restart this program after changing its CA file"));
+    tls_end(&session);
+    SSL_CTX_free(context);
+}
+
 static void statuses_have_names(void **state) {
     (void)state;
     ticketing_status rejected = (ticketing_status)(TICKETING_ERROR_REJECTED + 256 * 6);
@@ -195,6 +210,7 @@ int main(void) {
         cmocka_unit_test(options_are_checked),
         cmocka_unit_test(values_are_accepted_as_people_type_them),
         cmocka_unit_test(a_server_name_needs_tls),
+        cmocka_unit_test(an_expired_ca_asks_for_a_restart),
         cmocka_unit_test(statuses_have_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

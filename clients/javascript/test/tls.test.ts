@@ -106,6 +106,17 @@ test("the reason for a refused certificate has the remedy", async () => {
   assert.match(await reasonFor({ ca, serverName: "elsewhere.test" }), /set the TLS server name/);
 });
 
+test("the reason for an expired CA asks for a restart", async () => {
+  const read = (name: string): Buffer =>
+    readFileSync(new URL(`../../../../../vectors/inputs/certificates/${name}`, import.meta.url));
+  const { address } = await serve({ tls: { cert: read("by-expired-root.pem"), key: read("server.key") } });
+  const tls = { ca: read("expired-root.pem"), serverName: "locks.example" };
+  const reason = await new Promise<string>((resolve) =>
+    connect(address, { tls, listener: { disconnected: (event) => resolve(event.reason) } }),
+  );
+  assert.match(reason, /machine's clock; restart this program after changing its CA file/);
+});
+
 test("authorities are accepted as people save them, as a value and as a file", async () => {
   const { ca, otherCa, key } = certificates;
   const untidy = `\ufeff${otherCa.toString()}text\n${key.toString()}\ufeff${ca.toString().trim()}`.replaceAll("\n", " \r\r\t");

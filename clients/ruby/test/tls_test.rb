@@ -41,8 +41,18 @@ class TlsTest < Minitest::Test
     refuses(/hostname.*as server_name/i, tls: own.call, server_name: "elsewhere.example")
   end
 
-  def refuses(reason, **settings)
-    script = Script.new(OWN.server(:TLS1_3))
+  # Waits until a handshake has failed, and returns the message.
+  def tls_failure(broker)
+    Timeout.timeout(Server::TIMEOUT) do
+      loop do
+        message = assert_raises(NotConnectedError) { broker.ready(1) }.message
+        break message if message.include?("TLS: ")
+      end
+    end
+  end
+
+  def refuses(reason, context = OWN.server(:TLS1_3), **settings)
+    script = Script.new(context)
     server = Thread.new do
       loop do
         script.accept
@@ -53,8 +63,7 @@ class TlsTest < Minitest::Test
       nil # The listener is closed.
     end
     Ticketing.open(script.address, timing: Script::QUICK, **settings) do |broker|
-      error = assert_raises(NotConnectedError) { broker.ready(1) }
-      assert_match reason, error.message
+      assert_match reason, tls_failure(broker)
     end
     assert_empty script.peers, "the client accepted the certificate"
   ensure
@@ -64,6 +73,15 @@ class TlsTest < Minitest::Test
 
   def test_a_wrong_ca_is_refused
     refuses(/certificate verify failed.*give its CA file/, tls: OTHER.ca)
+  end
+
+  def test_an_expired_ca_asks_for_a_restart
+    folder = "#{Server::VECTORS}/inputs/certificates"
+    context = OpenSSL::SSL::SSLContext.new
+    context.cert = OpenSSL::X509::Certificate.new(File.read("#{folder}/by-expired-root.pem"))
+    context.key = OpenSSL::PKey.read(File.read("#{folder}/server.key"))
+    refuses(/machine's clock; restart this program after changing its CA file/, context,
+            tls: "#{folder}/expired-root.pem", server_name: "locks.example")
   end
 
   def test_a_private_ca_is_not_a_system_root

@@ -35,7 +35,7 @@ module Ticketing
       case verify_result
       when OpenSSL::X509::V_ERR_CERT_NOT_YET_VALID, OpenSSL::X509::V_ERR_CERT_HAS_EXPIRED
         "the server's certificate or its authority is not valid now, so renew it or correct this " \
-        "machine's clock"
+        "machine's clock; restart this program after changing its CA file"
       when *UNKNOWN_AUTHORITY
         "no trusted authority has signed the server's certificate, so give its CA file as ca in the URL " \
         "or as tls"
