@@ -68,8 +68,8 @@ export interface AcquireOptions {
   /** Replaces `wait` with a long wait: see {@link LongWaitOptions.waitMax}. */
   readonly waitMax?: number | undefined;
   /**
-   * Time after which the lock ends unless it is released: 1 to 250 s, whole seconds only. Choose what the work needs, and
-   * 2 s more: the time in the queue uses up no more than that.
+   * Time after which the lock ends unless it is released: 1 to 250 s, whole seconds only. Choose what the work needs plus
+   * 3 s, because waiting in the queue can use up to 2 s of the lease.
    */
   readonly lease: number;
   /** Least time in seconds that the work needs, shorter than the lease. Default: 0. */

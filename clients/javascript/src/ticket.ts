@@ -35,7 +35,8 @@ export class Ticket {
   readonly domain: TicketDomain;
   /**
    * The time from which the holder must not rely on the lock, on the clock of `performance.now()`. It is never later than
-   * the end of the lease at the server, and at most about 2 s earlier. It moves earlier if the machine was suspended, so
+   * the end of the lease at the server. Waiting can cost up to about 2 s of the lease, and the server keeps the key for
+   * an extra eighth of the lease's length. The time moves earlier if the machine was suspended, so
    * read it again instead of keeping it. That of a long hold moves later with each renewal, but never once it has passed.
    */
   declare readonly validBefore: number;

@@ -37,8 +37,9 @@ module Ticketing
     end
 
     # The time on the clock Process::CLOCK_MONOTONIC, in seconds, after which the holder must not
-    # use the lock. It is never later than the end of the lease at the server, and at most about 2 s earlier.
-    # It moves earlier when the wall clock shows that the machine was suspended. With hold_max, it moves
+    # use the lock. It is never later than the end of the lease at the server. Waiting can cost up to about
+    # 2 s of the lease, and the server keeps the key for an extra eighth of the lease's length. The time
+    # moves earlier when the wall clock shows that the machine was suspended. With hold_max, it moves
     # later with each renewal of the lease, until it has passed once.
     # @return [Float]
     def valid_before
