@@ -65,7 +65,7 @@ func withCertificateRemedy(err error) error {
 		remedy = "connect to a name in the certificate's subjectAltName, set the TLS server name to such a name, " +
 			"or issue the certificate for this name"
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		remedy = "renew the certificate, or correct this machine's clock"
+		remedy = "renew the certificate, or correct this machine's clock; restart this program after changing its CA file"
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		remedy = "give the client the CA file of the authority that signed the server's certificate, " +
 			"or give the server a valid certificate from an authority that the client trusts"

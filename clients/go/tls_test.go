@@ -160,7 +160,8 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 	own := newAuthority(t)
 	config := trust(t, own)
 	config.Time = func() time.Time { return time.Now().Add(2 * time.Hour) }
-	expectCause(t, refuses(t, own, config), "renew the certificate")
+	expectCause(t, refuses(t, own, config),
+		"renew the certificate, or correct this machine's clock; restart this program after changing its CA file")
 }
 
 func TestInvalidCAFiles(t *testing.T) {

@@ -8,6 +8,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -167,6 +168,14 @@ class Authority:
         self._openssl("x509", "-req", "-in", "leaf.csr", "-CA", "ca.pem", "-CAkey", "ca.key",
                       "-CAcreateserial", "-out", "leaf.pem", "-days", "2",
                       "-extfile", "leaf.ext")  # fmt: skip
+
+    def expired_ca(self) -> Path:
+        """Return a CA file with the same name and key, whose time is over."""
+        self._openssl(
+            "x509", "-in", "ca.pem", "-signkey", "ca.key", "-days", "0", "-out", "expired.pem"
+        )
+        time.sleep(1)  # It is valid until the end of this second.
+        return self._directory / "expired.pem"
 
     def _key(self, name: str) -> list[str]:
         return ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-keyout", f"{name}.key"]

@@ -76,6 +76,11 @@ def test_the_system_does_not_trust_a_private_ca(own: Authority) -> None:
     refuses(own, "certificate verify failed.*give its CA file", ssl=True)
 
 
+def test_an_expired_ca_asks_for_a_restart(own: Authority) -> None:
+    advice = "clock; restart this program after changing its CA file"
+    refuses(own, f"has expired.*{advice}", ssl=own.expired_ca())
+
+
 def test_a_wrong_host_name_is_refused(own: Authority) -> None:
     refuses(
         own,

@@ -28,7 +28,7 @@ def certificate_remedy(error: ssl.SSLCertVerificationError) -> str:
     if code in _WRONG_DATES:
         return (
             "the server's certificate or its authority is not valid now, so renew it or correct "
-            "this machine's clock"
+            "this machine's clock; restart this program after changing its CA file"
         )
     if code in _UNKNOWN_AUTHORITY:
         return (
