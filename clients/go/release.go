@@ -40,8 +40,10 @@ type releaseCall struct {
 	stopBackground context.CancelFunc // Likewise. Nil unless it has continued after its deadline.
 }
 
-func newReleaseCall(b *Broker, keys []string, token uint64) *releaseCall {
-	return newRepeatedCall(b, wire.Request{Kind: wire.ReleaseKind(len(keys)), Token: token, Keys: keys})
+func newReleaseCall(b *Broker, keys []string, token uint64, grantedAt time.Time) *releaseCall {
+	call := newRepeatedCall(b, wire.Request{Kind: wire.ReleaseKind(len(keys)), Token: token, Keys: keys})
+	call.grantedAt = grantedAt
+	return call
 }
 
 func newRepeatedCall(b *Broker, r wire.Request) *releaseCall {
@@ -61,10 +63,15 @@ func newRepeatedCall(b *Broker, r wire.Request) *releaseCall {
 // lock ends with its lease.
 func (b *Broker) releaseInBackground(keys []string, token uint64) {
 	if b.enterRelease() {
-		call := newReleaseCall(b, keys, token)
-		call.grantedAt = time.Now()
-		go call.finish()
+		newReleaseCall(b, keys, token, time.Now()).start()
 	}
+}
+
+// start runs the release in the background. It queues the first attempt itself, so that the caller's next
+// acquire cannot overtake it. The caller must not hold a session's mutex.
+func (c *releaseCall) start() {
+	c.send()
+	go c.finish()
 }
 
 // runOrDetach runs the release until ctx ends. Then the release continues in the background.

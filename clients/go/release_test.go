@@ -324,3 +324,29 @@ func TestCloseWaitsForALimitedTime(t *testing.T) {
 	expect(t, await(t, done), ErrReleaseUnconfirmed)
 	expect(t, ticket.Release(background), ErrClosed)
 }
+
+func TestBackgroundReleaseIsSentBeforeTheNextAcquire(t *testing.T) {
+	const roundCount = 20 // A release that races with the acquire wins now and then.
+	for name, budget := range map[string]time.Duration{"abandoned": 0, "insufficient lease": terms10.Lease - 1} {
+		options := AcquireOptions{Lease: terms10.Lease, Budget: budget}
+		t.Run(name, func(t *testing.T) {
+			_, broker, peers := pair(t)
+			requests := arrivals(peers[:]...)
+			go func() {
+				for i := 0; i < roundCount; i++ {
+					if ticket, err := broker.Acquire(background, "k", options); err == nil {
+						ticket.Abandon()
+					}
+				}
+			}()
+			for token := uint64(1); token <= roundCount; token++ {
+				request := next(t, requests)
+				request.from.reply(wire.Reply{Op: wire.Granted, ID: request.ID, Token: token})
+				if request = next(t, requests); request.Kind != wire.Release || request.Token != token {
+					t.Fatalf("sent %+v, want the release of %d", request.Request, token)
+				}
+				request.from.reply(wire.Reply{Op: wire.Released, ID: request.ID})
+			}
+		})
+	}
+}

@@ -385,8 +385,8 @@ func (s *session) deliver(r *request, reply wire.Reply) {
 		broker.exitRelease()
 	default:
 		broker.forget(r)
-		if isGrant(reply.Op) {
-			broker.releaseInBackground(r.Keys, reply.Token)
+		if isGrant(reply.Op) && broker.enterRelease() {
+			go newReleaseCall(broker, r.Keys, reply.Token, time.Now()).finish() // Sending needs the mutex.
 		}
 	}
 }

@@ -71,8 +71,9 @@ func (t *Ticket) Domain() Domain {
 }
 
 // ValidBefore returns the time, on the monotonic clock, after which the holder must not use the lock.
-// It is never later than the end of the lease at the server, and at most about 2 s earlier. It moves
-// earlier if the machine was suspended, so call it again instead of keeping it. See Context.
+// It counts the lease from up to about 2 s before the grant, and the server keeps the lock for an extra
+// eighth of the lease, so the lock never expires before this time. The time moves earlier if the machine
+// was suspended, so call it again instead of keeping it. See Context.
 //
 // That of a long hold moves later with each renewal of the lease, but never once it has passed.
 func (t *Ticket) ValidBefore() time.Time {
@@ -183,13 +184,13 @@ func (t *Ticket) Release(ctx context.Context) error {
 	}
 }
 
-// Abandon releases the lock in the background. It does not block. If the program ends without
-// Broker.Close, the release may be lost.
+// Abandon releases the lock in the background. It does not block. While the broker is connected, the
+// release is sent before any later acquire. If the program ends without Broker.Close, it may be lost.
 func (t *Ticket) Abandon() {
 	if t.broker == nil {
 		t.fake.release(context.Background())
 	} else if call, isNew, err := t.beginRelease(); err == nil && isNew {
-		go call.finish()
+		call.start()
 	}
 }
 
@@ -208,8 +209,7 @@ func (t *Ticket) beginRelease() (call *releaseCall, isNew bool, err error) {
 		t.release.stopBackground()
 	}
 	runtime.SetFinalizer(t, nil)
-	call = newReleaseCall(t.broker, t.keys, t.token)
-	call.grantedAt = t.grantedAt
+	call = newReleaseCall(t.broker, t.keys, t.token, t.grantedAt)
 	if t.release != nil {
 		call.uncertain = 1 // The release before it has failed without a definite answer.
 	}

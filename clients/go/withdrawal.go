@@ -70,7 +70,7 @@ func (s *session) withdrawLost(r *request) {
 		return
 	}
 	r.state = stateLost
-	call := newReleaseCall(broker, []string{wire.WithdrawalKey(s.nonce)}, r.id)
+	call := newReleaseCall(broker, []string{wire.WithdrawalKey(s.nonce)}, r.id, time.Time{})
 	call.isWithdrawal = true
 	if !r.isAbandoned {
 		call.deadline = s.graceEnd(r)

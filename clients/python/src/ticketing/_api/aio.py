@@ -202,6 +202,7 @@ class AsyncBroker(BaseBroker):
         backend.check_caller()
         checked = check(keys)
         terms = check_terms(wait, lease, budget, hold_max, wait_max)
+        backend.catch_up()
         future: asyncio.Future[Grant | TicketingError] = backend.loop.create_future()
         now = monotonic()
         call = backend.engine.new_acquire(checked, terms, future, now)

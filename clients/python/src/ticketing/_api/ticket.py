@@ -72,7 +72,8 @@ class BaseTicket:
     def valid_before(self) -> float:
         """The time from which the holder must not rely on the lock, on time.monotonic()'s clock.
 
-        It is never later than the end of the lease at the server, and at most about 2 s earlier.
+        It counts the lease from up to about 2 s before the grant, and the server keeps the lock
+        for an extra eighth of the lease, so the lock never expires before this time.
         It moves earlier when the wall clock shows that the machine was suspended. With
         hold_max, it moves later with each renewal of the lease, until it has passed once.
         """
@@ -94,7 +95,10 @@ class BaseTicket:
         self._post(lambda: self._watch_lease(callback))
 
     def abandon(self) -> None:
-        """Release the lock in the background, without waiting for the outcome. Thread-safe."""
+        """Release the lock in the background, without waiting for the outcome. Thread-safe.
+
+        While the broker is connected, the release is sent before any later acquire.
+        """
         context = self._backend.engine.caller_context()
         self._post(lambda: self._begin_release(None, context, monotonic()))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+from collections import deque
 from collections.abc import Callable, Coroutine
 from math import inf
 from threading import Timer, get_ident
@@ -107,6 +108,7 @@ class AsyncioBackend:
         self._timer: asyncio.TimerHandle | Timer | None = None
         self._timer_at = inf
         self._pumping = False
+        self._inbox: deque[Callable[[], object]] = deque()
         self._ended = asyncio.Event()
         self._renewal_thread: RenewalThread | None = None
 
@@ -133,9 +135,26 @@ class AsyncioBackend:
             )
 
     def post(self, work: Callable[[], object]) -> None:
-        """Run a function in the event loop. Can be called in any thread."""
-        with contextlib.suppress(RuntimeError):  # The loop has closed.
-            self.loop.call_soon_threadsafe(self.run, work)
+        """Run a function in the event loop. Can be called in any thread.
+
+        It never runs the function itself, because a signal handler or the garbage collector can
+        post in the middle of the engine's work.
+        """
+        self._inbox.append(work)
+        try:
+            self.loop.call_soon_threadsafe(self._run_inbox)
+        except RuntimeError:  # The loop has closed.
+            self._inbox.clear()
+
+    def catch_up(self) -> None:
+        """Run what is posted now, so that an acquire cannot overtake an earlier release."""
+        # After closing, the program's own callbacks are posted. They must not run in its task.
+        if self._inbox and not self.engine.closed:
+            self._run_inbox()
+
+    def _run_inbox(self) -> None:
+        while self._inbox:
+            self.run(self._inbox.popleft())
 
     def run(self, work: Callable[[], object]) -> None:
         """Run a function that uses the engine."""
