@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"strings"
 	"time"
 
 	"ticketing.example/ticketing-client/internal/wire"
@@ -15,8 +16,8 @@ type AcquireOptions struct {
 	// Wait is the longest time in the queue: 0 to 255 s, rounded up to whole seconds. 0 is one
 	// immediate try. For a longer time, set WaitMax.
 	Wait time.Duration
-	// Lease is the time after which the lock ends unless it was released: 1 to 250 s, whole seconds. It
-	// must cover the work, but not the time in the queue.
+	// Lease is the time after which the lock ends unless it was released: 1 to 250 s, whole seconds. Add
+	// 3 s to what the work needs, because a wait in the queue can use up to 2 s of the lease.
 	Lease time.Duration
 	// Budget is the least time that the work needs, less than Lease. A grant with less time left is
 	// released and reported as ErrInsufficientLease.
@@ -188,7 +189,7 @@ func (c *acquireCall) run(ctx context.Context) (*Ticket, error) {
 			return nil, c.waitEnded(ctx)
 		case <-time.After(c.pause.step()):
 		case <-ctx.Done():
-			return nil, cancelled(ctx)
+			return nil, c.contextEnded(ctx)
 		case <-c.broker.closing:
 			return nil, ErrClosed
 		}
@@ -247,7 +248,8 @@ func (c *acquireCall) attempt(ctx context.Context) (*Ticket, nextStep, error) {
 				c.outage.check(time.Now())
 			}
 		case <-ctx.Done():
-			cause := cancelled(ctx)
+			c.refusal = wire.Reply{} // A server may have queued this attempt.
+			cause := c.contextEnded(ctx)
 			return nil, finished, c.giveUp(s, r, cause, cause)
 		case <-c.broker.closing:
 			return nil, finished, c.giveUp(s, r, ErrClosed, ErrIndeterminate)
@@ -285,7 +287,7 @@ func (c *acquireCall) submit(ctx context.Context, r *request) (*session, error) 
 		case <-c.timer.C:
 			return nil, c.waitEnded(ctx)
 		case <-ctx.Done():
-			return nil, cancelled(ctx)
+			return nil, c.contextEnded(ctx)
 		case <-c.broker.closing:
 			return nil, ErrClosed
 		}
@@ -387,7 +389,7 @@ func (c *acquireCall) granted(ctx context.Context, r *request) (*Ticket, nextSte
 func (c *acquireCall) waitEnded(ctx context.Context) error {
 	switch {
 	case c.endsWithContext:
-		return cancelled(ctx)
+		return c.contextEnded(ctx)
 	case !c.wasUsable:
 		return c.broker.router.unreachable()
 	case c.silentConnection != nil:
@@ -400,6 +402,33 @@ func (c *acquireCall) waitEnded(ctx context.Context) error {
 		return c.broker.router.whyUnserved(c.refusal.Slot, ErrNoLeader)
 	}
 	return c.broker.router.whyUnserved(wire.NoSlot, ErrNoLeader)
+}
+
+// contextEnded returns the error if ctx ends the wait. A missed deadline would look like a held key, so it
+// names any other obstacle. That is only text, because the error must not match a second Err variable.
+func (c *acquireCall) contextEnded(ctx context.Context) error {
+	err := cancelled(ctx)
+	if !errors.Is(err, context.DeadlineExceeded) || c.broker.isStarting() {
+		return err
+	}
+	if obstacle := c.obstacle(); obstacle != nil {
+		return fmt.Errorf("%w; %s", err, strings.TrimPrefix(obstacle.Error(), "ticketing: "))
+	}
+	return err
+}
+
+// obstacle returns why no server takes the request, or nil if nothing is known to be wrong.
+func (c *acquireCall) obstacle() error {
+	router := c.broker.router
+	switch op := c.refusal.Op; {
+	case op == wire.Moved && c.refusal.Slot != wire.NoSlot:
+		return router.whyUnserved(c.refusal.Slot, nil) // A healthy cluster redirects too.
+	case op == wire.Moved || op == wire.Refused:
+		return router.whyUnserved(wire.NoSlot, ErrNoLeader)
+	case op == wire.Busy:
+		return router.whyUnserved(wire.NoSlot, ErrBusy)
+	}
+	return router.whyUnserved(wire.NoSlot, nil)
 }
 
 func (b *Broker) closingBegun() bool {

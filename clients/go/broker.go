@@ -3,6 +3,7 @@ package ticketing
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -108,6 +109,13 @@ func (b *Broker) start() {
 			c.run(b.ended)
 		}(c)
 	}
+}
+
+// isStarting returns whether a connection's first attempt is under way and has not taken long yet.
+func (b *Broker) isStarting() bool {
+	isFirstAttempt := func(c *connection) bool { return c.current.Load() == nil && c.lastFailure.Load() == nil }
+	return time.Since(b.hintClock.origin) < b.settings.timing.firstAttempt &&
+		slices.ContainsFunc(b.router.connections, isFirstAttempt)
 }
 
 // Domain returns the fencing domain of this broker's tokens.

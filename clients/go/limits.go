@@ -63,6 +63,7 @@ type timing struct {
 	nextAddress      time.Duration // When the next address of a name is tried too.
 	connect          time.Duration // TCP connect to one address.
 	handshake        time.Duration // Includes the TLS handshake.
+	firstAttempt     time.Duration // How long a new broker may connect until a missed deadline is blamed on that.
 	backoffMin       time.Duration // First pause before reconnecting. It doubles.
 	backoffMax       time.Duration
 	sessionLong      time.Duration // After a session of this length, the back-off starts again.
@@ -90,6 +91,7 @@ var timingDefault = timing{
 	nextAddress:      250 * time.Millisecond,
 	connect:          5 * time.Second,
 	handshake:        10 * time.Second,
+	firstAttempt:     time.Second,
 	backoffMin:       100 * time.Millisecond,
 	backoffMax:       3200 * time.Millisecond,
 	sessionLong:      time.Second,

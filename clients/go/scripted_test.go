@@ -103,7 +103,7 @@ func (p *peer) expectClosed() {
 
 // fast is the timing for tests. They depend on the order of events, not on durations.
 var fast = timing{
-	lookup: testTimeout, nextAddress: testTimeout, connect: testTimeout, handshake: testTimeout,
+	lookup: testTimeout, nextAddress: testTimeout, connect: testTimeout, handshake: testTimeout, firstAttempt: time.Hour,
 	backoffMin: time.Millisecond, backoffMax: 8 * time.Millisecond, sessionLong: time.Hour,
 	immediateFind: testTimeout, answerGrace: testTimeout, tokenCheck: testTimeout, probe: testTimeout,
 	releaseWindow: testTimeout, releaseAttempt: testTimeout,
