@@ -82,7 +82,9 @@ def grant(world: World, call: Acquire) -> None:
 def test_turns_come_in_order_and_skip_a_cancelled_call(keys: str, limit: int) -> None:
     world = World(settings(pending_limit=limit)).up()
     calls = [ask(world, key) for key in keys]
+    last_place = world.acquire("other")  # One key's crowd leaves it free.
     assert isinstance(world.acquire("plain").outcome, ticketing.ClientCapacityError)
+    last_place.cancel(world.now)
     calls.pop(4).cancel(world.now)
     while calls:
         world.sent()
@@ -172,7 +174,7 @@ def test_tasks_that_hold_a_key_get_a_second_one_before_those_that_wait_for_them(
         async with AsyncBroker.from_env(pending_limit=8) as broker:
             await asyncio.gather(*(buy(broker, number) for number in CROWD))
             pending = broker._backend.engine._acquires
-            assert not any((pending._holders, pending._held_counts, pending._nested))
+            assert not any((pending._holders, pending._held_counts, pending._urgent))
 
     asyncio.run(main())
 
@@ -208,3 +210,75 @@ def test_free_keys_use_the_places_of_holders_except_one() -> None:
         assert call.was_sent
         grant(world, call)
         assert world.engine._acquires.room >= 1
+
+
+@pytest.mark.parametrize("key", ["busy", "free"])
+def test_tries_pass_a_crowd(key: str) -> None:
+    world = World(settings(pending_limit=4)).up()
+    for _ in CROWD:
+        ask(world, "busy")
+    for call in [ask(world, key, 0) for _ in range(3)]:
+        world.sent()
+        assert call.connection is not None
+        world.reply(call.connection, "T", call.request_id)
+        assert isinstance(call.outcome, ticketing.TimeoutError)
+
+
+def test_a_holder_from_before_the_crowd_gets_a_second_key() -> None:
+    world = World(settings(pending_limit=4)).up()
+    holder = ask(world, "k")
+    world.sent()
+    grant(world, holder)
+    for _ in CROWD:
+        ask(world, "k")
+    second = ask(world, "account")
+    world.sent()
+    assert second.was_sent
+
+
+@pytest.mark.parametrize("limit", [1, 2, 3])
+@pytest.mark.parametrize("is_late", [False, True])
+def test_an_idle_broker_asks_for_a_key_that_its_holder_may_never_release(
+    limit: int, is_late: bool
+) -> None:
+    world = World(settings(pending_limit=limit)).up()
+    holder, *others, waiter = [ask(world, "k") for _ in range(5)]
+    holder.caller = 1
+    world.sent()
+    grant(world, holder)
+    for call in others:
+        call.cancel(world.now)
+    if is_late:
+        waiter.cancel(world.now)
+        waiter = ask(world, "k")
+    world.sent()
+    assert waiter.was_sent
+
+
+@with_server
+@pytest.mark.parametrize("pays_in_child_tasks", [True, False])
+@pytest.mark.parametrize("orders_per_seat", [2, 6])
+def test_a_batch_under_a_lock_takes_nested_locks(
+    pays_in_child_tasks: bool, orders_per_seat: int
+) -> None:
+    def lock(broker: AsyncBroker, name: str) -> AsyncLock:
+        return AsyncLock(broker, name, 200, blocking_timeout=PATIENCE)
+
+    async def pay(broker: AsyncBroker, account: str) -> None:
+        async with lock(broker, account):
+            pass
+
+    async def buy(broker: AsyncBroker, number: int) -> int:
+        async with lock(broker, f"seat {number // orders_per_seat}"):
+            await asyncio.sleep(0.02)
+            if pays_in_child_tasks:
+                await asyncio.gather(pay(broker, f"buyer {number}"), pay(broker, "seller"))
+            else:
+                await pay(broker, f"buyer {number}")
+        return number
+
+    async def main() -> list[int]:
+        async with AsyncBroker.from_env(pending_limit=16) as broker, lock(broker, "batch"):
+            return await asyncio.gather(*(buy(broker, number) for number in CROWD))
+
+    assert asyncio.run(main()) == list(CROWD)

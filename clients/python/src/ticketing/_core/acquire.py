@@ -174,6 +174,11 @@ class AcquireCall:
         """Whether a full broker lets the call wait, instead of refusing it."""
         return self._terms.turn_wait > 0
 
+    @property
+    def is_try(self) -> bool:
+        """Whether the server answers at once, without queueing the request."""
+        return not (self._terms.wait or self._terms.wait_fraction)
+
     def wait_for_turn(self) -> None:
         """Wait for begin(). That time is part of the wait."""
         self._is_in_line = True

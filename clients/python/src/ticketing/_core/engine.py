@@ -126,6 +126,7 @@ class Engine:
         elif call.waits_for_turn and self._acquires.must_wait(call):
             self._acquires.line_up(call)
             call.wait_for_turn()
+            self.give_turns(now)
         else:
             self.admit(call, now)
 

@@ -16,8 +16,11 @@ class PendingCalls:
 
     A holder that needs a second key would deadlock if the calls that wait for it had all places.
     So its call goes first, and the waiting calls leave a place for each holder, up to half of all.
-    Their last place goes only to keys without a pending call, which one key's crowd would starve.
-    Such keys may be free, so they also use the holders' places, except one.
+    A try goes first too, because it gives its place back at once.
+
+    The last place goes only to keys without a pending call or a known holder, which one key's crowd
+    would starve. Such keys may be free, so they also use the holders' places, except one. That
+    serves a holder that we cannot recognise, such as one that asks from a child task.
     """
 
     __slots__ = (
@@ -26,9 +29,9 @@ class PendingCalls:
         "_holders",
         "_limit",
         "_lines",
-        "_nested",
         "_pending",
         "_unasked",
+        "_urgent",
         "_waiting",
         "_withdrawals",
     )
@@ -43,14 +46,14 @@ class PendingCalls:
         self._waiting: OrderedDict[AcquireCall, None] = OrderedDict()
         #: The waiting calls again, by their keys.
         self._lines: dict[_Keys, OrderedDict[AcquireCall, None]] = {}
-        #: The keys that have a line but no pending call.
+        #: The keys that have a line, but neither a pending call nor a known holder.
         self._unasked: OrderedDict[_Keys, None] = OrderedDict()
         #: The callers that were granted these keys while calls waited, until they release them.
         self._holders: dict[_Keys, int] = {}
         #: How many of those grants each caller has.
         self._held_counts: dict[int, int] = {}
-        #: The waiting calls of those callers.
-        self._nested: OrderedDict[AcquireCall, None] = OrderedDict()
+        #: The waiting calls of those callers, and the waiting tries.
+        self._urgent: OrderedDict[AcquireCall, None] = OrderedDict()
 
     @property
     def room(self) -> int:
@@ -63,28 +66,44 @@ class PendingCalls:
 
     def must_wait(self, call: AcquireCall) -> bool:
         """Whether a new call finds no place, or would overtake a call for the same keys."""
-        return self.room <= 0 or (call.keys in self._lines and call.caller not in self._held_counts)
+        if (room := self.room) <= 0:
+            return True
+        is_behind_others = call.keys in self._lines or (room == 1 and self._is_taken(call.keys))
+        return is_behind_others and not self._is_urgent(call)
+
+    def _is_taken(self, keys: _Keys) -> bool:
+        return keys in self._counts or keys in self._holders
+
+    def _update_unasked(self, keys: _Keys) -> None:
+        if keys in self._lines and not self._is_taken(keys):
+            self._unasked[keys] = None
+        else:
+            self._unasked.pop(keys, None)
+
+    def _is_urgent(self, call: AcquireCall) -> bool:
+        return call.is_try or call.caller in self._held_counts
 
     def line_up(self, call: AcquireCall) -> None:
         """Let a call wait for its turn."""
         self._waiting[call] = None
         self._lines.setdefault(call.keys, OrderedDict())[call] = None
-        if call.keys not in self._counts:
-            self._unasked[call.keys] = None
-        if call.caller in self._held_counts:
-            self._nested[call] = None
+        self._update_unasked(call.keys)
+        if self._is_urgent(call):
+            self._urgent[call] = None
 
     def next_in_turn(self) -> AcquireCall | None:
         """Return the waiting call that may have a place now."""
         if not self._waiting:
             return None
-        if self._nested and self.room > 0:
-            return next(iter(self._nested))
+        if self._urgent and self.room > 0:
+            return next(iter(self._urgent))
         kept = min(len(self._held_counts), self._limit // 2)
         if self.room > kept + 1:
             return next(iter(self._waiting))
         if self._unasked and self.room > min(kept, 1):
             return next(iter(self._lines[next(iter(self._unasked))]))
+        if self.room == self._limit:  # A holder may outlast its lease, which only the server knows.
+            return next(iter(self._waiting))
         return None
 
     def add(self, call: AcquireCall) -> None:
@@ -103,10 +122,10 @@ class PendingCalls:
             if others := self._counts.pop(keys) - 1:
                 self._counts[keys] = others
             elif keys in self._lines:
-                self._unasked[keys] = None
+                self._update_unasked(keys)
         elif call in self._waiting:
             del self._waiting[call], self._lines[keys][call]
-            self._nested.pop(call, None)
+            self._urgent.pop(call, None)
             if not self._lines[keys]:
                 del self._lines[keys]
                 self._unasked.pop(keys, None)
@@ -117,9 +136,11 @@ class PendingCalls:
             self.forget_holder(call.keys)  # Its lease may have ended without a release.
             self._holders[call.keys] = call.caller
             self._held_counts[call.caller] = self._held_counts.get(call.caller, 0) + 1
+            self._update_unasked(call.keys)
 
     def forget_holder(self, keys: _Keys) -> None:
         """Stop keeping a place for the holder of these keys."""
-        caller = self._holders.pop(keys, 0)
-        if caller and (others := self._held_counts.pop(caller) - 1):
-            self._held_counts[caller] = others
+        if caller := self._holders.pop(keys, 0):
+            self._update_unasked(keys)
+            if others := self._held_counts.pop(caller) - 1:
+                self._held_counts[caller] = others
