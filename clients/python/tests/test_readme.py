@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import re
 import subprocess
 import sys
+import threading
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 import ticketing
-from support import SOURCES, World
+from support import PATIENCE, SOURCES, World
 
 EXAMPLE = re.compile(r"^<!-- run[^:]*: (\S+): [^\n]*\n+```python\n(.*?)^```$", re.M | re.S)
 PAGES = "".join((SOURCES.parent / page).read_text() for page in ("README.md", "adapters/README.md"))
@@ -42,3 +45,28 @@ def test_the_migration_warns_although_alembic_has_disabled_the_logger(
     with pytest.raises(ticketing.NotConnectedError):
         exec(EXAMPLES["wait.py"], {})
     assert "still waiting" in caplog.text
+
+
+def test_work_in_a_thread_keeps_its_lock_when_the_request_is_cancelled(
+    ticketing_broker: ticketing.Broker,
+) -> None:
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def pay(_text: str) -> None:
+        has_begun.set()
+        may_end.wait(PATIENCE)
+
+    async def main() -> None:
+        request = asyncio.create_task(example["handle_request"](ticketing_broker))
+        assert await asyncio.to_thread(has_begun.wait, PATIENCE)
+        request.cancel()
+        await asyncio.wait([request])
+        with pytest.raises(ticketing.TimeoutError):
+            ticketing_broker.acquire("order-1234", wait=0, lease=30)
+        may_end.set()
+
+    example: dict[str, Any] = {}
+    exec(EXAMPLES["in_thread.py"], example)
+    example["print"] = pay
+    asyncio.run(main())
+    assert ticketing_broker.acquire("order-1234", wait=0, lease=30).release()
