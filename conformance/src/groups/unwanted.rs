@@ -8,10 +8,13 @@ use crate::scenario::{Group, Scenario, TestContext};
 use std::time::Duration;
 
 const TOKEN: u64 = 0x5151;
+/// A release that races with the next acquire often wins, so one round would prove little.
+const RACE_ROUND_COUNT: usize = 20;
 
 pub(super) fn scenarios() -> Vec<Scenario> {
     vec![
         Scenario::new(Group::Unwanted, "dropped-ticket", dropped),
+        Scenario::new(Group::Unwanted, "dropped-ticket-then-try", dropped_then_tried),
         Scenario::new(Group::Unwanted, "dropped-set", dropped_set),
         Scenario::new(Group::Unwanted, "dropped-ticket-connection-cut", dropped_and_cut),
         Scenario::new(Group::Unwanted, "dropped-ticket-without-answer", dropped_unanswered),
@@ -42,6 +45,22 @@ async fn dropped(context: TestContext) -> Check {
     let held = broker.hold(&mut server, "61", TOKEN).await?;
     broker.drop_ticket(&held).expect("ok").await?;
     released(&mut server).await?;
+    server.quiet().await
+}
+
+/// A try that overtook the release would find the key held by its own program.
+async fn dropped_then_tried(context: TestContext) -> Check {
+    let (mut server, broker) = context.single().await?;
+    server.probe_answer = Some('R');
+    let mut held = broker.hold(&mut server, "61", TOKEN).await?;
+    for _ in 0..RACE_ROUND_COUNT {
+        held = broker.send("acquire", &format!("key=61 wait_ms=0 lease=30 drop={}", held.tag));
+        let release = released(&mut server).await?;
+        let acquire = server.request_of('A').await?;
+        same("connection of the try", release.conn, acquire.conn)?;
+        server.reply_success(&acquire, TOKEN).await?;
+        held.granted(TOKEN).await?;
+    }
     server.quiet().await
 }
 
