@@ -1,4 +1,4 @@
-"""Reads the code of README.md, docs/src/fencing.md and the clients' READMEs."""
+"""Reads the code of the READMEs, docs/src/fencing.md and docs/src/payments.md."""
 
 import pathlib
 import re
@@ -10,9 +10,9 @@ def blocks(text, language):
     return re.findall(rf"^```{language}\n(.*?)^```$", text, re.DOTALL | re.MULTILINE)
 
 
-def recipe(heading, language="sql"):
-    """Return the block below a heading of the fencing guide."""
-    text = (REPOSITORY / "docs/src/fencing.md").read_text()
+def recipe(heading, language="sql", page="fencing"):
+    """Return the block below a heading of a page of the handbook."""
+    text = (REPOSITORY / f"docs/src/{page}.md").read_text()
     (block,) = blocks(text.split(f"\n## {heading}\n")[1].split("\n## ")[0], language)
     return block
 
@@ -38,4 +38,4 @@ def around_payment(sql):
 def seats_table():
     """Return the statement that creates the seats, with the README's column."""
     column = re.search("-- The column is: (.*)", sale_in("README.md"))[1]
-    return f"CREATE TABLE seats (id int PRIMARY KEY, owner text, {column})"
+    return f"CREATE TABLE seats (id int PRIMARY KEY, owner text, payment text, {column})"

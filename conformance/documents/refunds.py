@@ -27,10 +27,12 @@ def check(shop):
 
     shop.TIMES = {"wait": PATIENCE_SECONDS, "lease": PATIENCE_SECONDS}
     shop.authorise = authorise_too_slowly
-    assert shop.buy(SEAT, "a")[0] == 409, "the seat was sold after its refund"
+    assert shop.buy(SEAT, "a")[0] == 503, "the seat is still free, so the buyer must retry"
     shop.authorise = lambda seat: "collected"
-    assert shop.buy(SEAT, "b")[0] == 200
+    assert shop.buy(SEAT, "a")[0] == 200
     assert verdict() == (200, {"payment": "collected"})
+    shop.update("UPDATE seats SET payment = NULL")
+    assert verdict()[0] == 409, "a sale without a payment id would be refunded"
 
 
 with tempfile.TemporaryDirectory() as directory:

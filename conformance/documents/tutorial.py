@@ -66,7 +66,7 @@ def check_sale(command, shown):
     compare(shown, done.stdout)
     if "--without-locks" in command:
         assert done.returncode == 1, "without locks the count has to fail"
-        assert count(done.stdout, "payments bought no seat") > 0
+        assert count(done.stdout, "payments did not buy a seat") > 0
         return
     assert done.returncode == 0, done.stdout
     assert count(done.stdout, "requests were cut off") > 0, done.stdout

@@ -15,7 +15,7 @@ def plan(processes, program, bank, has_cluster):
         text = f"the leader of the lock servers ({leader}) is killed"
         yield 20, text, lambda: processes.kill(leader)
     yield 30, "shop 3 is frozen", lambda: freeze(processes, "shop 3", bank)
-    yield 100, "shop 3 goes on", lambda: processes.thaw("shop 3")
+    yield 100, "shop 3 resumes", lambda: processes.thaw("shop 3")
 
 
 def sold_count():

@@ -19,7 +19,7 @@ def authorise(shop, seat):
 
 
 def settle(payment, state):
-    """Take the money ("collected") or return it ("cancelled")."""
+    """Take the money ("collected") or return it ("cancelled"). Repeating a call is harmless."""
     payments[payment]["state"] = state
     return 200, {}
 

@@ -22,7 +22,7 @@ class Buyer(threading.Thread):
         self.rush = rush
         self.shop = shops[number % len(shops)]
         self.seat = None
-        self.answers = collections.Counter()  # HTTP statuses, and "cut off"
+        self.answers = collections.Counter()  # HTTP statuses, "cut off" and "overtaken"
 
     def run(self):
         while free := self.free_seats():
@@ -38,7 +38,7 @@ class Buyer(threading.Thread):
         return [seat["id"] for seat in self.ask("/seats")[1] if not seat["sold"]]
 
     def ask(self, path, body=None):
-        """Ask until a shop answers. Asking for the same seat twice is safe: it is bought once."""
+        """Retry until the answer is final. A repeated order buys its seat only once."""
         while True:
             try:
                 status, answer = web.call(self.shop + path, body)
@@ -48,8 +48,9 @@ class Buyer(threading.Thread):
                 self.shop = random.choice(self.shops)
                 continue
             self.answers[status] += 1
-            if status != 503:
+            if status < 500:
                 return status, answer
+            self.answers["overtaken"] += "overtaken" in answer
             time.sleep(1)  # As the header Retry-After says.
 
 
@@ -107,14 +108,14 @@ def report(buyers, seats, payments):
         (answers[500], "requests failed", 0),
     ]
     if payments is None:
-        facts.append((answers[409], "payments bought no seat", 0))
+        facts.append((answers["overtaken"], "payments did not buy a seat", 0))
     else:
         facts += [
-            (payments["collected"], "payments are collected", len(seats)),
+            (payments["collected"], "payments were collected", len(seats)),
             (payments["open"], "payments are still open", 0),
-            (payments["cancelled"], "payments were given back", None),
+            (payments["cancelled"], "payments were refunded", None),
             (answers["cut off"], "requests were cut off by the killed shop", None),
-            (answers[409], "late sales of the frozen shop were refused", None),
+            (answers["overtaken"], "late sales by the frozen shop were refused", None),
         ]
     print()
     for count, text, expected in facts:

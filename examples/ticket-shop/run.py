@@ -35,7 +35,7 @@ def options():
 def prepare_worker():
     """Install the worker's packages if they are missing. Return whether the worker can run."""
     if not shutil.which("npm"):
-        print("Node.js is missing, so there is no worker, and payments stay open.")
+        print("Node.js is not installed, so the worker can't run and payments will stay open.")
         return False
     if (HERE / "node_modules").exists():
         return True
@@ -91,7 +91,7 @@ def main():
     ):
         shops = start(processes, program, chosen)
         if not chosen.load:
-            print("Three shops sell the same seats. Ctrl-C closes them.")
+            print("Three shops are selling the same seats. Press Ctrl-C to stop them.")
             print(*shops, sep="\n", flush=True)
             signal.pause()
         import accidents  # It needs SHOP_DATABASE, too.

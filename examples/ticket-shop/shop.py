@@ -26,17 +26,17 @@ class OvertakenError(Exception):
 
 CLAIM = "UPDATE seats SET fence = ? WHERE id = ? AND buyer IS NULL AND fence <= ?"
 SALE = """UPDATE seats SET buyer = ?, payment = ?, shop = ?
-           WHERE id = ? AND fence = ? AND (buyer IS NULL OR buyer = ?)"""
+           WHERE id = ? AND fence = ? AND (buyer IS NULL OR payment = ?)"""
 
 
 def sell(seat, buyer):
-    """Claim, take the money, write. No other buyer pays for this seat meanwhile."""
+    """Claim the seat, take the payment, and record the sale, while other buyers wait."""
     with locks.acquire(f"seat-{seat}", **TIMES) as lock:
         if not update(CLAIM, lock.token, seat, lock.token):
             owner, _ = look(seat, lock.token)
-            return owner == buyer  # True if the first answer got lost and the buyer asks again.
-        payment = authorise(seat)  # Slow, so no transaction is open meanwhile.
-        if not update(SALE, buyer, payment, NAME, seat, lock.token, buyer):
+            return owner == buyer  # True if this buyer is retrying a sale that went through.
+        payment = authorise(seat)  # This is slow, so it runs outside any transaction.
+        if not update(SALE, buyer, payment, NAME, seat, lock.token, payment):
             raise OvertakenError
         return True
 
@@ -59,7 +59,7 @@ def authorise(seat):
 
 
 def buy(seat, buyer):
-    """Sell a seat, and return an HTTP status. After 503 the buyer asks again."""
+    """Sell a seat, and return an HTTP status. After any 5xx, the buyer should retry."""
     seat = int(seat)  # Otherwise 17.0 would lock "seat-17.0".
     if not 1 <= seat <= SEAT_COUNT:
         return 404, {"error": "There is no such seat."}
@@ -68,32 +68,35 @@ def buy(seat, buyer):
             return 200, {"seat": seat}
         return 410, {"error": f"Seat {seat} is taken."}
     except OvertakenError:
-        return 409, {"error": f"This took too long: seat {seat} is taken. Your money comes back."}
+        # The seat may still be free, or even belong to this buyer. The worker refunds the payment.
+        return 503, {"error": "That took too long. Trying again…", "overtaken": True}
     except ticketing.IndeterminateError:
-        # The server may have granted the lock, and is away since. Nothing was done, so there is
-        # nothing to undo. At worst the seat stays locked until the lease ends.
-        return 503, {"error": "We lost your place in the queue. We ask again …"}
+        # We can't tell whether the server granted the lock. The sale hasn't started, so there is
+        # nothing to undo. At worst, the seat stays locked until the lease expires.
+        return 503, {"error": "We lost your place in the queue. Trying again…"}
     except (ticketing.TimeoutError, ticketing.InsufficientLeaseError):
-        return 503, {"error": "Others are before you. We ask again …"}
+        return 503, {"error": "There are other buyers ahead of you. Trying again…"}
     except ticketing.LeaseEndedError:
-        # The database has checked the token, so a sale that was written counts. Asking again tells.
-        return 503, {"error": "This took too long. We ask again …"}
+        # If the database accepted the sale, it is valid, and the retry will find it.
+        return 503, {"error": "That took too long. Trying again…"}
     except (ticketing.TicketingError, OSError) as error:
         # After an OSError, bank or database did not answer. The worker settles an open payment.
         if isinstance(error, ticketing.TicketingError) and not error.retryable:
             raise
-        return 503, {"error": "We cannot sell at the moment. We ask again …"}
+        return 503, {"error": "The shop is temporarily unavailable. Trying again…"}
 
 
 def verdict(seat, token):
     """Return the payment that bought a seat. The worker asks, with the token of its lock."""
     token = int(token)
-    # Without the claim, a late shop could sell the seat after its payment was given back.
+    # Without the claim, a late shop could sell the seat after its payment was refunded.
     update(CLAIM, token, seat, token)
     try:
-        _, payment = look(seat, token)
+        buyer, payment = look(seat, token)
     except OvertakenError:
         return 409, {"error": "a newer holder has this lock"}
+    if buyer is not None and not payment:
+        return 409, {"error": "the seat was sold without a payment id"}
     return 200, {"payment": payment}
 
 

@@ -34,15 +34,15 @@ class Handler(BaseHTTPRequestHandler):
         function = self.routes.get(f"{self.command} {self.path}")
         try:
             if function is None:
-                status, answer = 404, {"error": "there is no such page"}
+                status, answer = 404, {"error": "There is no such page."}
             else:
                 status, answer = function(**json.loads(body or "{}"))
         except OSError as error:
             print(error, file=sys.stderr)
-            status, answer = 503, {"error": "a part of the service did not answer"}
+            status, answer = 503, {"error": "Part of the service is not responding."}
         except Exception:
             traceback.print_exc()
-            status, answer = 500, {"error": "the service failed; its log says why"}
+            status, answer = 500, {"error": "Something went wrong. See the service's log."}
         page = isinstance(answer, str)
         content = (answer if page else json.dumps(answer)).encode()
         self.send_response(status)

@@ -26,6 +26,7 @@ async function call(url, body) {
 
 const underWay = new Set();
 
+// Payments are listed before their seat is locked, so the lock's token is higher than their buyers'.
 async function round() {
   for (const [payment, { seat, state }] of Object.entries(await call(`${SHOP_BANK}/payments`))) {
     if (state !== "open" || underWay.has(payment)) continue;
