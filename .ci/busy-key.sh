@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Lints and tests the handler of docs/src/busy-key.md, or measures it: .ci/busy-key.sh [--benchmark]
+# Also lints the refund job of docs/src/payments.md, which handbook.sh tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -12,18 +13,25 @@ export PYTHONPATH="$copied:$PWD/clients/python/src"
 # Otherwise each process would compile FastAPI anew.
 export PYTHONDONTWRITEBYTECODE='' PYTHONPYCACHEPREFIX="$copied/bytecode"
 
-# block LANGUAGE: prints the page's code in that language.
+# block PAGE HEADING LANGUAGE: prints the code in that section of the page.
 block() {
-  sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/{//!p}" docs/src/busy-key.md
+  sed -n "/^## $2\$/,/^## /p" "docs/src/$1.md" | sed -n "/^\`\`\`$3\$/,/^\`\`\`\$/{//!p}" | grep ''
 }
-block python >"$copied/sale.py"
-block sql >"$copied/sale.sql"
+{
+  block busy-key 'The handler' python
+  printf '\n\n'
+  block busy-key 'Cancel an unpaid order' python
+} >"$copied/sale.py"
+block busy-key 'The handler' sql >"$copied/sale.sql"
+mkdir "$copied/hall"
+touch "$copied/hall/__init__.py"
+block payments 'The refund job' python >"$copied/hall/refunds.py"
 
 if [ "${1:-}" = --benchmark ]; then
   python conformance/documents/busy_key_benchmark.py
   exit
 fi
-sources=("$copied/sale.py" conformance/documents/busy_key*.py)
+sources=("$copied/sale.py" "$copied/hall/refunds.py" conformance/documents/busy_key*.py)
 ruff check --no-cache --select ASYNC,B,E,F,I,N,PERF,RET,SIM,UP,W --line-length 100 --target-version py311 "${sources[@]}"
 ruff format --no-cache --diff --line-length 100 "${sources[@]}"
 # The tests mostly wait, so the type checker runs beside them.

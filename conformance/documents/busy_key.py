@@ -1,9 +1,14 @@
 """Tests the handler and the schema of docs/src/busy-key.md. Run it with .ci/busy-key.sh."""
 
+import asyncio
+import os
+import signal
 from concurrent.futures import as_completed
+from contextlib import ExitStack
 from itertools import islice
 from uuid import uuid4
 
+import busy_key_cancellation
 import sale
 from busy_key_shop import Shop, open_shop
 from servers import PATIENCE_SECONDS, eventually
@@ -77,6 +82,36 @@ def a_write_that_hangs_has_an_unknown_outcome(shop: Shop) -> None:
     assert shop.audit(show) == {order: [0]}
 
 
+def connections_that_hang_are_replaced(shop: Shop) -> None:
+    def idle_backends() -> list[int]:
+        # A backend that is stopped in the middle of a statement could block the others.
+        query = "SELECT pid, state FROM pg_stat_activity WHERE application_name = 'worker-0'"
+        states = dict(shop.database.execute(query).fetchall())
+        assert set(states.values()) == {"idle"}, states
+        return list(states)
+
+    plain, _ = shop.workers
+    show = shop.add_show(1)
+    with ExitStack() as stopped:
+        for backend in eventually(idle_backends):
+            os.kill(backend, signal.SIGSTOP)
+            stopped.callback(os.kill, backend, signal.SIGCONT)
+        assert plain.insist(show, uuid4()) == (200, [0])
+
+
+def concurrent_cancellations_free_the_seats_once(shop: Shop) -> None:
+    plain, _ = shop.workers
+    show, other_show, order = shop.add_show(2), shop.add_show(1), uuid4()
+    assert plain.cancel(show, uuid4()) == (404, "no such order")
+    assert plain.insist(other_show, order) == (200, [0])
+    assert plain.insist(show, order, 2) == (200, [0, 1])
+    answers = shop.threads.map(lambda worker: worker.cancel(show, order), shop.workers * 2)
+    assert set(answers) == {(200, None)}
+    assert plain.insist(show, order, 2) == (410, "order cancelled")
+    assert shop.audit(show) == {}
+    assert shop.audit(other_show) == {order: [0]}
+
+
 def other_failures_do_not_look_like_a_sell_out(shop: Shop) -> None:
     def check_refused() -> None:
         assert plain.buy(show, uuid4()) == (503, "fencing token refused")
@@ -97,7 +132,10 @@ with open_shop(["plain", "patient"]) as opened:
         a_frozen_holder_is_overtaken_and_refused,
         a_full_key_leaves_room_for_other_keys,
         a_write_that_hangs_has_an_unknown_outcome,
+        connections_that_hang_are_replaced,
+        concurrent_cancellations_free_the_seats_once,
         other_failures_do_not_look_like_a_sell_out,
     ):
         test(opened)
         print("busy key:", test.__name__.replace("_", " "), flush=True)
+    asyncio.run(busy_key_cancellation.check(opened))

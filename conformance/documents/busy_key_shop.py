@@ -36,9 +36,12 @@ class Worker:
 
     def buy(self, show: int, order: UUID, count: int = 1) -> Answer:
         """Make one attempt."""
+        return self.request("PUT", f"/shows/{show}/orders/{order}?count={count}")
+
+    def request(self, method: str, path: str) -> Answer:
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_SECONDS)
         with contextlib.closing(connection):
-            connection.request("PUT", f"/shows/{show}/orders/{order}?count={count}")
+            connection.request(method, path)
             response = connection.getresponse()
             if response.status == 500:
                 return Answer(500, response.read())
@@ -47,9 +50,14 @@ class Worker:
 
     def insist(self, show: int, order: UUID, count: int = 1) -> Answer:
         """Repeat an order until its answer is final."""
+        return self.final_answer("PUT", f"/shows/{show}/orders/{order}?count={count}")
 
+    def cancel(self, show: int, order: UUID) -> Answer:
+        return self.final_answer("DELETE", f"/shows/{show}/orders/{order}")
+
+    def final_answer(self, method: str, path: str) -> Answer:
         def attempt() -> Answer:
-            answer = self.buy(show, order, count)
+            answer = self.request(method, path)
             assert answer.status not in (503, 504), answer
             return answer
 
@@ -73,6 +81,7 @@ class Worker:
 @dataclass
 class Shop:
     workers: list[Worker]
+    database_url: str
     database: psycopg.Connection[Any]
     broker: Broker
     threads: ThreadPoolExecutor
@@ -87,11 +96,12 @@ class Shop:
     def audit(self, show: int) -> dict[UUID, list[int]]:
         """Check that each seat is either free or in one order, and return the orders."""
         rows = self.database.execute(
-            "SELECT id, seats FROM orders WHERE show = %s"
+            "SELECT id, seats FROM orders WHERE show = %s AND NOT cancelled"
             " UNION ALL SELECT NULL, free FROM stock WHERE show = %s",
             (show, show),
         ).fetchall()
-        assert sorted(seat for _, seats in rows for seat in seats) == self.seats[show], rows
+        found = sorted(seat for _, seats in rows for seat in seats)
+        assert found == self.seats[show], f"seats were lost or duplicated: {rows}"
         assert len(dict(rows)) == len(rows), f"an order id bought twice: {rows}"
         return {order: seats for order, seats in rows if order}
 
@@ -108,10 +118,10 @@ def open_shop(kinds: list[str]) -> Iterator[Shop]:
         temporary_processes() as processes,
     ):
         database.execute(pathlib.Path(sale.__file__).with_suffix(".sql").read_bytes())
-        urls = {"DATABASE_URL": url, "TICKETING_URL": server.url}
-        shop = Shop([], database, server.broker(), threads)
+        shop = Shop([], url, database, server.broker(), threads)
         for number, kind in enumerate(kinds):
             name = f"worker-{number}"
+            urls = {"DATABASE_URL": f"{url}&application_name={name}", "TICKETING_URL": server.url}
             port = processes.start(name, sys.executable, program, kind, **urls)
             shop.workers.append(Worker(processes.running[name], int(port)))
         for worker in shop.workers:
