@@ -18,6 +18,9 @@ namespace Ticketing
         /// <summary>The extended key usage of a server's certificate.</summary>
         private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
+        /// <summary>The CA file is read only once, so a running program still trusts the expired CA after the file is replaced.</summary>
+        private const string RestartAdvice = "; restart this program after changing its CA file";
+
         /// <summary><c>null</c> for the system's certificate authorities.</summary>
         private readonly IReadOnlyList<X509Certificate2>? authorities;
 
@@ -168,7 +171,7 @@ namespace Ticketing
             DateTime now = DateTime.UtcNow;
             return trusted.NotBefore.ToUniversalTime() <= now && now <= trusted.NotAfter.ToUniversalTime()
                 ? null
-                : "the trusted certificate has expired or is not valid yet; check this machine's clock, or trust a renewed one";
+                : "the trusted certificate has expired or is not valid yet; check this machine's clock, or trust a renewed one" + RestartAdvice;
         }
 
         private bool IsAuthority(X509Certificate2 certificate) =>
@@ -178,7 +181,7 @@ namespace Ticketing
             "the server's certificate is not trusted: "
             + string.Join("; ", chain.ChainStatus.Select(status => status.StatusInformation.Trim()))
             + (chain.ChainStatus.Any(status => status.Status.HasFlag(X509ChainStatusFlags.NotTimeValid))
-                ? "; renew the certificate, or check this machine's clock"
+                ? "; renew the certificate, or check this machine's clock" + RestartAdvice
                 : "; give the server a certificate for servers with its whole chain, and put the authority that issued it in the CA file");
     }
 }

@@ -78,6 +78,18 @@ namespace Ticketing.Tests
             Assert.That(outcome, Does.StartWith("NotConnected").And.Contains(untrusted));
         }
 
+        [TestCase("expired-root", "by-expired-root")]
+        [TestCase("expired-intermediate", "by-expired-intermediate")]
+        [TestCase("self-signed-expired", "self-signed-expired")]
+        public async Task AnExpiredAuthorityAsksForARestart(string trusted, string presented)
+        {
+            static string Input(string name) => Path.Combine(VectorTests.Folder(), "inputs", "certificates", name);
+            using var withKey = X509Certificate2.CreateFromPemFile(Input(presented + ".pem"), Input("server.key"));
+            using var certificate = new X509Certificate2(withKey.Export(X509ContentType.Pfx));
+            TlsOptions tls = TlsOptions.CaFile(Input(trusted + ".pem")).WithServerName("locks.example");
+            Assert.That(await Attempt(tls, certificate), Does.Contain("; restart this program after changing its CA file"));
+        }
+
         [Test]
         public async Task InsecureAcceptsAnyCertificate()
         {

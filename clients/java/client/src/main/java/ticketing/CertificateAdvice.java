@@ -20,7 +20,8 @@ final class CertificateAdvice {
         }
         for (Throwable cause = refusal; cause != null; cause = cause.getCause()) {
             if (cause instanceof CertificateExpiredException || cause instanceof CertificateNotYetValidException) {
-                return ": a certificate has expired or is not valid yet; renew it, or check this machine's clock";
+                return ": a certificate has expired or is not valid yet; renew it, or check this machine's clock"
+                        + "; restart this program after changing its CA file";
             }
             if (cause instanceof CertPathBuilderException) {
                 return ": no trusted authority vouches for the server's certificate; "

@@ -5,6 +5,7 @@ import java.security.cert.CertPathBuilder;
 import java.security.cert.CertStore;
 import java.security.cert.Certificate;
 import java.security.cert.CertificateException;
+import java.security.cert.CertificateExpiredException;
 import java.security.cert.CollectionCertStoreParameters;
 import java.security.cert.PKIXBuilderParameters;
 import java.security.cert.PKIXCertPathBuilderResult;
@@ -35,6 +36,7 @@ record Trust(List<X509Certificate> certificates) {
         }
         List<X509Certificate> untried = new ArrayList<>(certificates);
         String refusal = null;
+        CertificateException expiry = null;
         while (!untried.isEmpty()) {
             PKIXCertPathBuilderResult path;
             try {
@@ -49,12 +51,16 @@ record Trust(List<X509Certificate> certificates) {
                 return;
             } catch (CertificateException overreach) {
                 refusal = authority.getSubjectX500Principal() + " cannot vouch for it: " + overreach.getMessage();
+                expiry = overreach instanceof CertificateExpiredException ? overreach : expiry;
                 // A renewed authority may have the same name and key.
                 untried.remove(authority);
             }
         }
-        throw new SSLHandshakeException("the server's certificate is not trusted: " + refusal
+        var failure = new SSLHandshakeException("the server's certificate is not trusted: " + refusal
                 + "; issue it with an authority that may, and trust that one");
+        // CertificateAdvice chooses its remedy by the cause.
+        failure.initCause(expiry);
+        throw failure;
     }
 
     private static PKIXCertPathBuilderResult path(List<Certificate> chain, List<X509Certificate> trusted)

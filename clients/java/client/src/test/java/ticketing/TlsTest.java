@@ -11,10 +11,15 @@ import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.Key;
+import java.security.KeyFactory;
 import java.security.KeyStore;
+import java.security.cert.Certificate;
 import java.security.cert.X509Certificate;
+import java.security.spec.PKCS8EncodedKeySpec;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.IntStream;
@@ -26,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** TLS 1.2 and 1.3: verification of the authority and the host name. */
@@ -54,13 +60,18 @@ class TlsTest {
         try (InputStream in = Files.newInputStream(directory.resolve("store"))) {
             store.load(in, PASSWORD);
         }
+        server = context(store.getKey("leaf", PASSWORD), store.getCertificateChain("leaf"));
+    }
+
+    private static SSLContext context(Key key, Certificate... chain) throws Exception {
         KeyStore leaf = KeyStore.getInstance("PKCS12");
         leaf.load(null, null);
-        leaf.setKeyEntry("leaf", store.getKey("leaf", PASSWORD), PASSWORD, store.getCertificateChain("leaf"));
+        leaf.setKeyEntry("leaf", key, PASSWORD, chain);
         KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         keys.init(leaf, PASSWORD);
-        server = SSLContext.getInstance("TLS");
-        server.init(keys.getKeyManagers(), null, null);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(keys.getKeyManagers(), null, null);
+        return context;
     }
 
     private static void keytool(String... arguments) throws Exception {
@@ -81,7 +92,11 @@ class TlsTest {
 
     /** Acquires a lock over TLS. Returns "ok", or the message if the client refused the certificate. */
     private static String attempt(TlsOptions tls, String version) throws Exception {
-        SSLServerSocket listener = listener();
+        return attempt(server, tls, version);
+    }
+
+    private static String attempt(SSLContext context, TlsOptions tls, String version) throws Exception {
+        SSLServerSocket listener = listener(context);
         listener.setEnabledProtocols(new String[] {version});
         byte[] fingerprint = ScriptedServer.singleFingerprint();
         try (ScriptedServer scripted =
@@ -105,9 +120,9 @@ class TlsTest {
         assertTrue(message.contains(part), message);
     }
 
-    private static SSLServerSocket listener() throws IOException {
+    private static SSLServerSocket listener(SSLContext context) throws IOException {
         return (SSLServerSocket)
-                server.getServerSocketFactory().createServerSocket(0, 50, InetAddress.getLoopbackAddress());
+                context.getServerSocketFactory().createServerSocket(0, 50, InetAddress.getLoopbackAddress());
     }
 
     private static TlsOptions authority(String name) {
@@ -139,6 +154,22 @@ class TlsTest {
     void insecureAcceptsAnyCertificate(String version) throws Exception {
         assertEquals("ok", attempt(TlsOptions.insecure(), version));
         assertEquals("ok", attempt(TlsOptions.insecure().serverName("elsewhere.test"), version));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "expired-root, by-expired-root",
+        "expired-intermediate, by-expired-intermediate",
+        "self-signed-expired, self-signed-expired"
+    })
+    void anExpiredAuthorityAsksForARestart(String trusted, String presented) throws Exception {
+        Path folder = Path.of("../../../vectors/inputs/certificates");
+        String encoded = Files.readString(folder.resolve("server.key")).replaceAll("-----.*-----", "");
+        Key key = KeyFactory.getInstance("EC")
+                .generatePrivate(new PKCS8EncodedKeySpec(Base64.getMimeDecoder().decode(encoded)));
+        SSLContext context = context(key, Authorities.read(folder.resolve(presented + ".pem")).get(0));
+        TlsOptions tls = TlsOptions.caFile(folder.resolve(trusted + ".pem")).serverName("locks.example");
+        assertRemedy("; restart this program after changing its CA file", attempt(context, tls, "TLSv1.3"));
     }
 
     @Test
@@ -183,7 +214,7 @@ class TlsTest {
 
     @Test
     void aServerThatReadsNothingDoesNotStopTheBroker() throws Exception {
-        SSLServerSocket listener = listener();
+        SSLServerSocket listener = listener(server);
         listener.setReceiveBufferSize(4_096);
         CountDownLatch end = new CountDownLatch(1);
         BrokerOptions options = BrokerOptions.single("127.0.0.1:" + listener.getLocalPort())
