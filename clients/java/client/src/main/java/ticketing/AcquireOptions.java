@@ -22,7 +22,8 @@ public final class AcquireOptions {
     /**
      * Creates options without a work budget.
      *
-     * <p>The lease must be as long as the work needs. The time in the queue costs at most about 2 s of it.
+     * <p>Choose a lease that is 3 s longer than the work needs, because the client counts it from up to 2 s before the
+     * grant.
      *
      * @param wait longest time in the queue: 0 to 255 s, rounded up to whole seconds; 0 is one immediate try. For a
      *     longer time, use {@link #withWaitMax}

@@ -119,6 +119,9 @@ public final class Broker implements LockBroker, AutoCloseable {
      * Acquires the lock on one key. Requests for a key are granted in the order they arrive, and the calls of one
      * thread arrive in the order they were made. Locks are not re-entrant.
      *
+     * <p>To stop waiting, cancel the future that this method returns. If you cancel a later stage instead, the lock is
+     * still granted, and the stage that would release it never runs.
+     *
      * @param key 1 to 128 bytes of UTF-8 without space, LF and CR
      * @param options wait, lease and work budget
      * @return a future with the ticket. Cancelling it cancels the acquire: the request is withdrawn in the background,

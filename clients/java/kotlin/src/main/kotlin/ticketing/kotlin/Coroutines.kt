@@ -67,6 +67,9 @@ public fun acquireOptions(
  * Acquires the lock on one key, suspending. If the coroutine is cancelled, the request is withdrawn in the background,
  * and the lock is not held.
  *
+ * Do not return the ticket from `withContext` or `withTimeout`. They discard their result when they are cancelled, which
+ * leaves the key held. Use [withLock] there.
+ *
  * @throws TicketingException says whether the lock is held
  */
 public suspend fun Broker.acquireSuspending(key: String, options: AcquireOptions): Ticket =
