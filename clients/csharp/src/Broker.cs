@@ -142,9 +142,11 @@ namespace Ticketing
         /// <param name="work">The work. Its ticket has the fencing token and the end of the lease.</param>
         /// <param name="cancellationToken">Cancels the acquire.</param>
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
-        /// <exception cref="LeaseEndedException">The lease ended before the work had ended or released the lock.</exception>
+        /// <exception cref="LeaseEndedException">The work returned after the lease had ended, and had not released the lock in time.</exception>
         /// <exception cref="TicketingException">The lock was not acquired. The class says what is known about it.</exception>
-        /// <exception cref="OperationCanceledException">The acquire was cancelled. The lock is not held.</exception>
+        /// <exception cref="OperationCanceledException">
+        /// The acquire was cancelled, or the work threw this exception, as it does when <see cref="Ticket.LeaseEnd"/> stops it.
+        /// </exception>
         public async Task WithLockAsync(
             string key, AcquireOptions options, Func<Ticket, Task> work, CancellationToken cancellationToken = default)
         {
@@ -158,9 +160,11 @@ namespace Ticketing
         /// <param name="work">The work. Its ticket has the fencing token and the end of the lease.</param>
         /// <param name="cancellationToken">Cancels the acquire.</param>
         /// <returns>A task that completes when the work is done and the release has ended.</returns>
-        /// <exception cref="LeaseEndedException">The lease ended before the work had ended or released the locks.</exception>
+        /// <exception cref="LeaseEndedException">The work returned after the lease had ended, and had not released the locks in time.</exception>
         /// <exception cref="TicketingException">The locks were not acquired. The class says what is known about them.</exception>
-        /// <exception cref="OperationCanceledException">The acquire was cancelled. The locks are not held.</exception>
+        /// <exception cref="OperationCanceledException">
+        /// The acquire was cancelled, or the work threw this exception, as it does when <see cref="Ticket.LeaseEnd"/> stops it.
+        /// </exception>
         public async Task WithLockSetAsync(
             IEnumerable<string> keys,
             AcquireOptions options,

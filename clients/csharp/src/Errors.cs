@@ -169,7 +169,10 @@ namespace Ticketing
         }
     }
 
-    /// <summary>The work took longer than the lease, so another client may have held the lock meanwhile.</summary>
+    /// <summary>
+    /// The work returned after its lease had ended, so another client may have held the lock meanwhile. Work that is stopped by
+    /// <see cref="Ticket.LeaseEnd"/> throws its own <see cref="OperationCanceledException"/> instead.
+    /// </summary>
     public sealed class LeaseEndedException : TicketingException
     {
         /// <summary>Creates the exception, for a fake broker or ticket.</summary>

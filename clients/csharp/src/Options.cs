@@ -34,6 +34,7 @@ namespace Ticketing
 
         /// <summary>
         /// The client token, 16–4096 bytes. A final line end is dropped. Required unless all addresses are loopback addresses.
+        /// Configuration binding decodes this property as base64, so pass a configured token to <see cref="WithToken"/> instead.
         /// </summary>
         public byte[]? Token { get; set; }
 

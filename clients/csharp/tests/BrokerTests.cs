@@ -284,6 +284,27 @@ namespace Ticketing.Tests
         }
 
         [Test]
+        public async Task WorkThatTheLeaseEndStopsThrowsItsOwnExceptionUnlessItCatchesIt()
+        {
+            Broker broker = Connect(Serve(ScriptedServer.GrantAll()).Address);
+            var brief = new AcquireOptions(TimeSpan.FromSeconds(30), TimeSpan.FromSeconds(3));
+            static Task Work(Ticket ticket) => Task.Delay(TimeSpan.FromMinutes(1), ticket.LeaseEnd);
+            Task uncaught = broker.WithLockAsync("k", brief, Work);
+            await Fails(ErrorCode.LeaseEnded, () => broker.WithLockAsync("l", brief, async ticket =>
+            {
+                try
+                {
+                    await Work(ticket);
+                }
+                catch (OperationCanceledException) when (ticket.LeaseEnd.IsCancellationRequested)
+                {
+                    // As in the README.
+                }
+            }));
+            Assert.CatchAsync<OperationCanceledException>(() => uncaught);
+        }
+
+        [Test]
         public async Task WorkMayGoOnAfterItHasReleasedItsLock()
         {
             ScriptedServer server = Serve(ScriptedServer.GrantAll());
