@@ -109,9 +109,6 @@ impl Attempts {
 
     /// Makes one attempt, or waits for a usable connection.
     async fn attempt(&mut self) -> AttemptResult {
-        // If the future that made the latest attempt was dropped, the connection may have woken it
-        // before, and does so only once.
-        let is_resumed = self.latest.is_some();
         let submission = match &self.latest {
             Some(attempt) => Submission::Queued(attempt.lane),
             None => self.submit(),
@@ -128,8 +125,7 @@ impl Attempts {
                 }
             }
             Submission::Queued(_) => {
-                let quick_answer = if is_resumed { None } else { self.quick_answer().await };
-                let answer = match quick_answer {
+                let answer = match self.quick_answer().await {
                     Some(answer) => answer,
                     None => self.wait_for_answer(self.attempted_at + RELEASE_ATTEMPT).await,
                 };
@@ -148,7 +144,8 @@ impl Attempts {
         }
     }
 
-    fn submit(&mut self) -> Submission {
+    /// Queues an attempt if a connection is usable. `run` waits for its answer.
+    pub(crate) fn submit(&mut self) -> Submission {
         let mut avoid = LaneSet::default();
         for attempt in &self.silent {
             avoid.insert(attempt.lane);
@@ -168,17 +165,12 @@ impl Attempts {
         self.wait_for_answer(clock::now() + pause).await
     }
 
-    /// Waits without a timer, because most answers come soon. The connection wakes this future in
-    /// time for one. Then it returns `None`.
+    /// Waits without a timer, because most answers come soon. The connection wakes the call when
+    /// it needs a timer, which may be before this future begins. Then this returns `None`.
     async fn quick_answer(&mut self) -> Option<AttemptResult> {
-        let mut is_woken = false;
         let poll = |cx: &mut Context<'_>| match self.poll_answers(cx) {
-            Poll::Pending if is_woken => Poll::Ready(None),
-            Poll::Pending => {
-                is_woken = true;
-                Poll::Pending
-            }
-            Poll::Ready(answer) => Poll::Ready(Some(answer)),
+            Poll::Pending if self.latest.iter().any(|it| it.call.was_woken()) => Poll::Ready(None),
+            answer => answer.map(Some),
         };
         poll_fn(poll).await
     }

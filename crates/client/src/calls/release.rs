@@ -56,7 +56,10 @@ impl Shared {
         token: Token,
         granted_at: Instant,
     ) {
-        Job::release(self, keys, token, granted_at).finish_in_background();
+        let mut job = Job::release(self, keys, token, granted_at);
+        // If the task queued the release, the caller's next acquire could overtake it.
+        job.attempts.submit();
+        job.finish_in_background();
     }
 }
 

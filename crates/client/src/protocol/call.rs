@@ -13,6 +13,7 @@ use crate::sync::{Permit, lock};
 use crate::time::clock::{Instant, Moment};
 use std::mem;
 use std::num::NonZeroU64;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use ticketing_wire_codec::{ErrorCode, Reply, RequestId, RequestKind, Token, Withdrawal};
@@ -122,6 +123,7 @@ pub(crate) struct Call {
     pub(crate) operation: Operation,
     /// The request is not sent after this time.
     pub(crate) deadline: Instant,
+    was_woken: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -141,7 +143,7 @@ impl Call {
             first: None,
             history: History::default(),
         };
-        Self { keys, operation, deadline, state: Mutex::new(state) }
+        Self { keys, operation, deadline, was_woken: false.into(), state: Mutex::new(state) }
     }
 
     pub(crate) fn kind(&self) -> RequestKind {
@@ -324,8 +326,15 @@ impl Call {
         }
     }
 
+    /// Whether `wake` was called. Ask after `poll_outcome`: both lock the state, so either `wake`
+    /// finds the waker or this finds the flag.
+    pub(crate) fn was_woken(&self) -> bool {
+        self.was_woken.load(Ordering::Relaxed)
+    }
+
     /// Called by the connection to let the caller look at the time.
     pub(crate) fn wake(&self) {
+        self.was_woken.store(true, Ordering::Relaxed);
         let waker = lock(&self.state).waker.take();
         if let Some(waker) = waker {
             waker.wake();

@@ -251,3 +251,46 @@ async fn a_dropped_ticket_is_released_again_after_an_error() {
     drop(ticket);
     assert_eq!(network.accept().await.request().await.token, Some(8));
 }
+
+/// Tries the key, and returns the token of the first request that the server receives.
+async fn first_token_after_a_try(broker: &Broker, peer: &mut MemoryPeer) -> Option<u64> {
+    tokio::select! {
+        biased;
+        result = broker.acquire("k", options(0, 30)) => panic!("{result:?} without an answer"),
+        request = peer.request() => request.token,
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_release_of_a_dropped_ticket_is_ahead_of_the_next_acquire() {
+    let (broker, _network, [mut first, _second], ticket) = held().await;
+    drop(ticket);
+    assert_eq!(first_token_after_a_try(&broker, &mut first).await, Some(8));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_release_of_a_cancelled_grant_is_ahead_of_the_next_acquire() {
+    let (broker, mut network) = single();
+    let mut peer = network.accept().await;
+    let mut acquire = Box::pin(broker.acquire("k", options(5, 30)));
+    let request = tokio::select! {
+        result = &mut acquire => panic!("{result:?} without an answer"),
+        request = peer.request() => request,
+    };
+    peer.reply(request.granted(8)).await;
+    settle().await;
+    drop(acquire);
+    assert_eq!(first_token_after_a_try(&broker, &mut peer).await, Some(8));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_ticket_dropped_before_the_runtime_stalls_is_released_once() {
+    let (_broker, _network, [mut first, mut second], ticket) = held().await;
+    tokio::time::sleep(seconds(2)).await;
+    drop(ticket);
+    tokio::time::advance(seconds(3)).await;
+    let request = first.request().await;
+    settle().await;
+    first.reply(request.released()).await;
+    assert!(tokio::time::timeout(seconds(9), second.next()).await.is_err(), "sent twice");
+}
