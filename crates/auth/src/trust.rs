@@ -125,6 +125,7 @@ impl Trust {
             Presenter::Client => KeyUsage::client_auth(),
             Presenter::Server => KeyUsage::server_auth(),
         };
+        #[allow(deprecated, reason = "newer rustls warns that ring is not post-quantum")]
         let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
         let (anchors, all) = (&self.roots.roots, algorithms.all);
         let parsed = EndEntityCert::try_from(end_entity).or(Err(CertificateError::BadEncoding))?;

@@ -42,6 +42,7 @@ pub(crate) struct TlsTarget {
 
 /// Creates the connector, reading certificates from files. Returns `None` without TLS.
 pub(crate) fn connector(tls: &Tls) -> Result<Option<TlsConnector>, Error> {
+    #[allow(deprecated, reason = "newer rustls warns that ring is not post-quantum")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
