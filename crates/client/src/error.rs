@@ -6,7 +6,7 @@ use ticketing_wire_codec::ErrorCode;
 /// Why a call failed, and whether the lock is held.
 ///
 /// [`Error::is_retryable`] says whether to try again, and [`Error::name`] suits metrics.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
     /// The server is at capacity: too many keys, waiters or requests in flight.
@@ -27,10 +27,14 @@ pub enum Error {
          BrokerBuilder::pending_limit"
     )]
     ClientCapacity,
-    /// The broker is closed.
+    /// The broker was closed, or the Tokio runtime in which it was created has ended. See
+    /// [where to create the broker](crate#where-to-create-the-broker).
     ///
     /// Nothing was sent. After a release, the lock ends with its lease.
-    #[error("the broker is closed; create a new one")]
+    #[error(
+        "the broker is closed; create a new one; a broker also ends with the Tokio runtime in \
+         which it was created"
+    )]
     Closed,
     /// The acquire may have reached the server, but got no definite answer, and no server confirmed
     /// in time that it was withdrawn.
@@ -177,6 +181,25 @@ impl Error {
     }
 }
 
+/// `main` and `unwrap` print an error with `{:?}`. So if the set-up is wrong and no field says how,
+/// that form includes the message.
+impl fmt::Debug for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let name = self.name();
+        match self {
+            Self::Closed | Self::HoldRefused | Self::Unauthorized if !f.alternate() => {
+                write!(f, "{name}: {self}")
+            }
+            Self::InvalidInput { problem } => {
+                f.debug_struct(name).field("problem", problem).finish()
+            }
+            Self::NotConnected { reason } => f.debug_struct(name).field("reason", reason).finish(),
+            Self::Rejected(code) => f.debug_tuple(name).field(code).finish(),
+            _ => f.write_str(name),
+        }
+    }
+}
+
 fn rejection(code: &ErrorCode, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     if *code == ErrorCode::BadKey {
         f.write_str(
@@ -219,6 +242,36 @@ mod tests {
             let case = cases.iter().find(|case| case["error"] == error.name()).expect("a case");
             assert_eq!(case["retryable"], error.is_retryable(), "{case}");
         }
+    }
+
+    #[test]
+    fn main_prints_the_remedy_for_a_wrong_set_up() {
+        for (error, name, remedy) in [
+            (Error::Closed, "Closed", "create a new one"),
+            (Error::HoldRefused, "HoldRefused", "TICKETING_LONG_HOLDS=true"),
+            (Error::Unauthorized, "Unauthorized", "check the client's token"),
+        ] {
+            let printed = format!("{error:?}");
+            assert!(printed.starts_with(name) && printed.contains(remedy), "{printed}");
+            assert_eq!(format!("{error:#?}"), name);
+        }
+    }
+
+    #[test]
+    fn other_errors_are_printed_as_if_debug_were_derived() {
+        let errors = [
+            Error::Timeout,
+            Error::invalid("a"),
+            Error::NotConnected { reason: "b".into() },
+            Error::Rejected(ErrorCode::BadKey),
+        ];
+        let expected = [
+            "Timeout",
+            r#"InvalidInput { problem: "a" }"#,
+            r#"NotConnected { reason: "b" }"#,
+            "Rejected(BadKey)",
+        ];
+        assert_eq!(errors.map(|error| format!("{error:?}")), expected);
     }
 
     #[test]

@@ -47,7 +47,13 @@ pub(crate) fn explain(error: &io::Error) -> String {
 /// Describes a fault for which rustls has only a name.
 fn refusal(reason: &CertificateError) -> String {
     if let Some(overreach) = Overreach::of(reason) {
-        return overreach.to_string();
+        return match overreach {
+            // Unlike a server, a broker reads its CA file only once.
+            Overreach::OutOfDate => {
+                format!("{overreach}; restart this program after changing its CA file")
+            }
+            _ => overreach.to_string(),
+        };
     }
     match &*name(reason) {
         "EndEntityUsedAsCa" => Overreach::NoAuthority.to_string(),
@@ -96,5 +102,18 @@ fn name(reason: &CertificateError) -> String {
     match reason {
         CertificateError::Other(other) => format!("{:?}", other.0),
         reason => format!("{reason:?}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_expired_authority_asks_for_a_restart() {
+        let message = |fault| explain(&io::Error::other(rustls::Error::from(fault)));
+        let advice = "trust a renewed authority; restart this program after changing its CA file";
+        assert!(message(Overreach::OutOfDate).ends_with(advice));
+        assert!(!message(Overreach::TooDeep).contains("restart"));
     }
 }

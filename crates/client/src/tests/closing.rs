@@ -201,3 +201,15 @@ async fn releases_are_carried_out_while_the_broker_closes() {
     assert_eq!(outcome, Ok(crate::ReleaseOutcome::Released));
     closing.await.expect("closed");
 }
+
+#[test]
+fn a_broker_that_has_outlived_its_runtime_says_so() {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let build = async { single() };
+    let (broker, _network) = runtime().expect("a runtime").block_on(build);
+    let acquire = broker.acquire("k", AcquireOptions::new());
+    let error = runtime().expect("a runtime").block_on(acquire).expect_err("it is closed");
+    let message = error.to_string();
+    assert!(message.starts_with("the broker is closed; create a new one"), "{message}");
+    assert!(message.contains("the Tokio runtime in which it was created"), "{message}");
+}
