@@ -3,8 +3,10 @@
 use crate::TaskResult;
 use crate::process::run_cargo;
 
-/// The packages that test, measure and pack the product. `ticketing-table-bench` has no tests.
-const TOOLS: [&str; 7] = [
+/// The packages that test, measure and pack the product, and the web example.
+/// `ticketing-table-bench` has no tests.
+const TOOLS: [&str; 8] = [
+    "--package=axum-sale",
     "--package=ticketing-benches",
     "--package=ticketing-chaos",
     "--package=ticketing-conformance",

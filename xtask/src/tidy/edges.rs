@@ -11,6 +11,7 @@ type Edges = BTreeMap<String, Vec<String>>;
 
 const NORMAL: &[(&str, &[&str])] = &[
     ("auth", &[]),
+    ("axum-sale", &["client"]),
     ("benches", &["test-servers", "wire-codec"]),
     ("chaos", &["test-servers", "wire-codec"]),
     ("cli", &["auth", "client", "version", "wire-codec"]),
@@ -31,6 +32,7 @@ const NORMAL: &[(&str, &[&str])] = &[
 ];
 
 const DEVELOPMENT: &[(&str, &[&str])] = &[
+    ("axum-sale", &["conformance", "test-models", "test-servers"]),
     ("cli", &["test-models", "test-servers"]),
     ("client", &["test-models"]),
     ("conformance", &["client"]),

@@ -19,7 +19,8 @@ use tokio::sync::mpsc::UnboundedReceiver;
 ///
 /// Clones are cheap and share the connections. A broker connects in the background and reconnects
 /// until it is closed, so it survives a restart of the server. It closes when [`Broker::close`] is
-/// called, or when its last clone and its last ticket are dropped.
+/// called, when its last clone and its last ticket are dropped, or when the Tokio runtime in which
+/// it was created ends. See [where to create the broker](crate#where-to-create-the-broker).
 #[derive(Clone)]
 pub struct Broker {
     anchor: Arc<Anchor>,
@@ -61,9 +62,6 @@ impl Broker {
     /// A key is 1 to 128 bytes of UTF-8 without space, LF and CR. For a key that comes from data,
     /// use [`key_for_name`](crate::key_for_name). Locks are not re-entrant.
     ///
-    /// Dropping the future cancels the acquire: the request is withdrawn in the background, and the
-    /// lock is not held.
-    ///
     /// ```no_run
     /// use std::time::Duration;
     /// use ticketing_client::{AcquireOptions, Broker, Error};
@@ -85,6 +83,32 @@ impl Broker {
     /// # Errors
     /// Each variant of [`Error`] says whether the lock is held. After [`Error::Indeterminate`],
     /// do not enter the critical section.
+    ///
+    /// # Cancel safety
+    /// Dropping the future withdraws the request in the background. If the lock was just granted,
+    /// it is released.
+    ///
+    /// You do lose your place in the queue. A `tokio::select!` loop that calls `acquire` in each
+    /// round starts at the back every time, and may never get a busy key. Create the future once,
+    /// and pin it:
+    ///
+    /// ```no_run
+    /// # use std::time::Duration;
+    /// # use ticketing_client::{AcquireOptions, Broker, Error};
+    /// # async fn example(broker: Broker) -> Result<(), Error> {
+    /// let mut acquire = std::pin::pin!(broker.acquire("report", AcquireOptions::new()));
+    /// let ticket = loop {
+    ///     tokio::select! {
+    ///         result = &mut acquire => break result?,
+    ///         () = tokio::time::sleep(Duration::from_secs(1)) => println!("still waiting"),
+    ///     }
+    /// };
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// If you give up on a pinned future, let it go out of scope. Until then, its request stays in
+    /// the queue and can be granted.
     pub async fn acquire(
         &self,
         key: impl AsRef<[u8]>,
@@ -114,6 +138,10 @@ impl Broker {
     ///
     /// # Errors
     /// As [`Broker::acquire`].
+    ///
+    /// # Cancel safety
+    /// Dropping the future withdraws the request for all of its keys, and loses its place in their
+    /// queues. In a `tokio::select!` loop, pin the future as shown for [`Broker::acquire`].
     pub async fn acquire_set(
         &self,
         keys: impl IntoIterator<Item = impl AsRef<[u8]>>,
@@ -143,6 +171,9 @@ impl Broker {
     /// Pending acquires fail at once: with [`Error::Indeterminate`] if the request may have been
     /// sent, otherwise with [`Error::Closed`]. A long hold is not renewed any more, and its
     /// [`lease_end`](Ticket::lease_end) comes with the last confirmed lease.
+    ///
+    /// This doesn't wait for tickets that are still held, and they cannot be released afterwards.
+    /// So [let their work finish first](crate#in-a-web-service).
     pub async fn close(&self) {
         self.anchor.shared.close().await;
     }

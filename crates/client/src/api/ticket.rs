@@ -64,8 +64,9 @@ macro_rules! ticket_methods {
             }
 
             /// The time from which the holder must not rely on the lock, on this machine's
-            /// monotonic clock. The lease ends at the server no earlier, and at most about 2 s
-            /// later, however long the request waited.
+            /// monotonic clock. The lease ends at the server no earlier. However long the request
+            /// waited, it normally ends there at most about 2 s plus an eighth of the lease later,
+            /// because the server adds that eighth to allow for clocks that run at different rates.
             ///
             /// That clock may stop while the machine is suspended. If the wall clock shows this,
             /// the time moves earlier by as much. So ask for it again instead of keeping it.
@@ -94,6 +95,12 @@ macro_rules! ticket_methods {
             ///
             /// # Errors
             /// The error of the work, or [`Error::LeaseEnded`] if the work ended after the lease.
+            ///
+            /// # Cancel safety
+            /// This method is not cancel safe. Dropping the future stops the work at its current
+            /// `.await` and releases the lock, even if a thread or a request that the work started
+            /// is still running. If the caller can be cancelled, as a web handler can,
+            /// [spawn the future as a task](crate#in-a-web-service).
             pub async fn hold_while<T, E: From<Error>>(
                 self,
                 work: impl Future<Output = Result<T, E>>,
@@ -110,15 +117,19 @@ macro_rules! ticket_methods {
 
             /// Releases the lock and waits up to 5 s for a definite answer.
             ///
-            /// If the future is dropped, the release continues in the background. A released ticket
-            /// can be released again: that returns the same answer and sends nothing. The future
-            /// can outlive the ticket, as in `tokio::spawn(ticket.release())`.
+            /// A released ticket can be released again: that returns the same answer and sends
+            /// nothing. The future can outlive the ticket, as in `tokio::spawn(ticket.release())`.
             ///
             /// # Errors
             /// [`Error::ReleaseUnconfirmed`] after 5 s without a definite answer.
             /// [`Error::Rejected`] or [`Error::Closed`] if the lock was not released. After each of
             /// them, `release` can be called again. After the first, an open broker also goes on
             /// trying, for up to 10 minutes. Otherwise the lock ends with its lease.
+            ///
+            /// # Cancel safety
+            /// Once the future has been polled, the release continues in the background even if you
+            /// drop the future, so you only lose its result. A future that was never polled does
+            /// nothing, and the lock is released when the ticket is dropped.
             pub fn release(
                 &self,
             ) -> impl Future<Output = Result<ReleaseOutcome, Error>> + Send + use<> {

@@ -7,8 +7,8 @@ use ticketing_wire_codec::limits::{LEASE_SECONDS_MAX, LEASE_SECONDS_MIN, WAIT_SE
 
 /// Wait, lease and work budget of one acquire.
 ///
-/// The lease is as long as the work needs: time in the queue uses up at most about 2 s of it. Only
-/// with a server that is older than this client, the lease has to cover the wait too.
+/// Ask for a lease that is 3 s longer than the work needs, because time in the queue can use up
+/// about 2 s of it. With a server that is too old for withdrawals, it has to cover the wait too.
 ///
 /// ```
 /// use std::time::Duration;
@@ -80,8 +80,8 @@ impl AcquireOptions {
         self
     }
 
-    /// Time that the work needs, after which the lock ends by itself: 1 to 250 s, whole seconds
-    /// only.
+    /// Time after which the lock ends automatically: 1 to 250 s, whole seconds only. Choose 3 s
+    /// more than the work needs.
     #[must_use]
     pub const fn lease(mut self, lease: Duration) -> Self {
         self.lease = lease;

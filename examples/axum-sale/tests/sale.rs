@@ -1,0 +1,144 @@
+//! Runs the example against a real server, with buyers who disconnect and a stop during a sale.
+#![cfg(unix)]
+
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::TcpStream;
+use std::process::Command;
+use std::sync::mpsc::{self, Receiver};
+use std::thread;
+use std::time::Duration;
+use ticketing_client::{AcquireOptions, Broker, Ticket};
+use ticketing_conformance::program::program;
+use ticketing_test_servers::{Http, Process, connect, wait_until};
+use tokio::runtime::Runtime;
+
+ticketing_test_models::reset_surroundings!();
+
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The example with a lock server of its own.
+struct Shop {
+    process: Process,
+    output: Receiver<String>,
+    url: String,
+    runtime: Runtime,
+    server: Process,
+}
+
+impl Shop {
+    fn start() -> Self {
+        let runtime = Runtime::new().expect("a runtime");
+        let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
+        let mut command = Command::new(built.expect("the server builds"));
+        command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0"]);
+        let server = Process::start(&mut command).expect("the server starts");
+        let url = format!("ticketing://{}", server.addresses()[0]);
+
+        let (reader, writer) = io::pipe().expect("a pipe");
+        let mut command = Command::new(env!("CARGO_BIN_EXE_axum-sale"));
+        command.arg("127.0.0.1:0").env("TICKETING_URL", &url).stdout(writer);
+        let mut process = Process::spawn(&mut command).expect("the example starts");
+        let (lines, output) = mpsc::channel();
+        thread::spawn(move || {
+            BufReader::new(reader).lines().map_while(Result::ok).try_for_each(|it| lines.send(it))
+        });
+        process.line = output.recv_timeout(PATIENCE).expect("the example listens");
+        Self { process, output, url, runtime, server }
+    }
+
+    /// Orders seat 5. Dropping the result disconnects the buyer.
+    fn order(&self, order: &str) -> TcpStream {
+        let (_, address) = self.process.line.split_once("http://").expect("a URL");
+        let mut buyer = connect(address.parse().expect("an address"), PATIENCE).expect("connected");
+        write!(buyer, "POST /seats/5/orders/{order} HTTP/1.1\r\nHost: shop\r\n\r\n").expect("sent");
+        buyer
+    }
+
+    /// Orders seat 5, and waits until its payment has begun.
+    fn begin_sale(&self, order: &str) -> TcpStream {
+        let buyer = self.order(order);
+        assert_eq!(self.output.recv_timeout(PATIENCE), Ok(format!("seat 5: charging {order}")));
+        buyer
+    }
+
+    fn take_free_key(&self) -> Ticket {
+        let options = AcquireOptions::new().wait(Duration::ZERO);
+        let acquire = async { Broker::from_url(&self.url)?.acquire("seat-5", options).await };
+        self.runtime.block_on(acquire).expect("the key is free")
+    }
+
+    fn metric(&self, name: &str) -> f64 {
+        let response = Http::of(&self.server.line).expect("a listener").get("/metrics");
+        response.expect("a response").metric(name).expect("a known metric")
+    }
+
+    /// Sends SIGTERM, checks that the key ends up free, and returns the rest of the output.
+    fn stop(mut self) -> Vec<String> {
+        self.process.signal("TERM").expect("it is running");
+        assert!(self.process.wait(PATIENCE).expect("it exits").success());
+        drop(self.take_free_key());
+        self.output.iter().collect()
+    }
+}
+
+fn status(buyer: TcpStream) -> String {
+    let line = BufReader::new(buyer).lines().next().expect("a response").expect("text");
+    line.trim_start_matches("HTTP/1.1 ").into()
+}
+
+#[test]
+fn a_sale_keeps_its_lock_when_the_buyer_disconnects() {
+    let shop = Shop::start();
+    drop(shop.begin_sale("first"));
+    assert_eq!(status(shop.order("second")), "409 Conflict");
+    assert_eq!(status(shop.order("first")), "200 OK");
+    assert_eq!(shop.stop(), ["seat 5: sold to first"]);
+}
+
+#[test]
+fn a_waiter_who_disconnects_leaves_the_queue_and_is_not_charged() {
+    let shop = Shop::start();
+    let ticket = shop.take_free_key();
+    let buyer = shop.order("first");
+    assert!(wait_until(PATIENCE, || shop.metric("waiters") == 1.0));
+    drop(buyer);
+    assert!(wait_until(PATIENCE, || shop.metric("waiters") == 0.0));
+    assert_eq!(shop.metric(r#"acquires_total{outcome="timed_out"}"#), 0.0);
+    drop(ticket);
+    assert_eq!(status(shop.begin_sale("second")), "200 OK");
+    assert_eq!(shop.stop(), ["seat 5: sold to second"]);
+}
+
+#[test]
+fn sigterm_lets_a_sale_finish_and_answers_its_buyer() {
+    let shop = Shop::start();
+    let buyer = shop.begin_sale("first");
+    assert_eq!(shop.stop(), ["seat 5: sold to first"]);
+    assert_eq!(status(buyer), "200 OK");
+}
+
+#[test]
+fn sigterm_lets_a_sale_finish_whose_buyer_has_disconnected() {
+    let shop = Shop::start();
+    drop(shop.begin_sale("first"));
+    assert_eq!(shop.stop(), ["seat 5: sold to first"]);
+}
+
+/// The client cannot compile these excerpts, because it does not depend on axum.
+#[test]
+fn the_documentation_of_the_client_quotes_this_example() {
+    let unindented = |text: &str| {
+        let lines = text.lines().map(|line| line.trim_start_matches("//!").trim());
+        lines.collect::<Vec<_>>().join("\n")
+    };
+    let example = unindented(include_str!("../src/main.rs"));
+    let readme = include_str!("../../../crates/client/README.md");
+    for page in [readme, include_str!("../../../crates/client/src/lib.rs")].map(unindented) {
+        let excerpts: Vec<_> =
+            page.split("```").filter_map(|it| it.strip_prefix("rust,ignore")).collect();
+        assert_eq!(excerpts.len(), 2);
+        for excerpt in excerpts {
+            assert!(example.contains(excerpt), "the example lacks:{excerpt}");
+        }
+    }
+}
