@@ -15,6 +15,8 @@ use tokio::runtime::Runtime;
 ticketing_test_models::reset_surroundings!();
 
 const PATIENCE: Duration = Duration::from_secs(60);
+/// Shorter than the example's wait, after which a buyer leaves the queue anyway.
+const LEAVING_TIME_MAX: Duration = Duration::from_secs(8);
 
 /// The example with a lock server of its own.
 struct Shop {
@@ -30,7 +32,7 @@ impl Shop {
         let runtime = Runtime::new().expect("a runtime");
         let built = runtime.block_on(program("CONFORMANCE_SERVER", &["--bin", "ticketing-server"]));
         let mut command = Command::new(built.expect("the server builds"));
-        command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0"]);
+        command.args(["--listen=127.0.0.1:0", "--http-listen=127.0.0.1:0", "--log=warn"]);
         let server = Process::start(&mut command).expect("the server starts");
         let url = format!("ticketing://{}", server.addresses()[0]);
 
@@ -67,9 +69,9 @@ impl Shop {
         self.runtime.block_on(acquire).expect("the key is free")
     }
 
-    fn metric(&self, name: &str) -> f64 {
+    fn waiter_count(&self) -> f64 {
         let response = Http::of(&self.server.line).expect("a listener").get("/metrics");
-        response.expect("a response").metric(name).expect("a known metric")
+        response.expect("a response").metric("waiters").expect("a known metric")
     }
 
     /// Sends SIGTERM, checks that the key ends up free, and returns the rest of the output.
@@ -100,10 +102,9 @@ fn a_waiter_who_disconnects_leaves_the_queue_and_is_not_charged() {
     let shop = Shop::start();
     let ticket = shop.take_free_key();
     let buyer = shop.order("first");
-    assert!(wait_until(PATIENCE, || shop.metric("waiters") == 1.0));
+    assert!(wait_until(PATIENCE, || shop.waiter_count() == 1.0));
     drop(buyer);
-    assert!(wait_until(PATIENCE, || shop.metric("waiters") == 0.0));
-    assert_eq!(shop.metric(r#"acquires_total{outcome="timed_out"}"#), 0.0);
+    assert!(wait_until(LEAVING_TIME_MAX, || shop.waiter_count() == 0.0));
     drop(ticket);
     assert_eq!(status(shop.begin_sale("second")), "200 OK");
     assert_eq!(shop.stop(), ["seat 5: sold to second"]);
