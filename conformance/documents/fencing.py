@@ -33,14 +33,19 @@ class Database:
     def __init__(self, connection):
         self.cursor = connection.cursor()
 
-    def run(self, sql, token, owner=None):
+    def run(self, sql, token, owner=None, attempt=1):
         """Follow a recipe and its comments. Return whether it ran to its end."""
-        for statement, comment in statements(sql):
-            self.cursor.execute(statement, {"token": token, "owner": owner, "payment": str(token)})
+        values = {"token": token, "owner": owner, "payment": f"{owner} {attempt}"}
+        return self.stop_in(statements(sql), values) is None
+
+    def stop_in(self, steps, values):
+        """Run statements until the comment of one says to stop, and return that comment."""
+        for statement, comment in steps:
+            self.cursor.execute(statement, values)
             if self.cursor.rowcount in STOPS[comment.partition(":")[0]]:
                 self.cursor.execute("ROLLBACK")
-                return False
-        return True
+                return comment
+        return None
 
     def column(self, query):
         self.cursor.execute(query)
@@ -63,8 +68,9 @@ class DynamoDB:
             BillingMode="PAY_PER_REQUEST",
         )
 
-    def run(self, request, token, owner=None):
-        values = {":token": token} | ({":owner": owner} if owner else {})
+    def run(self, request, token, owner=None, attempt=1):
+        purchase = {":owner": owner, ":payment": f"{owner} {attempt}"} if owner else {}
+        values = {":token": token} | purchase
         try:
             self.table.update_item(Key={"id": 5}, ExpressionAttributeValues=values, **request)
         except self.table.meta.client.exceptions.ConditionalCheckFailedException:
@@ -86,6 +92,7 @@ def check_sale(store, claim, sale):
     assert not store.run(claim, THIRD), "nobody pays for a sold seat"
     assert store.run(sale, SECOND, "b"), "a repeated sale must not lead to a refund"
     assert not store.run(sale, SECOND, "a"), "a token that was rounded to the same number"
+    assert not store.run(sale, SECOND, "b", attempt=2), "a sale keeps its first payment"
 
 
 def check_no_row(database):
@@ -130,6 +137,17 @@ def check_stock(database):
     assert database.column("SELECT id FROM orders ORDER BY id") == ["a", "b"]
 
 
+def check_double_click_on_last_item(database):
+    claim, sale = around_payment(recipe("A stock"))
+    steps, values = statements(claim), {"token": FIRST, "owner": "a"}
+    for pause in range(1, len(steps)):
+        database.run("DELETE FROM orders;\nUPDATE stock SET amount = 1, fence = 0;", FIRST)
+        assert database.stop_in(steps[:pause], values) is None
+        assert database.run(claim + sale, SECOND, "a")
+        answer = database.stop_in(steps[pause:], values)
+        assert answer.startswith("a row"), f"the buyer of the last item is told: {answer}"
+
+
 def check_fence_row(database, other):
     sql = recipe("Read, decide, write")
     if isinstance(database.cursor, pymysql.cursors.Cursor):
@@ -153,6 +171,7 @@ def check_sql(connect):
         check_no_row(database)
         check_several_seats(database)
         check_stock(database)
+        check_double_click_on_last_item(database)
         check_fence_row(database, Database(second))
 
 

@@ -1,5 +1,5 @@
 """Sells seats with the SQL of README.md under Django and SQLAlchemy, and with the Django view of
-docs/src/fencing.md. Run it under `ticketing-server dev`.
+docs/src/payments.md, whose refund job it also runs. Run it under `ticketing-server dev`.
 
 Each buyer loads its seat before it takes the lock, as a handler that answers 404 would.
 """
@@ -17,6 +17,7 @@ from unittest import mock
 
 import django
 import psycopg
+import refund_job
 import sqlalchemy
 from databases import postgresql
 from django import db
@@ -97,7 +98,7 @@ def rush(broker, framework, is_atomic, sql):
                 if holders:
                     second_has_read.set()
                 holders.append(owner)
-                values = {"token": ticket.token, "owner": owner}
+                values = {"token": ticket.token, "owner": owner, "payment": f"by {owner}"}
                 if seat.owner is None and all(update(sql, values) for sql, _ in claim):
                     paid.append(owner)
                     if all(update(sql, values) for sql, _ in sale):
@@ -167,7 +168,7 @@ def main():
     with postgresql() as url, tempfile.TemporaryDirectory() as directory:
         application = pathlib.Path(directory, "hall")
         application.mkdir()
-        (application / "models.py").write_text(recipe("Sell a seat", "python"))
+        (application / "models.py").write_text(recipe("The sale", "python", "payments"))
         sys.path.append(directory)
         sys.modules["hall.payments"] = payments = mock.Mock()
         options = psycopg.conninfo.conninfo_to_dict(url)
@@ -179,10 +180,11 @@ def main():
             SECRET_KEY="only for this test",
         )
         django.setup()
-        shop = importlib.import_module("hall.models")
+        sys.modules["hall.views"] = shop = importlib.import_module("hall.models")
         with shop.broker, contextlib.closing(db.connection):
             check_statements(url)
             check_view(shop, payments)
+            refund_job.check(shop)
 
 
 if __name__ == "__main__":
