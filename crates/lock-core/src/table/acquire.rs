@@ -1,6 +1,6 @@
 //! How a request enters the table: it is refused, granted or queued.
 
-use super::LockTable;
+use super::{FastPath, LockTable};
 use crate::command::{Event, EventSink, RefusedReason, Request};
 use crate::limits::{
     KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX, LEASE_SECONDS_MAX, NODE_COUNT_MAX, SET_KEY_COUNT_MAX,
@@ -25,18 +25,18 @@ impl LockTable {
     }
 
     /// Grants a free key and returns the token. Otherwise returns the result of admitting the
-    /// request.
+    /// request, for [`Self::finish_acquire`].
     pub(super) fn take_free_key(
         &mut self,
         request: Request,
         key: &[u8],
-    ) -> Result<u64, Result<Admitted, AdmitError>> {
+    ) -> FastPath<u64, Result<Admitted, AdmitError>> {
         if !request.is_well_formed() || !is_well_formed(key) {
-            return Err(Err(AdmitError::Refused(RefusedReason::Malformed)));
+            return FastPath::Unfinished(Err(AdmitError::Refused(RefusedReason::Malformed)));
         }
         match self.admit_one(request, key) {
-            Ok(Admitted { index, is_free: true }) => Ok(self.begin_holding(index)),
-            admitted => Err(admitted),
+            Ok(Admitted { index, is_free: true }) => FastPath::Done(self.begin_holding(index)),
+            admitted => FastPath::Unfinished(admitted),
         }
     }
 
@@ -62,7 +62,7 @@ impl LockTable {
                 }
                 self.emit(Event::Refused { owner: request.owner, reason }, events);
             }
-            Err(AdmitError::Busy) => {
+            Err(AdmitError::WouldWait) => {
                 let key_count = keys.len() as u8;
                 self.emit(Event::TimedOut { owner: request.owner, key_count }, events);
             }
@@ -107,7 +107,7 @@ impl LockTable {
 
     fn admit_behind(&mut self, request: Request, entry: u32) -> Result<Admitted, AdmitError> {
         if request.wait_seconds == 0 {
-            return Err(AdmitError::Busy);
+            return Err(AdmitError::WouldWait);
         }
         self.check_queue(entry)?;
         self.check_capacity(0, 1)?;
@@ -125,7 +125,7 @@ impl LockTable {
         let entries = &entries[..keys.len()];
         let found_count = entries.iter().flatten().count();
         if found_count > 0 && request.wait_seconds == 0 {
-            return Err(AdmitError::Busy);
+            return Err(AdmitError::WouldWait);
         }
         for entry in entries.iter().flatten() {
             self.check_queue(*entry)?;
@@ -216,7 +216,8 @@ pub(super) struct Admitted {
 /// Why a request was not added to its queues.
 pub(super) enum AdmitError {
     Refused(RefusedReason),
-    Busy,
+    /// A key is in use and the request has a wait of 0, so it times out at once.
+    WouldWait,
 }
 
 /// Whether the keys are one key or a set in strictly ascending order, each of a valid size.

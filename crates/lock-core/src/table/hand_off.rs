@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use super::LockTable;
 use super::acquire::are_well_formed;
 use super::history::Change;
+use super::{FastPath, LockTable};
 use crate::command::{Event, EventSink, ExpiredGrant, Owner, RefusedReason, SessionId};
 use crate::store::holds::Hold;
 use crate::store::node::{NIL, Node, State};
@@ -24,18 +24,20 @@ impl LockTable {
 
     /// Ends a plain grant of this key alone, if no request waits for it, and returns how long it
     /// was held. Otherwise changes nothing, and returns the grant that holds the key with this
-    /// token.
-    pub(super) fn free_key(&mut self, token: u64, key: &[u8]) -> Result<u64, Option<u32>> {
-        let grant = self.store.find_holder(token, key).ok_or(None)?;
+    /// token, for [`Self::finish_release`].
+    pub(super) fn free_key(&mut self, token: u64, key: &[u8]) -> FastPath<u64, Option<u32>> {
+        let Some(grant) = self.store.find_holder(token, key) else {
+            return FastPath::Unfinished(None);
+        };
         let node = self.store.nodes().get(grant);
         let entry = node.key;
         let is_simple = node.key_count == 1 && !node.is_long_hold() && self.export.is_none();
         if !is_simple || self.store.keys().member_count(entry) > 1 {
-            return Err(Some(grant));
+            return FastPath::Unfinished(Some(grant));
         }
         let held_nanoseconds = node.lease_age_nanoseconds(self.clock);
         self.store.remove_with_key(grant, entry);
-        Ok(held_nanoseconds)
+        FastPath::Done(held_nanoseconds)
     }
 
     /// `grant` holds one of the keys with the release's token.

@@ -68,6 +68,13 @@ pub enum Due<'a> {
     Wait { arrival: u64 },
 }
 
+/// The outcome of the short code for the most common acquires and releases.
+enum FastPath<D, U> {
+    Done(D),
+    /// The general code has to continue with what was found so far. The command may still succeed.
+    Unfinished(U),
+}
+
 impl LockTable {
     /// Creates an empty table. `hash_seed` must be random if keys come from untrusted clients.
     pub fn new(hash_seed: [u8; 16], limits: TableLimits) -> Self {
@@ -93,19 +100,21 @@ impl LockTable {
             Command::Acquire { owner, wait_seconds, lease_seconds, keys: &[key], since } => {
                 let request = Request { owner, wait_seconds, lease_seconds, since };
                 match self.take_free_key(request, key) {
-                    Ok(token) => {
+                    FastPath::Done(token) => {
                         let granted = Event::Granted { owner, token, key_count: 1, lease_seconds };
                         self.emit(granted, events);
                     }
-                    Err(admitted) => self.finish_acquire(request, &[key], admitted, events),
+                    FastPath::Unfinished(admitted) => {
+                        self.finish_acquire(request, &[key], admitted, events);
+                    }
                 }
             }
             Command::Release { owner, token, keys: &[key] } => match self.free_key(token, key) {
-                Ok(held_nanoseconds) => {
+                FastPath::Done(held_nanoseconds) => {
                     self.emit(Event::Released { owner }, events);
                     events.held(held_nanoseconds);
                 }
-                Err(grant) => self.finish_release(owner, grant, &[key], events),
+                FastPath::Unfinished(grant) => self.finish_release(owner, grant, &[key], events),
             },
             _ => self.apply_any(command, events),
         }

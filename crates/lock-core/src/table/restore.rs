@@ -192,6 +192,6 @@ fn admit(table: &mut LockTable, record: &Record<'_>) -> Result<Admitted, Snapsho
     table.admit(record.request, record.keys()).map_err(|error| match error {
         AdmitError::Refused(RefusedReason::Memory) => SnapshotFault::Memory,
         AdmitError::Refused(_) => SnapshotFault::OutOfRange,
-        AdmitError::Busy => SnapshotFault::HeldTwice,
+        AdmitError::WouldWait => SnapshotFault::HeldTwice,
     })
 }
