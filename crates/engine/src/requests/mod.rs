@@ -158,7 +158,55 @@ pub enum Backlog {
     None,
 }
 
-/// The engine, over local locks (a single server) or replicated ones.
+/// The protocol state of one server: its clients' sessions, and the locks behind them.
+///
+/// An engine does no I/O, reads no clock and never blocks. You pass in the bytes that clients have
+/// sent and the current time. It gives back the bytes to reply with, the sessions that need a turn,
+/// and its next deadline. By default the locks are local, and requests take effect at once. An
+/// engine over a [`Node`](crate::cluster::node::Node) records each request in a log first, and
+/// needs the additional calls that are described there.
+///
+/// # The life of a connection
+///
+/// 1. Call [`Self::reserve`] to get the session id for the hello. Do the handshake yourself, and
+///    then call [`Self::open`]. If either fails, call [`Self::cancel`].
+/// 2. Pass whatever you read to [`Self::turn`], even part of a frame, and write the replies in
+///    order. The [`Turn`] tells you whether to keep reading, pause or close.
+/// 3. Keep replies that the socket has not accepted in an [`Outgoing`], and report their progress
+///    with [`Self::set_backlog`], so that a client that stops reading times out.
+/// 4. However the connection ends, call [`Self::close`] with that `Outgoing`. This takes back the
+///    grants that were never sent, while the session's other locks stay held. Using the session
+///    afterwards may panic.
+///
+/// A call can produce replies for any session, as when a release grants the key to a waiter. So
+/// after each call that changes the engine, give every session from [`Self::drain_woken`] a turn,
+/// with empty input if it has none or is stalled.
+///
+/// # Time
+///
+/// Call [`Self::handle_timeouts`] once [`Self::next_deadline`] has passed, and read the deadline
+/// again after each change. A late call only makes leases and waits last longer. If the whole
+/// process was paused, call [`Self::restart_deadlines`] first.
+///
+/// Every `now` must come from the same monotonic clock and must never go backwards, so if threads
+/// share the engine, read the clock while holding its mutex. The clock may run at most 10 % fast,
+/// or a lease could end while its holder still relies on it.
+///
+/// # The disk
+///
+/// With local locks, a state directory records only the longest lease and the highest fencing token
+/// that may be granted. Whenever [`Self::wanted`] returns new limits, write and sync them, and only
+/// then confirm them with [`Self::set_durability`]. Report a failed write there too, because
+/// acquires beyond the old limits are stalled until you answer. After a crash, derive `token_floor`
+/// and `active_from` in [`EngineSettings`] from the recorded limits, so that no token repeats and
+/// all old leases can end.
+///
+/// # Stopping
+///
+/// Call [`Self::shut_down`], and keep giving turns until every session is closed.
+/// [`Self::abandon_unread`] ends the sessions whose clients are not reading. Then
+/// [`Self::take_final_state`] returns the locks that the next process passes to
+/// [`Self::continuing`].
 #[derive(Debug)]
 pub struct Engine<L = Local> {
     pub(crate) sessions: Sessions,

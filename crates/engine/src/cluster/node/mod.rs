@@ -76,7 +76,50 @@ pub enum Exit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerViolation(pub StepFault);
 
-/// The locks of a cluster node, and everything that the node does for its cluster.
+/// The replicated locks of one cluster node, or of a durable single server, which has no peers.
+///
+/// Create a node with [`Self::new`] or [`Self::restart`], and pass it to `Engine::over`. All
+/// further calls go to that [`Engine`](crate::requests::Engine), whose rules for connections and
+/// time still apply. The difference is that a turn only queues the requests that it admits. Their
+/// replies come in a later turn, once a majority has recorded them and this node has applied them.
+///
+/// # What goes in
+///
+/// - `set_link`, when the link to a peer opens or closes. Frames for a slot without a link are
+///   dropped, and Raft resends what is still needed.
+/// - `peer_connected`, when a peer has authenticated its link to this node, followed by
+///   `peer_message` for each of its messages, in order. Close the link on a [`PeerViolation`], and
+///   call `peer_closed` when a link ends.
+/// - `handle_timeouts`, which also drives heartbeats and elections. So even an idle node always has
+///   a deadline.
+///
+/// # What comes out
+///
+/// After each call that changes the engine, check these as well as the woken sessions:
+///
+/// 1. If `has_proposals` is true, call `propose`, and call it again after `proposal_pause`. Let
+///    other connections with input take their turns first, so that they share one log entry.
+/// 2. Send each slot its `take_frames`. Transfer the snapshots from `take_snapshots`, and report
+///    each outcome with `snapshot_sent`.
+/// 3. If `take_job` returns a [`Job`], run it on the state directory's
+///    [`Store`](crate::cluster::disk::Store), and pass the result to `finish_job`.
+/// 4. If `exit` returns an [`Exit`], close the directory as described below and end the process.
+///
+/// # The disk and the clock
+///
+/// There is one job at a time. Run it without holding the engine's mutex, so that the node keeps
+/// working while the disk is busy. Report success only after the sync has returned, because the
+/// node then sends votes and acknowledgements that must survive a power cut. Report errors too, and
+/// the node will retry. You never have to delay frames or replies for the disk, since the node
+/// holds back those that depend on a write.
+///
+/// The nodes' monotonic clocks need no common origin. Each node times leases on its own clock, and
+/// an expiry takes effect only through an entry that the leader proposes.
+///
+/// # Stopping
+///
+/// Call `begin_hand_over`, and keep driving the node until `is_handed_over`. Then end the sessions
+/// with `shut_down`. Finally, keep running jobs until `close_directory` returns `true`.
 pub struct Node {
     settings: NodeSettings,
     next_tick: Instant,
