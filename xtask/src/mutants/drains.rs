@@ -1,4 +1,4 @@
-//! The mutants of the orders to drain.
+//! The mutants of drains: how they are ordered, and what clients are told.
 
 use super::list::{ENGINE, Mutant};
 
@@ -121,5 +121,33 @@ pub(super) const OF_DRAINS: &[Mutant] = &[
         file: "cluster/health/drain_request.rs",
         right: "earlier.command_count",
         wrong: "0",
+    },
+    Mutant {
+        name: "drain-refuses-without-the-leader",
+        package: ENGINE,
+        file: "requests/intake.rs",
+        right: "current.reply(leader)",
+        wrong: "()",
+    },
+    Mutant {
+        name: "drain-names-the-leader-late",
+        package: ENGINE,
+        file: "requests/intake.rs",
+        right: "current.reply(leader)",
+        wrong: "self.sessions.post(current.session, leader)",
+    },
+    Mutant {
+        name: "drain-dismisses-without-the-leader",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "_ => «self.refuse_waiter(sessions, owner)»",
+        wrong: "sessions.post(owner.session, refused(owner, ErrorCode::NotActive))",
+    },
+    Mutant {
+        name: "leader-named-during-a-hand-over",
+        package: ENGINE,
+        file: "cluster/node/apply.rs",
+        right: "if «self.hand_over.stage() == Stage::Inactive»",
+        wrong: "true",
     },
 ];

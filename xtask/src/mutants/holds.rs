@@ -35,7 +35,7 @@ pub(super) const OF_HOLDS: &[Mutant] = &[
         name: "renewal-confirmed-at-once",
         package: ENGINE,
         file: "cluster/node/propose.rs",
-        right: "«leadership.unanswered_mut().add(owner, Kind::Release)»;\n        \
+        right: "«leadership.unanswered_mut().add(owner, Kind::Other)»;\n        \
                 self.enqueue(command)",
         wrong: "_current.reply(Reply::ReleasedSet { \
                 request_id: crate::requests::replies::request_id(owner) })",

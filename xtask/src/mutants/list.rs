@@ -112,7 +112,7 @@ pub(super) const OF_CLUSTER: &[Mutant] = &[
         name: "release-unanswered-after-leadership",
         package: ENGINE,
         file: "cluster/leader/unanswered.rs",
-        right: "chain(«self.releases».owners())",
+        right: "chain(«self.others».owners())",
         wrong: "Tally::default()",
     },
     Mutant {

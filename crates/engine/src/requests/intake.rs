@@ -221,6 +221,10 @@ impl<L: Locks> Engine<L> {
             Admission::Never(code) => {
                 self.sessions.unavailable.note(&operation);
                 current.reply(Reply::Refused { request_id, code });
+                // The refusal makes the client forget a draining leader, which it needs to renew.
+                if let Some(leader) = self.locks.leader_announcement() {
+                    current.reply(leader);
+                }
                 return true;
             }
             Admission::Now => {}

@@ -53,6 +53,12 @@ pub(crate) trait Locks: Inspect {
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 
+    /// The `L` that tells a client which node leads. `None` if no leader is known, and on a single
+    /// server, whose client would close its connection.
+    fn leader_announcement(&self) -> Option<Reply> {
+        None
+    }
+
     /// Executes a request. The reply goes to `current`, or later to its session. `since` is its
     /// place in line, or 0 if it cannot wait.
     fn execute(

@@ -153,7 +153,7 @@ fn each_owner(entry: &[u8], mut visit: impl FnMut(Owner, Kind)) {
                 | Command::Renew { owner, .. }
                 | Command::Withdraw { owner, .. },
             ) => {
-                visit(owner, Kind::Release);
+                visit(owner, Kind::Other);
             }
             _ => {}
         }

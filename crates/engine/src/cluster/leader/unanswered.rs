@@ -22,11 +22,12 @@ pub(crate) struct Unanswered {
     queued: Tally,
 }
 
-/// Renewals and withdrawals count as releases.
+/// Whether a request can wait in a queue and be granted a lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Acquire,
-    Release,
+    /// A release, a renewal or a withdrawal.
+    Other,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -142,7 +143,7 @@ impl Unanswered {
 
     /// Returns the requests that are left when leadership ends.
     pub(super) fn into_left(self) -> Left {
-        let mut left = Left { acquires: self.queued, releases: Tally::default() };
+        let mut left = Left { acquires: self.queued, others: Tally::default() };
         for Request { owner, kind, generation } in self.undecided {
             if self.counts[owner.session.index() as usize].generation == generation {
                 left.of(kind).add(owner);
@@ -165,7 +166,7 @@ impl Unanswered {
 /// The requests that a former leader still has to answer.
 pub(super) struct Left {
     acquires: Tally,
-    releases: Tally,
+    others: Tally,
 }
 
 impl Left {
@@ -180,7 +181,7 @@ impl Left {
 
     /// Answers that each request may or may not take effect.
     pub(super) fn give_up(self, sessions: &mut Sessions) {
-        for owner in self.acquires.owners().chain(self.releases.owners()) {
+        for owner in self.acquires.owners().chain(self.others.owners()) {
             let request_id = request_id(owner);
             sessions.post(owner.session, Reply::Indeterminate { request_id });
         }
@@ -189,7 +190,7 @@ impl Left {
     const fn of(&mut self, kind: Kind) -> &mut Tally {
         match kind {
             Kind::Acquire => &mut self.acquires,
-            Kind::Release => &mut self.releases,
+            Kind::Other => &mut self.others,
         }
     }
 }
@@ -218,7 +219,7 @@ mod tests {
     fn a_command_of_the_leader_takes_no_request() {
         let mut unanswered = Unanswered::default();
         unanswered.add(OWNER, Kind::Acquire);
-        assert!(!unanswered.take_decided(OWNER, Kind::Release));
+        assert!(!unanswered.take_decided(OWNER, Kind::Other));
         assert!(!unanswered.take_decided(Owner { request_id: 8, ..OWNER }, Kind::Acquire));
         assert!(unanswered.into_left().has_acquire(OWNER));
     }

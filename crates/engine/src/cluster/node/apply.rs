@@ -129,7 +129,7 @@ impl Node {
         let is_open = match answered {
             Answered::Acquire => unanswered.take_decided(owner, Kind::Acquire),
             Answered::Waiter => unanswered.take_queued(owner),
-            Answered::Other => return unanswered.take_decided(owner, Kind::Release),
+            Answered::Other => return unanswered.take_decided(owner, Kind::Other),
         };
         if is_open {
             sessions.end_waiting(owner.session);
@@ -150,10 +150,7 @@ impl Node {
     fn skip(&mut self, sessions: &mut Sessions, grant: Orphan) {
         let owner = grant.owner;
         if self.take_request(sessions, owner, Answered::Waiter) {
-            sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
-            // The refusal makes the client forget the leader. It would send its next renewal to a
-            // follower, and a process that is often blocked may have no time for that detour.
-            self.announce_leader(sessions, owner.session);
+            self.refuse_waiter(sessions, owner);
         }
         #[cfg(test)]
         self.replica.note_skipped(owner, grant.token);
@@ -166,8 +163,18 @@ impl Node {
         if self.take_request(sessions, owner, Answered::Waiter) {
             match self.hand_over.stage() {
                 Stage::Clearing => self.hand_over.add_waiter(owner.session, request_id(owner)),
-                _ => sessions.post(owner.session, refused(owner, ErrorCode::NotActive)),
+                _ => self.refuse_waiter(sessions, owner),
             }
+        }
+    }
+
+    /// Answers `NotActive`, which makes the client forget the leader. It would send its next
+    /// renewal to a follower, and a process that is often blocked may have no time for that detour.
+    /// So the leader announces itself again, unless it is handing over.
+    fn refuse_waiter(&self, sessions: &mut Sessions, owner: Owner) {
+        sessions.post(owner.session, refused(owner, ErrorCode::NotActive));
+        if self.hand_over.stage() == Stage::Inactive {
+            self.announce_leader(sessions, owner.session);
         }
     }
 }

@@ -7,6 +7,7 @@ use crate::cluster::leader::policy::Gauges;
 use crate::limits::{PENDING_SIZE_BYTES_MAX, READY_LAG_ENTRIES_MAX, SUCCESSOR_WAIT_TIME_MAX};
 use crate::peer::message::PeerMessage;
 use crate::requests::EndReason;
+use crate::requests::locks::Locks;
 use crate::requests::sessions::Sessions;
 use ticketing_lock_core::{Command, Instant, SessionId};
 use ticketing_raft_log::{Event as LogEvent, Role};
@@ -191,15 +192,15 @@ impl Node {
         self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
     }
 
-    /// Tells a client which node leads. The client of a single server would close its connection.
+    /// Tells the client of a cluster which node leads.
     pub(super) fn announce_leader(&self, sessions: &mut Sessions, session: SessionId) {
-        if self.leader_slot.is_some() && self.single.is_none() {
-            sessions.post(session, self.leader_reply());
+        if let Some(leader) = self.leader_announcement() {
+            sessions.post(session, leader);
         }
     }
 
     /// An `L` reply with the current leader.
-    fn leader_reply(&self) -> Reply {
+    pub(super) fn leader_reply(&self) -> Reply {
         Reply::Leader { leader: self.leader_slot.and_then(Slot::new) }
     }
 }

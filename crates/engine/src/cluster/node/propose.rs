@@ -75,7 +75,8 @@ impl Locks for Node {
         reply: Reply,
         now: Instant,
     ) {
-        // Clients that the leader answers `NotActive` try the followers in between.
+        // Clients that the leader answers `NotActive` try the followers in between. That can also
+        // happen in a drain, because a leader of 0.1.5 or earlier sends no `L` behind the refusal.
         let is_granting = !self.drain.is_on() && !self.replica.has_old_leases();
         if is_granting && let Reply::Moved { leader: Some(leader), .. } = reply {
             self.redirects.note(session, leader.get(), Holders::new(sessions, None), now);
@@ -104,6 +105,10 @@ impl Locks for Node {
         if fits { Admission::Now } else { Admission::Busy }
     }
 
+    fn leader_announcement(&self) -> Option<Reply> {
+        (self.leader_slot.is_some() && self.single.is_none()).then(|| self.leader_reply())
+    }
+
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn execute(
         &mut self,
@@ -124,7 +129,7 @@ impl Locks for Node {
                 leadership.record_client(sessions, owner.session);
             }
         } else {
-            leadership.unanswered_mut().add(owner, Kind::Release);
+            leadership.unanswered_mut().add(owner, Kind::Other);
         }
         // Until all members know withdrawals, one is recorded as a release, and answered `N`.
         if let Some(target) = withdrawn_by(&operation).filter(|_| knows_withdrawals) {
@@ -162,7 +167,7 @@ impl Locks for Node {
         _: Instant,
     ) {
         let leadership = self.leadership.as_mut().expect("only a leader admits requests");
-        leadership.unanswered_mut().add(owner, Kind::Release);
+        leadership.unanswered_mut().add(owner, Kind::Other);
         self.enqueue(command);
     }
 

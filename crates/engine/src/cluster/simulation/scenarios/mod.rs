@@ -8,6 +8,7 @@ mod cut_off;
 mod dead_machines;
 mod divergence;
 mod drain_orders;
+mod drain_replies;
 mod drains;
 mod epochs;
 mod exports;
