@@ -102,6 +102,19 @@ impl Authority {
         self.end_unix_seconds.min(self.now_unix_seconds + NODE_DAYS * DAY_SECONDS)
     }
 
+    /// A warning if the authority ends too soon for certificates of the usual length.
+    pub(crate) fn end_warning(&self) -> Option<String> {
+        (self.end_unix_seconds < self.now_unix_seconds + NODE_DAYS * DAY_SECONDS).then(|| {
+            format!(
+                "--authority: the CA expires on {}, and no certificate can be renewed beyond that \
+                 date; before then, run this command without --authority to make a new CA, add its \
+                 ca.pem to the CA files of all clients and nodes, restart the clients, and then \
+                 install the new CA's certificates",
+                date(self.end_unix_seconds)
+            )
+        })
+    }
+
     /// Makes a key and a certificate. A node can present it to clients, and to other nodes on both
     /// ends of a link.
     pub(crate) fn certify(&self, slot: usize, hosts: &[Host]) -> Result<Certified, String> {

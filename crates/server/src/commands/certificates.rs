@@ -26,8 +26,9 @@ pub(crate) struct Arguments {
     /// Directory for the files. It must not exist.
     #[arg(long, value_name = "PATH", default_value = "ticketing-certificates")]
     out: PathBuf,
-    /// To renew certificates: the directory in which this command or `cluster new --tls` has made
-    /// an authority. Without it, a new authority is made.
+    /// Directory of an existing certificate authority (CA), for renewing certificates. The CA must
+    /// have been made by this command or by `cluster new --tls`. Without this flag, a new CA is
+    /// made.
     #[arg(long, value_name = "PATH")]
     authority: Option<PathBuf>,
 }
@@ -114,7 +115,7 @@ pub(crate) fn issue(
         directory.write(own.join(CERTIFICATE_FILE), &certified.certificate)?;
         directory.write_secret(own.join(KEY_FILE), &certified.key)?;
     }
-    let hosts = servers.iter().flatten();
-    print_warnings(&hosts.filter_map(Host::certificate_warning).collect::<Vec<_>>());
+    let warnings = servers.iter().flatten().filter_map(Host::certificate_warning);
+    print_warnings(&warnings.chain(authority.end_warning()).collect::<Vec<_>>());
     Ok(authority.node_end_unix_seconds())
 }

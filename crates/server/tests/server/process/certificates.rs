@@ -3,11 +3,14 @@
 use super::rig::{Ended, NOTHING, command, end, run};
 use super::url::Url;
 use crate::support::PATIENCE;
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair, date_time_ymd};
 use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::Duration;
+use ticketing_server::clock::unix_milliseconds;
 use ticketing_test_servers::{Process, free_address};
 
 const NEW: [&str; 4] = ["cluster", "new", "--tls", "--slots"];
@@ -73,6 +76,36 @@ fn a_new_tls_cluster_grants_locks_also_with_a_renewed_certificate() {
         }
     }
     Url::parse(url).take("k");
+}
+
+/// Writes an authority like those of `certificates`, and returns the date of its end.
+fn write_old_authority(directory: &Path, days_left: u64) -> String {
+    let (key, mut fields) = (KeyPair::generate().expect("a key"), CertificateParams::default());
+    let name = format!("Ticketing authority {:.16}", blake3::hash(key.public_key_raw()).to_hex());
+    fields.distinguished_name.push(DnType::CommonName, name);
+    fields.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    let now = date_time_ymd(1970, 1, 1) + Duration::from_millis(unix_milliseconds());
+    fields.not_after = now + Duration::from_secs(days_left * 24 * 60 * 60);
+    let certificate = fields.self_signed(&key).expect("signed");
+    fs::write(directory.join("ca.pem"), certificate.pem()).expect("written");
+    fs::write(directory.join("ca-key.pem"), key.serialize_pem()).expect("written");
+    fields.not_after.date().to_string()
+}
+
+#[test]
+fn a_renewal_warns_if_the_end_of_the_authority_cuts_it_short() {
+    for (days_left, is_cut) in [(10, true), (819, true), (822, false)] {
+        let home = tempfile::tempdir().expect("a directory");
+        let date = write_old_authority(home.path(), days_left);
+        let ended = run_in(home.path(), &["certificates", "--hosts", "a,b,c", "--authority", "."]);
+        assert!(ended.status.success(), "{}", ended.errors);
+        assert_eq!(ended.output.contains(&format!("ends={date}")), is_cut, "{}", ended.output);
+        assert_eq!(ended.errors.lines().count(), usize::from(is_cut), "{}", ended.errors);
+        let warning = format!("warning: --authority: the CA expires on {date}");
+        for words in [&warning, "without --authority", "restart the clients"] {
+            assert_eq!(ended.errors.contains(words), is_cut, "{}", ended.errors);
+        }
+    }
 }
 
 #[test]
