@@ -87,8 +87,8 @@ pub(crate) struct Lock {
     )]
     pub(crate) wait: Given,
 
-    /// Wait for this long at most, instead of --wait: 0s to 7days. The call keeps its place in the
-    /// queue, and outlasts an outage of the servers.
+    /// Longest time to wait for the lock, in place of --wait: 0s to 7days. The call keeps its place
+    /// in the queue, and keeps waiting through a server outage.
     #[arg(long, value_name = "DURATION", value_parser = Given::parse)]
     pub(crate) wait_max: Option<Given>,
 
@@ -113,13 +113,13 @@ pub(crate) struct Lock {
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_min: Option<Given>,
 
-    /// Exit code, 0 to 255, if another run has the lock until the wait ends, or if --hold-min skips
-    /// this run. Failures keep their codes.
+    /// Exit code to use if another run still holds the lock when the wait ends, or if --hold-min
+    /// skips this run: 0 to 255. Failures keep their usual exit codes.
     #[arg(long, value_name = "CODE", default_value = "75")]
     pub(crate) skip_exit_code: u8,
 
-    /// Renew the lease while the command runs, for this long at most: from the lease to 30days,
-    /// whole seconds. The server must allow it with TICKETING_LONG_HOLDS.
+    /// Keep renewing the lease while the command runs, for up to this long: whole seconds, at least
+    /// --lease and at most 30days. The server must allow this with TICKETING_LONG_HOLDS.
     #[arg(long, value_name = "DURATION", value_parser = Given::parse_whole_seconds)]
     pub(crate) hold_max: Option<Given>,
 

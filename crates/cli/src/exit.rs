@@ -55,7 +55,7 @@ Exit codes:
   77     the server refused the token, or its cluster has another fingerprint
   78     ping: several single servers answer at the address
          lock: the server does not allow long holds, which --hold-max needs
-  124    in place of 0: the end of the lease cut the command off
+  124    the end of the lease cut the command off, but it exited with 0
   126    the command could not be started
   127    the command was not found
 Messages of ticketing itself go to standard error and begin with \"ticketing:\".";

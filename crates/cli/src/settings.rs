@@ -26,7 +26,8 @@ const REFUSED: &str = "the server refused the token, or its cluster has another 
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Settings {
     /// Server or cluster as one URL, such as ticketing://TOKEN@HOST:PORT, or ticketings:// for TLS.
-    /// Other users can see command lines, so give a URL with a token in the variable.
+    /// If the URL contains a token, use the environment variable, because other users can see
+    /// command lines.
     #[arg(long, env = URL_VARIABLE, hide_env_values = true, value_name = "URL")]
     url: Option<String>,
 
@@ -53,7 +54,7 @@ pub(crate) struct Settings {
     token_file: Option<PathBuf>,
 
     /// TLS 1.2 or 1.3: off, system (trust the operating system's authorities), or insecure (accept
-    /// any certificate, for experiments only) [default: off, without --tls-ca]
+    /// any certificate, for experiments only) [default: off, unless --tls-ca is set]
     #[arg(long, env = "TICKETING_TLS", hide_env_values = true, value_name = "MODE")]
     #[arg(value_parser = TlsMode::parse)]
     tls: Option<TlsMode>,

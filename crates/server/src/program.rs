@@ -38,7 +38,7 @@ const EXIT_DIVERGED: u8 = 4;
 
 #[derive(Parser)]
 #[command(name = "ticketing-server", version = ticketing_version::TEXT, max_term_width = 100)]
-#[command(after_help = "The flags of settings may stand before or after a command.")]
+#[command(after_help = "You can put the flags for settings before or after a command.")]
 #[command(arg = config::env_file_flag())]
 struct Arguments {
     #[command(subcommand)]
@@ -63,20 +63,23 @@ enum Command {
     Cluster(cluster::Arguments),
     /// Start a server or a cluster for development and tests, on free loopback ports.
     ///
-    /// The first line of the output is TICKETING_URL=…, and comes when locks can be granted. The
-    /// server stops when its parent process ends, or on Ctrl-C, and keeps nothing. With a command
-    /// after `--`, it prints nothing and serves for as long as that command runs. It ignores all
-    /// TICKETING_* variables. It also accepts --log, and the flags under "Limits" in
-    /// `ticketing-server --help`.
+    /// As soon as locks can be granted, it prints TICKETING_URL=… as its first line. The server
+    /// stops on Ctrl-C or when its parent process ends, and keeps no state. If you pass a command
+    /// after `--`, the server prints nothing and runs until that command ends.
+    ///
+    /// All TICKETING_* variables are ignored. Besides the options below, you can pass --log and the
+    /// flags under "Limits" in `ticketing-server --help`.
     Dev(dev::Arguments),
     /// Stop a running server or cluster from granting new locks, and wait until no lock is held.
     ///
-    /// Releases and renewals go on, and waiters are told to ask again. In a cluster, run it on any
-    /// one node. The drain lasts until it is cancelled, or until the server or most nodes restart.
+    /// Releases and renewals still work, and waiters are told to retry. In a cluster, run this
+    /// command on any one node. The drain lasts until it is cancelled, or until the server or most
+    /// nodes restart.
     Drain(drain::Arguments),
     /// Show who holds which keys on a running server, and who waits.
     Locks(locks::Arguments),
-    /// Free a key that its holder does not release. Stop the holder first, because it is not told.
+    /// Free a key that its holder does not release. Stop the holder first, because it will not be
+    /// told that it has lost the lock.
     Release(release::Arguments),
     /// Show the state of a running server; the exit code is 0 if it is ready for clients.
     Status(status::Arguments),

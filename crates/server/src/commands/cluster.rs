@@ -23,8 +23,8 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Give up this stopped node's locks, so that a cluster without a majority of its state
-    /// directories can start again under its identity.
+    /// Give up this stopped node's locks, so that a cluster that has lost most of its state
+    /// directories can start again with the same identity.
     ///
     /// Stop all nodes, run this on each with the node's settings, and start all within 15 minutes.
     /// The cluster then grants nothing for 282 seconds, until all earlier leases are over. The

@@ -180,8 +180,9 @@ pub struct Settings {
     #[arg(help_heading = CLUSTER)]
     pub peer_tls_ca: Option<PathBuf>,
 
-    /// Whether a leader lets another node lead when clients cannot reach it, or when its disk or
-    /// its distance makes it much slower than that node: true or false. Set it on all nodes.
+    /// Whether the leader automatically hands over to another node: true or false. It does so if
+    /// clients cannot reach it, or if its disk or network latency makes it much slower than that
+    /// node. Set this on all nodes.
     #[arg(
         long, env = "TICKETING_AUTO_STEP_DOWN", value_name = "BOOLEAN", action = ArgAction::Set,
         num_args = 0..=1, default_missing_value = "true", default_value_t = true,
@@ -191,15 +192,15 @@ pub struct Settings {
     pub auto_step_down: bool,
 
     /// Directory for state that survives the process. A cluster node keeps its log there, so no
-    /// lock is lost in a crash. A single server keeps its locks over a graceful restart, and after
-    /// a crash waits for old leases to end, unless it is durable.
+    /// lock is lost in a crash. A single server keeps its locks across a graceful restart. After a
+    /// crash it has to wait for old leases to end, unless it runs with --durable.
     #[arg(long, env = "TICKETING_STATE_DIR", value_name = "PATH", value_parser = values::path())]
     #[arg(help_heading = OPERATION)]
     pub state_dir: Option<PathBuf>,
 
-    /// Whether a single server keeps its locks over a crash: true or false. The flag alone means
-    /// true. It needs the state directory, and every reply waits for the disk. A cluster node with
-    /// that directory is always durable.
+    /// Whether a single server keeps its locks across a crash: true or false. The flag alone means
+    /// true. This requires --state-dir, and makes every reply wait for the disk. A cluster node
+    /// with a state directory is always durable.
     #[arg(
         long, env = "TICKETING_DURABLE", value_name = "BOOLEAN", action = ArgAction::Set,
         num_args = 0..=1, default_missing_value = "true", default_value_t = false,
@@ -215,10 +216,10 @@ pub struct Settings {
     #[arg(help_heading = OPERATION)]
     pub admin_socket: Option<PathBuf>,
 
-    /// File with the tokens of operators, one per line. With it, a server answers `status`, `locks`
-    /// and `release` from other machines, on its client port. That requires TLS, unless the server
-    /// listens only on loopback. Those commands use the file's first token when they are given
-    /// --url.
+    /// File with the operators' tokens, one per line. It lets operators run `status`, `locks` and
+    /// `release` from other machines, over the client port. This requires TLS, unless the server
+    /// listens only on loopback. When you run one of these commands with --url, it uses the first
+    /// token in the file.
     #[arg(long, env = "TICKETING_OPERATOR_TOKEN_FILE", value_name = "PATH", global = true)]
     #[arg(help_heading = OPERATION)]
     pub operator_token_file: Option<PathBuf>,
