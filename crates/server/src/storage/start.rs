@@ -1,9 +1,9 @@
 //! Where a run begins after its predecessor: with tokens above all earlier ones, and with no grant
 //! while old leases may run.
 //!
-//! Tokens begin at the clock and never get ahead of it. So a run without a state file, also one
-//! whose file was lost, begins above all earlier tokens. If a crash has left the end of a block of
-//! tokens ahead of the clock, the run waits for the clock.
+//! Tokens begin at the clock, and do not overtake it unless it is set back. So a run without a
+//! state file, even one whose file was lost, begins above all earlier tokens. If a crash has left
+//! the end of a block of tokens ahead of the clock, the run waits for the clock.
 
 use super::single::Predecessor;
 use crate::limits::{TOKEN_BLOCK_SIZE, TOKEN_LIMIT, TOKENS_PER_MILLISECOND, UNIX_MILLISECONDS_MIN};
