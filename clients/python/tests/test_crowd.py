@@ -282,3 +282,18 @@ def test_a_batch_under_a_lock_takes_nested_locks(
             return await asyncio.gather(*(buy(broker, number) for number in CROWD))
 
     assert asyncio.run(main()) == list(CROWD)
+
+
+def test_early_holders_of_many_keys_get_second_keys_from_any_task() -> None:
+    world = World(settings(pending_limit=4)).up()
+    for caller, seat in enumerate("abcdef", 1):
+        holder = ask(world, seat)
+        holder.caller = caller
+        world.sent()
+        grant(world, holder)
+    for seat in "abcdef":
+        ask(world, seat)
+    for second in [ask(world, account) for account in "uvwxyz"]:
+        world.sent()
+        assert second.was_sent
+        grant(world, second)

@@ -48,7 +48,7 @@ class PendingCalls:
         self._lines: dict[_Keys, OrderedDict[AcquireCall, None]] = {}
         #: The keys that have a line, but neither a pending call nor a known holder.
         self._unasked: OrderedDict[_Keys, None] = OrderedDict()
-        #: The callers that were granted these keys while calls waited, until they release them.
+        #: The callers that were granted these keys, until they release them. See note_holder().
         self._holders: dict[_Keys, int] = {}
         #: How many of those grants each caller has.
         self._held_counts: dict[int, int] = {}
@@ -68,7 +68,8 @@ class PendingCalls:
         """Whether a new call finds no place, or would overtake a call for the same keys."""
         if (room := self.room) <= 0:
             return True
-        is_behind_others = call.keys in self._lines or (room == 1 and self._is_taken(call.keys))
+        is_last_place = room <= 1 + bool(self._holders)
+        is_behind_others = call.keys in self._lines or (is_last_place and self._is_taken(call.keys))
         return is_behind_others and not self._is_urgent(call)
 
     def _is_taken(self, keys: _Keys) -> bool:
@@ -131,8 +132,8 @@ class PendingCalls:
                 self._unasked.pop(keys, None)
 
     def note_holder(self, call: AcquireCall) -> None:
-        """Keep a place for the caller of a granted call, if other calls wait."""
-        if self._waiting and call.caller:
+        """Keep a place for the caller of a granted call, if it is an adapter's or calls wait."""
+        if (self._waiting or call.waits_for_turn) and call.caller:
             self.forget_holder(call.keys)  # Its lease may have ended without a release.
             self._holders[call.keys] = call.caller
             self._held_counts[call.caller] = self._held_counts.get(call.caller, 0) + 1
