@@ -6,8 +6,10 @@ import signal
 from concurrent.futures import as_completed
 from contextlib import ExitStack
 from itertools import islice
+from unittest import mock
 from uuid import uuid4
 
+import asyncpg
 import busy_key_cancellation
 import sale
 from busy_key_shop import Shop, open_shop
@@ -99,6 +101,28 @@ def connections_that_hang_are_replaced(shop: Shop) -> None:
         assert plain.insist(show, uuid4()) == (200, [0])
 
 
+def the_planner_holds_no_connection(shop: Shop) -> None:
+    async def choose_seats(free: list[int], count: int) -> list[int]:
+        pool = sale.app.state.pool
+        assert pool.get_idle_size() == pool.get_size(), "slow planners would use up the pool"
+        return free[:count]
+
+    async def buy() -> None:
+        async with asyncpg.create_pool(shop.database_url, min_size=1, max_size=1) as pool:
+            broker = mock.MagicMock()
+            broker.acquire.return_value.__aenter__.return_value.token = 1
+            sale.app.state.pool, sale.app.state.broker = pool, broker
+            assert await sale.buy(shop.add_show(1), uuid4(), 1) == [0]
+
+    with mock.patch.multiple(
+        sale,
+        choose_seats=choose_seats,
+        WORK_SECONDS=PATIENCE_SECONDS,
+        ANSWER_SECONDS=PATIENCE_SECONDS,
+    ):
+        asyncio.run(buy())
+
+
 def concurrent_cancellations_free_the_seats_once(shop: Shop) -> None:
     plain, _ = shop.workers
     show, other_show, order = shop.add_show(2), shop.add_show(1), uuid4()
@@ -127,6 +151,7 @@ def other_failures_do_not_look_like_a_sell_out(shop: Shop) -> None:
 
 with open_shop(["plain", "patient"]) as opened:
     for test in (
+        the_planner_holds_no_connection,
         a_crowd_that_clicks_twice_buys_each_seat_once,
         a_retry_finds_the_last_order_that_commits_during_its_claim,
         a_frozen_holder_is_overtaken_and_refused,
