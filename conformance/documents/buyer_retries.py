@@ -9,7 +9,7 @@ from recipes import REPOSITORY, recipe
 # Only a test that fails waits this long.
 PATIENCE_SECONDS = 120
 FAILURES = [503, 500, "refused", 502, "silent", 504, "cut off", 408, 429]
-FINAL_STATUSES = [200, 404, 409, 410]
+FINAL_STATUSES = [200, 402, 404, 409, 410]
 # A browser in which no time passes, and whose requests have the outcomes in its argument.
 BROWSER = """
 const outcomes = JSON.parse(process.argv[1]);

@@ -35,6 +35,10 @@ PATIENCE_SECONDS = 120
 FENCE_ALONE = "UPDATE seats SET owner = $owner, fence = $token WHERE id = 5 AND fence <= $token;"
 
 
+class DeclinedError(Exception):
+    """The payment provider has declined the card."""
+
+
 class Django:
     def __init__(self):
         class Seat(db.models.Model):
@@ -157,6 +161,9 @@ def check_view(shop, payments):
     assert post(4, orders[0]) == 404
     payments.charge.assert_called_once()
 
+    payments.charge.side_effect = DeclinedError
+    assert post(2, orders[0]) == 402, "the buyer's page would retry a declined card forever"
+
     payments.charge.side_effect = charge_too_slowly
     assert post(2, orders[0]) == 503
     assert shop.Seat.objects.get(pk=2).owner is None
@@ -170,7 +177,7 @@ def main():
         application.mkdir()
         (application / "models.py").write_text(recipe("The sale", "python", "payments"))
         sys.path.append(directory)
-        sys.modules["hall.payments"] = payments = mock.Mock()
+        sys.modules["hall.payments"] = payments = mock.Mock(DeclinedError=DeclinedError)
         options = psycopg.conninfo.conninfo_to_dict(url)
         database = {"ENGINE": "django.db.backends.postgresql", "NAME": options.pop("dbname")}
         settings.configure(

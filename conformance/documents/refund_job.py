@@ -205,6 +205,17 @@ def an_old_sale_without_a_payment_id(hall: Hall) -> None:
     hall.seats.filter(pk=SEAT).update(payment="payment 2")
 
 
+def a_provider_with_numeric_ids(hall: Hall) -> None:
+    with mock.patch.object(hall, "charge", return_value=1):
+        hall.buy(uuid4())
+    keep, refund = mock.Mock(), mock.Mock()
+    with mock.patch.dict(hall.job, open_payments=lambda seat: [1, 2], keep=keep, refund=refund):
+        hall.job["settle_seat"](SEAT)
+    assert refund.mock_calls == [mock.call(2)], REFUNDED_SALE
+    keep.assert_called_once_with(1)
+    hall.payments["1"] = SEAT
+
+
 def a_missing_seat(hall: Hall) -> None:
     hall.buy(uuid4())
     hall.seats.filter(pk=SEAT).update(id=0)
@@ -214,7 +225,7 @@ def a_missing_seat(hall: Hall) -> None:
 
 SCENARIOS: dict[Callable[[Hall], None], list[Control]] = {
     a_repeated_order: [
-        Control("payment == paid_with", "False", REFUNDED_SALE),
+        Control("str(payment) == str(paid_with)", "False", REFUNDED_SALE),
         Control("else:", "elif owner is None:", "a refund is missing"),
     ],
     a_double_click_with_rounded_tokens: [],
@@ -239,6 +250,7 @@ SCENARIOS: dict[Callable[[Hall], None], list[Control]] = {
     ],
     a_repeated_statement: [Control("WHEN owner IS NULL", "WHEN true", REFUNDED_SALE)],
     an_old_sale_without_a_payment_id: [Control("not paid_with", "False", REFUNDED_SALE)],
+    a_provider_with_numeric_ids: [Control("str(payment)", "payment", REFUNDED_SALE)],
     a_missing_seat: [
         Control("fetchone()", "fetchone() or (None, ticket.token, None)", REFUNDED_SALE)
     ],
