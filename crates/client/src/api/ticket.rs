@@ -129,7 +129,7 @@ macro_rules! ticket_methods {
             /// # Cancel safety
             /// Once the future has been polled, the release continues in the background even if you
             /// drop the future, so you only lose its result. A future that was never polled does
-            /// nothing, and the lock is released when the ticket is dropped.
+            /// nothing, and the lock is released once both it and the ticket are dropped.
             pub fn release(
                 &self,
             ) -> impl Future<Output = Result<ReleaseOutcome, Error>> + Send + use<> {

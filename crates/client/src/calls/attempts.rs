@@ -93,9 +93,9 @@ impl Attempts {
         }
     }
 
-    /// Lets the next `run` go on until a later deadline.
-    pub(crate) const fn prolong(&mut self, deadline: Instant) {
-        self.deadline = deadline;
+    /// Lets the next `run` begin now, and go on until a later deadline.
+    pub(crate) const fn prolong(&mut self, now: Instant, deadline: Instant) {
+        (self.attempted_at, self.deadline) = (now, deadline);
     }
 
     /// Goes on after `run`, with other pauses and until a later deadline.
@@ -111,7 +111,8 @@ impl Attempts {
     async fn attempt(&mut self) -> AttemptResult {
         let submission = match &self.latest {
             Some(attempt) => Submission::Queued(attempt.lane),
-            None => self.submit(),
+            // Attempts must not pile up behind a full socket.
+            None => self.submit(self.deadline.min(self.attempted_at + RELEASE_WINDOW)),
         };
         match submission {
             Submission::Closed => AttemptResult::Closed,
@@ -144,14 +145,12 @@ impl Attempts {
         }
     }
 
-    /// Queues an attempt if a connection is usable. `run` waits for its answer.
-    pub(crate) fn submit(&mut self) -> Submission {
+    /// Queues an attempt that may be sent until the deadline. `run` waits for its answer.
+    pub(crate) fn submit(&mut self, deadline: Instant) -> Submission {
         let mut avoid = LaneSet::default();
         for attempt in &self.silent {
             avoid.insert(attempt.lane);
         }
-        // Attempts must not pile up behind a full socket.
-        let deadline = self.deadline.min(self.attempted_at + RELEASE_WINDOW);
         let call = Arc::new(Call::new(self.keys.clone(), self.operation, deadline, None));
         let submission = self.shared.pool.submit_release(&call, avoid);
         if let Submission::Queued(lane) = submission {

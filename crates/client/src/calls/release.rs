@@ -15,6 +15,7 @@ use crate::time::clock::{self, Instant};
 use crate::time::pace::Pace;
 use std::sync::Arc;
 use ticketing_wire_codec::Token;
+use tokio::sync::watch;
 
 /// A release or a withdrawal in progress.
 pub(crate) struct Job {
@@ -58,8 +59,12 @@ impl Shared {
     ) {
         let mut job = Job::release(self, keys, token, granted_at);
         // If the task queued the release, the caller's next acquire could overtake it.
-        job.attempts.submit();
-        job.finish_in_background();
+        job.attempts.submit(job.begun_at + UNWANTED_WINDOW);
+        self.spawn(|stage| async move {
+            // The program may have blocked its runtime, so the window only begins here.
+            job.prolong(clock::now() + RELEASE_WINDOW);
+            job.finish(stage).await;
+        });
     }
 }
 
@@ -102,16 +107,13 @@ impl Job {
     /// the background then counts from now.
     pub(crate) fn prolong(&mut self, limit: Instant) {
         (self.begun_at, self.is_over) = (clock::now(), false);
-        self.attempts.prolong(limit.min(self.begun_at + RELEASE_WINDOW));
+        self.attempts.prolong(self.begun_at, limit.min(self.begun_at + RELEASE_WINDOW));
     }
 
-    fn finish_in_background(mut self) {
-        let shared = Arc::clone(&self.attempts.shared);
-        shared.spawn(|stage| async move {
-            let outcome = self.run().await;
-            self.end(&outcome);
-            drop(stage);
-        });
+    /// Runs the job without a caller. `close` waits until the receiver is dropped.
+    async fn finish(mut self, _stage: watch::Receiver<Stage>) {
+        let outcome = self.run().await;
+        self.end(&outcome);
     }
 
     /// Ends the job, or lets it go on without delaying `close` if it is unconfirmed. A saved lease
@@ -170,7 +172,7 @@ impl Drop for Job {
 impl Drop for Foreground {
     fn drop(&mut self) {
         if let Some(job) = self.0.take() {
-            job.finish_in_background();
+            Arc::clone(&job.attempts.shared).spawn(|stage| job.finish(stage));
         }
     }
 }

@@ -294,3 +294,34 @@ async fn a_ticket_dropped_before_the_runtime_stalls_is_released_once() {
     first.reply(request.released()).await;
     assert!(tokio::time::timeout(seconds(9), second.next()).await.is_err(), "sent twice");
 }
+
+/// Drops the ticket, and lets a minute pass in which no task runs.
+async fn drop_and_stall(ticket: Ticket) {
+    drop(ticket);
+    // `advance` moves the clock in its first poll, and would let other tasks run afterwards.
+    tokio::select! {
+        biased;
+        () = tokio::time::advance(seconds(60)) => unreachable!("it yields once"),
+        () = std::future::ready(()) => {}
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_release_stays_ahead_of_the_next_acquire_while_the_runtime_stalls() {
+    let (broker, _network, [mut first, _second], ticket) = held().await;
+    drop_and_stall(ticket).await;
+    assert_eq!(first_token_after_a_try(&broker, &mut first).await, Some(8));
+}
+
+#[tokio::test(start_paused = true)]
+async fn close_waits_for_a_release_from_before_the_runtime_stalled() {
+    let (broker, _network, [mut first, _second], ticket) = held().await;
+    drop_and_stall(ticket).await;
+    let closing = tokio::spawn(async move { broker.close().await });
+    let request = first.request().await;
+    assert_eq!(request.token, Some(8));
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    assert!(!closing.is_finished());
+    first.reply(request.released()).await;
+    ended(closing).await;
+}
