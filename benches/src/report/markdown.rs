@@ -103,8 +103,8 @@ fn throughput(report: &Report) -> String {
 pub(super) fn disk(results: &Results) -> String {
     let Some(sync) = results.sync_micros else { return String::new() };
     format!(
-        "Durable nodes share one disk, on which writing and syncing 4 KiB takes {} in the median \
-         and {} in the 99th percentile.\n",
+        "Durable nodes share one disk. Writing and syncing 4 KiB on it takes {} at the median \
+         and {} at the 99th percentile.\n",
         micros(sync.p50),
         micros(sync.p99)
     )

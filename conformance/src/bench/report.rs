@@ -103,8 +103,9 @@ pub(super) fn headline(lines: &[Line]) -> String {
         ratios.get(ratios.len().saturating_sub(1) / 2).copied().unwrap_or(f64::NAN)
     });
     format!(
-        "In the median, [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast as \
-         the usual Redis lock of their language with one caller, and {many:.1} times with 16."
+        "Compared with each language's usual Redis lock, \
+         [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast with one caller, \
+         and {many:.1} times with 16 (median of all libraries)."
     )
 }
 

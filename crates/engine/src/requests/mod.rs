@@ -169,7 +169,7 @@ pub enum Backlog {
 /// # The life of a connection
 ///
 /// 1. Call [`Self::reserve`] to get the session id for the hello. Do the handshake yourself, and
-///    then call [`Self::open`]. If either fails, call [`Self::cancel`].
+///    then call [`Self::open`]. If the handshake or `open` fails, call [`Self::cancel`].
 /// 2. Pass whatever you read to [`Self::turn`], even part of a frame, and write the replies in
 ///    order. The [`Turn`] tells you whether to keep reading, pause or close.
 /// 3. Keep replies that the socket has not accepted in an [`Outgoing`], and report their progress
