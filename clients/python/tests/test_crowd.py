@@ -297,3 +297,19 @@ def test_early_holders_of_many_keys_get_second_keys_from_any_task() -> None:
         world.sent()
         assert second.was_sent
         grant(world, second)
+
+
+def test_two_callers_take_turns_beside_a_crowd_and_a_long_job() -> None:
+    world = World(settings(pending_limit=4)).up()
+    crowd = [ask(world, "busy") for _ in CROWD]
+    world.sent()
+    grant(world, crowd[0])
+    for caller, key in enumerate(["job", "account"], 1):
+        holder = ask(world, key)
+        holder.caller = caller
+        world.sent()
+        grant(world, holder)
+    second = ask(world, "account")
+    world.engine.release((b"account",), 7, world.now, world.now)
+    world.sent()
+    assert second.was_sent

@@ -18,7 +18,7 @@ class PendingCalls:
     So its call goes first, and the waiting calls leave a place for each holder, up to half of all.
     A try goes first too, because it gives its place back at once.
 
-    The last place goes only to keys without a pending call or a known holder, which one key's crowd
+    Their last place goes only to keys without a pending call or a known holder, which a crowd
     would starve. Such keys may be free, so they also use the holders' places, except one. That
     serves a holder that we cannot recognise, such as one that asks from a child task.
     """
@@ -68,7 +68,8 @@ class PendingCalls:
         """Whether a new call finds no place, or would overtake a call for the same keys."""
         if (room := self.room) <= 0:
             return True
-        is_last_place = room <= 1 + bool(self._holders)
+        # A key's first waiter may use the holders' place, or it would be stuck after the release.
+        is_last_place = room == 1 + bool(self._holders) or (room == 1 and call.keys in self._counts)
         is_behind_others = call.keys in self._lines or (is_last_place and self._is_taken(call.keys))
         return is_behind_others and not self._is_urgent(call)
 
