@@ -9,7 +9,7 @@ import java.util.function.Supplier;
 /** Keeps an adapter's crowd out of a broker's last places, because the holder for which it waits may need one. */
 final class Headroom {
     private final Semaphore ordinaryPlaces;
-    /** Half of the kept places, for keys with few callers. Every crowd begins as a few, so they must not get all. */
+    /** For keys with few callers. Every crowd begins as a few, so they must not get the places kept for holders. */
     private final Semaphore groupPlaces;
 
     private final int groupCountMax;
@@ -20,8 +20,8 @@ final class Headroom {
 
     Headroom(int pendingCountMax) {
         int keptCount = Math.max(1, pendingCountMax / Limits.PENDING_COUNT_PER_URGENT_PLACE);
-        this.ordinaryPlaces = new Semaphore(Math.max(1, pendingCountMax - keptCount), true);
         this.groupCountMax = keptCount / 2;
+        this.ordinaryPlaces = new Semaphore(Math.max(1, pendingCountMax - keptCount - groupCountMax), true);
         this.groupPlaces = new Semaphore(groupCountMax);
         this.crowdCountMin = pendingCountMax / 2;
     }

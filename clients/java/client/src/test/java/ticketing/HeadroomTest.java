@@ -16,8 +16,9 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(300)
 class HeadroomTest {
     private static final int PENDING_COUNT_MAX = 1024;
-    private static final int ORDINARY_PLACE_COUNT = 1008;
-    private static final int BUSY_KEY_COUNT = 24;
+    private static final int ORDINARY_PLACE_COUNT = 1000;
+    private static final int KEPT_PLACE_COUNT = 16;
+    private static final int BUSY_KEY_COUNT = 25;
     private static final int GROUP_THREAD_COUNT = 8;
     private static final int CROWD_THREAD_COUNT = 20;
 
@@ -50,13 +51,13 @@ class HeadroomTest {
     }
 
     @Test
-    void laterCrowdsShareOnlyHalfOfTheKeptPlacesBesideTheirFirstCallers() throws InterruptedException {
+    void onlyTheFirstCallersOfLaterCrowdsTakeKeptPlaces() throws InterruptedException {
         List<String> keys = List.of("second", "third", "fourth");
         int admittedCount = 0;
         for (String key : keys) {
             admittedCount += call(key, CROWD_THREAD_COUNT).admittedCount.get();
         }
-        assertEquals(keys.size() + (PENDING_COUNT_MAX - ORDINARY_PLACE_COUNT) / 2, admittedCount);
+        assertEquals(keys.size() + PENDING_COUNT_MAX - ORDINARY_PLACE_COUNT - KEPT_PLACE_COUNT, admittedCount);
     }
 
     /** Returns when each thread has been admitted or waits for a place, which is its only wait with a time limit. */
