@@ -54,6 +54,9 @@
 //! broker.close().await;
 //! ```
 //!
+//! With actix-web, a task is also cut off when the worker that spawned it stops. So run your sales
+//! on the runtime of `main`: save `Handle::current()` there, and pass it to `sales.spawn_on`.
+//!
 //! [`TaskTracker`]: https://docs.rs/tokio-util/0.7/tokio_util/task/struct.TaskTracker.html
 //!
 //! # Work that blocks
@@ -67,7 +70,7 @@
 //! # async fn example(ticket: ticketing_client::Ticket) -> Result<(), tokio::task::JoinError> {
 //! tokio::task::spawn_blocking(move || {
 //!     write_report(ticket.token());
-//!     drop(ticket); // This releases the lock.
+//!     drop(ticket); // `move` only captures the ticket if the closure uses it.
 //! })
 //! .await?;
 //! # Ok(())
@@ -102,7 +105,8 @@
 //!
 //! - **In most programs,** create one broker in `main`, and pass clones to your tasks.
 //! - **With actix-web,** each worker has its own runtime, and an idle worker stops first at
-//!   shutdown. Create the broker in `main`, or one per worker in the closure of `HttpServer::new`.
+//!   shutdown. Create the broker in `main`. One broker per worker is only safe for work that stays
+//!   on that worker.
 //! - **In tests,** create a broker in each test, because every `#[tokio::test]` has its own
 //!   runtime.
 //!
