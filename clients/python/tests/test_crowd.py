@@ -174,7 +174,7 @@ def test_tasks_that_hold_a_key_get_a_second_one_before_those_that_wait_for_them(
         async with AsyncBroker.from_env(pending_limit=8) as broker:
             await asyncio.gather(*(buy(broker, number) for number in CROWD))
             pending = broker._backend.engine._acquires
-            assert not any((pending._holders, pending._held_counts, pending._urgent))
+            assert not any((pending._holders, pending._held_counts, pending._nested))
 
     asyncio.run(main())
 
@@ -313,3 +313,19 @@ def test_two_callers_take_turns_beside_a_crowd_and_a_long_job() -> None:
     world.engine.release((b"account",), 7, world.now, world.now)
     world.sent()
     assert second.was_sent
+
+
+@pytest.mark.parametrize("limit", [1, 2, 4])
+def test_repeated_tries_do_not_starve_a_waiting_call(limit: int) -> None:
+    world = World(settings(pending_limit=limit)).up()
+    tries = [ask(world, "busy", 0) for _ in range(8)]
+    waiter = ask(world, "free")
+    for _ in CROWD:
+        world.sent()
+        if waiter.was_sent:
+            break
+        call = tries.pop(0)
+        assert call.connection is not None
+        world.reply(call.connection, "T", call.request_id)
+        tries.append(ask(world, "busy", 0))
+    assert waiter.was_sent

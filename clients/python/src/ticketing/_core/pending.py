@@ -16,7 +16,7 @@ class PendingCalls:
 
     A holder that needs a second key would deadlock if the calls that wait for it had all places.
     So its call goes first, and the waiting calls leave a place for each holder, up to half of all.
-    A try goes first too, because it gives its place back at once.
+    One try at a time may use any place, since it gives it back at once. More would starve the rest.
 
     Their last place goes only to keys without a pending call or a known holder, which a crowd
     would starve. Such keys may be free, so they also use the holders' places, except one. That
@@ -29,9 +29,11 @@ class PendingCalls:
         "_holders",
         "_limit",
         "_lines",
+        "_nested",
         "_pending",
+        "_pending_tries",
+        "_tries",
         "_unasked",
-        "_urgent",
         "_waiting",
         "_withdrawals",
     )
@@ -46,14 +48,17 @@ class PendingCalls:
         self._waiting: OrderedDict[AcquireCall, None] = OrderedDict()
         #: The waiting calls again, by their keys.
         self._lines: dict[_Keys, OrderedDict[AcquireCall, None]] = {}
+        #: The waiting tries.
+        self._tries: OrderedDict[AcquireCall, None] = OrderedDict()
+        self._pending_tries: set[AcquireCall] = set()
         #: The keys that have a line, but neither a pending call nor a known holder.
         self._unasked: OrderedDict[_Keys, None] = OrderedDict()
         #: The callers that were granted these keys, until they release them. See note_holder().
         self._holders: dict[_Keys, int] = {}
         #: How many of those grants each caller has.
         self._held_counts: dict[int, int] = {}
-        #: The waiting calls of those callers, and the waiting tries.
-        self._urgent: OrderedDict[AcquireCall, None] = OrderedDict()
+        #: The waiting calls of those callers.
+        self._nested: OrderedDict[AcquireCall, None] = OrderedDict()
 
     @property
     def room(self) -> int:
@@ -71,7 +76,7 @@ class PendingCalls:
         # A key's first waiter may use the holders' place, or it would be stuck after the release.
         is_last_place = room == 1 + bool(self._holders) or (room == 1 and call.keys in self._counts)
         is_behind_others = call.keys in self._lines or (is_last_place and self._is_taken(call.keys))
-        return is_behind_others and not self._is_urgent(call)
+        return is_behind_others and call.caller not in self._held_counts
 
     def _is_taken(self, keys: _Keys) -> bool:
         return keys in self._counts or keys in self._holders
@@ -82,23 +87,22 @@ class PendingCalls:
         else:
             self._unasked.pop(keys, None)
 
-    def _is_urgent(self, call: AcquireCall) -> bool:
-        return call.is_try or call.caller in self._held_counts
-
     def line_up(self, call: AcquireCall) -> None:
         """Let a call wait for its turn."""
         self._waiting[call] = None
         self._lines.setdefault(call.keys, OrderedDict())[call] = None
         self._update_unasked(call.keys)
-        if self._is_urgent(call):
-            self._urgent[call] = None
+        if call.caller in self._held_counts:
+            self._nested[call] = None
+        elif call.is_try:
+            self._tries[call] = None
 
     def next_in_turn(self) -> AcquireCall | None:
         """Return the waiting call that may have a place now."""
         if not self._waiting:
             return None
-        if self._urgent and self.room > 0:
-            return next(iter(self._urgent))
+        if self._nested and self.room > 0:
+            return next(iter(self._nested))
         kept = min(len(self._held_counts), self._limit // 2)
         if self.room > kept + 1:
             return next(iter(self._waiting))
@@ -106,7 +110,7 @@ class PendingCalls:
             return next(iter(self._lines[next(iter(self._unasked))]))
         if self.room == self._limit:  # A holder may outlast its lease, which only the server knows.
             return next(iter(self._waiting))
-        return None
+        return next(iter(self._tries), None) if self.room > 0 and not self._pending_tries else None
 
     def add(self, call: AcquireCall) -> None:
         """Give a place to a new or a waiting call."""
@@ -114,6 +118,8 @@ class PendingCalls:
             self.discard(call)
             self._unasked.pop(call.keys, None)
         self._pending.add(call)
+        if call.is_try:
+            self._pending_tries.add(call)
         self._counts[call.keys] = self._counts.get(call.keys, 0) + 1
 
     def discard(self, call: AcquireCall) -> None:
@@ -121,13 +127,15 @@ class PendingCalls:
         keys = call.keys
         if call in self._pending:
             self._pending.remove(call)
+            self._pending_tries.discard(call)
             if others := self._counts.pop(keys) - 1:
                 self._counts[keys] = others
             elif keys in self._lines:
                 self._update_unasked(keys)
         elif call in self._waiting:
             del self._waiting[call], self._lines[keys][call]
-            self._urgent.pop(call, None)
+            self._nested.pop(call, None)
+            self._tries.pop(call, None)
             if not self._lines[keys]:
                 del self._lines[keys]
                 self._unasked.pop(keys, None)
