@@ -30,7 +30,7 @@ public interface LockTicket extends AutoCloseable {
     }
 
     /**
-     * How long the holder can still rely on the lock.
+     * How long the holder can still rely on the lock. A release doesn't change this time.
      *
      * @return the time left, or zero
      */
