@@ -15,6 +15,7 @@ namespace Ticketing
         private readonly Ticket ticket;
         private readonly Alarm alarm;
         private bool isStopped;
+        private bool hasEnded;
 
         /// <summary>
         /// Until it stops, the alarm keeps the ticket from the garbage collector: work that has only the token needs
@@ -26,7 +27,24 @@ namespace Ticketing
             alarm = new Alarm(Look);
         }
 
-        internal CancellationToken Token => end.Token;
+        /// <summary>
+        /// Returns the token, which is cancelled by then if the lease has ended. After a pause, the work can resume before the alarm fires.
+        /// </summary>
+        internal CancellationToken CurrentToken()
+        {
+            if (!end.IsCancellationRequested && ticket.Remaining == TimeSpan.Zero && NoticeEnd())
+            {
+                if (!TryCancelOnOwnThread())
+                {
+                    end.Cancel();
+                }
+
+                // A token counts as cancelled before its callbacks run, so this only waits for the thread to start.
+                SpinWait.SpinUntil(() => end.IsCancellationRequested);
+            }
+
+            return end.Token;
+        }
 
         /// <summary>To be called before the program gets the token.</summary>
         internal void Start()
@@ -57,28 +75,37 @@ namespace Ticketing
             }
         }
 
-        /// <summary>Cancelling the token runs the program's code, which may block. So it gets a thread of its own.</summary>
         private void Cancel()
         {
-            try
+            if (!TryCancelOnOwnThread())
             {
-                OwnThread.Start("lease", end.Cancel);
-            }
-            catch (OutOfMemoryException)
-            {
-                // The system allows no more threads.
                 ThreadPool.QueueUserWorkItem(_ => end.Cancel());
             }
         }
 
-        /// <summary>Returns true once, when the lease has ended. Until then, it sets the alarm for the next look.</summary>
+        /// <summary>Cancelling the token runs the program's code, which may block. So it gets a thread of its own.</summary>
+        private bool TryCancelOnOwnThread()
+        {
+            try
+            {
+                OwnThread.Start("lease", end.Cancel);
+                return true;
+            }
+            catch (OutOfMemoryException)
+            {
+                // The system allows no more threads.
+                return false;
+            }
+        }
+
+        /// <summary>Returns whether the lease has ended while it was watched. Until then, it sets the alarm for the next look.</summary>
         private bool NoticeEnd()
         {
             lock (end)
             {
                 if (isStopped)
                 {
-                    return false;
+                    return hasEnded;
                 }
 
                 TimeSpan left = ticket.Remaining;
@@ -88,6 +115,7 @@ namespace Ticketing
                     return false;
                 }
 
+                hasEnded = true;
                 Stop();
                 return true;
             }

@@ -4,7 +4,9 @@ using System.Collections.Generic;
 using System.Linq;
 using System.Threading;
 using System.Threading.Tasks;
+using Medallion.Threading;
 using NUnit.Framework;
+using Ticketing.DistributedLock;
 
 namespace Ticketing.Tests
 {
@@ -36,6 +38,53 @@ namespace Ticketing.Tests
                 sleptSeconds = 201;
                 await ScriptedServer.Until(() => end.IsCancellationRequested, "the end of the lease");
             }));
+
+        [TestCase(false)]
+        [TestCase(true)]
+        public async Task HandleLostTokenIsCancelledWhenItIsReadAfterASuspension(bool isLong)
+        {
+            TimeSpan? holdMax = isLong ? TimeSpan.FromHours(1) : (TimeSpan?)null;
+            var locks = new TicketingLockProvider(Start(ScriptedServer.GrantAll()), TimeSpan.FromSeconds(200), holdMax, logError: _ => { });
+            await using IDistributedSynchronizationHandle handle = await locks.CreateLock("k").AcquireAsync();
+            Assert.That(handle.HandleLostToken.IsCancellationRequested, Is.False);
+
+            sleptSeconds = 201;
+            Assert.That(handle.HandleLostToken.IsCancellationRequested);
+        }
+
+        [Test]
+        public async Task ReadingLeaseEndAfterASuspensionCancelsItWithoutWaitingForCallbacks()
+        {
+            await using Ticket ticket = await Start(ScriptedServer.GrantAll()).AcquireAsync("k", Long);
+            var read = new TaskCompletionSource<bool>();
+            var callbackSawRead = new TaskCompletionSource<bool>();
+            CancellationToken earlier = ticket.LeaseEnd;
+            earlier.Register(() => callbackSawRead.SetResult(read.Task.Wait(TimeSpan.FromMinutes(1))));
+
+            sleptSeconds = 201;
+            CancellationToken later = ticket.LeaseEnd;
+            bool isCancelled = later.IsCancellationRequested;
+            read.SetResult(true);
+
+            Assert.That(isCancelled);
+            Assert.That(later, Is.EqualTo(earlier));
+            Assert.That(await callbackSawRead.Task);
+        }
+
+        [TestCase(false)]
+        [TestCase(true)]
+        public async Task ASuspensionAfterTheReleaseDoesNotCancelLeaseEnd(bool isReadBefore)
+        {
+            Ticket ticket = await Start(ScriptedServer.GrantAll()).AcquireAsync("k", Long);
+            if (isReadBefore)
+            {
+                _ = ticket.LeaseEnd;
+            }
+
+            await ticket.ReleaseAsync();
+            sleptSeconds = 201;
+            Assert.That(ticket.LeaseEnd.IsCancellationRequested, Is.False);
+        }
 
         [Test]
         public Task AGrantFromBeforeASuspensionIsNotHandedOut()
