@@ -2,6 +2,7 @@
 
 use crate::cluster::health::status::NodeStatus;
 use crate::cluster::leader::hand_over::Stage;
+use crate::cluster::membership::lineage::Verdict;
 use crate::cluster::membership::waiting::WaitReason;
 use crate::cluster::simulation::world::client::Client;
 use crate::cluster::simulation::world::{Process, Simulation};
@@ -32,8 +33,23 @@ impl Simulation {
             require(simulation.granted_count() > before + 10, "no grants after the faults")
         });
         assert_eq!(self.health(), Ok(()), "without any fault");
+        self.check_peers_are_accepted();
         self.finish_clients();
         self.check_records();
+    }
+
+    /// Followers send each other no Raft messages, so an ignored peer would otherwise only show at
+    /// the next election.
+    fn check_peers_are_accepted(&self) {
+        for slot in self.all_slots() {
+            let own = self.running(slot).expect("is healthy").view();
+            for peer in self.all_slots().filter(|peer| *peer != slot) {
+                let incarnation = self.running(peer).expect("is healthy").incarnation;
+                let is_linked = own.bootstrap.linked_to(peer) == Some(incarnation);
+                let verdict = own.lineages.verdict(self.log_of(peer).id(), incarnation, is_linked);
+                assert_eq!(verdict, Verdict::Accept, "slot {slot} does not listen to slot {peer}");
+            }
+        }
     }
 
     /// Lets the clients finish what they have started, and waits until no lock is left.

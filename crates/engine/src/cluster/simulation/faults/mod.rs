@@ -6,6 +6,7 @@ mod flood;
 mod freezes;
 mod impostors;
 mod operator;
+pub(super) mod restarts;
 pub(super) mod severed;
 
 use crate::cluster::disk::Side;
@@ -57,6 +58,9 @@ impl Simulation {
         if has_begun {
             self.impostor_speaks(slot, other);
             self.strain();
+            if self.conditions.has_crash_loops {
+                self.restart_fault(slot, other);
+            }
         }
         if self.slots[usize::from(slot)].is_none() {
             return;

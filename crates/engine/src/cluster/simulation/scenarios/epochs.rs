@@ -118,6 +118,22 @@ fn permits_begin_an_epoch_that_waits_for_the_old_leases() {
 }
 
 #[test]
+fn no_node_is_ready_between_a_forced_recovery_and_its_first_entry() {
+    let mut simulation = Simulation::without_majority(4);
+    simulation.permit(0..3, 0);
+
+    let has_wait_begun = simulation.run_until(|simulation| {
+        let mut processes = simulation.slots.iter().flatten();
+        for process in processes.clone() {
+            let status = process.engine.status(process.local(simulation.world.now));
+            assert!(status.waiting_for().is_some(), "slot {} is ready", status.slot);
+        }
+        processes.all(|process| process.view().replica.has_old_leases())
+    });
+    assert!(has_wait_begun);
+}
+
+#[test]
 fn an_interrupted_round_of_a_further_epoch_is_repeated() {
     for job_count in 1..12 {
         let mut simulation = Simulation::without_majority(job_count);

@@ -2,6 +2,7 @@
 
 use crate::cluster::membership::outlook::Outlook;
 use crate::cluster::membership::waiting::WaitReason;
+use crate::cluster::simulation::faults::ambushes::Stage;
 use crate::cluster::simulation::world::Simulation;
 use ticketing_test_models::network::LinkState;
 
@@ -87,5 +88,44 @@ fn a_process_that_missed_the_bootstrap_does_not_bootstrap_again() {
     for seed in 0..4 {
         Simulation::new(seed, 3).lose_founders();
         Simulation::new(seed, 5).lose_founders();
+    }
+}
+
+/// Returns a cluster in which a node has lost its state and is rejoining, with the slots of that
+/// node, the other follower and the leader.
+fn with_learner() -> (Simulation, [u8; 3]) {
+    let mut simulation = Simulation::new(1, 3);
+    simulation.run(4_000_000);
+    let leader = simulation.leader().expect("a leader");
+    let [learner, follower] = [1, 2].map(|distance| (leader + distance) % 3);
+
+    simulation.crash(learner);
+    assert!(simulation.run_until(|simulation| {
+        let stage = simulation.running(learner).and_then(|process| process.stage);
+        stage == Some(Stage::Learning { has_state: true })
+    }));
+    (simulation, [learner, follower, leader])
+}
+
+#[test]
+fn a_learner_counts_as_lost_state_and_not_as_a_silent_node() {
+    for is_state_lost in [true, false] {
+        let (mut simulation, [learner, follower, leader]) = with_learner();
+        if is_state_lost {
+            simulation.crash(leader);
+        } else {
+            simulation.set_isolated(leader, true);
+        }
+        simulation.run(10_000_000);
+
+        for slot in [learner, follower] {
+            let process = simulation.running(slot).expect("runs");
+            let status = process.engine.status(process.local(simulation.world.now));
+            let text = status.waiting_for().expect("no leader");
+            assert_eq!(status.is_identity_over(), is_state_lost, "{text}");
+            assert_eq!(text.contains("check the network"), !is_state_lost, "{text}");
+            let silent = format!("no answer from slot {leader};");
+            assert_eq!(text.contains(&silent), !is_state_lost, "{text}");
+        }
     }
 }

@@ -68,6 +68,11 @@ pub(crate) enum Event {
         to: u8,
     },
     Fault,
+    /// The next crash of a crash loop.
+    CrashLoop {
+        slot: u8,
+        count_left: u8,
+    },
     /// A fault that has waited for the slot's process to enter this stage.
     Ambush {
         slot: u8,

@@ -1,0 +1,46 @@
+//! Crash loops, and links that open in one direction first.
+
+use crate::cluster::simulation::world::Simulation;
+use crate::cluster::simulation::world::event::Event;
+
+/// More restarts than a node remembers of its peers.
+pub(crate) const CRASH_LOOP_RESTART_COUNT: u8 = 40;
+/// Long enough for a new process to connect and introduce itself, if the nodes are close.
+pub(crate) const CRASH_LOOP_PAUSE_MICROSECONDS: u64 = 30_000;
+/// The longest time for which a node can dial its peers, but cannot be dialled.
+const UNREACHABLE_MICROSECONDS_MAX: u64 = 3_000_000;
+
+impl Simulation {
+    /// May start a crash loop in `looping`, and may reopen the links of `late` one way first.
+    pub(super) fn restart_fault(&mut self, looping: u8, late: u8) {
+        if self.world.random.one_in(4) {
+            self.continue_crash_loop(looping, CRASH_LOOP_RESTART_COUNT);
+        }
+
+        if self.world.random.one_in(3) {
+            let time = self.world.random.below(UNREACHABLE_MICROSECONDS_MAX);
+            self.refuse_dials(late, time);
+            if self.world.random.one_in(3) {
+                self.break_link(late, looping);
+                self.world.after(1, Event::Connect { slot: late });
+            } else if self.may_end(late) {
+                self.crash(late);
+            }
+        }
+    }
+
+    pub(crate) fn continue_crash_loop(&mut self, slot: u8, count_left: u8) {
+        if count_left == 0 || !self.is_faulting || !self.may_end(slot) {
+            return;
+        }
+
+        self.crash(slot);
+        let pause = CRASH_LOOP_PAUSE_MICROSECONDS + 5 * self.world.distance;
+        self.world.after(pause, Event::CrashLoop { slot, count_left: count_left - 1 });
+    }
+
+    /// Keeps peers from opening links to this slot for a while, as an outdated DNS entry would.
+    pub(crate) fn refuse_dials(&mut self, slot: u8, microseconds: u64) {
+        self.conditions.reachable_from[usize::from(slot)] = self.world.now + microseconds;
+    }
+}
