@@ -317,6 +317,13 @@ pub(super) const OF_DISKS: &[Mutant] = &[
         right: "!earlier.contains(heard)",
         wrong: "false",
     },
+    Mutant {
+        name: "claims-of-all-slots-share-a-limit",
+        package: ENGINE,
+        file: "cluster/membership/lineage.rs",
+        right: "self.claims[«usize::from(slot)»]",
+        wrong: "0",
+    },
     // Permits and upgrades
     Mutant {
         name: "permit-never-expires",
