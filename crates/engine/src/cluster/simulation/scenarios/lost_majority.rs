@@ -118,12 +118,13 @@ fn a_learner_counts_as_lost_state_and_not_as_a_silent_node() {
         }
         simulation.run(10_000_000);
 
+        let all = simulation.describe();
+        assert_eq!(all.contains("check the network"), !is_state_lost, "{all}");
         for slot in [learner, follower] {
             let process = simulation.running(slot).expect("runs");
             let status = process.engine.status(process.local(simulation.world.now));
             let text = status.waiting_for().expect("no leader");
             assert_eq!(status.is_identity_over(), is_state_lost, "{text}");
-            assert_eq!(text.contains("check the network"), !is_state_lost, "{text}");
             let silent = format!("no answer from slot {leader};");
             assert_eq!(text.contains(&silent), !is_state_lost, "{text}");
         }
