@@ -25,7 +25,8 @@ pub(crate) struct Arguments {
     )]
     wait_ready: Option<u32>,
     /// Like --wait-ready, but also wait until the server has no fault and all nodes of its cluster
-    /// vote. In a rolling restart, it is then safe to stop the next node.
+    /// vote. In a rolling restart, ask the node that you restarted: once it is healthy, you can
+    /// stop the next one.
     #[arg(
         long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "60",
         value_parser = seconds(0, u32::MAX), conflicts_with = "wait_ready"
