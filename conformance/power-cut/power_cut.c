@@ -5,6 +5,10 @@
 //   POWER_CUT_FAULT      a file that is read at each step: `slow MILLISECONDS`, `hang` or `full` for syncs,
 //                        `kill COUNT` to kill the process after so many more steps, or nothing
 //
+// The fault `unwritten` is like `full`, but later syncs of the same file succeed without storing anything, until a
+// process drops the file's cached pages. ext4 can do that to reserved space. With `unwritten fatal`, the process is
+// also killed in the sync that fails.
+//
 // A step creates, changes, syncs, renames or removes a file in the directory, or syncs the directory.
 //
 // The process uses its files as always, so they are its page cache, which survives a kill. A sync of a file copies the
@@ -49,7 +53,7 @@ struct file {
 
 static const char *directory;
 static const char *fault_path;
-static int contents = -1, synced = -1;
+static int contents = -1, synced = -1, unwritten = -1;
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct file files[FILE_COUNT_MAX];
 static size_t file_count;
@@ -191,7 +195,7 @@ static void copy_changes(int fd, const struct file *file) {
 static void sync_file(int fd, bool is_stored) {
     struct file *file = lock_file(fd);
     if (file != NULL) {
-        if (is_stored) {
+        if (is_stored && faccessat(unwritten, file->id, F_OK, 0) != 0) {
             copy_changes(fd, file);
         }
         file->from = END;
@@ -246,13 +250,31 @@ static void sync_names(void) {
     pthread_mutex_unlock(&mutex);
 }
 
+// The mark is a file in DISK/unwritten, because the page cache outlives the process.
+static void mark_unwritten(int fd) {
+    char id[NAME_SIZE_BYTES];
+    if (identify(fd, "", id)) {
+        int mark = openat(unwritten, id, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+        require(mark >= 0, "marking a file as unwritten");
+        close(mark);
+    }
+}
+
 // Waits as long as the fault says. Returns whether the sync works.
-static bool pass_fault(void) {
+static bool pass_fault(int fd) {
     for (;;) {
         char fault[NAME_SIZE_BYTES] = {0};
         read_fault(fault);
         if (strncmp(fault, "slow ", strlen("slow ")) == 0) {
             usleep((useconds_t)strtoul(fault + strlen("slow "), NULL, 10) * 1000);
+        }
+        if (strncmp(fault, "unwritten", strlen("unwritten")) == 0) {
+            mark_unwritten(fd);
+            if (strstr(fault, "fatal") != NULL) {
+                (void)fputs("power-cut: killed in a failed sync\n", stderr);
+                (void)raise(SIGKILL);
+            }
+            return false;
         }
         if (strncmp(fault, "hang", strlen("hang")) != 0) {
             return strncmp(fault, "full", strlen("full")) != 0;
@@ -268,7 +290,7 @@ static int sync_with(long call, int fd) {
         return (int)syscall(call, fd);
     }
     int error = ENOSPC;
-    if (pass_fault()) {
+    if (pass_fault(fd)) {
         error = syscall(call, fd) == 0 ? 0 : errno;
     }
     if (place == '/') {
@@ -300,6 +322,7 @@ __attribute__((constructor)) static void attach_disk(void) {
     bool is_new = mkdir(disk, S_IRWXU) == 0;
     contents = open_part(disk, "contents");
     synced = open_part(disk, "synced");
+    unwritten = open_part(disk, "unwritten");
     fault_path = getenv("POWER_CUT_FAULT");
     directory = watched;
     if (is_new) {
@@ -346,6 +369,15 @@ int fallocate(int fd, int mode, off_t offset, off_t size) {
     return result;
 }
 int fallocate64(int fd, int mode, off_t offset, off_t size) __attribute__((alias("fallocate")));
+
+int posix_fadvise(int fd, off_t offset, off_t size, int advice) {
+    char id[NAME_SIZE_BYTES];
+    if (advice == POSIX_FADV_DONTNEED && offset == 0 && size == 0 && identify(fd, "", id)) {
+        (void)unlinkat(unwritten, id, 0);
+    }
+    return syscall(SYS_fadvise64, fd, offset, size, advice) == 0 ? 0 : errno;
+}
+int posix_fadvise64(int fd, off_t offset, off_t size, int advice) __attribute__((alias("posix_fadvise")));
 
 int open(const char *path, int flags, ...) {
     va_list rest;

@@ -107,6 +107,13 @@ fault(""); os.fsync(fd)
 """)
         self.assertEqual(self.cut(), {"old": b"0123456789"})
 
+    def test_an_unwritten_file_stores_nothing_until_its_cache_is_dropped(self):
+        drop = "os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)"
+        for remedy, stored in [("pass", b"0123456789"), (drop, b"a123456789")]:
+            self.run_and_kill('fault("unwritten fatal"); os.fsync(create("old"))')
+            self.run_and_kill(f'fault(""); fd = create("old"); {remedy}; os.write(fd, b"a"); os.fsync(fd)')
+            self.assertEqual(self.cut(), {"old": stored})
+
     def test_the_process_is_killed_after_any_step(self):
         steps = """
 os.write(create("../state-of-another"), b"no step")

@@ -13,6 +13,8 @@ use ticketing_test_servers::{Status, Storage};
 /// Its tokens are those of the year 2100, so the clock cannot hide that a server has lost them.
 const FIRST_FILES: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../compatibility/state/672a9c0/single-stopped-ahead/0");
+/// The simulated disk logs this.
+pub(crate) const KILLED: &str = "power-cut: killed";
 /// A shorter wait for old leases is sat out, and the locks must be there after it.
 const LONG_WAIT_SECONDS: f64 = LEASE_SECONDS as f64 / 2.0;
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
@@ -116,7 +118,7 @@ impl Directory {
         Ok(reaction)
     }
 
-    fn take_lock(&mut self, lease: u8) -> Result<(), String> {
+    pub(crate) fn take_lock(&mut self, lease: u8) -> Result<(), String> {
         self.key_count += 1;
         let (key, last) = (format!("key-{}", self.key_count), self.granted.last_token);
         match self.ask(Request::Acquire { key: &key, wait: 0, lease }, false)? {

@@ -10,9 +10,15 @@ use std::process::Command;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Syncs {
     Work,
-    Slow { milliseconds: u32 },
+    Slow {
+        milliseconds: u32,
+    },
     Hang,
     Full,
+    /// Syncs fail, and leave their file unable to store anything until its cache is dropped.
+    Unwritten,
+    /// Like `Unwritten`, and the process is killed in the first sync.
+    UnwrittenAndKilled,
 }
 
 #[derive(Debug)]
@@ -71,6 +77,8 @@ impl Storage {
             Syncs::Slow { milliseconds } => format!("slow {milliseconds}"),
             Syncs::Hang => "hang".into(),
             Syncs::Full => "full".into(),
+            Syncs::Unwritten => "unwritten".into(),
+            Syncs::UnwrittenAndKilled => "unwritten fatal".into(),
         };
         at(&self.home, fs::write(self.home.join("fault"), text))
     }

@@ -17,6 +17,7 @@ mod refusals;
 mod rolling;
 mod single_crashes;
 mod single_switches;
+mod single_syncs;
 mod small_node;
 mod stops;
 mod strangers;
@@ -146,6 +147,10 @@ pub(crate) fn waiting() -> Vec<Scenario> {
         scenario("interrupted-undone", interrupted::undone).long(),
         scenario("interrupted-one-saved", interrupted::one_saved).long(),
         scenario("interrupted-clock", interrupted::clock_set_back).needs(Need::Faketime).long(),
+        scenario("single-sync-fails", single_syncs::fails).needs(Need::Compiler),
+        scenario("single-sync-kills", single_syncs::kills).needs(Need::Compiler),
+        scenario("single-sync-of-locks", single_syncs::of_saved_locks).needs(Need::Compiler),
+        scenario("single-sync-of-names", single_syncs::of_first_start).needs(Need::Compiler),
         scenario("single-switch", single_switches::to_this).needs(Need::Compiler),
     ];
     let switches =

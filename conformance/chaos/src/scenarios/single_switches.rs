@@ -3,7 +3,7 @@
 //! holders, no token falls, and no lock is lost where that is promised.
 
 use crate::kept::LEASE_SECONDS;
-use crate::switched::{Directory, Reaction, Server};
+use crate::switched::{Directory, KILLED, Reaction, Server};
 use crate::{Plan, programs, released};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,8 +15,6 @@ const STEP_COUNT_MAX: usize = 500;
 /// others get one in so many. A step has six endings, so this still reaches each step, and the
 /// endings take turns.
 const SUPERSEDED_CRASH_STRIDE: usize = 5;
-/// The simulated disk logs this.
-const KILLED: &str = "power-cut: killed";
 const ON: bool = true;
 const OFF: bool = false;
 

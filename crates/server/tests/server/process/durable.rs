@@ -160,6 +160,21 @@ fn without_the_setting_a_log_is_refused_and_stays_untouched() {
     pass_on(&home.start(DURABLE), "k", token);
 }
 
+/// The runbook's remedy for a file that the disk cannot read.
+#[test]
+fn after_a_graceful_stop_the_locks_survive_the_removal_of_a_log_file() {
+    let home = Home::new();
+    let mut server = home.start(DURABLE);
+    let mut token = take(&server, "k", 250);
+
+    for name in ["log-single.0", "log-single.1", "snapshot-single.0"] {
+        server.stop();
+        fs::remove_file(home.state().join(name)).expect("there");
+        server = home.start(DURABLE);
+        token = pass_on(&server, "k", token);
+    }
+}
+
 #[test]
 fn the_setting_needs_a_state_directory() {
     for command in [PLAIN, &["check"]] {
