@@ -93,6 +93,10 @@ namespace Ticketing
         private const string NoHelloHint =
             "the server may expect TLS, or a proxy may wait for the client's first byte; in this protocol the server speaks first";
 
+        private const string IssuerHint =
+            "; if both do, .NET may be waiting for an issuer URL in the server's certificate: give the server its whole chain, "
+            + "and add the root CA to the CA file, or before .NET 7 to the system's store";
+
         private const string NoVerdict =
             "the server closed the connection without a result; it has reached its connection limit or is stopping: check its log";
 
@@ -136,7 +140,7 @@ namespace Ticketing
             Socket socket = Race(new Queue<IPAddress>(addresses.Take(Limits.AddressCountMax)), closing);
             string Slow() => awaitsPlainHello
                 ? "no hello within 10 s: " + NoHelloHint
-                : "no handshake within 10 s; check that both sides use TLS or neither";
+                : "no handshake within 10 s; check that both sides use TLS or neither" + (settings.Tls is null ? "" : IssuerHint);
             try
             {
                 awaitsPlainHello = settings.Tls is null;

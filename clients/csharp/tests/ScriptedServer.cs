@@ -144,6 +144,8 @@ namespace Ticketing.Tests
 
         internal X509Certificate2? Certificate { get; set; }
 
+        internal X509Certificate2Collection Intermediates { get; } = new X509Certificate2Collection();
+
         internal SslProtocols Protocols { get; set; }
 
         public void Dispose()
@@ -227,7 +229,11 @@ namespace Ticketing.Tests
                 if (Certificate != null)
                 {
                     var secured = new SslStream(stream);
-                    await secured.AuthenticateAsServerAsync(Certificate, false, Protocols, false);
+                    await secured.AuthenticateAsServerAsync(new SslServerAuthenticationOptions
+                    {
+                        ServerCertificateContext = SslStreamCertificateContext.Create(Certificate, Intermediates, offline: true),
+                        EnabledSslProtocols = Protocols,
+                    });
                     stream = secured;
                 }
 
