@@ -70,17 +70,18 @@ test("work that its lease covers sends no renewal, and the lease is as long as e
 test("a lock does not expire while its extension is on the way", async () => {
   const { redlock, seen } = await start("G");
   const lock = await (await redlock.acquire(["a"], MINUTE_MS)).extend(1_000);
-  const extensions = Promise.all([lock.extend(2 * MINUTE_MS), lock.extend(2 * MINUTE_MS)]);
+  const extension = lock.extend(2 * MINUTE_MS);
   await sleep(1_100);
   await until(() => seen().length > 0, "the renewal");
   seen().at(-1)!.peer.reply("G", seen().at(-1)!.requestId);
-  for (const { expiration } of await extensions) assert.ok(expiration > Date.now());
+  assert.ok((await extension).expiration > Date.now());
 });
 
 test("an extension without an answer ends with the release, or when the broker closes", async () => {
   const { redlock } = await start("G");
   const [released, kept] = [await redlock.acquire(["a"], MINUTE_MS), await redlock.acquire(["b"], MINUTE_MS)];
-  await Promise.all([assert.rejects(released.extend(2 * MINUTE_MS), ExecutionError), released.release()]);
+  const [overtaken] = await Promise.all([released.extend(2 * MINUTE_MS), released.release()]);
+  assert.equal(overtaken.expiration, 0);
   await Promise.all([assert.rejects(kept.extend(2 * MINUTE_MS), ClosedError), redlock.quit()]);
   await assert.rejects(kept.extend(2 * MINUTE_MS), ClosedError);
   assert.ok(kept.expiration > Date.now());

@@ -15,8 +15,8 @@ const START_MS_MAX = 30_000;
 
 export interface Server {
   connect(options?: UrlOptions): Broker;
-  /** Stops the process, as a frozen disk would, or lets it continue. */
-  signal(name: "SIGCONT" | "SIGSTOP"): void;
+  /** Stops the process, as a frozen disk would, lets it continue, or kills it. */
+  signal(name: "SIGCONT" | "SIGKILL" | "SIGSTOP"): void;
   /** Ends a hold as an operator does. */
   takeAway(ticket: Pick<Ticket, "keys" | "token">): Promise<unknown>;
 }
