@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "clock.h"
+#include "thread.h"
 
 /* An event that waits for the event loop. */
 typedef struct record {
@@ -83,7 +84,11 @@ void events_release(ticketing_broker *broker, keys *keys, ticketing_status statu
 
 void events_refused(ticketing_broker *broker, const keys *keys, ticketing_status status) {
     ticketing_event event = {.kind = TICKETING_EVENT_ACQUIRE_FAILED, .status = status};
+
+    /* This is the program's thread, and a cancellation cannot unwind through the C++ client's noexcept listener. */
+    int cancel_state = thread_defer_cancel();
     call_listener(broker, &event, keys);
+    thread_restore_cancel(cancel_state);
 }
 
 const char *ticketing_event_name(ticketing_event_kind kind) {

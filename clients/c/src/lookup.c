@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "loop.h"
+#include "mutex.h"
 #include "thread.h"
 
 typedef struct lookup {
@@ -25,11 +26,11 @@ static void *run(void *context) {
     lookup lookup = *(struct lookup *)context;
     free(context);
     struct addrinfo *found = resolve(lookup.connection->endpoint, 0);
-    pthread_mutex_lock(&lookup.broker->lock);
+    broker_lock(lookup.broker);
     connection_looked_up(lookup.connection, found,
                          found == NULL ? "the host name was not found; check the address" : NULL);
     loop_wake(lookup.broker);
-    pthread_mutex_unlock(&lookup.broker->lock);
+    broker_unlock(lookup.broker);
     broker_release(lookup.broker);
     return NULL;
 }

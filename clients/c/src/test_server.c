@@ -14,6 +14,7 @@
 
 #include "bounds.h"
 #include "clock.h"
+#include "thread.h"
 
 #define PROGRAM "ticketing-server"
 #define URL_PREFIX "TICKETING_URL="
@@ -52,10 +53,12 @@ static void lock_servers(void) { pthread_mutex_lock(&servers_lock); }
 static void unlock_servers(void) { pthread_mutex_unlock(&servers_lock); }
 
 static void begin_child(void) {
+    int cancel_state = thread_defer_cancel();
     for (; servers != NULL; servers = servers->next) {
         close(servers->input);
     }
     unlock_servers();
+    thread_restore_cancel(cancel_state);
 }
 
 static void prepare(void) { pthread_atfork(lock_servers, unlock_servers, begin_child); }
@@ -181,8 +184,8 @@ static void end_process(ticketing_test_server *server) {
     }
 }
 
-ticketing_test_server *ticketing_test_server_start(const char *program, unsigned node_count, unsigned flags,
-                                                   char *error, size_t size) {
+static ticketing_test_server *start(const char *program, unsigned node_count, unsigned flags, char *error,
+                                    size_t size) {
     program = program == NULL ? PROGRAM : program;
     size = error == NULL ? 0 : size;
     ticketing_test_server *server = calloc(1, sizeof *server);
@@ -209,6 +212,14 @@ ticketing_test_server *ticketing_test_server_start(const char *program, unsigned
     return NULL;
 }
 
+ticketing_test_server *ticketing_test_server_start(const char *program, unsigned node_count, unsigned flags,
+                                                   char *error, size_t size) {
+    int cancel_state = thread_defer_cancel();
+    ticketing_test_server *server = start(program, node_count, flags, error, size);
+    thread_restore_cancel(cancel_state);
+    return server;
+}
+
 const char *ticketing_test_server_url(const ticketing_test_server *server) { return server->line + strlen(URL_PREFIX); }
 
 ticketing_broker *ticketing_test_server_broker(ticketing_test_server *server) {
@@ -228,6 +239,8 @@ void ticketing_test_server_stop(ticketing_test_server *server) {
     if (server == NULL) {
         return;
     }
+
+    int cancel_state = thread_defer_cancel();
     for (size_t index = 0; index < server->broker_count; index++) {
         ticketing_broker_free(server->brokers[index]);
     }
@@ -240,4 +253,5 @@ void ticketing_test_server_stop(ticketing_test_server *server) {
     }
     free(server->brokers);
     free(server);
+    thread_restore_cancel(cancel_state);
 }
