@@ -59,7 +59,7 @@ class Show:
     async def cancel_payment(self, payment: str) -> bool:
         if self.payments[payment] == "pending":
             self.payments[payment] = "cancelled"
-        return self.payments[payment] == "cancelled"
+        return self.payments[payment] in ("cancelled", "failed")
 
     def approve(self, order: UUID, payment: str) -> None:
         assert payment in self.payments, "the buyer got an unknown payment"
@@ -171,6 +171,18 @@ async def two_payments_at_once(show: Show, order: UUID) -> None:
     assert await show.race(show.pay(order), show.pay(order)) == [200, 200]
 
 
+async def a_payment_that_fails_permanently(show: Show, order: UUID) -> None:
+    payment = await show.start_payment(order)
+    show.payments[payment] = "failed"
+    assert await show.start_payment(order) == payment
+
+    assert await show.cancel(order) == 200
+
+    new_order = uuid4()
+    assert await show.call("buy", new_order, SEAT_COUNT) == 200, "the seats stayed reserved"
+    assert await show.pay(new_order) == 200
+
+
 async def a_provider_that_does_not_answer(show: Show, order: UUID) -> None:
     payment = await show.start_payment(order)
     silent = mock.AsyncMock(side_effect=TimeoutError)
@@ -234,6 +246,7 @@ SCENARIOS: dict[Scenario, list[Control]] = {
     a_cancellation_that_wins_the_row: [Control("coalesce(payment, $3)", "$3", WRONG_PAYMENTS)],
     a_payment_that_wins_the_row: [Control("coalesce(payment, $3)", "$3", WRONG_PAYMENTS)],
     two_payments_at_once: [Control("return payment\n", "return created\n", "paid twice")],
+    a_payment_that_fails_permanently: [Control("free || orders.seats", "free", "stayed reserved")],
     a_provider_that_does_not_answer: [],
     a_database_that_does_not_answer: [],
     a_cancellation_before_the_order: [
