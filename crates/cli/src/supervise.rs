@@ -28,6 +28,15 @@ pub(crate) struct End {
     pub(crate) is_over: bool,
 }
 
+/// Why processes are terminated, which decides who gets TERM.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Termination {
+    /// The command has ended. Processes that are already cleaning up are spared.
+    Stop,
+    /// The lease is ending, so every process gets TERM.
+    CutOff,
+}
+
 /// Watches a running command.
 pub(crate) struct Supervisor<'a> {
     processes: Processes,
@@ -126,14 +135,14 @@ impl<'a> Supervisor<'a> {
             let is_due = !self.terms.waits_for_all && begin.elapsed() >= self.terms.grace;
             let code = self.interruption.map(exit::of_signal);
             if !may_finish || code.is_some() && recipients != Recipients::None {
-                self.terminate(Processes::complete_stop).await;
+                self.terminate(Termination::Stop).await;
                 return code;
             } else if is_due {
                 self.messages.say(
                     "the command left processes behind: terminating them; make it wait for them, \
                      or add --wait-all",
                 );
-                self.terminate(Processes::complete_stop).await;
+                self.terminate(Termination::Stop).await;
                 return code;
             } else if self.terms.until_term(self.ticket).is_zero() {
                 self.cut_off("the command left processes behind: terminating them").await;
@@ -154,19 +163,22 @@ impl<'a> Supervisor<'a> {
         // No grace time would help a lock that has ended without notice.
         let is_sudden = self.terms.is_long_hold() || jump.is_some();
         let is_lost = is_sudden && self.ticket.remaining().is_zero();
-        let tell_all = |processes: &mut Processes, reach| processes.signal(SIGTERM, reach);
-        if !is_lost && !self.terminate(tell_all).await {
+        if !is_lost && !self.terminate(Termination::CutOff).await {
             self.messages.say(format_args!("{cause}: killing the command; give a longer --grace"));
         }
     }
 
     /// Sends TERM and waits for the grace time. Returns whether the processes have ended.
-    async fn terminate(&mut self, send_term: fn(&mut Processes, Reach)) -> bool {
+    async fn terminate(&mut self, termination: Termination) -> bool {
         if !self.terms.until_kill(self.ticket).is_zero() {
-            send_term(&mut self.processes, self.reach);
+            match termination {
+                Termination::Stop => self.processes.complete_stop(self.reach),
+                Termination::CutOff => self.processes.signal(SIGTERM, self.reach),
+            }
             // A stopped process handles TERM only after CONT.
             self.processes.signal(SIGCONT, self.reach);
         }
+
         let begin = Instant::now();
         while !self.processes.have_ended(self.reach) {
             let grace_left = self.terms.grace.saturating_sub(begin.elapsed());
@@ -174,7 +186,12 @@ impl<'a> Supervisor<'a> {
             if left.is_zero() {
                 return false;
             }
+
             self.pause(left.min(POLL_PERIOD)).await;
+            // Near the end, a search would only delay KILL.
+            if termination == Termination::Stop && left > POLL_PERIOD {
+                self.processes.complete_stop(self.reach);
+            }
         }
         true
     }

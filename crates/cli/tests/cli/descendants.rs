@@ -121,6 +121,20 @@ async fn processes_left_behind_get_the_grace_time_to_finish() {
 }
 
 #[tokio::test]
+async fn the_last_of_many_scripts_that_each_start_the_next_is_waited_for() {
+    // Each process ends sooner than a search of `/proc` does.
+    let chain = "perl -e 'fork and exit for 1 .. 300; exec qw(sh -c), @ARGV' \
+                  'echo $$ >step; sleep 0.2; echo done' &";
+    // Until the last process replaces it, the keeper's id in `step` makes a release fail.
+    let script = format!("echo $PPID >step; {chain}");
+
+    let job = Job::new().await;
+    let output = output(job.command(&["--lease", "250s", "--grace", "100s"], &script)).await;
+    assert_eq!((code(&output), stdout(&output), stderr(&output)), (0, "done\n", ""));
+    job.assert_step_ended_before_the_release(&output);
+}
+
+#[tokio::test]
 async fn a_process_left_behind_in_another_group_is_ended_after_the_grace_time() {
     let job = Job::new().await;
     let script = format!("timeout 90 {STEP} & until [ -s step ]; do sleep 0.02; done");

@@ -10,6 +10,8 @@ mod descendants;
 mod holds;
 mod inputs;
 mod keys;
+#[cfg(target_os = "linux")]
+mod killed_keeper;
 mod long_waits;
 #[cfg(target_os = "linux")]
 mod messages;

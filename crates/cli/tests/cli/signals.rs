@@ -18,6 +18,15 @@ const COUNTER: &str = r#"
     note('counter', $$);
     select(undef, undef, undef, 0.005) until -e 'finish' or time - $^T > 90;
     note('finished', '');"#;
+/// A script whose step has the EXIT trap `$1`, which must start the counter. After TERM, the script
+/// waits for the counter, so that `ticketing` is sure to find it. Then it leaves a new worker behind.
+const JOB: &str = r#"
+    await() { until [ -s "$1" ] || ((SECONDS > 90)); do sleep 0.02; done; }
+    work() { sh -c 'echo $$ >$0; exec sleep 90' "$1"; }
+    export -f await work
+    trap 'await counter; work worker & await worker; exit 1' TERM
+    bash -c 'trap "$0" EXIT; work step; echo next' "$1" &
+    wait"#;
 /// Time for a signal in excess to arrive. On a busy machine, one can be missed, but none made up.
 const AFTERMATH: std::time::Duration = std::time::Duration::from_millis(200);
 /// Much longer than a test takes.
@@ -37,6 +46,7 @@ struct Run {
 fn directory() -> TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("count"), COUNTER).expect("written");
+    fs::write(directory.path().join("job"), JOB).expect("written");
     directory
 }
 
@@ -66,13 +76,28 @@ fn tree(id: &str) -> Vec<String> {
 
 impl Run {
     async fn start(line: &str) -> Self {
+        Self::start_until(line, "counter").await
+    }
+
+    /// Starts [`JOB`] with an EXIT trap, stops it, and waits until TERM has ended its late worker.
+    async fn stop_job(trap: &str) -> Self {
+        let run = Self::start_until(&format!("{LOCK} -- bash job '{trap}'"), "step").await;
+        run.signal("TERM", 1);
+
+        until("the worker", || !read(&run.directory, "worker").is_empty()).await;
+        until("the worker's end", || is_gone(&read(&run.directory, "worker"))).await;
+        run
+    }
+
+    /// Starts the line, and waits until it has written the file.
+    async fn start_until(line: &str, file: &str) -> Self {
         let (server, directory) = (Server::start(grant).await, directory());
         let mut command = program("sh", server.address, &["-c", &format!("exec {line}")]);
         command.env("T", env!("CARGO_BIN_EXE_ticketing")).current_dir(&directory);
         let mut front = command.spawn().expect("it runs");
-        until("the counter", || {
+        until(file, || {
             assert_eq!(front.try_wait().expect("a child"), None, "{line}");
-            !read(&directory, "counter").is_empty()
+            !read(&directory, file).is_empty()
         })
         .await;
         Self { front, directory, _server: server }
@@ -130,6 +155,27 @@ async fn a_second_stop_is_forwarded_too() {
 #[tokio::test]
 async fn a_step_whose_script_dies_of_the_stop_gets_no_second_term() {
     assert_once(&format!("{LOCK} -- sh -c 'perl count; echo next'"), "TERM", 1).await;
+}
+
+#[tokio::test]
+async fn a_stop_spares_the_commands_of_an_exit_trap() {
+    // In the second trap, the counter is a grandchild of the stopped step.
+    for trap in ["perl count; echo clean", "(perl count; echo clean); :"] {
+        let run = Run::stop_job(trap).await;
+        assert_eq!(finish(&run.directory).await, "", "{trap}");
+        assert_eq!(stdout(&run.end().await), "clean\n", "{trap}");
+    }
+}
+
+#[tokio::test]
+async fn a_worker_that_an_exit_trap_leaves_behind_gets_term_once() {
+    let run = Run::stop_job("perl count & await leave").await;
+    tokio::time::sleep(AFTERMATH).await;
+    assert_eq!(read(&run.directory, "got"), "", "the trap is still running");
+
+    fs::write(run.directory.path().join("leave"), "\n").expect("written");
+    assert_eq!(signals(&run.directory).await, "TERM\n");
+    run.end().await;
 }
 
 #[tokio::test]
