@@ -23,6 +23,7 @@ mod error;
 mod identity;
 mod limits;
 mod lookalike;
+mod misplaced_secret;
 mod peer;
 mod pem;
 mod text;
@@ -52,6 +53,8 @@ pub use limits::{
 };
 #[doc(hidden)]
 pub use lookalike::Lookalike;
+#[doc(hidden)]
+pub use misplaced_secret::is_misplaced_secret;
 pub use peer::{PEER_PROOF_SIZE_BYTES, PeerSide, PeerTokens};
 pub use pem::{Pem, PemFault};
 pub use text::{bare, is_blank, trimmed_lines};
@@ -62,7 +65,7 @@ pub use token_set::TokenSet;
 #[doc(hidden)]
 pub use trust::{Overreach, Trust};
 #[doc(hidden)]
-pub use unfilled::has_placeholder;
+pub use unfilled::{has_placeholder, is_unfilled_token};
 #[doc(hidden)]
 pub use url::{is_url, without_url_tokens};
 #[doc(hidden)]

@@ -116,7 +116,7 @@ pub(crate) fn is_separator(character: char) -> bool {
 mod tests {
     use super::*;
     use crate::ClientToken;
-    use crate::unfilled::{has_placeholder, other_file};
+    use crate::unfilled::{is_unfilled_token, other_file};
 
     #[test]
     fn what_people_write_in_the_place_of_a_token_is_recognised() {
@@ -177,7 +177,7 @@ mod tests {
                 }
                 assert_eq!(Lookalike::of(&token), None, "{}", token.escape_ascii());
                 let text = str::from_utf8(&token).expect("ASCII");
-                assert!(!has_placeholder(text) && other_file(text).is_none(), "{text}");
+                assert!(!is_unfilled_token(text) && other_file(text).is_none(), "{text}");
             }
         }
         for token in ["{3F2504E0-4F89-11D3-9A0C-0305E82C3301}", "correct-horse-battery-staple"] {

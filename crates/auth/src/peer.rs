@@ -2,6 +2,7 @@
 
 use crate::error::TokenError;
 use crate::token_list::{TokenForms, TokenList};
+use crate::token_set::TokenSet;
 use std::fmt;
 use std::path::Path;
 
@@ -24,8 +25,7 @@ pub enum PeerSide {
 pub struct PeerTokens {
     /// The first form of each token, then the second forms.
     keys: Vec<[u8; 32]>,
-    count: usize,
-    warnings: Vec<String>,
+    set: TokenSet,
 }
 
 impl PeerTokens {
@@ -59,12 +59,18 @@ impl PeerTokens {
         let first = forms().flat_map(|forms| forms.take(1));
         let all = first.chain(forms().flat_map(|forms| forms.skip(1)));
         let keys = all.map(|form| blake3::derive_key(KEY_CONTEXT, form)).collect();
-        Self { keys, count: list.tokens().len(), warnings: list.warnings().to_vec() }
+        Self { keys, set: TokenSet::new(list) }
+    }
+
+    /// For the server: returns the same tokens in a form that it can compare with client tokens.
+    #[doc(hidden)]
+    pub const fn as_token_set(&self) -> &TokenSet {
+        &self.set
     }
 
     /// Returns the number of tokens, at least one. The forms of a token count as one.
     pub fn count(&self) -> usize {
-        self.count
+        self.set.count()
     }
 
     /// Returns the number of forms, which a dialer tries in turn. The cleaned forms come after all
@@ -75,7 +81,7 @@ impl PeerTokens {
 
     /// Returns the [warnings](TokenList::warnings) about the file or variable.
     pub fn warnings(&self) -> &[String] {
-        &self.warnings
+        self.set.warnings()
     }
 
     /// Returns the proof for both hellos: their BLAKE3 hash, keyed with one of the tokens.

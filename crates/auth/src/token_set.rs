@@ -48,7 +48,7 @@ impl TokenSet {
         TokenList::from_content(path, content).map(Self::new)
     }
 
-    fn new(list: TokenList) -> Self {
+    pub(crate) fn new(list: TokenList) -> Self {
         let key = |form| ClientToken::new(form).expect("the list has only valid forms");
         let tokens = list.tokens().iter().map(TokenForms::forms);
         let tokens = tokens.map(|forms| forms.map(key).collect()).collect();

@@ -243,7 +243,7 @@ async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Erro
     tokio::spawn(service_manager::keep_alive(server.counters()));
 
     let stop = async move {
-        signals::any(&mut stop).await;
+        signals::until_stop(&mut stop).await;
         service_manager::notify_stopping();
     };
     Ok(match server.serve(stop).await {

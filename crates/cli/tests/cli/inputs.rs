@@ -138,3 +138,31 @@ async fn no_message_has_control_characters() {
         assert!(stderr(&output).chars().all(|c| c == '\n' || matches!(c, ' '..='~')), "{output:?}");
     }
 }
+
+#[tokio::test]
+async fn a_secret_that_was_given_as_a_path_is_hidden() {
+    let servers = Servers::start(ONE).await;
+    let pem = "-----BEGIN PRIVATE KEY-----\ns3cr3t\n-----END PRIVATE KEY-----";
+    let base64 = "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCnMzY3IzdAotLS0tLUVORCBQUklWQVRFIEtFWS0tLS0t";
+    let token = "5f0c9be1".repeat(8);
+
+    for (secret, part) in [(pem, "s3cr3t"), (base64, "MzY3IzdA"), (&token, "5f0c9be1")] {
+        for (flag, variable, parameter) in [
+            ("--token-file", "TICKETING_TOKEN_FILE", "token_file"),
+            ("--tls-ca", "TICKETING_TLS_CA", "ca"),
+        ] {
+            let escaped = secret.replace(' ', "%20").replace('\n', "%0A");
+            let url = format!("ticketings://{}?{parameter}={escaped}", servers.address);
+            let in_url = lock(servers.address, &["--url", &url]);
+            let mut in_variable = lock(servers.address, &[]);
+            in_variable.env(variable, secret);
+
+            for command in [in_variable, in_url, lock(servers.address, &[flag, secret])] {
+                let output = output(command).await;
+                let shown = stderr(&output);
+                assert_eq!(code(&output), 64, "{shown}");
+                assert!(shown.contains("a path is expected") && !shown.contains(part), "{shown}");
+            }
+        }
+    }
+}

@@ -8,7 +8,7 @@ use crate::config::Host;
 use crate::os::calendar::date;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use ticketing_auth::visible_path;
+use ticketing_auth::{is_misplaced_secret, visible_path};
 
 /// The authority's certificate, beside the directories of the servers and in each of them.
 pub(crate) const AUTHORITY_FILE: &str = "ca.pem";
@@ -101,6 +101,10 @@ pub(crate) fn issue(
 ) -> Result<u64, String> {
     let now = unix_milliseconds() / 1_000;
     let authority = match authority {
+        // Once a file's name is appended, a token looks like any other directory.
+        Some(path) if is_misplaced_secret(path) => {
+            return Err(format!("--authority: {}; name the CA's directory", visible_path(path)));
+        }
         Some(path) => {
             Authority::open(&path.join(AUTHORITY_FILE), &path.join(AUTHORITY_KEY_FILE), now)
                 .map_err(|reason| format!("--authority: {reason}"))?

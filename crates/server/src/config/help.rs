@@ -2,6 +2,7 @@
 
 use clap::Command;
 use std::ffi::OsString;
+use ticketing_auth::is_misplaced_secret;
 
 /// The program as its help presents it for the command in `arguments`. Each setting before that
 /// command must be one argument, with its value.
@@ -44,4 +45,15 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
         "operator-token-file" => Some("File whose first token is your operator's token, for --url"),
         _ => None,
     }
+}
+
+/// Keeps the help from showing a variable's value if that is a URL, a key or a token by mistake.
+pub(super) fn hide_secrets(command: Command) -> Command {
+    command.mut_args(|arg| {
+        let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
+            // A URL may follow other items of a list.
+            value.to_string_lossy().contains("://") || is_misplaced_secret(value.as_ref())
+        });
+        if is_secret { arg.hide_env_values(true) } else { arg }
+    })
 }

@@ -42,14 +42,3 @@ pub(super) fn explain(error: &clap::Error) -> Option<String> {
          PATH, and see --help for the form of other values\n"
     ))
 }
-
-/// Keeps the help from showing a URL as the value of a variable.
-pub(super) fn hide_in_help(command: Command) -> Command {
-    command.mut_args(|arg| {
-        let has_url = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
-            // It may follow other items of a list.
-            value.to_string_lossy().contains("://")
-        });
-        if has_url { arg.hide_env_values(true) } else { arg }
-    })
-}

@@ -52,7 +52,7 @@ pub(crate) fn read_with_files<P: Parser>(
     let fault_of =
         |error: &mut clap::Error| ConfigError::Value(explain(error, |name| files.place_of(name)));
     let command = if is_dev { dev::adapt(P::command()) } else { P::command() };
-    let mut command = misplaced_url::hide_in_help(command);
+    let mut command = help::hide_secrets(command);
     for fault in &faults {
         if let ConfigError::VariableNotText(name) = fault {
             command = command.mut_args(|arg| match arg.get_env() {

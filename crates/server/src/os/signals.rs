@@ -4,9 +4,18 @@ use crate::os::system::{has_terminal, ignore_signal, is_signal_ignored};
 use std::future::poll_fn;
 use std::io;
 use std::task::Poll;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{self, SignalKind};
+use tracing::warn;
 
-pub(crate) use tokio::signal::unix::Signal;
+/// A listener for one kind of signal.
+pub(crate) struct Signal {
+    kind: SignalKind,
+    arrivals: unix::Signal,
+}
+
+fn signal(kind: SignalKind) -> io::Result<Signal> {
+    Ok(Signal { kind, arrivals: unix::signal(kind)? })
+}
 
 pub(crate) struct Signals {
     /// Any of them has tokens and certificates read again.
@@ -60,9 +69,27 @@ pub(crate) fn leave_job(_stops: &mut Vec<Signal>) {
 
 /// Waits for any of the signals. Never completes if there are none.
 pub(crate) async fn any(signals: &mut [Signal]) {
+    next(signals).await;
+}
+
+/// Waits for a signal that stops the server. Explains a SIGHUP, which may have been sent to reload.
+pub(crate) async fn until_stop(stops: &mut [Signal]) {
+    if next(stops).await == SignalKind::hangup() {
+        warn!(
+            "SIGHUP stops this server, because it was started from a terminal; to make SIGHUP \
+             reload tokens and certificates instead, start it with nohup or as a service"
+        );
+    }
+}
+
+async fn next(signals: &mut [Signal]) -> SignalKind {
     poll_fn(|context| {
-        let is_there = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
-        if is_there { Poll::Ready(()) } else { Poll::Pending }
+        for signal in &mut *signals {
+            if signal.arrivals.poll_recv(context).is_ready() {
+                return Poll::Ready(signal.kind);
+            }
+        }
+        Poll::Pending
     })
-    .await;
+    .await
 }

@@ -58,3 +58,8 @@ pub(crate) async fn any(signals: &mut [Signal]) {
     })
     .await;
 }
+
+/// Waits for an event that stops the server.
+pub(crate) async fn until_stop(stops: &mut [Signal]) {
+    any(stops).await;
+}

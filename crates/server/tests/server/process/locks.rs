@@ -274,3 +274,13 @@ fn no_output_has_the_control_or_bidi_characters_of_a_key() {
         );
     }
 }
+
+#[test]
+fn a_failed_release_keeps_the_key_out_of_the_command_that_it_suggests() {
+    let rig = Rig::new();
+    for key in ["cart?a=1&b>2", "it's-$HOME", "--watch"] {
+        let errors = rig.run(&["release", "--token", "1", "--", key]).errors;
+        assert!(errors.contains(&format!("the key {key} is not held")), "{errors}");
+        assert_eq!(errors.split('`').nth(1), Some("ticketing-server locks KEY"));
+    }
+}

@@ -134,14 +134,14 @@ impl Server {
     }
 
     /// Starts a server in a terminal. Dropping the returned end closes the terminal.
-    pub(crate) fn start_in_terminal(has_nohup: bool) -> (Self, File) {
+    pub(crate) fn start_in_terminal(has_nohup: bool, log: impl Into<Stdio>) -> (Self, File) {
         let (window, programs) = terminal();
         let mut command = command(&["--listen", "127.0.0.1:0"], NOTHING);
         in_own_session(command.stdin(programs), true);
         if has_nohup {
             ignore_hangup(&mut command);
         }
-        (Self::spawn(command, Stdio::null()), window)
+        (Self::spawn(command, log.into()), window)
     }
 
     fn spawn(mut command: Command, log: Stdio) -> Self {

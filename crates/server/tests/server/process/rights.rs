@@ -299,3 +299,27 @@ fn a_faulty_rights_file_stops_the_start_and_the_check() {
         }
     }
 }
+
+#[test]
+fn the_handbooks_log_filter_hides_refused_and_released_keys() {
+    let filter = "info,ticketing_server::net::observe::expiries=off,\
+                  ticketing_server::net::observe::admin::operator=off,\
+                  ticketing_server::net::shared::outcomes=off";
+    let [filtered, plain] = [filter, "info"].map(|filter| {
+        let rig = Rig::new(None, &["--log", filter]);
+        let mut shop = rig.client(SHOP);
+        assert!(is_refused(&mut shop, &acquire(9, 0, 60, "bank/private")));
+        let token = shop.take(1, "shop/private", 60).get().to_string();
+        assert!(rig.admin(&["release", "shop/private", "--token", &token]).contains("released"));
+        rig
+    });
+
+    // Refusals are logged with a delay. The other server shows when that has passed.
+    plain.wait_for_log("bank/private");
+    plain.wait_for_log("shop/private");
+    let log = filtered.path("log");
+    filtered.server.stop();
+
+    let log = fs::read_to_string(log).expect("a log");
+    assert!(log.contains("stopping") && !log.contains("/private"), "{log}");
+}

@@ -3,6 +3,7 @@
 use super::rig::Server;
 use crate::support::{Client, acquire, connect, id, now};
 use std::io::Write;
+use std::process::Stdio;
 use std::time::Duration;
 use ticketing_server::limits::SHUTDOWN_TIME_MAX;
 use ticketing_wire_codec::{ErrorCode, Reply};
@@ -40,17 +41,30 @@ fn each_stop_signal_ends_the_server_in_time() {
 
 #[test]
 fn a_server_ends_with_its_terminal_unless_nohup_protects_it() {
-    let (server, window) = Server::start_in_terminal(false);
+    let (server, window) = Server::start_in_terminal(false, Stdio::null());
     drop(window);
     assert_eq!(server.wait().code(), Some(0));
 
-    let (server, window) = Server::start_in_terminal(true);
+    let (server, window) = Server::start_in_terminal(true, Stdio::null());
     drop(window);
     let mut client = Client::open(server.address());
     client.take(1, "k", 60);
     server.signal("HUP");
     client.take(2, "other", 60);
     server.stop();
+}
+
+#[test]
+fn a_server_in_a_terminal_says_why_a_hangup_stops_it() {
+    for signal in ["HUP", "TERM"] {
+        let log = tempfile::NamedTempFile::new().expect("a file");
+        let (server, _window) = Server::start_in_terminal(false, log.reopen().expect("ours"));
+        server.signal(signal);
+        assert_eq!(server.wait().code(), Some(0));
+
+        let log = std::fs::read_to_string(log).expect("a log");
+        assert_eq!(log.contains("SIGHUP stops this server"), signal == "HUP", "{log}");
+    }
 }
 
 #[test]

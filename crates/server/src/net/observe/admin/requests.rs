@@ -200,9 +200,10 @@ async fn release(
 
     let number = token.get();
     let Some(holder) = shared.free(key.as_bytes(), token) else {
+        // Clients choose keys, and no quoting is safe in every shell, so the command has none.
         return Err(format!(
             "the key {key} is not held with token {number}, so nothing was released; \
-             `ticketing-server locks {key}` shows who holds it now"
+             `ticketing-server locks KEY` shows who holds it now"
         ));
     };
     operator.log_release(key, number, &holder);

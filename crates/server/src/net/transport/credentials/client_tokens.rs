@@ -74,6 +74,14 @@ impl ClientTokens {
         }
     }
 
+    /// The lines of those tokens in `other` that clients can use too.
+    pub(super) fn accepted_lines(&self, other: &TokenSet) -> Vec<usize> {
+        let accepted = self.accepted();
+        let tokens = other.lines().iter().zip(other.ids());
+        let shared = tokens.filter(|(_, forms)| forms.iter().any(|form| accepted(form).is_some()));
+        shared.map(|(line, _)| *line).collect()
+    }
+
     /// The tokens of the settings. Without authentication, that is the empty one.
     pub(super) fn of_settings(&self) -> Vec<Unlimited> {
         let Some(all) = self.unlimited() else { return Vec::new() };

@@ -4,7 +4,7 @@
 use super::client_tokens::ClientTokens;
 use super::made::{Facts, Made, ReadFile};
 use super::operator_tokens::OperatorTokens;
-use super::overlap::Overlap;
+use super::overlap::{Overlap, Peers};
 use super::{CredentialError, Current};
 use crate::limits::CREDENTIAL_FILE_SIZE_BYTES_MAX;
 use crate::os::files::open_without_waiting;
@@ -90,6 +90,13 @@ impl Files {
     pub(super) fn compare_operators(&mut self, tokens: OperatorTokens) {
         if let Some(overlap) = &mut self.overlap {
             overlap.add_operators(tokens);
+        }
+    }
+
+    /// Compares the peer tokens with the tokens of clients, now and after each check.
+    pub(super) fn compare_peers(&mut self, peers: Peers) {
+        if let Some(overlap) = &mut self.overlap {
+            overlap.add_peers(peers);
         }
     }
 

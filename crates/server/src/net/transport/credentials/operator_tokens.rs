@@ -24,7 +24,7 @@ impl OperatorTokens {
         let listed = self.listed.get();
         let proved = listed.find(message, proof)?.id();
         let line = listed.lines()[listed.ids().iter().position(|forms| forms.contains(&proved))?];
-        (!self.lines_of_clients(&listed).contains(&line)).then_some(line)
+        (!self.clients.accepted_lines(&listed).contains(&line)).then_some(line)
     }
 
     /// Every form of every token in the file.
@@ -34,18 +34,11 @@ impl OperatorTokens {
 
     /// A message for each token that clients have too.
     pub(super) fn conflicts(&self) -> impl Iterator<Item = String> {
-        self.lines_of_clients(&self.listed.get()).into_iter().map(|line| {
+        self.clients.accepted_lines(&self.listed.get()).into_iter().map(|line| {
             format!(
                 "TICKETING_OPERATOR_TOKEN_FILE:{line}: clients have this token too, so it cannot \
                  be an operator's; replace it in this file, for example with `openssl rand -hex 32`"
             )
         })
-    }
-
-    fn lines_of_clients(&self, listed: &TokenSet) -> Vec<usize> {
-        let accepted = self.clients.accepted();
-        let tokens = listed.lines().iter().zip(listed.ids());
-        let shared = tokens.filter(|(_, forms)| forms.iter().any(|form| accepted(form).is_some()));
-        shared.map(|(line, _)| *line).collect()
     }
 }

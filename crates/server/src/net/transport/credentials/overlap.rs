@@ -1,32 +1,69 @@
 //! Tokens that are both in the settings and in the rights file. If one is deleted from the rights
-//! file alone, it is not locked out, but may use every key. Also those that both operators and
-//! clients have.
+//! file alone, it is not locked out, but may use every key. Also those that clients share with
+//! operators or with nodes.
 
+use super::Current;
 use super::client_tokens::{ClientTokens, Unlimited};
 use super::operator_tokens::OperatorTokens;
 use std::collections::BTreeMap;
 use std::mem;
+use std::sync::Arc;
+use ticketing_auth::PeerTokens;
 use ticketing_engine::requests::logins::TokenId;
 
 /// Warns of such tokens.
 pub(super) struct Overlap {
     tokens: ClientTokens,
     operators: Option<OperatorTokens>,
+    peers: Option<Peers>,
     /// The application that each token had last. A token is forgotten when it is not accepted.
     applications: BTreeMap<TokenId, String>,
     warnings: Vec<String>,
 }
 
+/// The tokens with which nodes authenticate to each other.
+pub(super) struct Peers {
+    pub(super) tokens: Arc<Current<PeerTokens>>,
+    /// Whether they come from a file rather than from a variable.
+    pub(super) has_file: bool,
+}
+
+impl Peers {
+    /// A warning for each peer token that clients have too.
+    fn conflicts(&self, clients: &ClientTokens) -> impl Iterator<Item = String> {
+        clients.accepted_lines(self.tokens.get().as_token_set()).into_iter().map(|line| {
+            let place = match self.has_file {
+                true => format!("TICKETING_PEER_TOKEN_FILE:{line}"),
+                false => "TICKETING_PEER_TOKEN".to_owned(),
+            };
+            format!(
+                "{place}: this peer token is also a client token, so it does not keep clients from \
+                 acting as nodes; rotate it to a token that only the nodes know"
+            )
+        })
+    }
+}
+
 impl Overlap {
     pub(super) fn new(tokens: ClientTokens) -> Self {
-        let mut overlap =
-            Self { tokens, operators: None, applications: BTreeMap::new(), warnings: Vec::new() };
+        let mut overlap = Self {
+            tokens,
+            operators: None,
+            peers: None,
+            applications: BTreeMap::new(),
+            warnings: Vec::new(),
+        };
         overlap.update();
         overlap
     }
 
     pub(super) fn add_operators(&mut self, tokens: OperatorTokens) {
         self.operators = Some(tokens);
+    }
+
+    pub(super) fn add_peers(&mut self, peers: Peers) {
+        self.peers = Some(peers);
+        self.update();
     }
 
     pub(super) const fn tokens(&self) -> &ClientTokens {
@@ -79,6 +116,7 @@ impl Overlap {
             ));
         }
         self.warnings.extend(self.operators.iter().flat_map(OperatorTokens::conflicts));
+        self.warnings.extend(self.peers.iter().flat_map(|peers| peers.conflicts(&self.tokens)));
 
         self.warnings.iter().filter(|warning| !before.contains(warning)).cloned().collect()
     }

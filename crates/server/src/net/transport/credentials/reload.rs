@@ -70,9 +70,12 @@ impl Reload {
     ///
     /// # Errors
     /// If the system refuses another thread.
-    pub(crate) fn start(files: Files, warnings: Vec<String>) -> io::Result<Self> {
+    pub(crate) fn start(mut files: Files, warnings: Vec<String>) -> io::Result<Self> {
         let tokens = files.client_tokens();
         let status = Arc::new(CredentialStatus { tokens, warnings, ..Default::default() });
+        files.announce(unix_seconds());
+        status.update(&mut files, unix_seconds());
+
         let reader = match files.is_empty() {
             true => None,
             false => Some(Reader::start(files, Arc::clone(&status))?),
@@ -124,21 +127,22 @@ impl Reload {
 
 impl Reader {
     fn start(mut files: Files, status: Arc<CredentialStatus>) -> io::Result<Self> {
-        let now = || unix_milliseconds() / 1_000;
-        files.announce(now());
-        status.update(&mut files, now());
         let (occasions, asked) = mpsc::channel();
         let (answers, checked) = unbounded_channel();
         thread::Builder::new().name("credentials".into()).spawn(move || {
             for occasion in asked {
-                files.check(occasion, now());
-                status.update(&mut files, now());
+                files.check(occasion, unix_seconds());
+                status.update(&mut files, unix_seconds());
                 // Fails only while the server stops.
                 let _ = answers.send(());
             }
         })?;
         Ok(Self { occasions, checked })
     }
+}
+
+fn unix_seconds() -> u64 {
+    unix_milliseconds() / 1_000
 }
 
 impl CredentialStatus {

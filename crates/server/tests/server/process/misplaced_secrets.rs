@@ -1,0 +1,228 @@
+//! Keys and tokens in settings where they do not belong.
+
+use super::rig::{Server, command, end};
+use crate::support::eventually;
+use base64::prelude::{BASE64_STANDARD, Engine};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use tempfile::TempDir;
+use ticketing_test_servers::free_slots;
+
+const TOKEN: &str = "5f0c9be17a3d48e2b6c41d97f08a2e53c7b94d16e0f3a8257d1c6b49e2a07f38";
+/// Output that shares this many bytes in a row with a secret has leaked it.
+const LEAK_SIZE_BYTES: usize = 16;
+/// The server creates these paths instead of reading a secret from them.
+const CREATED_PATHS: [&str; 2] = ["admin-socket", "state-dir"];
+const HIDDEN: &str = "a path is expected";
+
+/// The files and the variables of a node that would start.
+struct Node {
+    home: TempDir,
+    variables: BTreeMap<String, String>,
+}
+
+impl Node {
+    /// `flags` are passed to `cluster new`.
+    fn new(flags: &[&str]) -> Self {
+        let home = tempfile::tempdir().expect("a directory");
+        let slots = free_slots(3).expect("free ports");
+        let list: Vec<_> =
+            slots.iter().map(|slot| format!("{}/{}", slot.clients, slot.peers)).collect();
+        let mut node = Self { home, variables: BTreeMap::new() };
+        let made =
+            node.run(&[&["cluster", "new", "--slots", &list.join(",")], flags].concat(), &[]);
+
+        for file in fs::read_dir(node.path("ticketing-cluster/slot-0")).into_iter().flatten() {
+            let file = file.expect("a file");
+            fs::rename(file.path(), node.home.path().join(file.file_name())).expect("moved");
+        }
+
+        let (listen, admin) = (slots[0].clients.to_string(), node.path("admin"));
+        let own = [
+            ("TICKETING_SLOT", "0"),
+            ("TICKETING_LISTEN", &listen),
+            ("TICKETING_ADMIN_SOCKET", &admin),
+        ];
+        let lines = made.lines().filter(|line| !line.starts_with('#'));
+        let pairs = lines.filter_map(|line| line.split_once('=')).chain(own);
+        node.variables = pairs.map(|(name, value)| (name.into(), value.into())).collect();
+        node
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.home.path().join(name).display().to_string()
+    }
+
+    /// Returns all that the program has printed.
+    fn run(&self, arguments: &[&str], variables: &[(&str, &str)]) -> String {
+        let own = self.variables.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut command = command(arguments, &Vec::from_iter(own.chain(variables.iter().copied())));
+        command.current_dir(&self.home);
+
+        let ended = end(command);
+        ended.output + &ended.errors
+    }
+
+    fn start(&self) -> Server {
+        let lines = self.variables.iter().map(|(name, value)| format!("{name}='{value}'\n"));
+        fs::write(self.path("env"), lines.collect::<String>()).expect("written");
+
+        let log = File::create(self.path("log")).expect("a log");
+        Server::start_service(&["--env-file", &self.path("env")], log)
+    }
+
+    /// Expects a warning from `check`, `status` and the log of the running node.
+    fn expect_warning(&self, words: &str) {
+        let checked = self.run(&["check"], &[]);
+        assert!(checked.contains(words) && checked.contains("would start"), "{checked}");
+
+        let log = || fs::read_to_string(self.path("log")).expect("a log");
+        eventually("the log warns", || log().contains(words));
+        eventually("the status warns", || self.run(&["status"], &[]).contains(words));
+    }
+}
+
+fn new_key() -> String {
+    rcgen::KeyPair::generate().expect("a key").serialize_pem()
+}
+
+fn leaks(output: &str, secret: &str) -> bool {
+    let mut parts = secret.as_bytes().windows(LEAK_SIZE_BYTES);
+    parts.any(|part| output.contains(str::from_utf8(part).expect("ASCII")))
+}
+
+fn expect_hidden(output: &str, secret: &str) {
+    assert!(!leaks(output, secret) && output.contains(HIDDEN), "{output}");
+}
+
+#[test]
+fn no_setting_shows_a_secret_that_was_given_as_its_path() {
+    let node = Node::new(&["--tls"]);
+    let definition = ticketing_server::definition();
+    let settings: Vec<_> = definition
+        .get_arguments()
+        .filter(|arg| arg.get_value_names().is_some_and(|names| names == ["PATH"]))
+        .filter_map(|arg| arg.get_long().zip(arg.get_env()?.to_str()))
+        .filter(|(long, _)| !CREATED_PATHS.contains(long))
+        .collect();
+    assert!(settings.contains(&("tls-key", "TICKETING_TLS_KEY")), "{settings:?}");
+
+    let key = new_key();
+    for secret in [&key, &BASE64_STANDARD.encode(&key), TOKEN] {
+        for (long, name) in &settings {
+            expect_hidden(&node.run(&[], &[(name, secret)]), secret);
+            // The parser takes PEM text for another flag.
+            expect_hidden(&node.run(&["check", &format!("--{long}"), secret], &[]), secret);
+
+            let help = node.run(&["--help"], &[(name, secret)]);
+            assert!(help.contains(name) && !leaks(&help, secret), "{help}");
+        }
+
+        let url = format!("--url=ticketing://{}", node.variables["TICKETING_LISTEN"]);
+        for arguments in [
+            &["check", &format!("--env-file={secret}")][..],
+            &["certificates", "--hosts=localhost", &format!("--authority={secret}")],
+            &["status", &url, &format!("--operator-token-file={secret}")],
+        ] {
+            expect_hidden(&node.run(arguments, &[]), secret);
+        }
+    }
+
+    for (_, name) in settings {
+        let output = node.run(&[], &[(name, "secrets/mistyped")]);
+        assert!(output.contains("secrets/mistyped") && !output.contains(HIDDEN), "{output}");
+    }
+}
+
+#[test]
+fn a_secret_is_hidden_with_whatever_its_file_had_around_it() {
+    let node = Node::new(&["--tls"]);
+    let key = new_key();
+    let mut secrets = vec![
+        format!("'{}'", key.replace('\n', r"\n")),
+        format!("\"{TOKEN}\"\r\n"),
+        format!("{TOKEN}\n# old\n{TOKEN}\n"),
+    ];
+    for shift in ["", " ", "  "] {
+        let mut wrapped = BASE64_STANDARD.encode(format!("Bag Attributes{shift}\n{key}"));
+        wrapped.insert(28, '\n');
+        secrets.push(wrapped);
+    }
+
+    for secret in &secrets {
+        expect_hidden(&node.run(&["check"], &[("TICKETING_TLS_KEY", secret)]), secret);
+    }
+}
+
+#[test]
+fn a_path_that_is_named_after_a_hash_is_shown() {
+    let node = Node::new(&["--tls"]);
+    fs::write(node.path(TOKEN), "").expect("written");
+
+    for path in [TOKEN, &format!("volumes/{TOKEN}")] {
+        let output = node.run(&["check"], &[("TICKETING_TOKEN_FILE", path)]);
+        assert!(output.contains(&format!("token file {path} ")), "{output}");
+    }
+}
+
+#[test]
+fn a_reference_to_a_secret_gets_a_warning_wherever_it_is_used_as_a_token() {
+    let node = Node::new(&[]);
+    for reference in [
+        "vault:secret/data/locks#token",
+        "ref+vault://secret/locks#/token",
+        "<path:secret/data/locks#token>",
+        "@Microsoft.KeyVault(VaultName=shop;SecretName=locks)",
+        "ENC[AES256_GCM,data:Tr7o,type:str]",
+        "arn:aws:secretsmanager:eu-west-1:123456789012:secret:locks",
+    ] {
+        let rights = format!("application a\ntoken {reference}\ntoken-file file\nprefix vault:\n");
+        fs::write(node.path("rights"), rights).expect("written");
+        fs::write(node.path("file"), reference).expect("written");
+
+        for (name, value, count) in [
+            ("TICKETING_TOKEN", reference, 1),
+            ("TICKETING_PEER_TOKEN", reference, 1),
+            ("TICKETING_OPERATOR_TOKEN_FILE", "file", 1),
+            ("TICKETING_RIGHTS_FILE", "rights", 2),
+        ] {
+            let output = node.run(&["check"], &[(name, value)]);
+            assert_eq!(output.matches("like a placeholder").count(), count, "{name}: {output}");
+            assert!(output.contains("would start") && !leaks(&output, reference), "{output}");
+        }
+    }
+}
+
+#[test]
+fn a_node_without_files_warns_if_its_peer_token_is_the_client_token() {
+    let mut node = Node::new(&[]);
+    assert!(!node.run(&["check"], &[]).contains("also a client token"));
+
+    let token = node.variables["TICKETING_TOKEN"].clone();
+    node.variables.insert("TICKETING_PEER_TOKEN".into(), token);
+    let _server = node.start();
+    node.expect_warning("TICKETING_PEER_TOKEN: this peer token is also a client token");
+}
+
+#[test]
+fn a_node_warns_for_as_long_as_an_application_has_a_peer_token() {
+    let mut node = Node::new(&[]);
+    let own = node.variables.remove("TICKETING_PEER_TOKEN").expect("a peer token");
+    let (peers, rights) = (node.path("peers"), node.path("rights"));
+    fs::write(&peers, &own).expect("written");
+    fs::write(&rights, format!("application a\ntoken {TOKEN}\nall-keys\n")).expect("written");
+    node.variables.insert("TICKETING_PEER_TOKEN_FILE".into(), peers.clone());
+    node.variables.insert("TICKETING_RIGHTS_FILE".into(), rights);
+    let server = node.start();
+
+    fs::write(&peers, format!("{own}\n# old\n'{TOKEN}'\n")).expect("written");
+    server.signal("HUP");
+    node.expect_warning("TICKETING_PEER_TOKEN_FILE:3: this peer token is also a client token");
+
+    fs::write(&peers, &own).expect("written");
+    server.signal("HUP");
+    eventually("the warning ends", || {
+        let status = node.run(&["status"], &[]);
+        status.contains("PEER_TOKEN_FILE tokens=1") && !status.contains("also a client token")
+    });
+}
