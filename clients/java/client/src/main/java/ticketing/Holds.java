@@ -39,6 +39,16 @@ final class Holds {
         }
     }
 
+    /** See {@link ticketing.internal.Renewals#renewNow}. */
+    boolean renewNow(Grant grant) {
+        Hold hold = running.get(grant);
+        boolean isConfirmed = hold == null || hold.renewNow();
+        if (closed) {
+            throw new TicketingException.Closed();
+        }
+        return isConfirmed && grant.left() > 0;
+    }
+
     void close() {
         closed = true;
         running.values().forEach(Hold::stop);
@@ -52,6 +62,8 @@ final class Holds {
         private boolean stopped;
         private Release renewal;
         private Timers.Timer timer;
+        /** Tells the callers of {@link #renewNow} whether the server has confirmed the latest renewal. */
+        private CompletableFuture<Boolean> confirmed = CompletableFuture.completedFuture(true);
 
         private Hold(LongGrant grant) {
             this.grant = grant;
@@ -64,6 +76,24 @@ final class Holds {
             return send(new Renewal(RequestKind.FIRST_RESTART, deadline), begun);
         }
 
+        /** Replaces a renewal that is under way, because its lease would count from before this call. */
+        private boolean renewNow() {
+            Blocking blocking = new Blocking();
+            CompletableFuture<Boolean> answer;
+            synchronized (this) {
+                cancelRenewal();
+                if (!stopped && confirmed.isDone()) {
+                    confirmed = new CompletableFuture<>();
+                }
+                answer = confirmed.thenApplyAsync(isConfirmed -> isConfirmed, blocking);
+            }
+            next();
+
+            long bound = grant.validBefore() + Limits.CALLER_MARGIN.toNanos();
+            String interrupted = "interrupted while waiting for the renewal; it continues in the background";
+            return blocking.await(answer, bound, TicketingException.LeaseEnded::new, interrupted);
+        }
+
         private void next() {
             send(new Renewal(RequestKind.RESTART, grant.validBefore()), grant.now());
         }
@@ -73,6 +103,7 @@ final class Holds {
                 if (stopped) {
                     return next.result;
                 }
+                cancelRenewal();
                 renewal = next;
             }
             CompletableFuture<ReleaseOutcome> handled =
@@ -84,10 +115,12 @@ final class Holds {
         /** The outcome is {@code null} after a failure. */
         private void ended(Renewal ended, LongGrant.Moment begun, ReleaseOutcome outcome) {
             synchronized (this) {
-                if (stopped) {
+                if (stopped || ended != renewal) {
                     return;
                 }
-                if (outcome == ReleaseOutcome.RELEASED && grant.renewed(begun)) {
+                boolean needsAnother = outcome == ReleaseOutcome.RELEASED && grant.renewed(begun);
+                confirmed.complete(outcome == ReleaseOutcome.RELEASED);
+                if (needsAnother) {
                     long due = begun.at() + grant.leaseNanos() / Limits.RESTARTS_PER_LEASE;
                     timer = timers.after(due - System.nanoTime(), this::next);
                     return;
@@ -102,8 +135,15 @@ final class Holds {
         private synchronized void stop() {
             stopped = true;
             running.remove(grant);
+            cancelRenewal();
+            confirmed.complete(false);
+        }
+
+        /** Cancels the renewal that is under way or scheduled. */
+        private synchronized void cancelRenewal() {
             if (renewal != null) {
                 renewal.stop();
+                renewal = null;
             }
             if (timer != null) {
                 timer.cancel();

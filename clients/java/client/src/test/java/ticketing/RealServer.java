@@ -60,6 +60,17 @@ public final class RealServer implements AutoCloseable {
         }
     }
 
+    /** Begins a drain, without waiting for it to finish. */
+    public void drain() throws IOException {
+        Process drain = command("drain").redirectErrorStream(true).start();
+        String line = drain.inputReader().readLine();
+        drain.destroyForcibly().onExit().join();
+
+        if (line == null || !line.startsWith("draining")) {
+            throw new IOException("the drain did not begin: " + line);
+        }
+    }
+
     @Override
     public void close() throws IOException {
         brokers.forEach(Broker::close);

@@ -26,17 +26,25 @@ final class Marker {
         this.key = lockKey + "#min";
     }
 
+    /** Replaces this run's minimum. A minimum of zero needs no new grant, so a drain does not delay it. */
+    void replace(Duration minimum) {
+        if (ticket != null) {
+            timer.cancel(false);
+            ticket.release();
+            ticket = null;
+        }
+
+        if (minimum.compareTo(Duration.ZERO) > 0) {
+            set(minimum);
+        }
+    }
+
     /**
      * Lets the minimum end after this time. Even for zero, it looks for the marker of an earlier run.
      *
      * @throws TicketingException.Timeout if the minimum of an earlier run has not passed
      */
     void set(Duration minimum) {
-        if (ticket != null) {
-            timer.cancel(false);
-            ticket.release();
-            ticket = null;
-        }
         long seconds = Times.wholeSeconds(minimum).toSeconds();
         long lease = Math.max(LEASE_SECONDS_MIN, Math.min(seconds, LEASE_SECONDS_MAX));
         AcquireOptions plain = AcquireOptions.of(Duration.ZERO, Duration.ofSeconds(lease));
