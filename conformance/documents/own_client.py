@@ -118,6 +118,7 @@ TESTS = [
     (xtask_keeps_the_working_directory,),
     (a_failure_looks_as_on_the_page,),
     (a_failure_gives_the_remedy, "its own nonce", "old-nonce", variants.KEEPS_FIRST_NONCE),
+    (a_failure_gives_the_remedy, "cancel its timer", "withdrawn-grant", variants.FORGETS_TIMEOUT),
     (a_failure_gives_the_remedy, "Never fall back", "tls-wrong-ca", variants.FALLS_BACK_TO_TCP),
     *((a_bug_fails_under_its_rule, *bug) for bug in variants.BUGS),
     *((a_flaw_neither_passes_nor_fails, *flaw) for flaw in variants.FLAWS),

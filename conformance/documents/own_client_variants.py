@@ -15,6 +15,8 @@ WITHDRAWAL = "await other.withdraw(request.id, connection.nonce).answer"
 NAME_CHECK = "self.tls.check_hostname = True"
 DELIVERY = "request = self.pending.pop(request_id)"
 DIAL = "reader, writer = await asyncio.open_connection(host, port, ssl=self.tls)"
+ACQUIRE = f'request = Request(connection, b"A", {KEY})'
+GRANTED = "return token, request.start + lease"
 
 WITH_TABLE = {"TIMEOUT_SECONDS = 5": "TIMEOUT_SECONDS = 5; table = {}"}
 ANY_REPLY = {'op != b"A" or len(body) != 8 or token == 0': "not body"}
@@ -29,6 +31,25 @@ KEEPS_BUFFER = {
     **WITH_TABLE,
     'data = b""': 'data = table.pop(size, b"")',
     "raise ConnectionError": "table[size] = data; raise ConnectionError",
+}
+# Calls that wait at the same time stay apart, so only a call after the grant gets the held lock.
+SHARES_HELD_LOCK = {
+    **WITH_TABLE,
+    ACQUIRE: f"if key in table: return table[key]\n            {ACQUIRE}",
+    GRANTED: f"table[key] = token, request.start + lease; {GRANTED}",
+}
+KEEPS_LAST_LEASE = {
+    ACQUIRE: f"self.lease = lease; {ACQUIRE}",
+    GRANTED: "return token, request.start + self.lease",
+}
+KEEPS_LAST_SEND_TIME = {
+    ACQUIRE: f"self.sent = time.monotonic(); {ACQUIRE}",
+    GRANTED: "return token, self.sent + lease",
+}
+# The timer that withdraws an unanswered acquire keeps running after the grant.
+FORGETS_TIMEOUT = {
+    GRANTED: "asyncio.get_running_loop()"
+    f".call_at(end, connection.withdraw, request.id, connection.nonce); {GRANTED}"
 }
 
 # Connects at once, runs one call at a time, and counts its ids in steps of 7 from 1000.
@@ -88,6 +109,9 @@ BUGS = [
             TICKET: f"table[key] = {TICKET}",
         },
     ),
+    ("Rule 2", "one-key", FULL, SHARES_HELD_LOCK),
+    ("Rule 3", "one-key", FULL, KEEPS_LAST_LEASE),
+    ("Rule 3", "one-key", FULL, KEEPS_LAST_SEND_TIME),
     ("Rule 3", "late-grant", MINIMAL, COUNTS_FROM_REPLY),
     ("Rule 3", "expired-grant", MINIMAL, {"if ticket.remaining() == 0": "if False"}),
     ("Rule 3", "long-lease", MINIMAL, {"lease <= 250": "lease", "lease])": "lease % 256])"}),
@@ -122,6 +146,7 @@ BUGS = [
     ("Rule 5", "probe-twice", FULL, {PROVEN: "max(it.start for it in self.pending.values())"}),
     ("Rule 5", "probe-twice", FULL, {PROBE: "connection.withdraw(request.id, connection.nonce)"}),
     ("Rule 6", "withdrawn-grant", FULL, {"raise TimeoutError": "return await request.answer"}),
+    ("Rule 6", "withdrawn-grant", FULL, FORGETS_TIMEOUT),
     ("Rule 6", "lost-acquire", FULL, {WITHDRAWAL: WITHDRAWAL.replace("connection", "other")}),
     ("Rule 6", "indeterminate", FULL, {WITHDRAWAL: WITHDRAWAL.replace("request.id", "1")}),
     ("Rule 6", "old-nonce", FULL, KEEPS_FIRST_NONCE),
