@@ -9,6 +9,7 @@ import socket
 import struct
 import time
 import unittest
+from collections.abc import Callable
 from unittest import mock
 from urllib.parse import unquote_to_bytes, urlsplit
 
@@ -118,6 +119,24 @@ class OnOneConnection(unittest.TestCase):
         self.expect(b"N", 3)
 
 
+def in_forked_child(work: Callable[[], object]) -> str:
+    """Returns the `repr` of the work's result or exception."""
+    reading, writing = os.pipe()
+    child = os.fork()
+    if child == 0:
+        try:
+            os.write(writing, repr(work()).encode())
+        except Exception as error:
+            os.write(writing, repr(error).encode())
+        finally:
+            os._exit(0)
+
+    os.close(writing)
+    os.waitpid(child, 0)
+    with open(reading) as pipe:
+        return pipe.read()
+
+
 class WhatTheCommandCannotSee(unittest.TestCase):
     def setUp(self):
         self.ticket = CLIENT.acquire(self.id().encode(), 0, LEASE_SECONDS)
@@ -137,6 +156,23 @@ class WhatTheCommandCannotSee(unittest.TestCase):
         with unreachable, self.assertRaisesRegex(LockError, "no answer"):
             CLIENT.release(self.ticket)
         self.assertEqual(self.ticket.remaining(), 0)
+
+    def test_a_forked_child_does_not_release_its_parents_lock(self) -> None:
+        released = in_forked_child(lambda: CLIENT.release(self.ticket))
+
+        with self.assertRaisesRegex(LockError, "answered b'T'"):
+            CLIENT.acquire(self.ticket.key, 0, LEASE_SECONDS)
+        self.assertEqual(released, "False")
+        self.assertTrue(CLIENT.release(self.ticket))
+
+    def test_a_forked_child_has_no_time_left_on_its_parents_lock(self) -> None:
+        self.assertEqual(in_forked_child(self.ticket.remaining), "0")
+
+    def test_a_forked_child_can_use_a_lock_of_its_own(self) -> None:
+        key = self.ticket.key + b"2"
+
+        released = in_forked_child(lambda: CLIENT.release(CLIENT.acquire(key, 0, LEASE_SECONDS)))
+        self.assertEqual(released, "True")
 
 
 if __name__ == "__main__":
