@@ -19,7 +19,7 @@ const COUNTER: &str = r#"
     select(undef, undef, undef, 0.005) until -e 'finish' or time - $^T > 90;
     note('finished', '');"#;
 /// A script whose step has the EXIT trap `$1`, which must start the counter. After TERM, the script
-/// waits for the counter, so that `ticketing` is sure to find it. Then it leaves a new worker behind.
+/// waits for the counter, so that `ticketing` is sure to find it. Then it leaves a worker behind.
 const JOB: &str = r#"
     await() { until [ -s "$1" ] || ((SECONDS > 90)); do sleep 0.02; done; }
     work() { sh -c 'echo $$ >$0; exec sleep 90' "$1"; }
