@@ -1,6 +1,5 @@
 //! Recognises a key or a token that was given instead of the path of its file.
 
-use crate::text::bare;
 use std::path::Path;
 
 /// `-----BEGIN` as it is, and in Base64. Text before it can shift the encoding in three ways.
@@ -23,6 +22,6 @@ pub(crate) fn has_pem(text: &str) -> bool {
 }
 
 fn is_generated_token(line: &str) -> bool {
-    let line = bare(line);
+    let line = line.trim_matches(|each: char| each.is_whitespace() || "\"'\u{feff}".contains(each));
     line.len() == TOKEN_HEX_DIGIT_COUNT && line.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
