@@ -2,6 +2,7 @@ package ticketing.shedlock;
 
 import java.time.Duration;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import ticketing.AcquireOptions;
 import ticketing.Broker;
 import ticketing.Ticket;
@@ -15,26 +16,43 @@ final class Marker {
 
     private static final long LEASE_SECONDS_MAX = 250;
 
+    /** The server keeps a key for an eighth longer than its lease. */
+    private static final long MARGINS_PER_LEASE = 8;
+
     private final Broker broker;
     private final String key;
 
     private Ticket ticket;
     private Future<?> timer;
+    /** The end of the minimum that {@link #ticket} was acquired for, by {@link System#nanoTime()}. */
+    private long plannedEnd;
+    /** How far that end can move without a new grant. */
+    private long marginNanos;
 
     Marker(Broker broker, String lockKey) {
         this.broker = broker;
         this.key = lockKey + "#min";
     }
 
-    /** Replaces this run's minimum. A minimum of zero needs no new grant, so a drain does not delay it. */
-    void replace(Duration minimum) {
+    /**
+     * Moves the end of this run's minimum to {@code end}, a value of {@link System#nanoTime()}. A drain refuses new
+     * grants, so the marker is kept if its end barely moves, as with each extension by KeepAliveLockProvider.
+     */
+    void moveTo(long end) {
+        Duration minimum = Duration.ofNanos(end - System.nanoTime());
+        boolean isNeeded = minimum.compareTo(Duration.ZERO) > 0;
+
         if (ticket != null) {
-            timer.cancel(false);
+            boolean isHeld = timer.cancel(false) && !ticket.remaining().isZero();
+            if (isNeeded && isHeld && Math.abs(end - plannedEnd) <= marginNanos) {
+                timer = Times.after(minimum, ticket::abandon);
+                return;
+            }
             ticket.release();
             ticket = null;
         }
 
-        if (minimum.compareTo(Duration.ZERO) > 0) {
+        if (isNeeded) {
             set(minimum);
         }
     }
@@ -56,6 +74,8 @@ final class Marker {
             return;
         }
         ticket = taken;
+        plannedEnd = begunAt + minimum.toNanos();
+        marginNanos = TimeUnit.SECONDS.toNanos(lease) / MARGINS_PER_LEASE;
         timer = Times.after(minimum, taken::abandon);
         taken.leaseEnd().thenRun(() -> {
             if (taken.validBeforeNanoTime() - begunAt < minimum.toNanos()) {

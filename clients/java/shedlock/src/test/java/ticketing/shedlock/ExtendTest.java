@@ -58,6 +58,21 @@ class ExtendTest {
     }
 
     @Test
+    void theRestOfTheMinimumSurvivesAnExtensionDuringADrain() throws Exception {
+        try (RealServer server = RealServer.withLongHolds(); ErrorLog log = new ErrorLog("remainder")) {
+            LockProvider locks = new TicketingLockProvider(server.broker());
+            SimpleLock lock = locks.lock(new LockConfiguration(Instant.now(), "remainder", HOUR, HOUR)).orElseThrow();
+            // KeepAliveLockProvider asks for the rest of the minimum, plus any delay of its own timer.
+            Instant minimumEnd = Instant.now().plus(HOUR).plusSeconds(1);
+            server.drain();
+
+            lock.extend(HOUR.multipliedBy(2), Duration.between(Instant.now(), minimumEnd)).orElseThrow().unlock();
+
+            assertTrue(log.isEmpty(), "the minimum was dropped");
+        }
+    }
+
+    @Test
     void aDrainThatRefusesTheMinimumIsLoggedAndTheJobKeepsItsLock() throws Exception {
         try (RealServer server = RealServer.withLongHolds(); ErrorLog log = new ErrorLog("drained")) {
             SimpleLock lock = lock(new TicketingLockProvider(server.broker()), "drained", HOUR);
