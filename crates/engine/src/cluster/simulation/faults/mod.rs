@@ -29,6 +29,10 @@ impl Simulation {
         self.is_faulting = true;
         self.world.after(first, Event::Fault);
         self.run(duration);
+        // Most other faults reopen links, which would hide what a node has forgotten.
+        if self.conditions.has_crash_loops && self.term() > 0 {
+            self.restart_fault();
+        }
         self.end_faults();
     }
 
@@ -58,8 +62,8 @@ impl Simulation {
         if has_begun {
             self.impostor_speaks(slot, other);
             self.strain();
-            if self.conditions.has_crash_loops {
-                self.restart_fault(slot, other);
+            if self.conditions.has_crash_loops && self.world.random.one_in(5) {
+                self.restart_fault();
             }
         }
         if self.slots[usize::from(slot)].is_none() {

@@ -11,26 +11,25 @@ pub(crate) const CRASH_LOOP_PAUSE_MICROSECONDS: u64 = 30_000;
 const UNREACHABLE_MICROSECONDS_MAX: u64 = 3_000_000;
 
 impl Simulation {
-    /// May start a crash loop in `looping`, and may reopen the links of `late` one way first.
-    pub(super) fn restart_fault(&mut self, looping: u8, late: u8) {
-        if self.world.random.one_in(4) {
-            self.continue_crash_loop(looping, CRASH_LOOP_RESTART_COUNT);
-        }
+    /// Starts a crash loop in one slot, and reopens the links of a slot in one direction first.
+    pub(super) fn restart_fault(&mut self) {
+        let count = self.slots.len() as u64;
+        let looping = self.world.random.below(count) as u8;
+        self.continue_crash_loop(looping, CRASH_LOOP_RESTART_COUNT);
 
-        if self.world.random.one_in(3) {
-            let time = self.world.random.below(UNREACHABLE_MICROSECONDS_MAX);
-            self.refuse_dials(late, time);
-            if self.world.random.one_in(3) {
-                self.break_link(late, looping);
-                self.world.after(1, Event::Connect { slot: late });
-            } else if self.may_end(late) {
-                self.crash(late);
-            }
+        let late = self.world.random.below(count) as u8;
+        let time = self.world.random.below(UNREACHABLE_MICROSECONDS_MAX);
+        self.refuse_dials(late, time);
+        if self.may_end(late) && !self.world.random.one_in(3) {
+            self.crash(late);
+        } else {
+            self.break_link(late, (late + 1) % count as u8);
+            self.world.after(1, Event::Connect { slot: late });
         }
     }
 
     pub(crate) fn continue_crash_loop(&mut self, slot: u8, count_left: u8) {
-        if count_left == 0 || !self.is_faulting || !self.may_end(slot) {
+        if count_left == 0 || !self.may_end(slot) {
             return;
         }
 
