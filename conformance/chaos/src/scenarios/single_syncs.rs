@@ -8,8 +8,8 @@ use crate::{Plan, programs};
 use std::path::Path;
 use ticketing_test_servers::Syncs;
 
-/// A first start has stored its `state` file within this many steps on the disk.
-const FIRST_STEP_COUNT: usize = 7;
+/// No first start takes this many steps on the disk.
+const STEP_COUNT_MAX: usize = 100;
 
 /// The same process continues after a failed sync of its log.
 pub(super) fn fails(server: &Path, plan: Plan) -> Result<String, String> {
@@ -44,18 +44,18 @@ pub(super) fn of_saved_locks(server: &Path, plan: Plan) -> Result<String, String
     })
 }
 
-/// The very first start is killed at each step of creating the `state` file.
+/// The very first start is killed after each of its steps on the disk.
 pub(super) fn of_first_start(server: &Path, plan: Plan) -> Result<String, String> {
     let program = &*programs::with_glibc(server, plan.is_release)?;
     let plain = Server { program, is_durable: false };
     let mut directory = Directory::new(program, plan)?;
 
-    for step in 1..=FIRST_STEP_COUNT {
+    for step in 1..=STEP_COUNT_MAX {
         directory.begin()?;
         directory.storage().empty()?;
         directory.storage().kill_after(Some(step))?;
-        if directory.run(plain, 1).is_ok() {
-            return Err(format!("the start was not killed at step {step}"));
+        if directory.run(plain, 1).is_ok() && directory.log().contains(KILLED) {
+            return Ok(format!("{} interrupted first starts, no second holder", step - 1));
         }
         directory.kill();
 
@@ -65,7 +65,7 @@ pub(super) fn of_first_start(server: &Path, plan: Plan) -> Result<String, String
         directory.storage().cut_power()?;
         directory.run(plain, LEASE_SECONDS).map_err(|error| format!("step {step}: {error}"))?;
     }
-    Ok(format!("{FIRST_STEP_COUNT} interrupted first starts, no second holder"))
+    Err("the first start never finishes, or is never interrupted".into())
 }
 
 /// Starts a durable server, runs `story`, cuts the power, and checks every lock that was granted.
