@@ -179,6 +179,13 @@ async fn a_worker_that_an_exit_trap_leaves_behind_gets_term_once() {
 }
 
 #[tokio::test]
+async fn a_helper_that_an_exit_trap_starts_later_has_the_grace_to_finish() {
+    let run = Run::stop_job("perl count; (sleep 0.5; echo notified) &").await;
+    assert_eq!(finish(&run.directory).await, "");
+    assert_eq!(stdout(&run.end().await), "notified\n");
+}
+
+#[tokio::test]
 async fn with_none_a_signal_to_every_process_arrives_once() {
     for command in ["perl count", "sh -c 'perl count; echo next'"] {
         for name in ["TERM", "HUP"] {
