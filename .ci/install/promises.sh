@@ -1,0 +1,5 @@
+#!/usr/bin/env bash
+# The Python client's linters, and the build of the JavaScript client.
+set -euo pipefail
+"$(dirname "$0")/python.sh"
+"$(dirname "$0")/javascript.sh"
