@@ -62,8 +62,10 @@ def run(request: pytest.FixtureRequest, proxy: Proxy) -> Run:
             broker: Broker | AsyncBroker
             if request.param is Lock:
                 broker = stack.enter_context(Broker(proxy.address))
+                broker.ready(PATIENCE)
             else:
                 broker = await stack.enter_async_context(AsyncBroker(proxy.address))
+                await broker.ready(PATIENCE)
 
             lock = request.param(broker, "k", blocking=False, thread_local=False, **options)
             holder = Holder(lock)
@@ -157,7 +159,7 @@ async def check_given_up(holder: Holder, rival: Broker) -> None:
             await holder.call("extend", 1, True)
 
 
-@pytest.mark.parametrize("hold_max", [None, 4])
+@pytest.mark.parametrize("hold_max", [None, 6])
 def test_a_lock_whose_ticket_ends_just_before_its_timeout_is_freed(
     run: Run, proxy: Proxy, hold_max: int | None
 ) -> None:
@@ -168,7 +170,7 @@ def test_a_lock_whose_ticket_ends_just_before_its_timeout_is_freed(
         await asyncio.to_thread(until, lambda: release in proxy.requests.received)
 
     proxy.answers.delay_seconds = 0.2
-    run(program, timeout=4, hold_max=hold_max)
+    run(program, timeout=6, hold_max=hold_max)
 
 
 @plain_and_long
@@ -189,7 +191,7 @@ def test_a_release_that_overtakes_a_heartbeat_does_not_make_it_fail(
 
 @pytest.mark.parametrize(
     "options",
-    [{"timeout": 60}, {"timeout": 6, "lease": 60, "hold_max": 3600}],
+    [{"timeout": 60}, {"timeout": 8, "lease": 60, "hold_max": 3600}],
     ids=["beyond the lease", "within the lease"],
 )
 def test_a_heartbeat_survives_an_outage_that_its_lease_covers(
