@@ -11,7 +11,7 @@ FAULTS = ("cut", "silence requests", "silence answers", "delay requests", "delay
 FOREVER_SECONDS = 3600
 #: What an adapter adds to the lease of an acquire that may have to queue.
 QUEUE_COST_SECONDS = 2
-ROUND_COUNT_MAX = 5
+ROUND_COUNT_MAX = 4
 
 
 class Step(NamedTuple):
@@ -60,6 +60,7 @@ def generate(seed: int) -> Program:
     steps = program.steps
     is_disturbed = random.random() < 0.8
     is_routine = program.adapter == "redlock" and random.random() < 0.25
+    overrun_chance = 0.6 if is_routine else 0.1
 
     if is_disturbed and random.random() < 0.2:
         steps.append(Step("delay answers", 0.2, is_fault=True))
@@ -68,21 +69,27 @@ def generate(seed: int) -> Program:
     # Without a permanent cut, later renewals would make up for a promise that was given too soon.
     round_count = random.randint(2, ROUND_COUNT_MAX)
     has_cut = is_disturbed and random.random() < 0.85
-    last_connected_round = round_count - random.choice([1, 1, 2])
+    last_connected_round = round_count - random.choice([1, 2])
     for number in range(round_count):
         if is_disturbed and number <= last_connected_round and random.random() < 0.4:
             steps.append(_fault(program, random))
-        steps.append(_work(program, random, may_block=is_disturbed))
+        if is_disturbed and number == round_count - 1 and random.random() < overrun_chance:
+            steps.append(_overrun(program, random))
+        else:
+            steps.append(_work(program, random, may_block=is_disturbed))
         steps += [Step("signal")] if is_routine else _calls(program, random)
         if has_cut and number == last_connected_round:
             steps.append(Step("cut", FOREVER_SECONDS, is_fault=True))
+
+    if not (has_cut or is_routine) and random.random() < 0.3:
+        steps.append(Step("release"))
     return program
 
 
 def _options(seed: int, random: Random) -> Program:
     adapter = ADAPTERS[seed % len(ADAPTERS)]
     # The longest timeout outlasts the time after which a call stops waiting for an answer.
-    timeout = random.choice([1.5, 2, 2, 3, 3, 9])
+    timeout = random.choice([1.5, 2, 3, 9])
     may_queue = random.random() < 0.5
     hold_max = random.choice([None, None, FOREVER_SECONDS])
 
@@ -102,15 +109,27 @@ def _fault(program: Program, random: Random) -> Step:
 
 def _work(program: Program, random: Random, *, may_block: bool) -> Step:
     action = "block" if may_block and random.random() < 0.4 else "sleep"
-    if random.random() < 0.1:
-        return Step(action, round(min(program.lease, 5) * random.uniform(0.7, 1.4), 2))
     return Step(action, round(min(program.timeout, 4) * random.uniform(0.02, 0.5), 2))
 
 
+def _overrun(program: Program, random: Random) -> Step:
+    """Return a step that may outlast the lease."""
+    action = random.choice(["block", "pause"])
+    seconds = round(program.lease * random.uniform(0.9, 1.5), 2)
+    return Step(action, seconds, is_fault=action in FAULTS)
+
+
 def _calls(program: Program, random: Random) -> list[Step]:
+    if random.random() < 0.2:  # Two parts of the program ask for more time at once.
+        action = "extend" if program.adapter == "redlock" else "add"
+        return [
+            _call(action, program, random)._replace(overlaps=overlaps, cancel_after=None)
+            for overlaps in (True, False)
+        ]
+
     weights = {"extend": 8, "deadline": 3, "release": 1}
     if program.adapter != "redlock":
-        weights |= {"extend": 2, "add": 5, "reacquire": 3, "owned": 2, "release": 2}
+        weights |= {"extend": 2, "add": 5, "reacquire": 3, "owned": 2}
 
     actions = random.choices(list(weights), list(weights.values()), k=random.randint(1, 3))
     return [_call(action, program, random) for action in actions]
@@ -119,7 +138,7 @@ def _calls(program: Program, random: Random) -> list[Step]:
 def _call(action: str, program: Program, random: Random) -> Step:
     seconds = {
         "add": random.uniform(0.3, 3),
-        "extend": program.lease * random.uniform(0.2, 1.6),
+        "extend": program.lease * random.uniform(0.2, 1.2) + random.choice([0, 3]),
         "reacquire": program.timeout,
     }
     step = Step(action, round(seconds.get(action, 0), 2))

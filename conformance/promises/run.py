@@ -13,7 +13,7 @@ from stalls import Stalls
 from ticketing.testing import DevServer
 from verdict import Verdict
 
-PROGRAM_COUNT_DEFAULT = 180
+PROGRAM_COUNT_DEFAULT = 150
 #: Programs mostly sleep. Each needs about ten of the usual 1,024 file descriptors.
 PARALLEL_COUNT_MAX = 60
 #: Starting many players at once would stall the machine.

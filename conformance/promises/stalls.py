@@ -6,7 +6,7 @@ import time
 
 from ticketing import Broker, TicketingError
 
-PROBE_PAUSE_SECONDS = 0.05
+PROBE_PAUSE_SECONDS = 0.1
 #: Far below the 1.3 s by which a renewal of the shortest lease may be late.
 STALL_SECONDS_MIN = 0.35
 

@@ -11,6 +11,8 @@ import { ExecutionError, Redlock } from "ticketing-client/redlock";
  * @typedef {boolean | number | string} Outcome
  */
 
+const CONNECT_SECONDS_MAX = 250;
+
 /** @type {(text: string) => Program} */
 const parse = JSON.parse;
 const program = parse(process.argv[2] ?? "");
@@ -125,7 +127,7 @@ async function playAll(steps) {
   await Promise.all(background);
 }
 
-await broker.ready();
+await broker.ready(CONNECT_SECONDS_MAX);
 await playAll(program.steps);
 send("end");
 process.stdin.resume();
