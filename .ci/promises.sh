@@ -5,13 +5,13 @@ cd "$(dirname "$0")/.."
 . .ci/lib/programs.sh
 .ci/install/promises.sh
 export PATH="${CI_TOOLS:-$PWD/target/ci-tools}/python/bin:$PROGRAMS:$PATH"
-export PYTHONPATH="$PWD/clients/python/src:$PWD/clients/python/tests"
+imports="$PWD/clients/python/src:$PWD/clients/python/tests"
 cd conformance/promises
 
 # The `javascript` check lints the player for redlock.
 ruff check --no-cache
 ruff format --no-cache --check
-MYPYPATH=$PYTHONPATH PYTHONPATH='' mypy --strict --cache-dir=/dev/null .
+MYPYPATH=$imports mypy --strict --cache-dir=/dev/null .
 pytest --quiet -p no:cacheprovider
 
-python run.py "$@"
+PYTHONPATH=$imports python run.py "$@"
