@@ -147,6 +147,7 @@ fn run(
 #[doc = include_str!("../../../conformance/compatibility/examples/a6a4bf6.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/d723b15.md")]
 #[doc = include_str!("../../../conformance/compatibility/examples/4d010b7.md")]
+#[doc = include_str!("../../../conformance/compatibility/examples/31e2529.md")]
 struct ReleasedExamples;
 
 #[cfg(test)]
