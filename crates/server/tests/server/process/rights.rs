@@ -302,9 +302,10 @@ fn a_faulty_rights_file_stops_the_start_and_the_check() {
 
 #[test]
 fn the_handbooks_log_filter_hides_refused_and_released_keys() {
-    let filter = "info,ticketing_server::net::observe::expiries=off,\
-                  ticketing_server::net::observe::admin::operator=off,\
-                  ticketing_server::net::shared::outcomes=off";
+    let page = include_str!("../../../../../docs/src/inspecting.md");
+    let filter = page.lines().find_map(|line| line.strip_prefix("TICKETING_LOG="));
+    let filter = filter.expect("the page has a filter");
+
     let [filtered, plain] = [filter, "info"].map(|filter| {
         let rig = Rig::new(None, &["--log", filter]);
         let mut shop = rig.client(SHOP);
