@@ -54,6 +54,8 @@ fn half_begun_tls_handshakes_cost_little_memory() {
     let _many_connections = many_connections();
     let certificate = Certificate::new();
     let server = Server::start(&certificate.arguments().each_ref().map(String::as_str));
+    let empty = server.resident_bytes();
+
     // A first message of 64 KB that never ends, in records of 16 KB.
     let record = [&[22, 3, 1, 0x40, 0][..], &[1, 0, 0xff, 0xff], &[0; 0x4000 - 4]].concat();
     let next = [&[22, 3, 1, 0x40, 0][..], &[0; 0x4000]].concat();
@@ -69,8 +71,13 @@ fn half_begun_tls_handshakes_cost_little_memory() {
         let _ = stranger.write_all([&hello, &short, incomplete][number % 3]);
         strangers.push(stranger);
     }
-    let resident = server.resident_bytes();
-    assert!(resident < budget(40), "{resident} bytes with 3,000 half hellos");
+
+    // Handshakes from one address are served in order, so this waits until all have been read.
+    open_tls(&server, &certificate);
+
+    // The TLS states take about 35 MB. Buffering the long messages would add 60 MB to that.
+    let growth = server.peak_resident_bytes() - empty;
+    assert!(growth < 45 * MEGABYTE, "{growth} more bytes with 3,000 half hellos");
     drop(strangers);
     server.stop();
 }
