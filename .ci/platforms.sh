@@ -47,8 +47,7 @@ programs="$CROSS/x86_64-pc-windows-gnu"
 export WINEPATH="Z:$programs;Z:$CI_TOOLS/windows-python/Library/bin"
 
 windows_sockets() {
-  # Wine would take longer for the many connections of that one test than for all other tests.
-  wine "$programs"/server-*.exe --test-threads=12 sockets:: --skip beyond_the_linger_limit | tee "$work/sockets"
+  wine "$programs"/server-*.exe --test-threads=12 sockets:: | tee "$work/sockets"
   grep --quiet '^test result: ok. [1-9]' "$work/sockets"
 }
 

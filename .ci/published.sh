@@ -9,5 +9,5 @@ if [ -z "${TICKETING_TEST_SERVER:-}" ]; then
 fi
 output=$(mktemp)
 trap 'rm "$output"' EXIT
-cargo test --locked --test server process:: | tee "$output"
+cargo test --locked --test server process:: -- --include-ignored | tee "$output"
 grep --quiet '^test result: ok. [1-9]' "$output" || { echo "error: no test has a name with process::" >&2; exit 1; }
