@@ -93,16 +93,21 @@ pub(super) fn tables(lines: &[Line], redis_version: &str, plan: &Plan) -> String
     )
 }
 
-/// Gives the median of the ratios over all languages, for one caller and for 16.
+/// Gives the median and the range of the ratios over all languages, for one caller and for 16.
 pub(super) fn headline(lines: &[Line]) -> String {
-    let [one, many] = [0, 2].map(|column| {
+    let [(one, one_range), (many, many_range)] = [0, 2].map(|column| {
         let ratio = |line: &Line| line.outcome.as_ref().ok()?.ratio(column);
-        median(lines.iter().filter_map(ratio).collect())
+        let ratios: Vec<f64> = lines.iter().filter_map(ratio).collect();
+        let lowest = ratios.iter().copied().fold(f64::INFINITY, f64::min);
+        let highest = ratios.iter().copied().fold(0.0, f64::max);
+        (median(ratios), format!("{lowest:.2} to {highest:.2}"))
     });
+
     format!(
         "Compared with each language's usual Redis lock, \
          [our libraries]({HANDBOOK_PAGE}#libraries) are {one:.1} times as fast with one caller, \
-         and {many:.1} times with 16 (median of all libraries)."
+         and {many:.1} times with 16. Those are medians: depending on the language, the ratio \
+         ranges from {one_range} with one caller, and from {many_range} with 16."
     )
 }
 
@@ -185,7 +190,12 @@ mod tests {
         }
         assert!(!lines.iter().any(Line::is_good));
         let text = headline(&lines);
-        for part in ["are 1.3 times as fast", "and 3.0 times with 16"] {
+        for part in [
+            "are 1.3 times as fast",
+            "and 3.0 times with 16",
+            "from 0.50 to 2.10 with one caller",
+            "from 2.00 to 4.00 with 16",
+        ] {
             assert!(text.contains(part), "{part} in {text}");
         }
     }
