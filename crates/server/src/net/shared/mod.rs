@@ -415,7 +415,9 @@ impl Shared {
             if engine.has_proposals() {
                 self.proposals.notify_one();
             }
-            if let Some(thread) = self.disk_thread.get().filter(|_| engine.has_job()) {
+            if let Some(thread) = self.disk_thread.get()
+                && engine.has_job()
+            {
                 thread.unpark();
             }
             if engine.has_snapshots() {

@@ -79,7 +79,9 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
 
         let found = count(&shared).await.largest();
         valid_until = now.after(REFUSAL_LOG_PAUSE);
-        if let Some((party, keys)) = found.as_ref().filter(|_| now >= next_log) {
+        if let Some((party, keys)) = &found
+            && now >= next_log
+        {
             party.log(*keys);
             next_log = valid_until;
         }

@@ -26,13 +26,15 @@ impl Overloads {
     pub(crate) fn add(&self, mut new: Overload) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = new.unix_milliseconds.saturating_sub(PAGE_EVENT_MERGE_TIME.as_millis() as u64);
-        let goes_on = |it: &Overload| it.key == new.key && it.unix_milliseconds >= since;
+        let goes_on =
+            |earlier: &Overload| earlier.key == new.key && earlier.unix_milliseconds >= since;
         if let Some(at) = all.iter().position(goes_on) {
             let earlier = all.remove(at);
             new.timeout_count += earlier.timeout_count;
             new.refusal_count += earlier.refusal_count;
             if earlier.waiter_count > new.waiter_count {
-                (new.waiter_count, new.holder) = (earlier.waiter_count, earlier.holder);
+                new.waiter_count = earlier.waiter_count;
+                new.holder = earlier.holder;
             }
         }
         all.insert(0, new);

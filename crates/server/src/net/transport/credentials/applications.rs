@@ -36,8 +36,10 @@ impl Leftover {
     /// The heir's line and the warning. `None` if the heir no longer has the prefix.
     fn oddity(&self, file: &RightsFile) -> Option<(usize, String)> {
         let Self { heir, gone, prefix } = self;
-        let section =
-            file.sections.iter().find(|it| it.name == *heir && it.prefixes.contains(prefix))?;
+        let section = file
+            .sections
+            .iter()
+            .find(|section| section.name == *heir && section.prefixes.contains(prefix))?;
         let keys = match prefix.is_empty() {
             true => "`all-keys`".into(),
             false => format!("the prefix {}", excerpt(prefix)),
@@ -60,9 +62,11 @@ struct Heir<'a> {
 
 impl Heir<'_> {
     fn leftovers(&self) -> impl Iterator<Item = Leftover> {
-        let owners = self.gone.iter().flat_map(|gone| gone.prefixes().map(|it| (it, gone.name())));
+        let owners =
+            self.gone.iter().flat_map(|gone| gone.prefixes().map(|prefix| (prefix, gone.name())));
         let owners: BTreeMap<_, _> = owners.collect();
-        let gained = self.section.prefixes.iter().filter(|it| !self.earlier.allows(it.as_bytes()));
+        let gained =
+            self.section.prefixes.iter().filter(|prefix| !self.earlier.allows(prefix.as_bytes()));
         gained.filter_map(move |prefix| {
             let gone =
                 (0..=prefix.len()).find_map(|size| owners.get(&prefix.as_bytes()[..size]))?;
@@ -117,7 +121,8 @@ impl Applications {
                     TokenLine::File(_) => {
                         let read = token_files.next().expect("one for each such line");
                         token_list(read).and_then(|list| {
-                            oddities.extend(list.warnings().iter().map(|it| (*line, it.clone())));
+                            oddities
+                                .extend(list.warnings().iter().map(|text| (*line, text.clone())));
                             value.add_list(&place, &rights, &list)
                         })
                     }
@@ -128,9 +133,12 @@ impl Applications {
         }
 
         let heirs = before.heirs(file);
-        let kept = before.leftovers.iter().filter(|it| it.oddity(file).is_some()).cloned();
-        let new =
-            heirs.iter().flat_map(Heir::leftovers).filter(|it| !before.leftovers.contains(it));
+        let kept =
+            before.leftovers.iter().filter(|leftover| leftover.oddity(file).is_some()).cloned();
+        let new = heirs
+            .iter()
+            .flat_map(Heir::leftovers)
+            .filter(|leftover| !before.leftovers.contains(leftover));
         value.leftovers = new.chain(kept).take(WARNING_COUNT_MAX).collect();
 
         if let Some((line, fault)) = heirs.iter().find_map(|heir| value.takeover(heir, before)) {
@@ -165,7 +173,8 @@ impl Applications {
     fn add(&mut self, token: Listed) -> Result<(), String> {
         let is_foreign = |other: &&Listed| other.rights.name() != token.rights.name();
         if let Some(other) = token.ids().filter_map(|id| self.listed(id)).find(is_foreign) {
-            let (name, other) = (token.rights.name(), other.rights.name());
+            let name = token.rights.name();
+            let other = other.rights.name();
             return Err(format!("a token of {name} is listed for {other} already; remove one"));
         }
         self.tokens.push(token);
@@ -174,7 +183,8 @@ impl Applications {
 
     /// The applications of the edited file below which others have been deleted.
     fn heirs<'a>(&'a self, edited: &'a RightsFile) -> Vec<Heir<'a>> {
-        let sections: BTreeMap<_, _> = edited.sections.iter().map(|it| (&*it.name, it)).collect();
+        let sections: BTreeMap<_, _> =
+            edited.sections.iter().map(|section| (&*section.name, section)).collect();
         let mut heirs = Vec::new();
         for former in &self.all {
             if let Some(section) = sections.get(former.name()) {
@@ -232,9 +242,12 @@ impl Applications {
         let is_left = |name| names.contains(name) || rest.has_token(name) || !self.has_token(name);
         rest.all = self.all.iter().filter(|rights| is_left(rights.name())).cloned().collect();
         // The corrected file can no longer be compared with those applications.
-        let is_forgotten = |it: &&Leftover| rest.all.iter().all(|left| left.name() != it.gone);
-        let leftovers =
-            refused.leftovers.iter().filter(|it| is_forgotten(it) || self.leftovers.contains(it));
+        let is_forgotten =
+            |leftover: &&Leftover| rest.all.iter().all(|left| left.name() != leftover.gone);
+        let leftovers = refused
+            .leftovers
+            .iter()
+            .filter(|leftover| is_forgotten(leftover) || self.leftovers.contains(leftover));
         rest.leftovers = leftovers.cloned().collect();
         rest
     }

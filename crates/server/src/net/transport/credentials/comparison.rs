@@ -19,16 +19,16 @@ pub(crate) const COMPARED: &[Compared] = &[
     internal("peer_token", Number::Key),
     client_facing("client_tokens", Number::Keyed(|own| own.hash_of_client_tokens())),
     client_facing("rights", Number::Keyed(OwnSettings::hash_of_rights)),
-    client_facing("tls", Number::Plain(|it| it.tls_cert.is_some().into())),
-    client_facing("long_holds", Number::Plain(|it| it.long_holds.into())),
-    client_facing("durable", Number::Plain(|it| it.state_dir.is_some().into())),
-    client_facing("max_connections", Number::Plain(|it| it.max_connections)),
-    client_facing("max_keys", Number::Plain(|it| it.max_keys)),
-    client_facing("max_waiters_per_key", Number::Plain(|it| it.max_waiters_per_key)),
-    client_facing("max_in_flight", Number::Plain(|it| it.max_in_flight)),
+    client_facing("tls", Number::Plain(|settings| settings.tls_cert.is_some().into())),
+    client_facing("long_holds", Number::Plain(|settings| settings.long_holds.into())),
+    client_facing("durable", Number::Plain(|settings| settings.state_dir.is_some().into())),
+    client_facing("max_connections", Number::Plain(|settings| settings.max_connections)),
+    client_facing("max_keys", Number::Plain(|settings| settings.max_keys)),
+    client_facing("max_waiters_per_key", Number::Plain(|settings| settings.max_waiters_per_key)),
+    client_facing("max_in_flight", Number::Plain(|settings| settings.max_in_flight)),
     internal("removed_token_grace", Number::Plain(grace_seconds)),
     internal("operator_tokens", Number::Keyed(|own| own.hash_of_operator_tokens())),
-    internal("auto_step_down", Number::Plain(|it| it.auto_step_down.into())),
+    internal("auto_step_down", Number::Plain(|settings| settings.auto_step_down.into())),
 ];
 /// No handshake between nodes begins like this, so no hash is a proof.
 const CONTEXT: &[u8] = b"settings to compare";
@@ -148,9 +148,11 @@ impl Differences {
         let slots = (0..).zip(others).map(|(slot, other)| {
             let has_same_key = own.first() == other.first();
             let pairs = own.iter().zip(other).zip(COMPARED);
-            let unequal = pairs.filter_map(|((own, other), it)| (own != other).then_some(it));
-            let known = unequal.filter(|it| has_same_key || !matches!(it.number, Number::Keyed(_)));
-            (slot, known.map(|it| it.name).collect::<Vec<_>>())
+            let unequal =
+                pairs.filter_map(|((own, other), setting)| (own != other).then_some(setting));
+            let known = unequal
+                .filter(|setting| has_same_key || !matches!(setting.number, Number::Keyed(_)));
+            (slot, known.map(|setting| setting.name).collect::<Vec<_>>())
         });
         Self(slots.filter(|(_, names)| !names.is_empty()).collect())
     }

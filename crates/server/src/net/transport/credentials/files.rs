@@ -227,17 +227,16 @@ impl<T: Send + Sync> Watch for Watched<T> {
                 return false;
             }
             Ok(Made { value, facts, warnings, refusal: None }) => {
-                match facts.refusal(now_unix_seconds).filter(|_| is_usable) {
-                    None => {
-                        self.current.set(value);
-                        self.condition = Condition::new(setting, facts, warnings);
-                        return true;
-                    }
-                    Some(fault) => {
-                        // Its time may come, so the next check tries again.
-                        self.last_used = None;
-                        format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
-                    }
+                if let Some(fault) = facts.refusal(now_unix_seconds)
+                    && is_usable
+                {
+                    // Its time may come, so the next check tries again.
+                    self.last_used = None;
+                    format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
+                } else {
+                    self.current.set(value);
+                    self.condition = Condition::new(setting, facts, warnings);
+                    return true;
                 }
             }
             Err(error) => error.to_string(),

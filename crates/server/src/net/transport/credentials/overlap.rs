@@ -108,7 +108,9 @@ impl Overlap {
         }
 
         // A process that has just started does not know what the file had before.
-        if let Some(name) = listed.without_token().filter(|_| has_unknown) {
+        if let Some(name) = listed.without_token()
+            && has_unknown
+        {
             self.warnings.push(format!(
                 "TICKETING_RIGHTS_FILE: application {name} has no token, but may use every key if \
                  it knows one of TICKETING_TOKEN or TICKETING_TOKEN_FILE; make sure that it does \

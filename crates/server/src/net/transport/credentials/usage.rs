@@ -62,7 +62,11 @@ impl Usage {
 /// The lines of the status. There are none without authentication.
 impl fmt::Display for Usage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rows: Vec<_> = self.by_token().filter(|_| self.has_tokens).collect();
+        if !self.has_tokens {
+            return Ok(());
+        }
+
+        let rows: Vec<_> = self.by_token().collect();
         for rows in rows.chunk_by(|one, other| one.0 == other.0) {
             let name = rows[0].0;
             let mut application = String::new();
