@@ -90,15 +90,18 @@ impl<'a> Iterator for Either<'a> {
 impl ExactSizeIterator for Either<'_> {}
 
 fn checked(key: &[u8]) -> Result<&str, Error> {
-    let text = str::from_utf8(key).ok().filter(|_| check_key(key).is_ok());
-    text.ok_or_else(|| {
-        let start = String::from_utf8_lossy(&key[..key.len().min(KEY_SIZE_BYTES_MAX)]);
-        Error::invalid(format!(
-            "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR; \
-             key_for_name makes a key from any other name",
-            key.len()
-        ))
-    })
+    if let Ok(text) = str::from_utf8(key)
+        && check_key(key).is_ok()
+    {
+        return Ok(text);
+    }
+
+    let start = String::from_utf8_lossy(&key[..key.len().min(KEY_SIZE_BYTES_MAX)]);
+    Err(Error::invalid(format!(
+        "key {start:?} ({} bytes): a key is 1 to 128 bytes of UTF-8 without space, LF and CR; \
+         key_for_name makes a key from any other name",
+        key.len()
+    )))
 }
 
 fn check_count(count: usize) -> Result<(), Error> {

@@ -168,7 +168,11 @@ fn address(text: &str) -> Result<Address, &'static str> {
 /// Returns the values in the order of [`PARAMETERS`].
 fn parameters(query: &str) -> Result<[Option<String>; PARAMETERS.len()], String> {
     let mut values = [const { None }; PARAMETERS.len()];
-    for parameter in query.split('&').filter(|_| !query.is_empty()) {
+    if query.is_empty() {
+        return Ok(values);
+    }
+
+    for parameter in query.split('&') {
         let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
         let index = PARAMETERS.iter().position(|known| *known == name).ok_or(UNKNOWN_PARAMETER)?;
         if values[index].is_some() {

@@ -101,7 +101,8 @@ impl Directory {
     /// the token.
     pub(crate) fn failed(&mut self, lane: usize, reason: &str, is_refused: bool) {
         let entry = &mut self.entries[lane];
-        (entry.failure, entry.step) = (Some(reason.to_owned()), None);
+        entry.failure = Some(reason.to_owned());
+        entry.step = None;
         self.failed_last = Some(lane);
         self.is_refused |= is_refused;
     }

@@ -90,6 +90,9 @@ impl Evidence {
     /// Returns the time after which the server decides the next answer, if it is to a request that
     /// was sent at this time.
     fn proven_since(&self, sent_at: Moment) -> Moment {
-        self.sent_at.filter(|_| self.is_ordered).map_or(sent_at, |proven| proven.max(sent_at))
+        match self.sent_at {
+            Some(proven) if self.is_ordered => proven.max(sent_at),
+            _ => sent_at,
+        }
     }
 }
