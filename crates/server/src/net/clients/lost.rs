@@ -67,7 +67,7 @@ struct Overdue {
 }
 
 impl LostConnections {
-    pub(crate) fn note_refusal(&self, limit: Limit, now: Instant) {
+    pub(crate) fn record_refusal(&self, limit: Limit, now: Instant) {
         let name = limit.as_ref().map(|rights| rights.name().to_owned());
         self.refusals().insert(name, (limit, now));
         self.refused.notify_one();

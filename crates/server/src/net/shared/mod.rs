@@ -182,7 +182,7 @@ impl Shared {
         state.heard_at[index] = now;
         state.engine.note_client(session, peer, memory::left_for_locks_bytes() == 0);
         state.engine.open_as(session, login)?;
-        self.turns.note_opened();
+        self.turns.record_opened();
         Ok(())
     }
 
@@ -321,7 +321,7 @@ impl Shared {
     }
 
     pub(crate) fn close(&self, session: SessionId, outgoing: &Outgoing) {
-        self.turns.note_closed();
+        self.turns.record_closed();
         self.change(|state, now| {
             state.session_wakers[session.index() as usize] = None;
             state.engine.close(session, outgoing, now);

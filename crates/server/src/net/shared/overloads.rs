@@ -26,9 +26,9 @@ impl Overloads {
     pub(crate) fn add(&self, mut new: Overload) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = new.unix_milliseconds.saturating_sub(PAGE_EVENT_MERGE_TIME.as_millis() as u64);
-        let goes_on =
+        let is_same_event =
             |earlier: &Overload| earlier.key == new.key && earlier.unix_milliseconds >= since;
-        if let Some(at) = all.iter().position(goes_on) {
+        if let Some(at) = all.iter().position(is_same_event) {
             let earlier = all.remove(at);
             new.timeout_count += earlier.timeout_count;
             new.refusal_count += earlier.refusal_count;

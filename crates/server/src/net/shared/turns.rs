@@ -18,11 +18,11 @@ impl Turns {
         Self { first: Semaphore::new(1), connection_count: AtomicUsize::new(0) }
     }
 
-    pub(crate) fn note_opened(&self) {
+    pub(crate) fn record_opened(&self) {
         self.connection_count.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn note_closed(&self) {
+    pub(crate) fn record_closed(&self) {
         self.connection_count.fetch_sub(1, Ordering::Relaxed);
     }
 
@@ -51,13 +51,13 @@ mod tests {
     #[test]
     fn many_connections_read_little_before_they_wait_in_line() {
         let turns = Turns::new();
-        turns.note_opened();
+        turns.record_opened();
         assert_eq!(turns.first_read_size_bytes(), READ_SIZE_BYTES);
         for count in 2..8_000 {
-            turns.note_opened();
+            turns.record_opened();
             assert!(count * turns.first_read_size_bytes() <= FIRST_READS_SIZE_BYTES_MAX);
         }
-        (2..8_000).for_each(|_| turns.note_closed());
+        (2..8_000).for_each(|_| turns.record_closed());
         assert_eq!(turns.first_read_size_bytes(), READ_SIZE_BYTES);
     }
 }

@@ -180,15 +180,15 @@ impl Place {
 
     /// Waits for the server itself. The peer loses no time by it, and is displaced last.
     pub(crate) async fn wait_for_server<T>(&mut self, work: impl Future<Output = T>) -> T {
-        self.stand(|step| Standing::Busy(Reverse(step)));
+        self.set_standing(|step| Standing::Busy(Reverse(step)));
         let result = work.await;
-        self.stand(Standing::Idle);
+        self.set_standing(Standing::Idle);
         result
     }
 
     /// Joins the signed connections. Takes this many places from now on, and displaces others for
     /// them.
-    pub(crate) fn note_signature(&mut self, place_count: usize) {
+    pub(crate) fn record_signature(&mut self, place_count: usize) {
         if std::mem::replace(&mut self.is_signed, true) {
             return;
         }
@@ -225,7 +225,7 @@ impl Place {
         }
     }
 
-    fn stand(&mut self, standing: impl FnOnce(u64) -> Standing) {
+    fn set_standing(&mut self, standing: impl FnOnce(u64) -> Standing) {
         let mut places = self.connections.lock();
         let before = std::mem::replace(&mut self.standing, standing(places.step()));
         places.group(self.is_signed).change(self.source, |of_source| {
@@ -374,7 +374,7 @@ mod tests {
         let mut client = connections.enter(source(1)).expect("a free place");
         let mut flood: Vec<_> =
             (0..3).map(|_| connections.enter(source(2)).expect("a free place")).collect();
-        flood[0].0.stand(Standing::Idle);
+        flood[0].0.set_standing(Standing::Idle);
         let mut newcomer = connections.enter(source(3)).expect("a place of the flood");
         assert!(is_displaced(&mut flood[1]), "it was silent for longer than the first");
         flood.push(connections.enter(source(2)).expect("a place of its own source"));
@@ -388,7 +388,7 @@ mod tests {
         let connections = connections(2);
         let mut busy = [(); 2].map(|()| connections.enter(source(1)).expect("a free place"));
         for (place, _) in &mut busy {
-            place.stand(|step| Standing::Busy(Reverse(step)));
+            place.set_standing(|step| Standing::Busy(Reverse(step)));
         }
         assert!(connections.enter(source(1)).is_none());
         assert!(!busy.iter_mut().any(is_displaced));
@@ -417,7 +417,7 @@ mod tests {
         let connections = Arc::new(limited);
         let mut silent = [(); 3].map(|()| connections.enter(source(1)).expect("a free place"));
         let mut large = connections.enter(source(2)).expect("a free place");
-        large.0.note_signature(3);
+        large.0.record_signature(3);
         assert_eq!(silent.each_mut().map(is_displaced), [true, true, false]);
         drop((silent, large));
         let places = connections.lock();
@@ -433,14 +433,14 @@ mod tests {
         from: Source,
     ) -> Option<(Place, Displaced)> {
         let mut connection = connections.enter(from)?;
-        connection.0.stand(|step| Standing::Busy(Reverse(step)));
+        connection.0.set_standing(|step| Standing::Busy(Reverse(step)));
         Some(connection)
     }
 
     fn signed(connections: &Arc<UnauthenticatedConnections>, from: Source) -> (Place, Displaced) {
         let mut connection = greet(connections, from).expect("a place");
-        connection.0.stand(Standing::Idle);
-        connection.0.note_signature(3);
+        connection.0.set_standing(Standing::Idle);
+        connection.0.record_signature(3);
         connection
     }
 

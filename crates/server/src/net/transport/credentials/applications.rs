@@ -1,7 +1,7 @@
 //! The applications of a rights file, with the tokens of its lines and of the files that it names.
 
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
-use super::{Facts, Made, ReadFile, RightsError};
+use super::{Facts, Loaded, ReadFile, RightsError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, TokenList, excerpt};
@@ -34,7 +34,7 @@ struct Leftover {
 
 impl Leftover {
     /// The heir's line and the warning. `None` if the heir no longer has the prefix.
-    fn oddity(&self, file: &RightsFile) -> Option<(usize, String)> {
+    fn warning(&self, file: &RightsFile) -> Option<(usize, String)> {
         let Self { heir, gone, prefix } = self;
         let section = file
             .sections
@@ -106,9 +106,9 @@ impl Applications {
         file: &RightsFile,
         token_files: &[ReadFile],
         before: &Self,
-    ) -> Result<Made<Self>, RightsError> {
+    ) -> Result<Loaded<Self>, RightsError> {
         let mut value = Self::default();
-        let mut oddities = file.oddities.clone();
+        let mut warnings = file.warnings.clone();
         let mut token_files = token_files.iter();
         for section in &file.sections {
             let rights = rights_of(section).map_err(|fault| file.fault(section.line, &fault))?;
@@ -121,7 +121,7 @@ impl Applications {
                     TokenLine::File(_) => {
                         let read = token_files.next().expect("one for each such line");
                         token_list(read).and_then(|list| {
-                            oddities
+                            warnings
                                 .extend(list.warnings().iter().map(|text| (*line, text.clone())));
                             value.add_list(&place, &rights, &list)
                         })
@@ -134,7 +134,7 @@ impl Applications {
 
         let heirs = before.heirs(file);
         let kept =
-            before.leftovers.iter().filter(|leftover| leftover.oddity(file).is_some()).cloned();
+            before.leftovers.iter().filter(|leftover| leftover.warning(file).is_some()).cloned();
         let new = heirs
             .iter()
             .flat_map(Heir::leftovers)
@@ -143,18 +143,18 @@ impl Applications {
 
         if let Some((line, fault)) = heirs.iter().find_map(|heir| value.takeover(heir, before)) {
             let refusal = Some(file.message(line, &fault));
-            return Ok(Made { refusal, ..before.without_deleted_tokens(&value).made() });
+            return Ok(Loaded { refusal, ..before.without_deleted_tokens(&value).into_loaded() });
         }
 
-        let leftovers = value.leftovers.iter().filter_map(|leftover| leftover.oddity(file));
-        let oddities = leftovers.chain(oddities).take(WARNING_COUNT_MAX);
-        let warnings = oddities.map(|(line, text)| file.message(line, &text)).collect();
-        Ok(Made { warnings, ..value.made() })
+        let leftovers = value.leftovers.iter().filter_map(|leftover| leftover.warning(file));
+        let warnings = leftovers.chain(warnings).take(WARNING_COUNT_MAX);
+        let warnings = warnings.map(|(line, text)| file.message(line, &text)).collect();
+        Ok(Loaded { warnings, ..value.into_loaded() })
     }
 
-    fn made(self) -> Made<Self> {
+    fn into_loaded(self) -> Loaded<Self> {
         let facts = Facts::Rights { applications: self.all.len(), tokens: self.tokens.len() };
-        Made::new(self, facts)
+        Loaded::new(self, facts)
     }
 
     fn add_list(&mut self, at: &str, rights: &Arc<Rights>, list: &TokenList) -> Result<(), String> {

@@ -2,7 +2,7 @@
 //! mounted secret may change without a new file time.
 
 use super::client_tokens::ClientTokens;
-use super::made::{Facts, Made, ReadFile};
+use super::loaded::{Facts, Loaded, ReadFile};
 use super::operator_tokens::OperatorTokens;
 use super::overlap::{Overlap, Peers};
 use super::{CredentialError, Current};
@@ -17,7 +17,7 @@ use ticketing_auth::{TOKEN_FILE_SIZE_BYTES_MAX, visible_path};
 use tracing::{error, info, warn};
 
 /// Makes a value of files, in the order of their paths.
-type Make<T> = dyn Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send;
+type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send;
 
 /// Finds the paths of the token files that other files name.
 type Follow = fn(&[ReadFile]) -> Vec<PathBuf>;
@@ -48,9 +48,9 @@ impl Files {
         &mut self,
         setting: &'static str,
         paths: &[&Path],
-        make: impl Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send + 'static,
+        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send + 'static,
     ) -> Result<Arc<Current<T>>, CredentialError> {
-        self.open_following(setting, paths, |_| Vec::new(), make)
+        self.open_following(setting, paths, |_| Vec::new(), load)
     }
 
     /// The same for files that name token files. `make` gets these after the others.
@@ -59,12 +59,12 @@ impl Files {
         setting: &'static str,
         paths: &[&Path],
         follow: Follow,
-        make: impl Fn(&[ReadFile]) -> Result<Made<T>, CredentialError> + Send + 'static,
+        load: impl Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send + 'static,
     ) -> Result<Arc<Current<T>>, CredentialError> {
         let read_first = |path| read(File::open(path)?, CREDENTIAL_FILE_SIZE_BYTES_MAX);
         let files = paths.iter().map(|path| ReadFile::new(path, read_first(path)));
         let files = with_token_files(files.collect(), follow);
-        let Made { value, facts, warnings, .. } = make(&files)?;
+        let Loaded { value, facts, warnings, .. } = load(&files)?;
 
         let current = Current::new(value);
         let hash = hash(&files);
@@ -72,7 +72,7 @@ impl Files {
             paths: paths.iter().map(|path| (*path).to_owned()).collect(),
             is_pipe: paths.iter().any(|path| path.exists() && !path.is_file()),
             follow,
-            make: Box::new(make),
+            load: Box::new(load),
             current: Arc::clone(&current),
             last_used: Some(hash),
             last_seen: hash,
@@ -177,7 +177,7 @@ struct Watched<T> {
     /// A pipe, as in `--token-file <(command)`, gives its content only once.
     is_pipe: bool,
     follow: Follow,
-    make: Box<Make<T>>,
+    load: Box<Load<T>>,
     current: Arc<Current<T>>,
     /// Hash of the content that was last made into a value, or can never be.
     last_used: Option<blake3::Hash>,
@@ -218,15 +218,15 @@ impl<T: Send + Sync> Watch for Watched<T> {
 
         let setting = self.condition.setting;
         let is_usable = self.condition.facts.refusal(now_unix_seconds).is_none();
-        let fault = match (self.make)(&files) {
-            Ok(Made { value, facts, refusal: Some(fault), .. }) => {
+        let fault = match (self.load)(&files) {
+            Ok(Loaded { value, facts, refusal: Some(fault), .. }) => {
                 self.current.set(value);
                 self.condition.facts = facts;
                 error!("{fault}. What was read before stays in force, except for deleted tokens");
                 self.condition.fault = Some(fault);
                 return false;
             }
-            Ok(Made { value, facts, warnings, refusal: None }) => {
+            Ok(Loaded { value, facts, warnings, refusal: None }) => {
                 if let Some(fault) = facts.refusal(now_unix_seconds)
                     && is_usable
                 {
@@ -391,7 +391,7 @@ mod tests {
             let home = tempfile::tempdir().expect("a directory");
             fs::write(home.path().join("file"), content).expect("written");
             let mut files = Files::default();
-            let make = |files: &[ReadFile]| {
+            let load = |files: &[ReadFile]| {
                 let path = files[0].path.clone();
                 let bytes = match &files[0].content {
                     Ok(bytes) if bytes.is_empty() => {
@@ -404,9 +404,9 @@ mod tests {
                     }
                 };
                 let text = String::from_utf8(bytes).expect("text");
-                Ok(Made::new(text, Facts::Tokens(1)))
+                Ok(Loaded::new(text, Facts::Tokens(1)))
             };
-            let current = files.open("SETTING", &[&home.path().join("file")], make).expect("read");
+            let current = files.open("SETTING", &[&home.path().join("file")], load).expect("read");
             Self { home, files, current }
         }
 
@@ -465,14 +465,14 @@ mod tests {
     fn a_valid_certificate_is_replaced_only_by_one_whose_time_has_come() {
         let file = tempfile::NamedTempFile::new().expect("a file");
         let write = |start: u8, end: u8| fs::write(&file, [start, end]).expect("written");
-        let make = |files: &[ReadFile]| {
+        let load = |files: &[ReadFile]| {
             let Ok(&[start, end]) = files[0].content.as_deref() else { panic!("as written") };
             let facts = Facts::Certificate(Certificate::lasting(start.into(), end.into()));
-            Ok(Made::new(end, facts))
+            Ok(Loaded::new(end, facts))
         };
         write(0, 100);
         let mut files = Files::default();
-        let current = files.open("SETTING", &[file.path()], make).expect("read");
+        let current = files.open("SETTING", &[file.path()], load).expect("read");
         let mut check = |occasion, now| {
             files.check(occasion, now);
             (*current.get(), files.describe(now).contains("\nfault "))

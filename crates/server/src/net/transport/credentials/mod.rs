@@ -7,7 +7,7 @@ mod client_tokens;
 pub(crate) mod comparison;
 mod error;
 mod files;
-mod made;
+mod loaded;
 mod operator_tokens;
 mod overlap;
 mod reload;
@@ -26,7 +26,7 @@ use ticketing_auth::PeerTokens;
 pub(crate) use certificate::Certificate;
 pub use error::{CredentialError, RightsError, TlsError};
 pub(crate) use files::Files;
-pub(crate) use made::{Facts, Made, ReadFile};
+pub(crate) use loaded::{Facts, Loaded, ReadFile};
 pub(crate) use operator_tokens::OperatorTokens;
 pub(crate) use reload::{CredentialFacts, CredentialStatus, PACE, Reload};
 pub(crate) use sources::{

@@ -175,7 +175,7 @@ impl CredentialStatus {
 #[cfg(test)]
 mod tests {
     use super::super::tests::make_pipe;
-    use super::super::{CredentialError, Facts, Made, ReadFile};
+    use super::super::{CredentialError, Facts, Loaded, ReadFile};
     use super::*;
     use std::fs;
 
@@ -194,10 +194,10 @@ mod tests {
     }
 
     /// Reads the file that the first one names, which may take as long as on a disk that hangs.
-    fn follow(files: &[ReadFile]) -> Result<Made<String>, CredentialError> {
+    fn follow(files: &[ReadFile]) -> Result<Loaded<String>, CredentialError> {
         let path = files[0].content.clone().expect("a file");
         let value = fs::read_to_string(String::from_utf8(path).expect("text")).expect("a file");
-        Ok(Made::new(value, Facts::Tokens(1)))
+        Ok(Loaded::new(value, Facts::Tokens(1)))
     }
 
     #[tokio::test]

@@ -18,7 +18,7 @@ impl ReadFile {
 }
 
 /// A value made of files.
-pub(crate) struct Made<T> {
+pub(crate) struct Loaded<T> {
     pub(crate) value: T,
     pub(crate) facts: Facts,
     /// What is odd about the files.
@@ -28,7 +28,7 @@ pub(crate) struct Made<T> {
     pub(crate) refusal: Option<String>,
 }
 
-impl<T> Made<T> {
+impl<T> Loaded<T> {
     /// A value without warnings.
     pub(crate) const fn new(value: T, facts: Facts) -> Self {
         Self { value, facts, warnings: Vec::new(), refusal: None }
