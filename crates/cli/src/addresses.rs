@@ -39,7 +39,9 @@ impl Addresses {
                 _ => return,
             };
             all.send_modify(|all| {
-                let open = all.iter_mut().find(|it| it.is(name) && it.outcome != Some(Ok(())));
+                let open = all
+                    .iter_mut()
+                    .find(|address| address.is(name) && address.outcome != Some(Ok(())));
                 open.into_iter().for_each(|address| address.outcome = Some(outcome.clone()));
             });
         }
@@ -48,7 +50,8 @@ impl Addresses {
     /// Returns all addresses once each was tried, or after this time.
     pub(crate) async fn tried(&self, limit: Duration) -> Vec<Address> {
         let mut all = self.0.subscribe();
-        let _ = timeout(limit, all.wait_for(|all| all.iter().all(|it| it.outcome.is_some()))).await;
+        let all_tried = all.wait_for(|all| all.iter().all(|address| address.outcome.is_some()));
+        let _ = timeout(limit, all_tried).await;
         self.0.borrow().clone()
     }
 }

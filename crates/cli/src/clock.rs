@@ -37,7 +37,8 @@ impl Jumps {
         let wall = unix_now();
         let after = now();
         let jump = wall.saturating_sub(self.wall).saturating_sub(after - self.looked_at);
-        (self.looked_at, self.wall) = (before, wall);
+        self.looked_at = before;
+        self.wall = wall;
         if jump >= JUMP_MIN {
             self.last = Some((after, jump));
         }

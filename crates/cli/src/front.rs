@@ -42,9 +42,10 @@ pub(crate) struct Front {
 
 /// Starts the keeper. It must be called before any thread is started.
 pub(crate) fn split() -> io::Result<Role> {
-    let Some(front) = Process::own().filter(|_| sys::can_adopt_orphans()) else {
+    let Some(front) = Process::own() else { return Ok(Role::Alone) };
+    if !sys::can_adopt_orphans() {
         return Ok(Role::Alone);
-    };
+    }
 
     let (relay, keepers_end) = UnixStream::pair()?;
     relay.set_nonblocking(true)?;

@@ -52,7 +52,9 @@ async fn check_addresses(
         let reason = address.failure().map(|(reason, _)| reason);
         if ping.all {
             print(&visible(format!("{text}: {}", reason.unwrap_or("connected"))))?;
-        } else if let Some(reason) = reason.filter(|_| is_any_usable) {
+        } else if let Some(reason) = reason
+            && is_any_usable
+        {
             messages.say(format_args!("warning: {text}: {reason}; calls fail if this node leads"));
         }
     }

@@ -200,7 +200,10 @@ impl Settings {
     /// does not take its locks from another server at the default address.
     pub(crate) fn url_for_command(&self, passes_token: bool) -> Option<String> {
         let url = self.url.as_ref()?;
-        Some(url_without_token(url).filter(|_| !passes_token).unwrap_or_else(|| url.clone()))
+        match url_without_token(url) {
+            Some(stripped) if !passes_token => Some(stripped),
+            _ => Some(url.clone()),
+        }
     }
 
     fn tokens(&self) -> Result<Option<TokenSet>, Failure> {

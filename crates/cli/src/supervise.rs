@@ -96,7 +96,8 @@ impl<'a> Supervisor<'a> {
             }
         };
         let code = exit::of_status(status);
-        End { code: unfinished.filter(|_| code == SUCCESS).unwrap_or(code), is_over }
+        let code = if code == SUCCESS { unfinished.unwrap_or(code) } else { code };
+        End { code, is_over }
     }
 
     /// Returns false if the command still runs when it is time for TERM.

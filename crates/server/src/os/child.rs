@@ -130,7 +130,8 @@ impl Child {
         // SAFETY: reads two numbers.
         let is_in_job =
             unsafe { libc::getpgid(self.process.id().cast_signed()) == libc::getpgrp() };
-        witness.end().filter(|_| is_in_job)
+        let signal = witness.end();
+        if is_in_job { signal } else { None }
     }
 
     /// The command must not have been reaped, because its id could then be another's.

@@ -170,7 +170,8 @@ impl Batch {
             0 => Vec::new(),
             _ => style.message(Level::WARN, &format!("lines missing here: {count}; {cause}")),
         };
-        let (before, after) = (gap(self.missing_before), gap(self.missing_after));
+        let before = gap(self.missing_before);
+        let after = gap(self.missing_after);
         [&before[..], &self.text, &after].concat()
     }
 }

@@ -90,8 +90,12 @@ mod windows {
                     ptr::null_mut(),
                 )
             };
+            if status < 0 {
+                return None;
+            }
+
             let [.., id] = information;
-            let id = u32::try_from(id).ok().filter(|_| status >= 0)?;
+            let id = u32::try_from(id).ok()?;
             OpenProcess(SYNCHRONIZE, 0, id).try_into().ok().map(Self)
         }
 
