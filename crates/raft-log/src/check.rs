@@ -98,7 +98,8 @@ pub(crate) fn check_entries(
     previous_term: u64,
     message_term: u64,
 ) -> Result<(), StepFault> {
-    let (mut index, mut term) = (previous_index, previous_term.max(1));
+    let mut index = previous_index;
+    let mut term = previous_term.max(1);
     for entry in entries {
         index += 1;
         if entry.index != index || entry.term < term || entry.term > message_term {

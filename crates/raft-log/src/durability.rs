@@ -94,7 +94,9 @@ impl Durability {
 
     /// Treats the log in memory as if a disk had it.
     pub(crate) const fn skip(&mut self) {
-        (self.taken, self.written, self.untaken_index) = (self.latest, self.latest, None);
+        self.taken = self.latest;
+        self.written = self.latest;
+        self.untaken_index = None;
     }
 
     /// After a restart, a node has the members of its recorded commit index. So a change of them is
@@ -134,7 +136,8 @@ impl Durability {
 
     /// Ends the write, and passes on the messages that waited for it.
     pub(crate) fn finish(&mut self, out: &mut Vec<Message>) {
-        (self.written, self.lag_ticks) = (self.taken, 0);
+        self.written = self.taken;
+        self.lag_ticks = 0;
         let count = self.held.partition_point(|(ready, _)| *ready <= self.written.ready);
         out.extend(self.held.drain(..count).map(|(_, message)| message));
     }

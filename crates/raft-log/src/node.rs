@@ -540,7 +540,7 @@ impl<M: StateMachine> RaftLog<M> {
         MemberStatus {
             id,
             is_voter: self.membership.is_voter(id),
-            matched: progress.filter(|_| is_leader).map(|progress| progress.matched),
+            matched: if is_leader { progress.map(|progress| progress.matched) } else { None },
             is_heard: is_leader.then(|| self.is_heard(id)),
         }
     }
@@ -552,18 +552,22 @@ impl<M: StateMachine> RaftLog<M> {
 
     /// Reports a change of leadership.
     fn report_leadership(&mut self, out: &mut Output) {
-        let now = (self.term(), self.leader(), self.role());
-        if now == self.reported {
+        let term = self.term();
+        let leader = self.leader();
+        let role = self.role();
+        if (term, leader, role) == self.reported {
             return;
         }
-        if now.2 != Role::Leader || now.0 != self.reported.0 {
+
+        let (reported_term, ..) = self.reported;
+        if role != Role::Leader || term != reported_term {
             self.proposals.clear();
         }
-        if now.0 > self.reported.0 && now.2 == Role::Follower {
+        if term > reported_term && role == Role::Follower {
             self.elections.wait_for_other();
         }
-        self.reported = now;
+        self.reported = (term, leader, role);
         self.update_place();
-        out.events.push(Event::Leadership { term: now.0, leader: now.1, role: now.2 });
+        out.events.push(Event::Leadership { term, leader, role });
     }
 }

@@ -98,7 +98,9 @@ impl Replay {
         if !(self.commit..=self.last_index()).contains(&write.commit) {
             return Err(SavedFault);
         }
-        (self.saved.term, self.saved.vote, self.commit) = (write.term, write.vote, write.commit);
+        self.saved.term = write.term;
+        self.saved.vote = write.vote;
+        self.commit = write.commit;
         Ok(())
     }
 
@@ -135,7 +137,8 @@ impl Replay {
                 && let Some((dropped, _)) = self.entries.pop_front()
             {
                 self.applied_size_bytes -= size_bytes(&dropped);
-                (saved.base_index, saved.base_term) = (dropped.index, dropped.term);
+                saved.base_index = dropped.index;
+                saved.base_term = dropped.term;
             }
         }
         Ok(())

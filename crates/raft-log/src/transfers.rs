@@ -54,7 +54,8 @@ impl SnapshotTransfers {
     /// Notes that the snapshot is complete and about to be sent. Returns it with its receivers.
     pub(crate) fn finish(&mut self, size_bytes: usize) -> Option<(SnapshotMeta, Vec<u64>)> {
         let (meta, receivers) = self.in_progress.take()?;
-        (self.sent_membership, self.sent_size_bytes) = (meta.membership.clone(), size_bytes);
+        self.sent_membership = meta.membership.clone();
+        self.sent_size_bytes = size_bytes;
         Some((meta, receivers))
     }
 

@@ -87,13 +87,17 @@ impl Drain {
 
     /// Whether some node has release 0.1.2 or an earlier one.
     pub(crate) fn has_nodes_without_terms(&self) -> bool {
-        self.others.iter().flatten().any(|(report, _)| report.is_none_or(|it| it.term.is_none()))
+        self.others
+            .iter()
+            .flatten()
+            .any(|(report, _)| report.is_none_or(|report| report.term.is_none()))
     }
 
     /// Whether the slot has reported this node's order. A node that cannot drain needs no cancel.
     pub(crate) fn is_shared_by(&self, slot: u8) -> bool {
-        self.others[usize::from(slot)]
-            .is_some_and(|(report, _)| report.map_or(!self.is_on(), |it| it.order == self.order()))
+        self.others[usize::from(slot)].is_some_and(|(report, _)| {
+            report.map_or(!self.is_on(), |report| report.order == self.order())
+        })
     }
 
     /// Whether this node and the slots that agree are a majority that includes the leader.
@@ -107,12 +111,13 @@ impl Drain {
     pub(crate) fn wait(&self, now: Instant) -> Option<DrainWait> {
         let has_confirmed = |heard: &Option<(Option<DrainReport>, Instant)>| {
             heard.is_some_and(|(report, at)| {
-                report.is_some_and(|it| it.order == self.own.order && it.was_idle)
+                report.is_some_and(|report| report.order == self.own.order && report.was_idle)
                     && at.until(now) < DRAIN_REPORT_TIME_MAX
             })
         };
         let others = (0..).zip(&self.others).filter(|(slot, _)| *slot != self.slot);
-        let open: Vec<u8> = others.filter(|(_, it)| !has_confirmed(it)).map(|it| it.0).collect();
+        let open: Vec<u8> =
+            others.filter(|(_, heard)| !has_confirmed(heard)).map(|(slot, _)| slot).collect();
         match self.own.was_idle {
             true => (!open.is_empty()).then_some(DrainWait::Confirmation(open)),
             false => Some(DrainWait::Requests),

@@ -56,7 +56,7 @@ impl Redirects {
             self.streaks.resize(index + 1, None);
         }
 
-        let earlier = self.streaks[index].filter(|it| it.goes_on(session, now));
+        let earlier = self.streaks[index].filter(|streak| streak.goes_on(session, now));
         let streak = self.streaks[index].insert(earlier.unwrap_or(Streak::new(session, now)));
         streak.extend(now);
 

@@ -34,7 +34,8 @@ impl Traffic {
         let before = std::mem::replace(&mut self.reported, self.latest);
         let size_bytes = self.latest.input_size_bytes - before.input_size_bytes;
         self.is_busy = size_bytes > BUSY_INPUT_SIZE_BYTES;
-        let (latest, before) = (self.latest.unserved, before.unserved);
+        let latest = self.latest.unserved;
+        let before = before.unserved;
         Unavailable {
             acquires: latest.acquires - before.acquires,
             releases: latest.releases - before.releases,

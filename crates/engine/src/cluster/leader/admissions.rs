@@ -27,7 +27,8 @@ impl Admissions {
     /// Proposes the next step to give a process its slot, if that is free.
     pub(crate) fn propose(
         &mut self,
-        process @ (slot, _): (u8, u64),
+        slot: u8,
+        incarnation: u64,
         log: &mut RaftLog<Replica>,
         replica: &mut Replica,
         out: &mut Output,
@@ -35,12 +36,12 @@ impl Admissions {
         // Two processes in one slot could both vote, so the previous one has to be gone.
         let lives =
             |member: &MemberStatus| member.id.slot() == slot && member.is_heard == Some(true);
-        let is_proposed = self.proposed.values().any(|asked| *asked == process);
+        let is_proposed = self.proposed.values().any(|asked| *asked == (slot, incarnation));
         if !is_proposed
             && !log.status().members.iter().any(lives)
             && let Ok((proposal, _)) = log.admit(slot, replica, out)
         {
-            self.proposed.insert(proposal, process);
+            self.proposed.insert(proposal, (slot, incarnation));
         }
     }
 

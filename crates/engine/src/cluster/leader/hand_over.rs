@@ -59,7 +59,8 @@ impl HandOver {
     pub(crate) fn end_step_down(&mut self, now: Instant) -> bool {
         let ends = self.is_stepping_down && self.is_finished(now);
         if ends {
-            (self.stage, self.is_stepping_down) = (Stage::Inactive, false);
+            self.stage = Stage::Inactive;
+            self.is_stepping_down = false;
         }
         ends
     }

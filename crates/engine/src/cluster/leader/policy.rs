@@ -106,13 +106,15 @@ impl Policy {
 
     pub(crate) fn observe_clients(&mut self, sessions: &Sessions) {
         if self.traffic.observe(sessions) {
-            (self.unreachable_elapsed, self.is_unreachable) = (Duration::ZERO, false);
+            self.unreachable_elapsed = Duration::ZERO;
+            self.is_unreachable = false;
         }
     }
 
     /// This node's part of its next report. A sync that still runs counts by its age.
     pub(crate) fn report(&mut self, own: Gauges<'_>, now: Instant) -> Fitness {
-        let sync = own.journal.map(|it| it.recent_syncs().expected().max(it.delay(now)));
+        let sync =
+            own.journal.map(|journal| journal.recent_syncs().expected().max(journal.delay(now)));
         let commit = self.round_trip(own, now).map(|time| time + sync.unwrap_or_default());
         let unserved = self.traffic.end_period();
         let redirects_holders = unserved.releases + unserved.renewals > 0;
@@ -129,7 +131,8 @@ impl Policy {
 
     /// Called instead of [`Self::tick`] while this node does not lead, or must not step down.
     pub(crate) const fn reset_elapsed(&mut self) {
-        (self.unreachable_elapsed, self.slow_elapsed) = (Duration::ZERO, Duration::ZERO);
+        self.unreachable_elapsed = Duration::ZERO;
+        self.slow_elapsed = Duration::ZERO;
     }
 
     /// Counts a tick of a leader. Returns whether it has to step down. `keeps_up` tells whether a
@@ -161,7 +164,7 @@ impl Policy {
     fn advance_elapsed(&mut self, is_slow: bool, now: Instant) {
         let passed = self.ticked_at.until(now).min(TICK_TIME_MAX);
         self.ticked_at = now;
-        if self.reported(now).any(|it| it.is_redirecting) {
+        if self.reported(now).any(|fitness| fitness.is_redirecting) {
             self.unreachable_elapsed += passed;
         }
         self.slow_elapsed = if is_slow { self.slow_elapsed + passed } else { Duration::ZERO };
@@ -170,7 +173,7 @@ impl Policy {
     /// Whether followers keep sending clients to this leader, and none arrives.
     pub(crate) fn misses_clients(&self, now: Instant) -> bool {
         self.unreachable_elapsed >= UNREACHABLE_TIME_MAX
-            && self.reported(now).any(|it| it.is_redirecting)
+            && self.reported(now).any(|fitness| fitness.is_redirecting)
     }
 
     /// Records a step-down and who may succeed. Returns `false` if no follower would lead better.
@@ -222,33 +225,34 @@ impl Policy {
 
     /// Ranks the successors. What an earlier release does not report is not held against it.
     pub(crate) fn ranks(&self, now: Instant) -> Ranks {
-        let most = self.reported(now).map(|it| it.connection_count).max().unwrap_or(0);
+        let most = self.reported(now).map(|fitness| fitness.connection_count).max().unwrap_or(0);
         let fastest = self.reported(now).map(commit_time).min().unwrap_or_default();
         let avoided = self.predecessor.filter(|(_, until)| now < *until);
 
         std::array::from_fn(|slot| {
             let peer = self.peers[slot];
-            let fitness = self.peers[slot].and_then(|it| it.fitness);
+            let fitness = self.peers[slot].and_then(|peer| peer.fitness);
 
             // The weightiest comes first.
             let merits = [
-                peer.is_none_or(|it| !it.is_disk_failing),
+                peer.is_none_or(|peer| !peer.is_disk_failing),
                 avoided.is_none_or(|(predecessor, _)| usize::from(predecessor) != slot),
-                fitness.is_none_or(|it| is_reached(it, most)),
-                peer.is_none_or(|it| !it.has_other_settings),
-                fitness.is_none_or(|it| !is_clearly_slower(commit_time(it), fastest)),
-                fitness.is_none_or(|it| !it.declines),
+                fitness.is_none_or(|fitness| is_reached(fitness, most)),
+                peer.is_none_or(|peer| !peer.has_other_settings),
+                fitness.is_none_or(|fitness| !is_clearly_slower(commit_time(fitness), fastest)),
+                fitness.is_none_or(|fitness| !fitness.declines),
             ];
             let rank = merits.into_iter().fold(0, |rank, merit| 2 * rank + u64::from(merit));
 
             // Among equals, a single connection less may be a client that would lose its holds.
-            let tie_break = fitness.map_or(most, |it| it.connection_count);
+            let tie_break = fitness.map_or(most, |fitness| fitness.connection_count);
             (!self.excluded[slot]).then_some((rank << u32::BITS) | u64::from(tie_break))
         })
     }
 
     fn slowness(&self, own: Gauges<'_>, now: Instant) -> Option<Reason> {
-        let sync = own.journal.map_or(Duration::ZERO, |it| it.recent_syncs().at_least(now));
+        let sync =
+            own.journal.map_or(Duration::ZERO, |journal| journal.recent_syncs().at_least(now));
         let round_trip = self.round_trip(own, now)?;
         let better = self.candidates(now).map(|(_, fitness)| commit_time(fitness)).min()?;
         let reason = Reason::Slow { sync, round_trip, better };
@@ -261,11 +265,14 @@ impl Policy {
     }
 
     fn is_pausing(&self, now: Instant) -> bool {
-        now < self.was_slow_until || self.reported(now).any(|it| it.was_slow)
+        now < self.was_slow_until || self.reported(now).any(|fitness| fitness.was_slow)
     }
 
     fn peers(&self, now: Instant) -> impl Iterator<Item = &Peer> {
-        self.peers.iter().flatten().filter(move |it| it.reported_at.until(now) < FITNESS_TIME_MAX)
+        self.peers
+            .iter()
+            .flatten()
+            .filter(move |peer| peer.reported_at.until(now) < FITNESS_TIME_MAX)
     }
 
     fn reported(&self, now: Instant) -> impl Iterator<Item = Fitness> {
@@ -274,7 +281,8 @@ impl Policy {
 
     /// The followers to which the leadership may move without being asked to.
     fn candidates(&self, now: Instant) -> impl Iterator<Item = (u8, Fitness)> {
-        let sound = self.peers(now).filter(|it| !it.is_disk_failing && !it.has_other_settings);
+        let sound =
+            self.peers(now).filter(|peer| !peer.is_disk_failing && !peer.has_other_settings);
         let reporting = sound.filter_map(|peer| Some((peer.slot, peer.fitness?)));
         reporting.filter(|(_, fitness)| fitness.commit_microseconds.is_some())
     }

@@ -172,8 +172,10 @@ impl Node {
 
     /// Takes the next step of a hand-over, if it is due. Returns whether it did.
     fn continue_hand_over(&mut self, now: Instant) -> bool {
-        let is_active = self.hand_over.stage() != Stage::Inactive;
-        let Some(log) = self.log.as_mut().filter(|_| is_active) else { return false };
+        if self.hand_over.stage() == Stage::Inactive {
+            return false;
+        }
+        let Some(log) = &mut self.log else { return false };
 
         log.rank_successors(self.policy.ranks(now));
         let patience = SUCCESSOR_WAIT_TIME_MAX + self.round_trips.longest();
@@ -199,7 +201,7 @@ impl Node {
 
     /// The leader to which requests are sent on. A leader redirects only after a hand-over.
     pub(super) fn other_leader(&self) -> Option<Slot> {
-        self.leader_slot.filter(|_| !self.is_leader()).and_then(Slot::new)
+        if self.is_leader() { None } else { self.leader_slot.and_then(Slot::new) }
     }
 
     /// Tells the client of a cluster which node leads.

@@ -60,7 +60,7 @@ impl Node {
     pub(super) fn receive_drain_report(&mut self, report: &MemberReport, now: Instant) {
         // A question from the future was that of an earlier process.
         let is_answer = (1..=now.as_nanos()).contains(&report.answer);
-        if let Some(request) = self.drain_request.as_mut().filter(|_| is_answer) {
+        if is_answer && let Some(request) = &mut self.drain_request {
             request.note_answer(
                 report.node.slot(),
                 Instant::from_nanos(report.answer),
@@ -73,8 +73,10 @@ impl Node {
     }
 
     fn fulfil_drain_request(&mut self, report: DrainReport, now: Instant) {
-        let term = self.log.as_ref().filter(|_| self.is_leader()).map(RaftLog::term);
-        if let Some(order) = term.and_then(|term| order_for(report, self.drain.order(), term)) {
+        if let Some(log) = &self.log
+            && self.is_leader()
+            && let Some(order) = order_for(report, self.drain.order(), log.term())
+        {
             self.follow_drain_order(order, now);
         }
     }
@@ -90,7 +92,11 @@ impl Node {
     }
 
     pub(super) fn note_if_idle(&mut self) {
-        let Some(log) = self.log.as_ref().filter(|_| self.drain.is_on()) else { return };
+        let Some(log) = &self.log else { return };
+        if !self.drain.is_on() {
+            return;
+        }
+
         let has_proposals = self.leadership.as_ref().is_some_and(|own| own.proposals().count() > 0);
         let is_applied = log.membership().is_voter(log.id()) && log.applied() == log.status().last;
         if is_applied && !has_proposals && self.replica.table().key_count() == 0 {

@@ -49,9 +49,10 @@ impl Locks for Node {
     fn refusal(&self, request_id: RequestId, _now: Instant) -> Option<Reply> {
         let refused = |code| Some(Reply::Refused { request_id, code });
         let is_open = self.exit.is_none() && matches!(self.single, None | Some(Service::Open));
-        let Some(log) = self.log.as_ref().filter(|_| is_open) else {
+        if !is_open {
             return refused(ErrorCode::NotActive);
-        };
+        }
+        let Some(log) = &self.log else { return refused(ErrorCode::NotActive) };
 
         match log.role() {
             // No successor took over in time, and the node stops anyway.
@@ -135,7 +136,9 @@ impl Locks for Node {
         }
 
         // Until all members know withdrawals, one is recorded as a release, and answered `N`.
-        if let Some(target) = withdrawn_by(&operation).filter(|_| knows_withdrawals) {
+        if let Some(target) = withdrawn_by(&operation)
+            && knows_withdrawals
+        {
             if target == owner {
                 sessions.get(owner.session).silence.note_probe();
             } else if target.session != owner.session {
@@ -212,8 +215,10 @@ impl Locks for Node {
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        let due = self.replica.table().next_deadline().filter(|_| self.may_propose_due());
-        due.into_iter().chain([self.next_tick]).min()
+        match self.replica.table().next_deadline() {
+            Some(due) if self.may_propose_due() => Some(due.min(self.next_tick)),
+            _ => Some(self.next_tick),
+        }
     }
 
     fn set_draining(&mut self, sessions: &mut Sessions, is_on: bool, now: Instant) {
