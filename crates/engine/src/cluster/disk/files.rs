@@ -74,7 +74,8 @@ pub trait Files: Sized {
 /// Reads a part of a file. The error is `OutOfMemory` if it is larger than `memory_left`.
 pub(super) fn read_part(
     files: &mut impl Files,
-    (file, offset): (FileId, u64),
+    file: FileId,
+    offset: u64,
     size_bytes: u64,
     memory_left: usize,
 ) -> io::Result<Vec<u8>> {

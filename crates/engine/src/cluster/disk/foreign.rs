@@ -60,7 +60,7 @@ fn restore(
         Content::Marker(marker @ Marker { standing: Standing::Member(member, id), .. }) => {
             let recovery = Recovery { replica, version: PEER_VERSION, memory_left };
             let Recovered { log, record, .. } =
-                recovery.run(files, member.node, (id, &LogSpace::new(marker))).ok()?;
+                recovery.run(files, member.node, id, &LogSpace::new(marker)).ok()?;
             (log.entries, log.applied, record.time)
         }
         Content::Stopped(stopped) => {

@@ -121,21 +121,28 @@ impl Journal {
 
     /// For a resumed member whose log file has no space for the record of its start.
     pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
-        (self.is_attached, self.is_log_full, self.is_log_starting) = (false, true, true);
+        self.is_attached = false;
+        self.is_log_full = true;
+        self.is_log_starting = true;
         self.checkpoint = Checkpoint::Due(now);
     }
 
     /// Gives up the log, if there is one, and writes this marker.
     pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
-        (self.marker, self.is_marker_unwritten) = (Some(standing), true);
-        (self.member, self.is_attached, self.is_log_starting) = (None, false, false);
-        (self.checkpoint, self.is_log_full) = (Checkpoint::None, false);
+        self.marker = Some(standing);
+        self.is_marker_unwritten = true;
+        self.member = None;
+        self.is_attached = false;
+        self.is_log_starting = false;
+        self.checkpoint = Checkpoint::None;
+        self.is_log_full = false;
     }
 
     /// Begins the log of a member that bootstraps the cluster.
     pub(crate) fn bootstrap(&mut self, member: Member, now: Instant) {
-        (self.member, self.is_log_starting) = (Some(member), true);
+        self.member = Some(member);
+        self.is_log_starting = true;
         self.checkpoint = Checkpoint::Due(now);
     }
 
@@ -319,7 +326,8 @@ impl Journal {
     /// Takes the result of a job. Returns whether the last write of the log is durable now.
     pub(crate) fn finish(
         &mut self,
-        (job, result): (Job, Result<Outcome, String>),
+        job: Job,
+        result: Result<Outcome, String>,
         log: Option<&mut Log>,
         replica: &mut Replica,
         now: Instant,
@@ -351,7 +359,9 @@ impl Journal {
             }
             Outcome::Moved => {
                 self.postpone_checkpoint(log, replica, Checkpoint::None);
-                (self.is_attached, self.is_log_full, self.unanswered_since) = (false, false, None);
+                self.is_attached = false;
+                self.is_log_full = false;
+                self.unanswered_since = None;
                 self.checkpoint = self.member.map_or(Checkpoint::None, |_| Checkpoint::Due(now));
                 return false;
             }
@@ -364,7 +374,8 @@ impl Journal {
             return false;
         }
 
-        (self.unanswered_since, self.is_log_full) = (None, false);
+        self.unanswered_since = None;
+        self.is_log_full = false;
         // A snapshot that cannot be written stays a fault while records succeed.
         if !wants_snapshot {
             self.error = None;
@@ -409,7 +420,11 @@ impl Journal {
         replica: &mut Replica,
         next: Checkpoint,
     ) {
-        let Some(log) = log.filter(|_| self.is_attached) else { return };
+        let Some(log) = log else { return };
+        if !self.is_attached {
+            return;
+        }
+
         if let Checkpoint::Exporting(_) = std::mem::replace(&mut self.checkpoint, next) {
             replica.abandon_snapshot();
         }

@@ -67,7 +67,7 @@ impl Reader {
         let Some(head) = Head::decode(&head).filter(|head| head.size_bytes <= size_left) else {
             return Ok(None);
         };
-        let bytes = read_part(files, (file, place.offset), head.size_bytes, usize::MAX)?;
+        let bytes = read_part(files, file, place.offset, head.size_bytes, usize::MAX)?;
         let is_whole = is_whole(&bytes, &self.id);
         Ok(is_whole.then(|| Found { place, sequence: head.sequence, bytes: bytes.into() }))
     }
@@ -89,7 +89,8 @@ impl Reader {
                     if Head::decode(block).is_some_and(|head| head.sequence >= sequence)
                         && let Some(found) = self.read(files, Place { side, offset })?
                     {
-                        (sequence, newest) = (found.sequence, Some(found));
+                        sequence = found.sequence;
+                        newest = Some(found);
                     }
                 }
             }
@@ -121,7 +122,8 @@ impl Writer {
     /// it may be in the system's cache alone.
     pub(super) fn resume(
         files: &mut impl Files,
-        (id, mut space): (LogId, LogSpace),
+        id: LogId,
+        mut space: LogSpace,
         last: &Found,
     ) -> io::Result<Self> {
         let file = FileId::Log(last.place.side);

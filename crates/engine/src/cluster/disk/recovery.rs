@@ -84,7 +84,8 @@ impl Recovery<'_> {
         mut self,
         files: &mut impl Files,
         node: NodeId,
-        (id, space): (LogId, &LogSpace),
+        id: LogId,
+        space: &LogSpace,
     ) -> Result<Recovered, Failure> {
         if space.is_cut(files)? {
             return Err(CUT);
@@ -113,7 +114,8 @@ impl Recovery<'_> {
             let next = reader.read(files, last.next_place())?;
             let follows = |next: &Found| next.sequence.checked_sub(1) == Some(last.sequence);
             let Some(next) = next.filter(follows) else { break };
-            (record, last) = (self.decode(&next)?.0, next);
+            record = self.decode(&next)?.0;
+            last = next;
         }
 
         // A bad last record cannot be told from a torn one, and a power cut tears all nodes.
@@ -139,7 +141,7 @@ impl Recovery<'_> {
         if files.size(file)? < Some(base.size_bytes) {
             return Err(DAMAGED);
         }
-        let data = read_part(files, (file, 0), base.size_bytes, (self.memory_left)());
+        let data = read_part(files, file, 0, base.size_bytes, (self.memory_left)());
         let data = data.map_err(|error| Failure::Error(OpenError::reading(file, error)))?;
         if blake3::hash(&data) != base.checksum {
             return Err(DAMAGED);

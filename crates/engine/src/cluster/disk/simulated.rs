@@ -185,7 +185,8 @@ impl SimulatedFiles {
         if !directory.files.contains_key(&file) {
             directory.rename(file, Some(File::default()));
         }
-        let mut file = RefMut::map(directory, |it| it.files.get_mut(&file).expect("just made"));
+        let mut file =
+            RefMut::map(directory, |directory| directory.files.get_mut(&file).expect("just made"));
         let size = size.max(file.cache.len());
         file.cache.resize(size, 0);
         Ok(file)
@@ -202,8 +203,9 @@ impl Files for SimulatedFiles {
             return Err(ErrorKind::Other.into());
         }
         let directory = self.directory();
-        let part =
-            directory.content(file).and_then(|it| it.get(offset as usize..)?.get(..buffer.len()));
+        let part = directory
+            .content(file)
+            .and_then(|content| content.get(offset as usize..)?.get(..buffer.len()));
         buffer.copy_from_slice(part.ok_or(ErrorKind::UnexpectedEof)?);
         Ok(())
     }

@@ -155,7 +155,7 @@ impl<F: Files> Store<F> {
 
         let due_bytes = self.sizes.log_due_bytes(self.snapshot_size_bytes);
         // A first record may be that large by itself, with entries that no snapshot can take yet.
-        let log = self.log.as_ref().filter(|_| !matches!(step, Step::Switch { .. }));
+        let log = if matches!(step, Step::Switch { .. }) { None } else { self.log.as_ref() };
         let size_bytes = log.map_or(0, Writer::size_bytes);
         Ok(Outcome::Done {
             wants_snapshot: size_bytes >= due_bytes,
@@ -166,8 +166,11 @@ impl<F: Files> Store<F> {
 
     /// Whether a start would find the log.
     fn is_intact(&mut self) -> io::Result<bool> {
-        let is_in_place = self.files.is_in_place()?;
-        let Some(log) = self.log.as_ref().filter(|_| is_in_place) else { return Ok(is_in_place) };
+        if !self.files.is_in_place()? {
+            return Ok(false);
+        }
+        let Some(log) = &self.log else { return Ok(true) };
+
         let snapshot = FileId::Snapshot(log.spare_side().other());
         Ok(self.files.size(FileId::Marker)? == Some(SECTOR_SIZE_BYTES as u64)
             && self.files.size(snapshot)? >= Some(self.snapshot_size_bytes)
@@ -201,7 +204,8 @@ impl<F: Files> Store<F> {
     /// Writes the marker, and continues the log that it names.
     pub(super) fn write_marker(&mut self, marker: Marker, log: Option<Writer>) -> io::Result<()> {
         marker.write(&mut self.files)?;
-        (self.marker, self.log) = (Some(marker), log);
+        self.marker = Some(marker);
+        self.log = log;
         self.log.iter_mut().for_each(|log| log.space.set_marked());
         self.next_log_id = blake3::keyed_hash(&self.next_log_id, b"next log").into();
         Ok(())

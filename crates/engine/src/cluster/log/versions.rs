@@ -87,8 +87,9 @@ impl Versions {
     /// The slots whose linked process does not know a version.
     pub(crate) fn slots_below(&self, version: u16) -> Vec<u8> {
         let is_below =
-            |process: Option<PeerProcess>| process.is_some_and(|it| it.version < version);
-        (0..).zip(&self.linked).filter(|(_, it)| is_below(**it)).map(|(slot, _)| slot).collect()
+            |process: Option<PeerProcess>| process.is_some_and(|process| process.version < version);
+        let slots = (0..).zip(&self.linked);
+        slots.filter(|(_, process)| is_below(**process)).map(|(slot, _)| slot).collect()
     }
 
     /// The newest version that this process knows.

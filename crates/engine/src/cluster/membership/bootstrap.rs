@@ -499,7 +499,8 @@ impl Bootstrap {
     /// The permit of this process, as the others are told it. It knows nothing about leases.
     fn record(&self, now: Instant) -> Option<LifeRecord> {
         let unix_milliseconds = self.settings.unix_milliseconds(now);
-        let permit = self.past.permit.filter(|it| unix_milliseconds < it.until_milliseconds)?;
+        let permit =
+            self.past.permit.filter(|permit| unix_milliseconds < permit.until_milliseconds)?;
         Some(LifeRecord { token_floor: permit.token_floor, ..LifeRecord::default() })
     }
 
@@ -518,7 +519,11 @@ impl Bootstrap {
 
     /// The status of another slot, if its process is linked and not a member.
     pub(crate) fn fresh_status(&self, slot: u8, now: Instant) -> Option<FreshStatus> {
-        match self.status(slot, now).filter(|_| self.is_linked(slot))? {
+        let status = self.status(slot, now)?;
+        if !self.is_linked(slot) {
+            return None;
+        }
+        match status {
             PeerStatus::Fresh(status) => Some(status),
             PeerStatus::Member { .. } => None,
         }
@@ -542,8 +547,11 @@ impl Bootstrap {
 
         let records: Vec<_> = all.iter().filter_map(|status| status.record).collect();
         let is_ready = all.iter().all(|status| status.may_begin_again);
-        let floor = records.iter().map(|record| record.token_floor).max();
-        let floor = floor.filter(|_| is_ready && records.len() > all.len() / 2)?;
+        let floor = records.iter().map(|record| record.token_floor).max()?;
+        if !is_ready || records.len() <= all.len() / 2 {
+            return None;
+        }
+
         let token_floor = floor.saturating_add(LIFE_TOKEN_COUNT_MAX).max(clock_floor);
         Some(Beginning {
             token_floor,

@@ -58,7 +58,8 @@ impl Disk {
                     continue;
                 }
 
-                (first, recorded) = (None, wanted);
+                first = None;
+                recorded = wanted;
                 shared.set_durability(Durability::Written(wanted));
                 if std::mem::take(&mut is_failing) {
                     info!("TICKETING_STATE_DIR can be written again");
