@@ -87,8 +87,8 @@ impl Files for DurableFiles {
         self.log.reserve(file, size_bytes)
     }
 
-    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
-        self.log.cut(file, size_bytes)
+    fn truncate(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+        self.log.truncate(file, size_bytes)
     }
 
     fn sync(&mut self, file: FileId) -> io::Result<()> {
@@ -103,8 +103,8 @@ impl Files for DurableFiles {
         self.log.remove(file)
     }
 
-    fn sync_names(&mut self) -> io::Result<()> {
-        self.log.sync_names()
+    fn sync_directory(&mut self) -> io::Result<()> {
+        self.log.sync_directory()
     }
 
     fn is_in_place(&mut self) -> io::Result<bool> {

@@ -11,7 +11,7 @@ use ticketing_lock_core::limits::LEASE_SECONDS_MAX;
 const FIRST_LINE: &str = "ticketing-server state 2";
 const FIRST_LINE_OF_FIRST_VERSION: &str = "ticketing-server state 1";
 /// Version 3 says that the locks are in the log. It has one further line.
-const BEGINNING_IN_LOG: &str = "ticketing-server state 3\ntoken_floor ";
+const IN_LOG_PREFIX: &str = "ticketing-server state 3\ntoken_floor ";
 const LINE_COUNT: usize = 4;
 /// Most bytes that are read. The lines are short.
 const SIZE_BYTES_MAX: u64 = 4_096;
@@ -66,12 +66,12 @@ impl Head {
 
 /// The sector beside a log whose tokens have reached this floor.
 pub(crate) fn in_log(token_floor: u64) -> Sector {
-    filled(&format!("{BEGINNING_IN_LOG}{token_floor}"))
+    filled(&format!("{IN_LOG_PREFIX}{token_floor}"))
 }
 
 /// The floor in such a sector. `None` if it is another one.
 pub(crate) fn read_in_log(sector: &Sector) -> Option<u64> {
-    str::from_utf8(sector).ok()?.strip_prefix(BEGINNING_IN_LOG)?.trim_end().parse().ok()
+    str::from_utf8(sector).ok()?.strip_prefix(IN_LOG_PREFIX)?.trim_end().parse().ok()
 }
 
 fn filled(text: &str) -> Sector {

@@ -48,20 +48,20 @@ pub trait Files: Sized {
     fn reserve(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
 
     /// Shortens a file.
-    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
+    fn truncate(&mut self, file: FileId, size_bytes: u64) -> io::Result<()>;
 
     /// Makes the content and the size durable. After an error, that needs a new write: the system
     /// may have dropped the changes, and report success the next time.
     fn sync(&mut self, file: FileId) -> io::Result<()>;
 
-    /// Gives the name a new content, in one step. [`Self::sync_names`] makes that durable.
+    /// Gives the name a new content, in one step. [`Self::sync_directory`] makes that durable.
     fn replace(&mut self, file: FileId, bytes: &[u8]) -> io::Result<()>;
 
     /// Removes the file, if it exists.
     fn remove(&mut self, file: FileId) -> io::Result<()>;
 
     /// Makes durable which files exist.
-    fn sync_names(&mut self) -> io::Result<()>;
+    fn sync_directory(&mut self) -> io::Result<()>;
 
     /// Whether the directory's path still leads to all files in use.
     fn is_in_place(&mut self) -> io::Result<bool>;

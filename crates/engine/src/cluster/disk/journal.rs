@@ -55,12 +55,12 @@ pub(crate) struct Journal {
     time_offset: u64,
     member: Option<Member>,
     /// The marker to write before anything else.
-    marker: Option<Standing>,
+    pending_marker: Option<Standing>,
     is_marker_unwritten: bool,
     /// Whether a bootstrapping or resumed member has not written its first record yet.
     is_log_starting: bool,
     /// Whether further records continue what the files have. Otherwise a snapshot comes first.
-    is_attached: bool,
+    can_append: bool,
     /// Whether it is not attached because a record has found no space. That record is still due.
     is_log_full: bool,
     checkpoint: Checkpoint,
@@ -88,10 +88,10 @@ impl Journal {
             restart_count: 0,
             time_offset: 0,
             member: None,
-            marker: None,
+            pending_marker: None,
             is_marker_unwritten: false,
             is_log_starting: false,
-            is_attached: false,
+            can_append: false,
             is_log_full: false,
             checkpoint: Checkpoint::None,
             is_snapshot_overdue: false,
@@ -111,7 +111,7 @@ impl Journal {
     pub(super) fn resuming(self, member: Member, last: &Record, now: Instant) -> Self {
         Self {
             member: Some(member),
-            is_attached: true,
+            can_append: true,
             restart_count: last.restart_count,
             time_offset: last.time.as_nanos().wrapping_sub(now.as_nanos()),
             directory_checked_at: now,
@@ -121,7 +121,7 @@ impl Journal {
 
     /// For a resumed member whose log file has no space for the record of its start.
     pub(super) fn begin_with_snapshot(&mut self, now: Instant) {
-        self.is_attached = false;
+        self.can_append = false;
         self.is_log_full = true;
         self.is_log_starting = true;
         self.checkpoint = Checkpoint::Due(now);
@@ -130,10 +130,10 @@ impl Journal {
     /// Gives up the log, if there is one, and writes this marker.
     pub(crate) fn mark(&mut self, standing: Standing, token_floor: u64) {
         self.token_floor = self.token_floor.max(token_floor);
-        self.marker = Some(standing);
+        self.pending_marker = Some(standing);
         self.is_marker_unwritten = true;
         self.member = None;
-        self.is_attached = false;
+        self.can_append = false;
         self.is_log_starting = false;
         self.checkpoint = Checkpoint::None;
         self.is_log_full = false;
@@ -157,7 +157,7 @@ impl Journal {
         if self.member.is_some() {
             let snapshot = Snapshot { meta, form: Stored::Untimed, time: self.running_time(now) };
             self.checkpoint = Checkpoint::Writing { snapshot, data, offset: 0 };
-            self.is_attached = false;
+            self.can_append = false;
         }
     }
 
@@ -172,7 +172,7 @@ impl Journal {
     /// Whether all is written that can be.
     pub(crate) fn is_closed(&self, log: Option<&Log>) -> bool {
         let is_idle = matches!((&self.disk, &self.checkpoint), (Disk::Idle, Checkpoint::None));
-        let has_log = self.is_attached || self.is_log_full;
+        let has_log = self.can_append || self.is_log_full;
         is_idle && !self.has_job(log) || has_log && self.error.is_some()
     }
 
@@ -212,7 +212,7 @@ impl Journal {
     pub(crate) fn tick(&mut self, log: Option<&mut Log>, replica: &mut Replica, now: Instant) {
         self.disk = match std::mem::replace(&mut self.disk, Disk::Idle) {
             // The marker ends the log that the job was for.
-            Disk::Pausing(..) if self.marker.is_some() => Disk::Idle,
+            Disk::Pausing(..) if self.pending_marker.is_some() => Disk::Idle,
             Disk::Pausing(job, until) if now >= until => Disk::Retrying(job),
             other => other,
         };
@@ -240,7 +240,7 @@ impl Journal {
     /// A second snapshot takes memory. But a transfer takes any time, so the log waits for its end
     /// only while it can do without the snapshot.
     fn may_export(&self, log: &Log) -> bool {
-        let can_wait = self.is_attached && !self.is_snapshot_overdue;
+        let can_wait = self.can_append && !self.is_snapshot_overdue;
         !(log.is_making_snapshot() || can_wait && log.has_snapshot_for_peer())
     }
 
@@ -250,7 +250,7 @@ impl Journal {
             Disk::Busy(_) | Disk::Pausing(..) => false,
             Disk::Retrying(_) => true,
             Disk::Idle => {
-                self.marker.is_some()
+                self.pending_marker.is_some()
                     || matches!(self.checkpoint, Checkpoint::Writing { .. })
                     || log.is_some_and(|log| self.wants_record(log))
             }
@@ -258,7 +258,7 @@ impl Journal {
     }
 
     const fn wants_record(&self, log: &Log) -> bool {
-        self.is_attached && (self.is_directory_check_due || log.wants_write())
+        self.can_append && (self.is_directory_check_due || log.wants_write())
     }
 
     /// The next job, if the disk has none. [`Self::finish`] has to follow.
@@ -277,7 +277,7 @@ impl Journal {
         }
         let slot = self.slot;
         let token_floor = self.token_floor;
-        Some(Job(match self.marker.take() {
+        Some(Job(match self.pending_marker.take() {
             Some(standing) => Step::Marker(Marker::new(slot, token_floor, standing)),
             None => self.next_step(log.expect("the other jobs are those of a log"), replica, now),
         }))
@@ -288,7 +288,7 @@ impl Journal {
         let is_record_next = std::mem::take(&mut self.was_piece_last) && self.wants_record(log);
         match std::mem::replace(&mut self.checkpoint, Checkpoint::None) {
             Checkpoint::Writing { snapshot, data, offset } if offset == data.len() => {
-                self.is_attached = true;
+                self.can_append = true;
                 self.is_directory_check_due |= self.is_closing;
                 let record = self.record(log.take_write_after_pin(), replica, now);
                 let member = self.member.expect("only a member has a snapshot");
@@ -342,7 +342,7 @@ impl Journal {
             Err(error) => {
                 self.error = Some(error);
                 // The log can go on without this snapshot, as long as it has space.
-                if self.is_attached && matches!(job.0, Step::Piece { .. }) {
+                if self.can_append && matches!(job.0, Step::Piece { .. }) {
                     self.unanswered_since = None;
                     self.postpone_checkpoint(log, replica, Checkpoint::Due(retry_at));
                 } else {
@@ -359,7 +359,7 @@ impl Journal {
             }
             Outcome::Moved => {
                 self.postpone_checkpoint(log, replica, Checkpoint::None);
-                self.is_attached = false;
+                self.can_append = false;
                 self.is_log_full = false;
                 self.unanswered_since = None;
                 self.checkpoint = self.member.map_or(Checkpoint::None, |_| Checkpoint::Due(now));
@@ -379,17 +379,15 @@ impl Journal {
         // A snapshot that cannot be written stays a fault while records succeed.
         if !wants_snapshot {
             self.error = None;
-        } else if self.is_attached
-            && matches!(self.checkpoint, Checkpoint::None)
-            && !self.is_closing
+        } else if self.can_append && matches!(self.checkpoint, Checkpoint::None) && !self.is_closing
         {
             self.checkpoint = Checkpoint::Due(now);
         }
 
         match job.0 {
-            Step::Marker(_) => self.is_marker_unwritten = self.marker.is_some(),
+            Step::Marker(_) => self.is_marker_unwritten = self.pending_marker.is_some(),
             Step::Piece { .. } => {}
-            Step::Record { .. } => self.note_sync(since.until(now), now),
+            Step::Record { .. } => self.record_sync_time(since.until(now), now),
             Step::Switch { .. } => self.is_log_starting = false,
         }
         matches!(job.0, Step::Record { .. } | Step::Switch { .. })
@@ -399,7 +397,7 @@ impl Journal {
     /// later snapshot is tried: fewer entries follow it.
     fn leave_full_file(&mut self, now: Instant) {
         // The marker ends the log that the job was for.
-        if self.marker.is_some() {
+        if self.pending_marker.is_some() {
             return;
         }
         let mut due_at = now;
@@ -407,7 +405,7 @@ impl Journal {
             self.error = Some("no space is left for the next record of the log".into());
             due_at = now.after(DISK_RETRY_PAUSE);
         }
-        self.is_attached = false;
+        self.can_append = false;
         if let Checkpoint::None = self.checkpoint {
             self.checkpoint = Checkpoint::Due(due_at);
         }
@@ -421,7 +419,7 @@ impl Journal {
         next: Checkpoint,
     ) {
         let Some(log) = log else { return };
-        if !self.is_attached {
+        if !self.can_append {
             return;
         }
 
@@ -431,7 +429,7 @@ impl Journal {
         log.unpin();
     }
 
-    fn note_sync(&mut self, time: Duration, now: Instant) {
+    fn record_sync_time(&mut self, time: Duration, now: Instant) {
         self.syncs.record(time.as_nanos() as u64);
         self.recent_syncs.add(time, now);
     }

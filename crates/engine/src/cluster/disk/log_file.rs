@@ -182,7 +182,7 @@ impl Writer {
         }
         written.and_then(|()| files.sync(file))?;
         if base.is_some() {
-            self.space.note_first(files, self.sequence)?;
+            self.space.set_first_sequence(files, self.sequence)?;
         }
 
         self.filled[place.side as usize] = filled;

@@ -106,7 +106,7 @@ impl Marker {
         } else {
             files.replace(FileId::Marker, &sector)?;
         }
-        files.sync_names()?;
+        files.sync_directory()?;
         files.remove(FileId::Life)
     }
 

@@ -54,7 +54,7 @@ impl From<io::Error> for Failure {
     }
 }
 
-const CUT: Failure = Failure::Damage("a log file is missing or too short");
+const TRUNCATED: Failure = Failure::Damage("a log file is missing or too short");
 pub(super) const INCONSISTENT: Failure =
     Failure::Damage("the records of its log do not fit together");
 
@@ -87,8 +87,8 @@ impl Recovery<'_> {
         id: LogId,
         space: &LogSpace,
     ) -> Result<Recovered, Failure> {
-        if space.is_cut(files)? {
-            return Err(CUT);
+        if space.is_truncated(files)? {
+            return Err(TRUNCATED);
         }
 
         let reader = Reader::new(files, id)?;
@@ -104,7 +104,7 @@ impl Recovery<'_> {
         let (mut record, base) = self.decode(&last)?;
         let base = base.ok_or(INCONSISTENT)?;
         if reader.shortest_size_bytes() < base.log_size_bytes {
-            return Err(CUT);
+            return Err(TRUNCATED);
         }
         self.load(files, FileId::Snapshot(side), &base)?;
 

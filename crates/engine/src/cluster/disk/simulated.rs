@@ -222,7 +222,7 @@ impl Files for SimulatedFiles {
         self.grow(file, size_bytes as usize).map(drop)
     }
 
-    fn cut(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
+    fn truncate(&mut self, file: FileId, size_bytes: u64) -> io::Result<()> {
         self.grow(file, 0).map(|mut file| file.cache.truncate(size_bytes as usize))
     }
 
@@ -245,7 +245,7 @@ impl Files for SimulatedFiles {
         self.change().map(|mut directory| directory.rename(file, None))
     }
 
-    fn sync_names(&mut self) -> io::Result<()> {
+    fn sync_directory(&mut self) -> io::Result<()> {
         self.change().map(|mut directory| directory.unsynced_names.clear())
     }
 

@@ -127,14 +127,16 @@ impl<F: Files> Store<F> {
             Step::Record { checks_directory, .. } => self.has_failed || *checks_directory,
         };
         if checks_directory && !self.is_intact()? {
-            self.follow_path()?;
+            self.reopen_directory()?;
             if !matches!(step, Step::Marker(_)) {
                 return Ok(Outcome::Moved);
             }
         }
 
         let fits = match step {
-            Step::Marker(marker) => self.write_marker(self.raised(*marker), None).map(|()| true)?,
+            Step::Marker(marker) => {
+                self.write_marker(self.raise_floor(*marker), None).map(|()| true)?
+            }
             Step::Piece { offset, bytes } => self.write_piece(*offset, bytes).map(|()| true)?,
             Step::Record { record, .. } => self.append(record)?,
             Step::Switch { record, snapshot, data, member } => match self.log.take() {
@@ -174,12 +176,12 @@ impl<F: Files> Store<F> {
         let snapshot = FileId::Snapshot(log.spare_side().other());
         Ok(self.files.size(FileId::Marker)? == Some(SECTOR_SIZE_BYTES as u64)
             && self.files.size(snapshot)? >= Some(self.snapshot_size_bytes)
-            && !log.space.is_cut(&mut self.files)?)
+            && !log.space.is_truncated(&mut self.files)?)
     }
 
     /// Leaves files to which the path no longer leads. Syncs of them still succeed, and they would
     /// be an outdated copy of the member. They are retired only when the new place can be written.
-    fn follow_path(&mut self) -> io::Result<()> {
+    fn reopen_directory(&mut self) -> io::Result<()> {
         let mut files = self.files.open_again()?;
         if let Some(mut marker) = self.marker {
             if let Standing::Member(..) = marker.standing {
@@ -194,7 +196,7 @@ impl<F: Files> Store<F> {
 
     /// The marker with at least the lowest floor. Permits and promises keep their own floor,
     /// because the next epoch begins there.
-    pub(super) fn raised(&self, mut marker: Marker) -> Marker {
+    pub(super) fn raise_floor(&self, mut marker: Marker) -> Marker {
         if matches!(marker.standing, Standing::Member(..) | Standing::Retired) {
             marker.token_floor = marker.token_floor.max(self.token_floor_min);
         }
@@ -206,7 +208,7 @@ impl<F: Files> Store<F> {
         marker.write(&mut self.files)?;
         self.marker = Some(marker);
         self.log = log;
-        self.log.iter_mut().for_each(|log| log.space.set_marked());
+        self.log.iter_mut().for_each(|log| log.space.set_marker_written());
         self.next_log_id = blake3::keyed_hash(&self.next_log_id, b"next log").into();
         Ok(())
     }
@@ -257,7 +259,7 @@ impl<F: Files> Store<F> {
 
         let token_floor = member.beginning.token_floor.max(record.token_last);
         let standing = Standing::Member(member, self.next_log_id);
-        let space = LogSpace::new(self.raised(Marker::new(self.slot, token_floor, standing)));
+        let space = LogSpace::new(self.raise_floor(Marker::new(self.slot, token_floor, standing)));
         let mut log = Writer::new(self.next_log_id, space);
         log.space.grow(&mut self.files, Side::Second, self.sizes.log_space_bytes(0))?;
 
@@ -281,14 +283,14 @@ impl<F: Files> Store<F> {
         let log_space = self.sizes.log_space_bytes(size_bytes);
 
         if self.is_too_large(FileId::Log(side), log_space)? {
-            log.space.cut(&mut self.files, side, log_space)?;
+            log.space.truncate(&mut self.files, side, log_space)?;
         }
         if self.is_too_large(FileId::Snapshot(side), snapshot_space)? {
-            self.files.cut(FileId::Snapshot(side), snapshot_space)?;
+            self.files.truncate(FileId::Snapshot(side), snapshot_space)?;
         }
         log.space.grow(&mut self.files, side, log_space)?;
         // The snapshot's file may be new, also beside an old log.
-        self.files.sync_names()?;
+        self.files.sync_directory()?;
 
         let base = Base {
             snapshot: snapshot.clone(),

@@ -152,7 +152,7 @@ fn a_power_cut_while_a_log_file_grows_or_shrinks_leaves_none_shorter_than_the_ma
         let is_done = jobs.iter().all(|job| store.run(job).is_ok());
         files.cut_power(|| random.below(3) < seed);
         let space = LogSpace::new(files.directory().marker().expect("whole"));
-        assert!(!space.is_cut(&mut files).expect("readable"), "after {fuse} changes");
+        assert!(!space.is_truncated(&mut files).expect("readable"), "after {fuse} changes");
         if is_done {
             return assert!(space.size_bytes(Side::Second) < 100_000, "it has shrunk");
         }
@@ -250,7 +250,7 @@ fn a_file_that_is_cut_while_in_use_is_given_up() {
     for file in &ALL_FILES[..4] {
         let (mut files, mut store) = written(&sample());
         let size_bytes = files.size(*file).expect("readable").expect("written");
-        files.cut(*file, size_bytes / 30).expect("the disk works");
+        files.truncate(*file, size_bytes / 30).expect("the disk works");
         let look = Job(Step::Record { record: record(RECORD_COUNT + 1), checks_directory: true });
         assert_eq!(store.run(&look).expect("the disk works"), Outcome::Moved, "{file:?}");
         assert_eq!(finding(&files), Finding::NoLog);

@@ -497,7 +497,7 @@ impl Bootstrap {
     }
 
     /// The permit of this process, as the others are told it. It knows nothing about leases.
-    fn record(&self, now: Instant) -> Option<LifeRecord> {
+    fn permit_record(&self, now: Instant) -> Option<LifeRecord> {
         let unix_milliseconds = self.settings.unix_milliseconds(now);
         let permit =
             self.past.permit.filter(|permit| unix_milliseconds < permit.until_milliseconds)?;
@@ -508,7 +508,7 @@ impl Bootstrap {
         FreshStatus {
             may_bootstrap: self.may_bootstrap(now),
             may_begin_again: now >= self.past.next_epoch_from,
-            record: self.record(now),
+            record: self.permit_record(now),
             foreign_lease_seconds: Some(self.foreign_lease_seconds(now)),
         }
     }

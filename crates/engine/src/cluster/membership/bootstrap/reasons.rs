@@ -14,7 +14,7 @@ impl Bootstrap {
         let absent: Vec<_> =
             others.clone().filter(|slot| self.status(*slot, now).is_none()).collect();
         let unlinked: Vec<_> = others.clone().filter(|slot| !self.is_linked(*slot)).collect();
-        let lost = self.slots_without_record(now);
+        let lost = self.slots_without_permit(now);
 
         if let Some(slot) = self.member_to_ask(now) {
             if self.is_linked(slot) {
@@ -69,7 +69,7 @@ impl Bootstrap {
         let needed = self.peers.len() / 2 + 1;
         let fresh_count = self.others().filter_map(|slot| self.fresh_status(slot, now)).count()
             + usize::from(self.member().is_none());
-        let lost = self.slots_without_record(now);
+        let lost = self.slots_without_permit(now);
         if fresh_count < needed {
             Outlook::Unknown { has_directory: self.settings.has_directory }
         } else if fresh_count - lost.len() >= needed {
@@ -80,9 +80,9 @@ impl Bootstrap {
     }
 
     /// The slots that are known to have neither a log nor a permit.
-    fn slots_without_record(&self, now: Instant) -> Vec<u8> {
+    fn slots_without_permit(&self, now: Instant) -> Vec<u8> {
         let has_none = |slot: &u8| match *slot == self.settings.slot {
-            true => self.member().is_none() && self.record(now).is_none(),
+            true => self.member().is_none() && self.permit_record(now).is_none(),
             false => self.fresh_status(*slot, now).is_some_and(|status| status.record.is_none()),
         };
         (0..self.settings.slot_count).filter(has_none).collect()
