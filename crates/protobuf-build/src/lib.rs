@@ -72,7 +72,8 @@ impl Builder {
 /// Makes an unknown value of an enumeration an error, as raft expects. The generator's code would
 /// read it as the first value.
 fn strict(line: &str) -> String {
-    let field = line.trim_start().strip_prefix(READ_ANY_VALUE).and_then(|it| it.split(',').next());
+    let field =
+        line.trim_start().strip_prefix(READ_ANY_VALUE).and_then(|rest| rest.split(',').next());
     match field {
         None => format!("{line}\n"),
         Some(field) => format!(

@@ -14,7 +14,8 @@ const LEFT_DIVISOR: usize = 8;
 /// Returns how many more entries fit into the memory of `entries`. If those are fewer than `count`,
 /// allocates more, but at most `bytes_left`.
 pub(crate) fn make_room<T>(entries: &mut Vec<T>, count: usize, bytes_left: &mut usize) -> usize {
-    let (used, capacity) = (entries.len(), entries.capacity());
+    let used = entries.len();
+    let capacity = entries.capacity();
     if capacity - used < count {
         let step_bytes_max = GROWTH_SIZE_BYTES_MAX.min(*bytes_left / LEFT_DIVISOR);
         let step = (capacity / GROWTH_DIVISOR).min(step_bytes_max / size_of::<T>());

@@ -19,7 +19,10 @@ pub(crate) fn write(cells: &mut [Cell], key: &[u8]) {
     match (front, key.as_chunks().0) {
         ([], _) => {}
         ([cell], [first, ..]) => *cell = *first,
-        ([cell, other], [first, second, ..]) => (*cell, *other) = (*first, *second),
+        ([cell, other], [first, second, ..]) => {
+            *cell = *first;
+            *other = *second;
+        }
         (front, whole) => front.copy_from_slice(&whole[..front.len()]),
     }
 }

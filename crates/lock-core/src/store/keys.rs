@@ -197,7 +197,8 @@ impl Keys {
         };
         cells.copy_within(end.., to as usize * cell_count);
         cells.truncate(end);
-        let (from, to) = (index_of(class, from), index_of(class, to));
+        let from = index_of(class, from);
+        let to = index_of(class, to);
         self.replace_in_bucket(self.entries.get(to).hash, from, to);
         Compacted::Moved { from, to }
     }

@@ -135,7 +135,8 @@ impl<T: Slot> Pool<T> {
             return Compacted::Done;
         }
 
-        let (from, to) = (self.slot_count() - 1, self.next_to_fill);
+        let from = self.slot_count() - 1;
+        let to = self.next_to_fill;
         if self.get(from).is_free() {
             self.unlist(from);
             self.slots.pop();
@@ -173,7 +174,8 @@ impl<T: Slot> Pool<T> {
             assert!(slot.is_free());
             assert!(before == NIL || slot.free_neighbours().prev == before);
             free_count += 1;
-            (before, at) = (at, slot.free_neighbours().next);
+            before = at;
+            at = slot.free_neighbours().next;
         }
         assert!(self.slots.iter().filter(|slot| slot.is_free()).count() == free_count);
         assert!(free_count == self.free_count());

@@ -35,10 +35,14 @@ pub(super) fn decode(
     restoration.expect(bytes.len(), memory_left.map_or(usize::MAX, |left| left()));
     let record_at = |at: &RecordAt| &bytes[HEADER_SIZE_BYTES + at.offset..];
     for (count, at) in grants.iter().chain(&waiters).enumerate() {
-        if let Some(next) = grants.get(count..).filter(|_| count % WARMED_KEY_COUNT == 0) {
+        if let Some(next) = grants.get(count..)
+            && count % WARMED_KEY_COUNT == 0
+        {
             restoration.warm(next.iter().map(record_at));
         }
-        if let Some(left) = memory_left.filter(|_| count % RECORDS_PER_MEASUREMENT == 0) {
+        if let Some(left) = memory_left
+            && count % RECORDS_PER_MEASUREMENT == 0
+        {
             restoration.set_memory_left(left());
         }
 
