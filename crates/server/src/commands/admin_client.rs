@@ -84,7 +84,10 @@ impl AdminClient {
     /// As for [`Self::ask_for_lines`].
     pub(crate) fn ask_for<T: DeserializeOwned>(&self, request: &str) -> Result<T, String> {
         let mut answer = None;
-        self.ask_for_lines(request, |line| serde_json::from_str(line).map(|it| answer = Some(it)))?;
+        self.ask_for_lines(request, |line| {
+            answer = Some(serde_json::from_str(line)?);
+            Ok(())
+        })?;
         answer.ok_or_else(|| "the answer is empty; use the program of the server's version".into())
     }
 

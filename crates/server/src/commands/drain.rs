@@ -57,7 +57,8 @@ pub(crate) fn run(
         if reason != reported && clock.now() >= next_report {
             let holders = if locks > 0 { oldest_holders(&server)? } else { String::new() };
             print(&format!("waiting for {reason}\n{holders}"))?;
-            (reported, next_report) = (reason, clock.now().after(REPORT_PAUSE));
+            reported = reason;
+            next_report = clock.now().after(REPORT_PAUSE);
         }
     }
 

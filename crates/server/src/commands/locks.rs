@@ -130,7 +130,8 @@ impl Arguments {
     }
 
     fn read(&self, server: &AdminClient) -> Result<Locks, String> {
-        if let Some(key) = self.key.as_ref().filter(|_| !self.prefix)
+        if let Some(key) = &self.key
+            && !self.prefix
             && let Some(locks) = self.read_queue(server, key)?
         {
             return Ok(locks);
@@ -259,7 +260,10 @@ fn waiter_table(lines: &[WaiterLine], is_wide: bool) -> String {
 /// The application with the address, and the name.
 fn client_cells(ClientFields { client, application, name }: &ClientFields) -> (String, String) {
     let address = client.map_or("-".into(), |address| address.to_string());
-    let client = application.as_ref().map_or(address.clone(), |it| format!("{it}@{address}"));
+    let client = match application {
+        Some(application) => format!("{application}@{address}"),
+        None => address,
+    };
     (client, name.as_ref().map_or("-".into(), visible))
 }
 

@@ -206,7 +206,8 @@ fn with_port(address: &str, default_port: Option<u16>) -> Option<String> {
     if split(address).is_some() {
         return Some(address.to_owned());
     }
-    default_port.filter(|_| is_host(address)).map(|port| format!("{address}:{port}"))
+    let port = default_port?;
+    is_host(address).then(|| format!("{address}:{port}"))
 }
 
 /// Whether a text is a name or an IP address. A number alone is a port without its host.

@@ -76,7 +76,9 @@ impl EnvFiles {
         let file = visible_path(path);
         let mut content = Vec::new();
         File::open(path)
-            .and_then(|it| it.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut content))
+            .and_then(|opened| {
+                opened.take(ENV_FILE_SIZE_BYTES_MAX as u64 + 1).read_to_end(&mut content)
+            })
             .map_err(|error| {
                 format!("--{LONG}: {file}: {error}; name a file that this user can read")
             })?;
@@ -126,7 +128,7 @@ impl EnvFiles {
         warnings.append(&mut file.warnings);
 
         let settings = Settings::command();
-        for name in settings.get_arguments().filter_map(|it| it.get_env()?.to_str()) {
+        for name in settings.get_arguments().filter_map(|arg| arg.get_env()?.to_str()) {
             let Some(Variable { value, place, .. }) = file.variables.get(name) else { continue };
             let remedy = "write only NAME=VALUE on the line, without `export` or a comment";
             match std::env::var_os(name) {
@@ -145,19 +147,22 @@ impl EnvFiles {
     pub(super) fn replace(&self, variables: &mut Vec<(OsString, OsString)>) {
         let own = &self.variables;
         variables.retain(|(name, _)| name.to_str().is_none_or(|name| !own.contains_key(name)));
-        variables.extend(own.iter().map(|(name, it)| (name.into(), it.value.reveal().into())));
+        variables.extend(
+            own.iter().map(|(name, variable)| (name.into(), variable.value.reveal().into())),
+        );
     }
 
     /// Adds a flag for each setting that has none, and keeps only the variables of those.
     pub(super) fn add_flags(&mut self, arguments: &mut Vec<OsString>) {
-        let own: Vec<_> = arguments.iter().skip(1).take_while(|it| *it != "--").collect();
+        let own: Vec<_> = arguments.iter().skip(1).take_while(|word| *word != "--").collect();
         // After a command, a flag of the same name may be the command's own.
-        let leading = own.iter().take_while(|it| it.as_encoded_bytes().starts_with(b"-")).count();
+        let leading =
+            own.iter().take_while(|word| word.as_encoded_bytes().starts_with(b"-")).count();
 
         let settings = Settings::command();
         let mut flags = Vec::new();
         self.variables.retain(|name, Variable { value, .. }| {
-            let setting = settings.get_arguments().find(|it| it.get_env() == Some(name.as_ref()));
+            let setting = settings.get_arguments().find(|arg| arg.get_env() == Some(name.as_ref()));
             let Some((setting, long)) = setting.zip(setting.and_then(Arg::get_long)) else {
                 return false;
             };

@@ -17,7 +17,9 @@ impl Host {
     /// If a client could not look one of them up, or not find it in a certificate.
     pub(crate) fn all_of(item: &str) -> Result<Vec<Self>, String> {
         let item = list_item(item);
-        let mut hosts = Vec::new();
+        if item.is_empty() {
+            return Ok(Vec::new());
+        }
         if item.contains("://") {
             return Err("this is a URL; write only HOST or HOST:PORT".into());
         }
@@ -32,7 +34,8 @@ impl Host {
             ));
         }
 
-        for address in item.split('/').filter(|_| !item.is_empty()) {
+        let mut hosts = Vec::new();
+        for address in item.split('/') {
             let host = Self::of_address(address.trim())?;
             if !hosts.contains(&host) {
                 hosts.push(host);
@@ -90,7 +93,8 @@ impl Host {
 fn bracketed(host: &str) -> Option<&str> {
     let inner = host.strip_prefix('[')?.strip_suffix(']')?;
     let scoped = inner.split_once('%').filter(|(_, scope)| scope.parse::<u32>().is_ok());
-    Some(scoped.map_or(inner, |(address, _)| address)).filter(|it| it.parse::<Ipv6Addr>().is_ok())
+    let address = scoped.map_or(inner, |(address, _)| address);
+    address.parse::<Ipv6Addr>().is_ok().then_some(address)
 }
 
 /// Why a text is no host.

@@ -12,7 +12,11 @@ pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Erro
     let own = command.get_arguments().find_map(|arg| {
         let name = arg.get_value_names()?.first()?.as_str();
         let mut values = matches.try_get_raw(arg.get_id().as_str()).ok()??;
-        let url = values.find(|value| is_url(value)).filter(|_| !FREE_TEXTS.contains(&name))?;
+        let url = values.find(|value| is_url(value))?;
+        if FREE_TEXTS.contains(&name) {
+            return None;
+        }
+
         let flag = arg.get_long().map_or(String::new(), |long| format!("--{long} "));
         let mut error = clap::Error::new(ErrorKind::ValueValidation);
         error.insert(ContextKind::InvalidArg, ContextValue::String(format!("{flag}<{name}>")));

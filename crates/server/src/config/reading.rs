@@ -38,7 +38,10 @@ pub(crate) fn read_with_files<P: Parser>(
 ) -> (Reading<P>, EnvFiles) {
     let mut arguments = with_settings_first(&P::command(), arguments);
     let is_dev = dev::is_asked_for(&arguments);
-    let mut variables: Vec<_> = variables.filter(|_| !is_dev).collect();
+    let mut variables: Vec<_> = variables.collect();
+    if is_dev {
+        variables.clear();
+    }
     let mut faults = check_environment(&variables);
 
     let mut files = if is_dev {

@@ -29,7 +29,8 @@ const OTHER_SERVER_VARIABLES: [&str; 7] = [
 
 /// Starts the command when the servers are ready, and returns its exit code.
 pub(super) async fn run(
-    (program, arguments): (&OsString, &[OsString]),
+    program: &OsString,
+    arguments: &[OsString],
     variables: &[(&str, String)],
     mut launcher: Launcher,
     ready: impl Future<Output = ()>,

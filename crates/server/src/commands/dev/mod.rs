@@ -77,11 +77,11 @@ pub(crate) async fn serve(
     config::ignored_by_dev(env::args_os(), env::var_os).for_each(|warning| warn!("{warning}"));
     let fault = |error| format!("cannot handle signals: {error}; raise the limit of open files");
 
-    if let Some(words) = arguments.command.split_first() {
+    if let Some((program, program_arguments)) = arguments.command.split_first() {
         let launcher = Launcher::new(inherited).map_err(fault)?;
         let servers = Servers::start(arguments, settings)?;
-        let command =
-            command::run(words, &servers.variables, launcher, all_ready(&servers.readiness));
+        let ready = all_ready(&servers.readiness);
+        let command = command::run(program, program_arguments, &servers.variables, launcher, ready);
         return beside(servers.running, command).await;
     }
 

@@ -63,7 +63,8 @@ impl Plan {
         let mut slots = Vec::new();
         for (slot, server) in (0..count).zip(&mut self.servers) {
             slots.push(format!("{}/{}", server.listen[0], self.ports.reserve()?));
-            (server.cluster_id, server.slot) = (Some(id), Some(slot));
+            server.cluster_id = Some(id);
+            server.slot = Some(slot);
             server.peer_token = Some(peer_token.parse()?);
         }
         self.servers.iter_mut().for_each(|server| server.cluster_slots.clone_from(&slots));

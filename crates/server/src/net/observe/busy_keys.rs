@@ -20,11 +20,11 @@ pub(crate) fn log(shared: &Shared) {
             timeouts = timeout_count,
             refusals = refusal_count,
             waiters = waiter_count,
-            token = grant.map(|it| display(it.token)),
+            token = grant.map(|grant| display(grant.token)),
             name = holder.name.as_deref(),
             application = holder.application(),
             client = holder.address.map(display),
-            held = grant.map(|it| display(format!("{:.1}s", it.held.as_secs_f64()))),
+            held = grant.map(|grant| display(format!("{:.1}s", grant.held.as_secs_f64()))),
             "a key was too busy for its callers; check its holder, or spread the work over more \
              keys"
         );

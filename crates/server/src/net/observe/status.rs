@@ -90,7 +90,10 @@ impl Status {
             unix_milliseconds: unix_milliseconds(),
             start_unix_milliseconds: shared.start_unix_milliseconds,
             uptime: Duration::from_nanos(shared.now().as_nanos()),
-            differences: node.as_ref().map(|it| Differences::of(&it.settings)).unwrap_or_default(),
+            differences: node
+                .as_ref()
+                .map(|node| Differences::of(&node.settings))
+                .unwrap_or_default(),
             is_draining: shared.is_draining(),
             node,
             syncs,

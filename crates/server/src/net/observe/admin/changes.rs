@@ -130,8 +130,8 @@ pub(super) async fn step_down(shared: &Shared) -> Result<LeaderLine, String> {
         loop {
             let settled = shared.cluster(|engine, now| {
                 let status = engine.status(now);
-                let leader = status.leader_slot().filter(|_| !engine.is_stepping_down());
-                leader.map(|leader| (leader, status.slot))
+                let leader = status.leader_slot()?;
+                if engine.is_stepping_down() { None } else { Some((leader, status.slot)) }
             });
             match settled.flatten() {
                 Some(slots) => return slots,

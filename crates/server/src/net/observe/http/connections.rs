@@ -29,8 +29,8 @@ pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {
-                if let Some(place) = connections.enter(peer.into()) {
-                    tokio::spawn(serve(stream, peer, place, Arc::clone(site)));
+                if let Some((place, displaced)) = connections.enter(peer.into()) {
+                    tokio::spawn(serve(stream, peer, place, displaced, Arc::clone(site)));
                 }
             }
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
@@ -47,7 +47,8 @@ pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
 async fn serve(
     mut stream: TcpStream,
     peer: SocketAddr,
-    (place, displaced): (Place, Displaced),
+    place: Place,
+    displaced: Displaced,
     site: Arc<Site>,
 ) {
     let place = &Mutex::new(place);

@@ -122,14 +122,17 @@ impl HotKeys {
 
     pub(super) fn remove_names(&mut self) {
         for hot in self.longest_lines.iter_mut().chain(&mut self.oldest_holders) {
-            (hot.key, hot.who, hot.first_waiter) = (None, ClientFields::default(), None);
+            hot.key = None;
+            hot.who = ClientFields::default();
+            hot.first_waiter = None;
         }
     }
 }
 
 impl HotKey {
     fn new(state: &KeyState<'_>, table: &LockTable, clients: Holders<'_>, now: Instant) -> Self {
-        let who = state.holder.map(|it| clients.of_grant(it.owner.session, it.is_long_hold));
+        let who =
+            state.holder.map(|holder| clients.of_grant(holder.owner.session, holder.is_long_hold));
         let mut first_waiter = None;
         // The holder, if there is one, is the first member of the queue.
         let member_count = u32::from(state.holder.is_some()) + 1;
@@ -155,8 +158,9 @@ fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> b
         return false;
     }
     let mut are_patient = true;
-    table.visit_waiters(state.key, QueuePlace::default(), PAGE_STANDBY_LOOK_COUNT_MAX, now, |it| {
-        are_patient &= (it.waited + it.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
+    let front = QueuePlace::default();
+    table.visit_waiters(state.key, front, PAGE_STANDBY_LOOK_COUNT_MAX, now, |waiter| {
+        are_patient &= (waiter.waited + waiter.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
     });
     are_patient
 }

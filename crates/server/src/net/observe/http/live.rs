@@ -38,6 +38,7 @@ fn server(status: &Status, shows_names: bool) -> Value {
     let faults: Vec<_> = missing.chain(status.faults()).collect();
     let certificate = |(setting, left)| json!({ "setting": setting, "seconds_left": left });
     let waiting_for = status.waiting_for();
+    let busy_keys = status.overloads.iter().map(|overload| busy_key(overload, shows_names));
 
     json!({
         "version": env!("CARGO_PKG_VERSION"),
@@ -52,7 +53,7 @@ fn server(status: &Status, shows_names: bool) -> Value {
         "connections": status.counters.sessions,
         "held_keys": status.key_count,
         "waiters": status.waiter_count,
-        "busy_keys": status.overloads.iter().map(|it| busy_key(it, shows_names)).collect::<Value>(),
+        "busy_keys": busy_keys.collect::<Value>(),
         "memory": {
             "used_bytes": status.memory.used_bytes,
             "limit_bytes": status.memory.limit_bytes,

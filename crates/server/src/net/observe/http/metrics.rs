@@ -24,9 +24,11 @@ pub(super) fn text(status: &Status) -> String {
     if let Some(node) = &status.node {
         metrics.leadership(node);
         metrics.members(node);
+        let differing =
+            COMPARED.iter().map(|setting| (setting.name, status.differences.count(setting.name)));
         metrics
             .gauge("differing_nodes", "Other nodes that differ from this one in a setting.")
-            .by("setting", COMPARED.iter().map(|it| (it.name, status.differences.count(it.name))));
+            .by("setting", differing);
     }
 
     metrics.0.retain(|family| !family.get_metric().is_empty());
