@@ -3,7 +3,7 @@
 use super::Settings;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
 
-const MOVE_IT: &str = "; to correct it, stop the server and move that directory too, because an \
+const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, because an \
                        empty one would grant its locks again";
 
 impl Settings {
@@ -26,7 +26,7 @@ impl Settings {
         for (name, path) in paths {
             let Some(path) = path else { continue };
             let remedy = match name {
-                "TICKETING_STATE_DIR" => MOVE_IT,
+                "TICKETING_STATE_DIR" => STATE_DIR_REMEDY,
                 _ => "; write the path itself",
             };
             let found = self.place(name, &path.to_string_lossy()).zip(path_warning(path));

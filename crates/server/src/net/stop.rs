@@ -19,7 +19,7 @@ pub(super) struct StopLimits {
 }
 
 impl StopLimits {
-    fn next_pause(&self) -> Instant {
+    fn next_deadline(&self) -> Instant {
         self.until.min(Instant::now() + self.patience)
     }
 }
@@ -39,7 +39,7 @@ pub(super) async fn end_sessions(
         warn!(sessions = unread_count, "stopped before clients had read all replies");
     }
 
-    let closed = time::timeout_at(limits.next_pause(), lingering.end());
+    let closed = time::timeout_at(limits.next_deadline(), lingering.end());
     let recorded = async {
         if let Some(disk) = disk
             && let Some(stopped) = shared.take_final_state()
@@ -63,16 +63,16 @@ async fn wait_for_sessions(
     let mut unread_count = 0;
     let mut count = shared.counters().sessions;
     loop {
-        let pause_end = limits.next_pause();
-        if time::timeout_at(pause_end, all_ended.recv()).await.is_ok() {
+        let deadline = limits.next_deadline();
+        if time::timeout_at(deadline, all_ended.recv()).await.is_ok() {
             return unread_count;
         }
 
         let count_before = std::mem::replace(&mut count, shared.counters().sessions);
-        if pause_end == limits.until {
+        if deadline == limits.until {
             return unread_count + count;
         }
-        if count == count_before || pause_end >= read_until {
+        if count == count_before || deadline >= read_until {
             unread_count += shared.abandon_unread();
         }
     }

@@ -82,7 +82,7 @@ pub(crate) async fn serve(
         let servers = Servers::start(arguments, settings)?;
         let ready = all_ready(&servers.readiness);
         let command = command::run(program, program_arguments, &servers.variables, launcher, ready);
-        return beside(servers.running, command).await;
+        return while_serving(servers.running, command).await;
     }
 
     let mut stops = Signals::listen().and_then(|all| all.listen_for_stops()).map_err(fault)?;
@@ -108,7 +108,7 @@ pub(crate) async fn serve(
             () = caller_gone(parent, input) => Ok(ExitCode::SUCCESS),
         }
     };
-    beside(servers.running, until_stop).await
+    while_serving(servers.running, until_stop).await
 }
 
 /// The servers of a run.
@@ -160,7 +160,7 @@ async fn all_ready(readiness: &[Box<dyn Fn() -> bool>]) {
 }
 
 /// Does the work, unless one of the servers fails first.
-async fn beside(
+async fn while_serving(
     mut running: JoinSet<End>,
     work: impl Future<Output = Result<ExitCode, Box<dyn Error>>>,
 ) -> Result<ExitCode, Box<dyn Error>> {

@@ -83,7 +83,7 @@ impl HotKeys {
             place = shared.read_locks(|table, clients, now| {
                 let visit = |state: KeyState<'_>| {
                     let describe = || HotKey::new(&state, table, clients, now);
-                    found.add_line(
+                    found.add_queue(
                         state.waiter_count,
                         has_only_standbys(&state, table, now),
                         describe,
@@ -102,7 +102,7 @@ impl HotKeys {
     }
 
     /// Lines of standbys come last, so that they cannot crowd out a key that is stuck.
-    fn add_line(
+    fn add_queue(
         &mut self,
         waiter_count: u32,
         are_standbys: bool,
@@ -157,12 +157,13 @@ fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> b
     if !state.holder.is_some_and(|holder| holder.is_long_hold) {
         return false;
     }
-    let mut are_patient = true;
+    let mut are_long_waits = true;
     let front = QueuePlace::default();
     table.visit_waiters(state.key, front, PAGE_STANDBY_LOOK_COUNT_MAX, now, |waiter| {
-        are_patient &= (waiter.waited + waiter.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
+        are_long_waits &=
+            (waiter.waited + waiter.wait_left).as_secs() >= u64::from(WAIT_SECONDS_MAX);
     });
-    are_patient
+    are_long_waits
 }
 
 #[cfg(test)]
