@@ -33,7 +33,8 @@ impl Frames {
     pub(crate) fn clear(&mut self) {
         self.own.clear();
         self.shared.clear();
-        (self.read_size_bytes, self.shared_size_bytes) = (0, 0);
+        self.read_size_bytes = 0;
+        self.shared_size_bytes = 0;
     }
 
     /// The memory that is kept for the next frames.

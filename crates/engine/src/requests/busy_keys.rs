@@ -56,7 +56,9 @@ impl BusyKey {
             None => self.refusal_count += 1,
         }
         if waiter_count > self.waiter_count {
-            (self.waiter_count, self.holder, self.client) = (waiter_count, holder, None);
+            self.waiter_count = waiter_count;
+            self.holder = holder;
+            self.client = None;
         }
     }
 
@@ -103,7 +105,8 @@ impl BusyKeys {
     /// Looks up the clients of new holders.
     pub(super) fn identify(&mut self, holders: Holders<'_>) {
         for busy in self.keys.iter_mut().filter(|busy| busy.client.is_none()) {
-            busy.client = busy.holder.map(|it| holders.of_grant(it.owner.session, it.is_long_hold));
+            busy.client =
+                busy.holder.map(|grant| holders.of_grant(grant.owner.session, grant.is_long_hold));
         }
     }
 
@@ -114,8 +117,9 @@ impl BusyKeys {
             return Vec::new();
         }
         self.period_end = None;
-        self.keys
-            .retain(|it| it.refusal_count > 0 || it.timeout_count >= BUSY_KEY_TIMEOUT_COUNT_MIN);
+        self.keys.retain(|busy| {
+            busy.refusal_count > 0 || busy.timeout_count >= BUSY_KEY_TIMEOUT_COUNT_MIN
+        });
         self.keys.sort_unstable_by_key(|busy| Reverse(busy.weight()));
         self.keys.drain(..).take(BUSY_KEY_LOG_COUNT_MAX).collect()
     }

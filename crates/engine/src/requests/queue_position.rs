@@ -43,7 +43,8 @@ impl Notes {
         self.request_id = RequestId::new(note.request_id.get().wrapping_add(1));
         self.first = note.first_microseconds.get();
         if now >= self.kept_until {
-            (self.queue_time, self.client_time) = (clock.read(now), note.now_microseconds);
+            self.queue_time = clock.read(now);
+            self.client_time = note.now_microseconds;
         }
     }
 

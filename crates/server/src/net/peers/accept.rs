@@ -33,10 +33,10 @@ pub(super) async fn accept(peers: Arc<Peers>, listener: TcpListener) {
     let refusal_log = Arc::new(RefusalLog::new(peers.shared.now()));
     let connections = Arc::clone(&unauthenticated);
     let take = move |stream: TcpStream, address: SocketAddr| {
-        if let Some(place) = connections.enter(address.into()) {
+        if let Some((place, displaced)) = connections.enter(address.into()) {
             let peers = Arc::clone(&peers);
             let refusal_log = Arc::clone(&refusal_log);
-            tokio::spawn(accept_one(peers, refusal_log, stream, address.ip(), place));
+            tokio::spawn(accept_one(peers, refusal_log, stream, address.ip(), place, displaced));
         }
     };
     listener::accept(listener, take, unauthenticated).await;
@@ -47,7 +47,8 @@ async fn accept_one(
     refusal_log: Arc<RefusalLog>,
     stream: TcpStream,
     address: IpAddr,
-    (mut place, displaced): (Place, Displaced),
+    mut place: Place,
+    displaced: Displaced,
 ) {
     let authenticated = tokio::select! {
         authenticated = authenticate(&peers, stream, &mut place) => authenticated,

@@ -62,7 +62,7 @@ pub(super) async fn open(
     let mut token = 0;
     loop {
         let stream = route::connect(&addresses).await?;
-        let opened = authenticate(peers, slot, purpose, (&tokens, token), stream).await;
+        let opened = authenticate(peers, slot, purpose, &tokens, token, stream).await;
         token += 1;
         let is_refused = matches!(opened, Err(Refusal::Verdict(Verdict::Token)));
         if !is_refused || token == tokens.form_count() {
@@ -76,7 +76,8 @@ async fn authenticate(
     peers: &Peers,
     slot: u8,
     purpose: Purpose,
-    token: (&PeerTokens, usize),
+    tokens: &PeerTokens,
+    token: usize,
     stream: TcpStream,
 ) -> Result<(Box<dyn PeerStream>, PeerProcess), Refusal> {
     let attempt = async {
@@ -86,7 +87,7 @@ async fn authenticate(
             None => Box::new(stream),
             Some(tls) => Box::new(tls.connect(address, stream, &peers.threads).await?),
         };
-        let process = handshake::dial(peers, slot, purpose, token, &mut *stream).await?;
+        let process = handshake::dial(peers, slot, purpose, tokens, token, &mut *stream).await?;
         Ok((stream, process))
     };
     match tokio::time::timeout(PEER_HANDSHAKE_TIME_MAX, attempt).await {

@@ -57,7 +57,8 @@ pub(super) async fn dial(
     peers: &Peers,
     to_slot: u8,
     purpose: Purpose,
-    (tokens, token): (&PeerTokens, usize),
+    tokens: &PeerTokens,
+    token: usize,
     stream: &mut dyn PeerStream,
 ) -> Result<PeerProcess, Refusal> {
     let hello = DialerHello {

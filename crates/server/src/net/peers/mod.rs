@@ -139,7 +139,8 @@ async fn report(peers: Arc<Peers>) {
 
     loop {
         if let Some(status) = peers.shared.cluster(|engine, now| engine.status(now)) {
-            if let Some(reason) = status.step_downs.last.filter(|_| status.step_downs != step_downs)
+            if let Some(reason) = status.step_downs.last
+                && status.step_downs != step_downs
             {
                 warn!("this leader steps down, because {reason}");
             }
