@@ -51,7 +51,7 @@ pub(crate) enum Format {
 impl Format {
     /// The earliest format that can hold these requests.
     pub(crate) fn of(store: &Store) -> Self {
-        if store.has_dated_waiters() || store.hold_count() > 0 {
+        if store.has_enqueue_times() || store.hold_count() > 0 {
             Self::Extended
         } else {
             Self::Plain

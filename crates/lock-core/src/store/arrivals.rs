@@ -25,13 +25,13 @@ impl Arrivals {
 
     /// Adds the buckets for `count` further waiters.
     pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
-        let sort = |buckets: &mut Buckets, first| sort(nodes, buckets, first);
-        self.buckets.grow(self.count + count, bytes_left, sort);
+        let rehash = |buckets: &mut Buckets, first| rehash(nodes, buckets, first);
+        self.buckets.grow(self.count + count, bytes_left, rehash);
     }
 
     /// See [`Buckets::shrink`].
     pub(crate) fn shrink_buckets(&mut self, nodes: &mut Nodes, count_max: usize) -> bool {
-        self.buckets.shrink(self.count, count_max, |buckets, first| sort(nodes, buckets, first))
+        self.buckets.shrink(self.count, count_max, |buckets, first| rehash(nodes, buckets, first))
     }
 
     pub(crate) fn find(&self, nodes: &Nodes, arrival: u64) -> Option<u32> {
@@ -44,7 +44,7 @@ impl Arrivals {
 
     /// Adds a new proxy.
     pub(crate) fn insert(&mut self, nodes: &mut Nodes, proxy: u32) {
-        sort(nodes, &mut self.buckets, proxy);
+        rehash(nodes, &mut self.buckets, proxy);
         self.count += 1;
     }
 
@@ -66,7 +66,7 @@ impl Arrivals {
 }
 
 /// Puts a chain of proxies into their buckets.
-fn sort(nodes: &mut Nodes, buckets: &mut Buckets, mut proxy: u32) {
+fn rehash(nodes: &mut Nodes, buckets: &mut Buckets, mut proxy: u32) {
     while proxy != NIL {
         let node = nodes.get_mut(proxy);
         let before = core::mem::replace(buckets.first_mut(hash(node.number)), proxy);

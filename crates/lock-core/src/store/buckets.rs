@@ -38,13 +38,13 @@ impl Buckets {
     /// Returns the first member of the bucket for this hash.
     #[inline]
     pub(crate) fn first(&self, hash: u32) -> u32 {
-        self.firsts[self.place(hash)]
+        self.firsts[self.bucket_index(hash)]
     }
 
     #[inline]
     pub(crate) fn first_mut(&mut self, hash: u32) -> &mut u32 {
-        let place = self.place(hash);
-        &mut self.firsts[place]
+        let index = self.bucket_index(hash);
+        &mut self.firsts[index]
     }
 
     /// Returns the first members of all buckets.
@@ -54,30 +54,30 @@ impl Buckets {
 
     /// Makes the buckets for this number of members at once, if `bytes_left` allows it. There must
     /// be no member yet.
-    pub(crate) fn expect(&mut self, member_count: usize, bytes_left: &mut usize) {
-        let more = wanted(member_count).saturating_sub(self.firsts.len());
+    pub(crate) fn presize(&mut self, member_count: usize, bytes_left: &mut usize) {
+        let more = bucket_count_for(member_count).saturating_sub(self.firsts.len());
         if make_room(&mut self.firsts, more, bytes_left) >= more {
             self.resize(self.firsts.len() + more);
         }
     }
 
     /// Adds buckets for this number of members, as far as `bytes_left` allows. Fewer only make
-    /// searches longer. `sort` gets the first member of a bucket that was emptied, and puts all
+    /// searches longer. `rehash` gets the first member of a bucket that was emptied, and puts all
     /// of them back.
     pub(crate) fn grow(
         &mut self,
         member_count: usize,
         bytes_left: &mut usize,
-        mut sort: impl FnMut(&mut Self, u32),
+        mut rehash: impl FnMut(&mut Self, u32),
     ) {
-        let more = wanted(member_count).saturating_sub(self.firsts.len());
+        let more = bucket_count_for(member_count).saturating_sub(self.firsts.len());
         for _ in 0..more.min(make_room(&mut self.firsts, more, bytes_left)) {
             let count = self.firsts.len();
             // Its members were sorted without the highest bit of the new bucket's number.
             let old = count & !(1 << count.ilog2());
             let first = core::mem::replace(&mut self.firsts[old], NIL);
             self.resize(count + 1);
-            sort(self, first);
+            rehash(self, first);
         }
     }
 
@@ -87,14 +87,14 @@ impl Buckets {
         &mut self,
         member_count: usize,
         count_max: usize,
-        mut sort: impl FnMut(&mut Self, u32),
+        mut rehash: impl FnMut(&mut Self, u32),
     ) -> bool {
-        let excess = self.firsts.len().saturating_sub(wanted(member_count));
+        let excess = self.firsts.len().saturating_sub(bucket_count_for(member_count));
         for _ in 0..excess.min(count_max) {
             let last = self.firsts.len() - 1;
             let first = self.firsts[last];
             self.resize(last);
-            sort(self, first);
+            rehash(self, first);
         }
         self.firsts.shrink_to_fit();
         excess > count_max
@@ -106,13 +106,13 @@ impl Buckets {
     }
 
     #[inline]
-    fn place(&self, hash: u32) -> usize {
-        let place = hash as usize & self.mask;
-        select_unpredictable(place < self.firsts.len(), place, place & self.mask >> 1)
+    fn bucket_index(&self, hash: u32) -> usize {
+        let index = hash as usize & self.mask;
+        select_unpredictable(index < self.firsts.len(), index, index & self.mask >> 1)
     }
 }
 
-fn wanted(member_count: usize) -> usize {
+fn bucket_count_for(member_count: usize) -> usize {
     let sparse = member_count.saturating_mul(SPARSE_BUCKETS_PER_MEMBER);
     member_count.max(sparse.clamp(BUCKET_COUNT_MIN, SPARSE_BUCKET_COUNT_MAX))
 }
@@ -130,7 +130,7 @@ mod tests {
     }
 
     impl Chains {
-        fn sort(&mut self, buckets: &mut Buckets, mut member: u32) {
+        fn rehash(&mut self, buckets: &mut Buckets, mut member: u32) {
             while member != NIL {
                 let before = core::mem::replace(buckets.first_mut(member), member);
                 member = core::mem::replace(&mut self.next[member as usize], before);
@@ -151,13 +151,14 @@ mod tests {
         for member in 0..MEMBER_COUNT {
             chains.sorted_count = 0;
             let count = member as usize + 1;
-            buckets.grow(count, &mut { usize::MAX }, |buckets, first| chains.sort(buckets, first));
+            buckets
+                .grow(count, &mut { usize::MAX }, |buckets, first| chains.rehash(buckets, first));
             assert!(chains.sorted_count <= 2 * SPARSE_BUCKETS_PER_MEMBER);
-            chains.sort(&mut buckets, member);
+            chains.rehash(&mut buckets, member);
         }
         assert_eq!(buckets.firsts.len(), MEMBER_COUNT as usize);
         assert!((0..MEMBER_COUNT).all(|member| chains.has(&buckets, member)));
-        while buckets.shrink(20_000, 100, |buckets, first| chains.sort(buckets, first)) {
+        while buckets.shrink(20_000, 100, |buckets, first| chains.rehash(buckets, first)) {
             assert!(core::mem::take(&mut chains.sorted_count) <= 220);
         }
         assert_eq!(buckets.size_bytes(), 20_000 * size_of::<u32>());
@@ -168,7 +169,7 @@ mod tests {
     fn without_memory_the_buckets_stay_as_they_are() {
         let mut buckets = Buckets::new();
         buckets.grow(1_000, &mut 100, |_, _| panic!("no bucket was added"));
-        buckets.expect(1_000, &mut 100);
+        buckets.presize(1_000, &mut 100);
         assert_eq!(buckets.firsts.len(), BUCKET_COUNT_MIN);
     }
 }

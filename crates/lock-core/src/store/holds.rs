@@ -46,7 +46,7 @@ const fn milliseconds(time: Instant) -> u64 {
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
     /// By the index of a node. Only those of long holds mean something.
-    places: Vec<Hold>,
+    by_node: Vec<Hold>,
     count: usize,
 }
 
@@ -58,11 +58,11 @@ impl Holds {
 
     /// Whether the array exists.
     pub(crate) const fn is_used(&self) -> bool {
-        self.places.capacity() > 0
+        self.by_node.capacity() > 0
     }
 
     pub(crate) const fn size_bytes(&self) -> usize {
-        self.places.capacity() * size_of::<Hold>()
+        self.by_node.capacity() * size_of::<Hold>()
     }
 
     /// Returns for how many more nodes there is a place. Allocates at most `bytes_left` if those
@@ -76,29 +76,29 @@ impl Holds {
         let slot_count = nodes.slot_count() as usize;
         let used_count = nodes.count() as usize;
         // The steps of growth follow from what is used.
-        self.places.resize(slot_count.min(self.places.capacity()), Hold::default());
-        let more = slot_count.max(used_count + count) - self.places.len();
-        make_room(&mut self.places, more, bytes_left);
-        self.places.capacity().saturating_sub(used_count)
+        self.by_node.resize(slot_count.min(self.by_node.capacity()), Hold::default());
+        let more = slot_count.max(used_count + count) - self.by_node.len();
+        make_room(&mut self.by_node, more, bytes_left);
+        self.by_node.capacity().saturating_sub(used_count)
     }
 
     /// Frees the room for all but `count` further nodes.
     pub(crate) fn keep_room(&mut self, nodes: &Nodes, count: usize) {
-        self.places.truncate(nodes.slot_count() as usize);
-        self.places.shrink_to(nodes.slot_count() as usize + count);
+        self.by_node.truncate(nodes.slot_count() as usize);
+        self.by_node.shrink_to(nodes.slot_count() as usize + count);
     }
 
     pub(crate) fn get(&self, grant: u32) -> Hold {
-        self.places[grant as usize]
+        self.by_node[grant as usize]
     }
 
     pub(crate) fn set(&mut self, grant: u32, hold: Hold) {
-        self.places[grant as usize] = hold;
+        self.by_node[grant as usize] = hold;
     }
 
     pub(crate) fn add(&mut self, grant: u32, hold: Hold) {
-        if self.places.len() <= grant as usize {
-            self.places.resize(grant as usize + 1, Hold::default());
+        if self.by_node.len() <= grant as usize {
+            self.by_node.resize(grant as usize + 1, Hold::default());
         }
         self.set(grant, hold);
         self.count += 1;

@@ -98,7 +98,7 @@ impl Entries {
     }
 
     /// Puts a chain of keys into their buckets.
-    fn sort(&mut self, buckets: &mut Buckets, mut index: u32) {
+    fn rehash(&mut self, buckets: &mut Buckets, mut index: u32) {
         while index != NIL {
             let entry = self.get_mut(index);
             let before = core::mem::replace(buckets.first_mut(entry.hash), index);
@@ -166,22 +166,22 @@ impl Keys {
         }
     }
 
-    /// See [`Buckets::expect`].
-    pub(crate) fn expect(&mut self, count: usize, bytes_left: &mut usize) {
+    /// See [`Buckets::presize`].
+    pub(crate) fn presize(&mut self, count: usize, bytes_left: &mut usize) {
         assert!(self.count == 0);
-        self.buckets.expect(count, bytes_left);
+        self.buckets.presize(count, bytes_left);
     }
 
     /// Adds the buckets for `count` further keys.
     pub(crate) fn grow_buckets(&mut self, count: usize, bytes_left: &mut usize) {
-        let sort = |buckets: &mut Buckets, first| self.entries.sort(buckets, first);
-        self.buckets.grow(self.count + count, bytes_left, sort);
+        let rehash = |buckets: &mut Buckets, first| self.entries.rehash(buckets, first);
+        self.buckets.grow(self.count + count, bytes_left, rehash);
     }
 
     /// See [`Buckets::shrink`].
     pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
-        let sort = |buckets: &mut Buckets, first| self.entries.sort(buckets, first);
-        self.buckets.shrink(self.count, count_max, sort)
+        let rehash = |buckets: &mut Buckets, first| self.entries.rehash(buckets, first);
+        self.buckets.shrink(self.count, count_max, rehash)
     }
 
     /// One step of [`Pool::compact`] for a size class. If a key has moved, the caller tells the
@@ -338,7 +338,7 @@ impl Keys {
     }
 
     /// Returns the indices of all slots from `start` on, used or not, in rising order.
-    pub(crate) fn places(&self, start: u32) -> impl Iterator<Item = u32> {
+    pub(crate) fn slots_from(&self, start: u32) -> impl Iterator<Item = u32> {
         self.entries.0.iter().enumerate().flat_map(move |(class, SizeClass { entries, .. })| {
             start.max(index_of(class, 0))..index_of(class, entries.slot_count())
         })
@@ -350,7 +350,7 @@ impl Keys {
 
     /// Returns every key in use, for consistency checks.
     pub(crate) fn indices(&self) -> impl Iterator<Item = u32> {
-        self.places(0).filter(|index| self.is_used(*index))
+        self.slots_from(0).filter(|index| self.is_used(*index))
     }
 
     /// Panics unless every entry is either in use and found by its key, or free.
@@ -399,7 +399,7 @@ mod tests {
                 keys.remove(index);
             }
             assert_eq!(keys.count(), 0);
-            assert_eq!(keys.places(0).count(), KEY_SIZE_BYTES_MAX);
+            assert_eq!(keys.slots_from(0).count(), KEY_SIZE_BYTES_MAX);
             keys.check_invariants();
         }
     }

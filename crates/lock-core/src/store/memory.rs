@@ -58,9 +58,14 @@ impl Store {
     }
 
     /// Makes the buckets of an empty store at once, which saves sorting them again and again.
-    pub(crate) fn expect(&mut self, key_count: usize, request_count: usize, mut bytes_left: usize) {
-        self.keys.expect(key_count, &mut bytes_left);
-        self.owners.expect(request_count, &mut bytes_left);
+    pub(crate) fn presize(
+        &mut self,
+        key_count: usize,
+        request_count: usize,
+        mut bytes_left: usize,
+    ) {
+        self.keys.presize(key_count, &mut bytes_left);
+        self.owners.presize(request_count, &mut bytes_left);
     }
 
     /// Prepares the cache for adding requests with these keys and owners.
@@ -119,7 +124,7 @@ impl Store {
         if state == State::Link || key_count == 1 {
             self.nodes.relink::<QUEUE>(self.keys.first_mut(key), from, to);
         } else if key_count > 1 {
-            self.nodes.set_moved(to);
+            self.nodes.key_set_moved(to);
         }
 
         match state {

@@ -93,8 +93,8 @@ impl Store {
     }
 
     /// Whether the since of any waiter is not 0.
-    pub(crate) const fn has_dated_waiters(&self) -> bool {
-        self.order.is_dated()
+    pub(crate) const fn has_enqueue_times(&self) -> bool {
+        self.order.has_enqueue_times()
     }
 
     /// Returns the grant that holds a key.

@@ -311,7 +311,7 @@ impl Nodes {
     }
 
     /// Tells the links of a set where it is now.
-    pub(crate) fn set_moved(&mut self, set: u32) {
+    pub(crate) fn key_set_moved(&mut self, set: u32) {
         let mut link = self.get(set).key;
         while link != NIL {
             self.get_mut(link).rings[OWNER].prev = set;

@@ -19,13 +19,13 @@ pub(super) struct Order {
     /// No waiter has a later since. It only saves work, and may differ between replicas.
     since_max: u64,
     /// The waiters whose since is not 0.
-    dated_count: u32,
+    enqueue_time_count: u32,
 }
 
 impl Order {
     pub(crate) fn new(hash_seed: &[u8; 16]) -> Self {
         let trees = SearchTrees::new(hash_seed);
-        Self { arrivals: Arrivals::new(), trees, since_max: 0, dated_count: 0 }
+        Self { arrivals: Arrivals::new(), trees, since_max: 0, enqueue_time_count: 0 }
     }
 
     pub(crate) const fn arrivals(&self) -> &Arrivals {
@@ -33,8 +33,8 @@ impl Order {
     }
 
     /// Whether the since of any waiter is not 0.
-    pub(crate) const fn is_dated(&self) -> bool {
-        self.dated_count > 0
+    pub(crate) const fn has_enqueue_times(&self) -> bool {
+        self.enqueue_time_count > 0
     }
 
     /// Only if all waiters leave. The next ones may take their since from a clock that is behind.
@@ -110,14 +110,14 @@ impl Order {
         since: u64,
     ) {
         self.arrivals.insert(nodes, proxy);
-        self.dated_count += u32::from(since > 0);
+        self.enqueue_time_count += u32::from(since > 0);
         if nodes.get(waiter).key_count > 1 {
             nodes.set_since_of_links(waiter, since);
         }
         if since >= self.since_max {
             self.since_max = since;
         } else {
-            self.sort_in(nodes, keys, waiter, since);
+            self.sort_into_queues(nodes, keys, waiter, since);
         }
     }
 
@@ -125,7 +125,7 @@ impl Order {
     #[inline]
     pub(crate) fn remove(&mut self, nodes: &mut Nodes, waiter: u32, proxy: u32) {
         let node = nodes.get(proxy);
-        self.dated_count -= u32::from(node.since() > 0);
+        self.enqueue_time_count -= u32::from(node.since() > 0);
         if node.is_in_tree() || nodes.get(waiter).key_count > 1 {
             self.leave_trees(nodes, waiter);
         }
@@ -145,7 +145,7 @@ impl Order {
     }
 
     #[cold]
-    fn sort_in(&self, nodes: &mut Nodes, keys: &mut Keys, waiter: u32, since: u64) {
+    fn sort_into_queues(&self, nodes: &mut Nodes, keys: &mut Keys, waiter: u32, since: u64) {
         let mut link = nodes.first_link(waiter);
         while link != NIL {
             let entry = nodes.get(link).key;
@@ -205,7 +205,7 @@ impl Order {
 
     /// Panics unless the waiters of every queue are in order, and its tree has the first of them.
     pub(crate) fn check_invariants(&self, nodes: &Nodes, keys: &Keys) {
-        let mut dated_count = 0;
+        let mut enqueue_time_count = 0;
         for entry in keys.indices() {
             let first = keys.first(entry);
             let mut member = first_waiter(nodes, first);
@@ -220,12 +220,12 @@ impl Order {
                 assert!(since <= self.since_max);
                 assert!((since, arrival) > before, "a queue is out of order");
                 before = (since, arrival);
-                dated_count += u32::from(since > 0 && member == nodes.first_link(waiter));
+                enqueue_time_count += u32::from(since > 0 && member == nodes.first_link(waiter));
                 member = nodes.next::<QUEUE>(first, member);
             }
         }
 
-        assert!(dated_count == self.dated_count);
+        assert!(enqueue_time_count == self.enqueue_time_count);
     }
 
     fn check_tree(&self, nodes: &Nodes, first: u32, mut member: u32) {

@@ -29,7 +29,7 @@ impl Hasher {
     }
 
     /// Puts the members of a ring into their buckets, in their order.
-    fn sort(self, nodes: &mut Nodes, buckets: &mut Buckets, mut rest: u32) {
+    fn rehash(self, nodes: &mut Nodes, buckets: &mut Buckets, mut rest: u32) {
         while rest != NIL {
             let index = rest;
             nodes.unlink::<OWNER>(&mut rest, index);
@@ -53,10 +53,10 @@ impl Owners {
         Self { hasher, buckets: Buckets::new(), count: 0 }
     }
 
-    /// See [`Buckets::expect`].
-    pub(crate) fn expect(&mut self, count: usize, bytes_left: &mut usize) {
+    /// See [`Buckets::presize`].
+    pub(crate) fn presize(&mut self, count: usize, bytes_left: &mut usize) {
         assert!(self.count == 0);
-        self.buckets.expect(count, bytes_left);
+        self.buckets.presize(count, bytes_left);
     }
 
     pub(crate) const fn size_bytes(&self) -> usize {
@@ -65,14 +65,14 @@ impl Owners {
 
     /// Adds the buckets for `count` further members.
     pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
-        let sort = |buckets: &mut Buckets, first| self.hasher.sort(nodes, buckets, first);
-        self.buckets.grow(self.count + count, bytes_left, sort);
+        let rehash = |buckets: &mut Buckets, first| self.hasher.rehash(nodes, buckets, first);
+        self.buckets.grow(self.count + count, bytes_left, rehash);
     }
 
     /// See [`Buckets::shrink`].
     pub(crate) fn shrink_buckets(&mut self, nodes: &mut Nodes, count_max: usize) -> bool {
-        let sort = |buckets: &mut Buckets, first| self.hasher.sort(nodes, buckets, first);
-        self.buckets.shrink(self.count, count_max, sort)
+        let rehash = |buckets: &mut Buckets, first| self.hasher.rehash(nodes, buckets, first);
+        self.buckets.shrink(self.count, count_max, rehash)
     }
 
     /// Adds a grant that is newer than all others here, or the proxy of a new waiter.

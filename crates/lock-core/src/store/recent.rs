@@ -30,7 +30,7 @@ impl RecentGrants {
             self.drain(&mut index);
             self.oldest = token;
         }
-        let before = core::mem::replace(self.place(token), grant);
+        let before = core::mem::replace(self.slot_mut(token), grant);
         if self.count < GRANT_COUNT {
             self.count += 1;
         } else {
@@ -46,7 +46,7 @@ impl RecentGrants {
     pub(crate) fn remove(&mut self, token: u64) -> bool {
         let is_here = self.has(token);
         if is_here {
-            *self.place(token) = NIL;
+            *self.slot_mut(token) = NIL;
         }
         !is_here
     }
@@ -55,7 +55,7 @@ impl RecentGrants {
     #[cold]
     pub(crate) fn drain(&mut self, mut index: impl FnMut(u32)) {
         for age in 0..core::mem::take(&mut self.count) {
-            match *self.place(self.oldest + age) {
+            match *self.slot_mut(self.oldest + age) {
                 NIL => {}
                 grant => index(grant),
             }
@@ -75,7 +75,7 @@ impl RecentGrants {
         (node.number == token && node.state == State::Holding).then_some(grant)
     }
 
-    fn place(&mut self, token: u64) -> &mut u32 {
+    fn slot_mut(&mut self, token: u64) -> &mut u32 {
         &mut self.grants[(token % GRANT_COUNT) as usize]
     }
 }

@@ -79,7 +79,7 @@ impl Budget {
 
     #[cold]
     fn make_room(&mut self, store: &mut Store, key_count: usize, bytes_left: &mut usize) {
-        self.shrinking.note_use(store);
+        self.shrinking.reset_unless_sparse(store);
         self.room = store.make_room(key_count, bytes_left).min(key_count.max(KEY_COUNT_PER_CHECK));
         store.grow_buckets(self.room, bytes_left);
     }

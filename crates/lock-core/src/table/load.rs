@@ -98,7 +98,7 @@ impl Loader {
             }
             let header = Header::read(reader)?;
             let restoration = Restoration::new(header, self.hash_seed, self.now);
-            self.restoration.insert(restoration).expect(self.size_bytes, self.memory_left);
+            self.restoration.insert(restoration).presize(self.size_bytes, self.memory_left);
             return Ok(true);
         };
 

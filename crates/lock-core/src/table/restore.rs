@@ -32,7 +32,7 @@ pub(super) fn decode(
     let (grants, waiters) = header.sort_records(reader, form, sort_size_max)?;
 
     let mut restoration = Restoration::new(header, hash_seed, now);
-    restoration.expect(bytes.len(), memory_left.map_or(usize::MAX, |left| left()));
+    restoration.presize(bytes.len(), memory_left.map_or(usize::MAX, |left| left()));
     let record_at = |at: &RecordAt| &bytes[HEADER_SIZE_BYTES + at.offset..];
     for (count, at) in grants.iter().chain(&waiters).enumerate() {
         if let Some(next) = grants.get(count..)
@@ -77,11 +77,11 @@ impl Restoration {
     }
 
     /// Prepares for all records. The header's counts may be lies, so the input's size bounds them.
-    pub(super) fn expect(&mut self, input_size_bytes: usize, bytes_left: usize) {
+    pub(super) fn presize(&mut self, input_size_bytes: usize, bytes_left: usize) {
         let count_max = input_size_bytes / RECORD_SIZE_BYTES_MIN;
         let Header { grant_count, waiter_count, .. } = self.header;
         let request_count = (grant_count + waiter_count).min(count_max);
-        self.table.store.expect(grant_count.min(count_max), request_count, bytes_left);
+        self.table.store.presize(grant_count.min(count_max), request_count, bytes_left);
     }
 
     pub(super) fn set_memory_left(&mut self, bytes: usize) {

@@ -46,7 +46,7 @@ impl Shrinking {
 
     /// Must be called now and then while requests arrive, because the table may fill and empty
     /// between two reviews.
-    pub(super) fn note_use(&mut self, store: &Store) {
+    pub(super) fn reset_unless_sparse(&mut self, store: &Store) {
         if matches!(self, Self::Sparse(_)) && !is_sparse(store) {
             *self = Self::No;
         }
