@@ -78,7 +78,7 @@ impl Listener {
     }
 
     /// Creates an event if there is a listener. Must not be called with a lock held.
-    pub(crate) fn tell<'a>(&self, event: impl FnOnce() -> Event<'a>) {
+    pub(crate) fn emit<'a>(&self, event: impl FnOnce() -> Event<'a>) {
         if let Some(function) = &self.0 {
             // A panic must not end a connection or a call. The panic hook reports it.
             let _ = catch_unwind(AssertUnwindSafe(|| function(&event())));

@@ -17,9 +17,9 @@ pub const WAIT_MAX_LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// Renewals of a long hold within one lease.
 pub(crate) const RENEWAL_COUNT_PER_LEASE: u32 = 3;
 /// The stand-in takes a renewal for late once the lease divided by this is left.
-pub(crate) const STAND_IN_LEASE_DIVISOR: u32 = 2;
+pub(crate) const LATE_RENEWAL_LEASE_DIVISOR: u32 = 2;
 /// Times within one lease that the stand-in then looks whether the runtime is blocked.
-pub(crate) const STAND_IN_LOOK_COUNT_PER_LEASE: u32 = 20;
+pub(crate) const RUNTIME_CHECK_COUNT_PER_LEASE: u32 = 20;
 /// Port of an address that names none.
 pub(crate) const PORT_DEFAULT: u16 = 5225;
 /// Time to look up a name. A resolver asks its next name server after 5 s.
@@ -70,11 +70,11 @@ pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
 /// Unanswered attempts of one release whose late answers still count.
 pub(crate) const SILENT_ATTEMPT_COUNT_MAX: usize = 8;
 /// Time for which an unconfirmed release or withdrawal goes on, from its beginning.
-pub(crate) const UNWANTED_WINDOW: Duration = Duration::from_secs(600);
+pub(crate) const BACKGROUND_RETRY_WINDOW: Duration = Duration::from_secs(600);
 /// Pause between its attempts.
-pub(crate) const UNWANTED_PAUSE: Duration = Duration::from_secs(1);
+pub(crate) const BACKGROUND_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Unconfirmed releases and withdrawals that go on, per broker.
-pub(crate) const UNWANTED_COUNT_MAX: usize = 16_384;
+pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
 /// Time without a byte after a release, withdrawal or probe until the connection is suspected.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// Time for a suspected connection to receive a byte.
@@ -115,7 +115,7 @@ pub(crate) const HOST_NAME_SIZE_BYTES_MAX: usize = 64;
 const _: () = {
     assert!(OUTPUT_SIZE_BYTES_MAX > REQUEST_SIZE_BYTES_MAX);
     // Each acquire can have a note.
-    assert!(UNANSWERED_COUNT_MAX > 2 * PENDING_COUNT_MAX + UNWANTED_COUNT_MAX);
+    assert!(UNANSWERED_COUNT_MAX > 2 * PENDING_COUNT_MAX + BACKGROUND_RETRY_COUNT_MAX);
     // A release sets its timer when the connection has looked at it.
     assert!(RELEASE_ATTEMPT.as_millis() > PROBE_PERIOD.as_millis() + SWEEP_PERIOD.as_millis());
 };

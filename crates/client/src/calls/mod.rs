@@ -4,5 +4,5 @@ pub(crate) mod acquire;
 mod attempts;
 pub(crate) mod release;
 pub(crate) mod renewal;
-pub(crate) mod stand_in;
+pub(crate) mod renewal_thread;
 pub(crate) mod withdrawal;

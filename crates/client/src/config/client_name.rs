@@ -49,8 +49,8 @@ impl Name {
     fn of_parts(host: &OsStr, pid: u32, program: &Path) -> Self {
         let [host, program] = [host, program.file_name().unwrap_or_default()]
             .map(|part| if part.is_empty() { "-".into() } else { part.to_string_lossy() });
-        let name = format!("{}/{pid}/{program}", cut(&host, HOST_NAME_SIZE_BYTES_MAX));
-        Self(cut(&name, CLIENT_NAME_SIZE_BYTES_MAX).into())
+        let name = format!("{}/{pid}/{program}", truncate(&host, HOST_NAME_SIZE_BYTES_MAX));
+        Self(truncate(&name, CLIENT_NAME_SIZE_BYTES_MAX).into())
     }
 
     pub(crate) fn as_str(&self) -> &str {
@@ -59,7 +59,7 @@ impl Name {
 }
 
 /// Returns as many whole characters as fit.
-fn cut(text: &str, size_bytes_max: usize) -> &str {
+fn truncate(text: &str, size_bytes_max: usize) -> &str {
     (0..=size_bytes_max).rev().find_map(|size| text.get(..size)).unwrap_or_default()
 }
 

@@ -6,12 +6,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use ticketing_wire_codec::{Note, RequestId};
 
 /// The clock of a broker's notes, in microseconds.
-pub(crate) struct LineClock {
+pub(crate) struct NoteClock {
     origin: Instant,
     first_last: AtomicU64,
 }
 
-impl LineClock {
+impl NoteClock {
     pub(crate) fn new() -> Self {
         Self { origin: clock::now(), first_last: AtomicU64::new(0) }
     }

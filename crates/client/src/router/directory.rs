@@ -51,59 +51,59 @@ impl Directory {
         Self { entries, owners, failed_last: None, is_refused: false }
     }
 
-    pub(crate) fn address(&self, lane: usize) -> &str {
-        &self.entries[lane].address
+    pub(crate) fn address(&self, index: usize) -> &str {
+        &self.entries[index].address
     }
 
-    pub(crate) fn slot(&self, lane: usize) -> Option<usize> {
-        self.entries[lane].slot
+    pub(crate) fn slot(&self, index: usize) -> Option<usize> {
+        self.entries[index].slot
     }
 
     /// Returns the lane whose last hello had this slot.
-    pub(crate) fn lane(&self, slot: usize) -> Option<usize> {
-        self.owners[slot].filter(|lane| self.slot(*lane) == Some(slot))
+    pub(crate) fn index_of(&self, slot: usize) -> Option<usize> {
+        self.owners[slot].filter(|index| self.slot(*index) == Some(slot))
     }
 
     /// Whether the next attempt of this lane may lead to this slot.
-    pub(crate) fn may_lead_to(&self, lane: usize, slot: usize) -> bool {
-        self.owners[slot] == Some(lane) || self.slot(lane).is_none()
+    pub(crate) fn may_lead_to(&self, index: usize, slot: usize) -> bool {
+        self.owners[slot] == Some(index) || self.slot(index).is_none()
     }
 
     /// Records the slot of a hello. It is refused if `holder`, a usable lane, has it.
     pub(crate) fn claim(
         &mut self,
-        lane: usize,
+        index: usize,
         slot: usize,
         holder: Option<usize>,
     ) -> Result<(), String> {
-        self.entries[lane].slot = Some(slot);
+        self.entries[index].slot = Some(slot);
         if let Some(holder) = holder {
             return Err(format!(
                 "handshake: {} and {} are both slot {slot}; give the address of each node once",
                 self.address(holder),
-                self.address(lane)
+                self.address(index)
             ));
         }
-        self.owners[slot] = Some(lane);
+        self.owners[slot] = Some(index);
         Ok(())
     }
 
-    pub(crate) fn waits_for(&mut self, lane: usize, step: Step) {
-        self.entries[lane].step = Some((step, clock::now()));
+    pub(crate) fn waits_for(&mut self, index: usize, step: Step) {
+        self.entries[index].step = Some((step, clock::now()));
     }
 
-    pub(crate) fn connected(&mut self, lane: usize) {
-        self.entries[lane].step = None;
+    pub(crate) fn connected(&mut self, index: usize) {
+        self.entries[index].step = None;
         self.is_refused = false;
     }
 
     /// Records the end of a connection or of an attempt. `is_refused` is set if the server refused
     /// the token.
-    pub(crate) fn failed(&mut self, lane: usize, reason: &str, is_refused: bool) {
-        let entry = &mut self.entries[lane];
+    pub(crate) fn failed(&mut self, index: usize, reason: &str, is_refused: bool) {
+        let entry = &mut self.entries[index];
         entry.failure = Some(reason.to_owned());
         entry.step = None;
-        self.failed_last = Some(lane);
+        self.failed_last = Some(index);
         self.is_refused |= is_refused;
     }
 
@@ -116,21 +116,21 @@ impl Directory {
         if self.is_refused {
             return Error::Unauthorized;
         }
-        let stuck = (0..self.entries.len()).filter(|lane| self.entries[*lane].stuck().is_some());
-        let mut lanes: Vec<usize> = stuck.chain(self.failed_last).collect();
-        if lanes.is_empty() {
-            lanes.extend(0..self.entries.len());
+        let stuck = (0..self.entries.len()).filter(|index| self.entries[*index].stuck().is_some());
+        let mut indices: Vec<usize> = stuck.chain(self.failed_last).collect();
+        if indices.is_empty() {
+            indices.extend(0..self.entries.len());
         }
-        Error::NotConnected { reason: self.reasons(&lanes) }
+        Error::NotConnected { reason: self.reasons(&indices) }
     }
 
     /// Returns the error of a call that was sent on to a slot without a usable connection.
     pub(crate) fn leader_unreachable(&self, slot: usize, unusable: &[usize]) -> Error {
         let assumed = self.slot(slot).is_none().then_some(slot);
-        let (addresses, reason) = match self.lane(slot).or(assumed) {
-            Some(lane) => (self.address(lane).to_owned(), self.entries[lane].reason()),
+        let (addresses, reason) = match self.index_of(slot).or(assumed) {
+            Some(index) => (self.address(index).to_owned(), self.entries[index].reason()),
             None => {
-                let addresses: Vec<_> = unusable.iter().map(|lane| self.address(*lane)).collect();
+                let addresses: Vec<_> = unusable.iter().map(|index| self.address(*index)).collect();
                 (addresses.join(" or "), self.reasons(unusable))
             }
         };
@@ -138,9 +138,9 @@ impl Directory {
         Error::NotConnected { reason }
     }
 
-    fn reasons(&self, lanes: &[usize]) -> String {
+    fn reasons(&self, indices: &[usize]) -> String {
         let mut reasons = Vec::new();
-        for entry in lanes.iter().map(|lane| &self.entries[*lane]) {
+        for entry in indices.iter().map(|index| &self.entries[*index]) {
             let reason = format!("{}: {}", entry.address, entry.reason());
             if !reasons.contains(&reason) {
                 reasons.push(reason);

@@ -61,7 +61,7 @@ fn open(is_failed_write_unsent: bool) -> (Arc<Shared>, Session) {
     let nonce = [7; 16];
     shared.pool.connected(0, sender, nonce).expect("no slot");
     let rules = ReplyRules::Single;
-    let options = SessionOptions { lane: 0, nonce, rules, is_failed_write_unsent };
+    let options = SessionOptions { connection_index: 0, nonce, rules, is_failed_write_unsent };
     let session = Session::new(options, Arc::clone(&shared), requests);
     (shared, session)
 }

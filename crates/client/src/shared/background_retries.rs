@@ -1,7 +1,7 @@
 //! Keeps track of the releases and withdrawals that go on after their time is over.
 
 use crate::config::keys::Keys;
-use crate::limits::UNWANTED_COUNT_MAX;
+use crate::limits::BACKGROUND_RETRY_COUNT_MAX;
 use crate::sync::lock;
 use std::collections::HashMap;
 use std::sync::Mutex;
@@ -13,15 +13,15 @@ type Name = (Token, String);
 
 /// Dropping a sender stops its task.
 #[derive(Default)]
-pub(crate) struct Unwanted(Mutex<HashMap<Name, oneshot::Sender<()>>>);
+pub(crate) struct BackgroundRetries(Mutex<HashMap<Name, oneshot::Sender<()>>>);
 
-impl Unwanted {
+impl BackgroundRetries {
     /// Takes a place, and stops an earlier task for the same token. Returns the signal to stop, or
     /// `None` if there is no room.
     pub(crate) fn enter(&self, keys: &Keys, token: Token) -> Option<oneshot::Receiver<()>> {
         let (sender, receiver) = oneshot::channel();
         let mut tasks = lock(&self.0);
-        (tasks.len() < UNWANTED_COUNT_MAX).then(|| {
+        (tasks.len() < BACKGROUND_RETRY_COUNT_MAX).then(|| {
             tasks.insert(name(keys, token), sender);
             receiver
         })
@@ -53,14 +53,14 @@ mod tests {
 
     #[test]
     fn places_are_limited_and_each_token_has_one() {
-        let (unwanted, keys) = (Unwanted::default(), Keys::one(b"k").expect("a key"));
+        let (retries, keys) = (BackgroundRetries::default(), Keys::one(b"k").expect("a key"));
         let token = |value| Token::new(value).expect("not 0");
-        let enter = |value| unwanted.enter(&keys, token(value));
+        let enter = |value| retries.enter(&keys, token(value));
         let replaced = enter(1).expect("room");
         let mut stops: Vec<_> = (1..=16_384).map(|value| enter(value).expect("room")).collect();
-        unwanted.leave(&keys, token(1), replaced);
+        retries.leave(&keys, token(1), replaced);
         assert!(enter(20_000).is_none());
-        unwanted.leave(&keys, token(1), stops.swap_remove(0));
+        retries.leave(&keys, token(1), stops.swap_remove(0));
         assert!(enter(20_000).is_some());
     }
 }
