@@ -41,16 +41,16 @@ pub(crate) fn exercise(bytes: &[u8]) {
     hellos(bytes);
     let Some((start_state, mut rest)) = bytes.split_first() else { return };
     let mut node = Fixture::new(*start_state);
-    while let Some((how, after)) = rest.split_first() {
+    while let Some((control, after)) = rest.split_first() {
         let Some((head, after)) = after.split_first_chunk::<FRAME_HEAD_SIZE_BYTES>() else {
             return;
         };
         let Ok((frame_kind, size)) = decode_head(*head) else { return };
         let (payload, after) = after.split_at(size.min(after.len()));
         rest = after;
-        node.turn(*how);
-        if node.take(how & 1, frame_kind, payload).is_err() {
-            node.close(how & 1);
+        node.turn(*control);
+        if node.take(control & 1, frame_kind, payload).is_err() {
+            node.close(control & 1);
         }
     }
     // Timers must not panic either, whatever the input was.
@@ -127,11 +127,11 @@ impl Fixture {
     }
 
     /// Advances the time. Some values also close the link from a peer.
-    fn turn(&mut self, how: u8) {
-        self.now = self.now.after(PAUSES[usize::from(how >> 1 & 3)]);
+    fn turn(&mut self, control: u8) {
+        self.now = self.now.after(PAUSES[usize::from(control >> 1 & 3)]);
         self.engine.handle_timeouts(self.now);
-        if how & 0x78 == 0x78 {
-            self.close(how & 1);
+        if control & 0x78 == 0x78 {
+            self.close(control & 1);
         }
         self.check_sent();
     }

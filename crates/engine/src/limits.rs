@@ -32,10 +32,10 @@ pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 
 /// The clock that orders waiters begins here, 12 days after 0. So a request that was first sent
 /// before the server started has a place too.
-pub const LINE_CLOCK_ORIGIN_MICROSECONDS: u64 = 1 << 40;
+pub const QUEUE_CLOCK_ORIGIN_MICROSECONDS: u64 = 1 << 40;
 /// For this long after an acquire with a note, further notes of its connection do not change how
 /// the client's clock is converted. Protocol, "Keep a place in line".
-pub const NOTE_OFFSET_KEEP_TIME: Duration = Duration::from_secs(1);
+pub const HINT_OFFSET_KEEP_TIME: Duration = Duration::from_secs(1);
 
 /// Pause after connections were ended to free memory, until they have freed it.
 pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);

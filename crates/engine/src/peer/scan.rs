@@ -26,7 +26,7 @@ pub(super) fn entry_count(raft: &[u8]) -> Result<usize, PeerFault> {
 fn each_field(
     mut payload: &[u8],
     wanted: u64,
-    show: &mut dyn FnMut(&[u8]) -> Result<(), PeerFault>,
+    visit: &mut dyn FnMut(&[u8]) -> Result<(), PeerFault>,
 ) -> Result<(), PeerFault> {
     while !payload.is_empty() {
         let tag = varint(&mut payload)?;
@@ -45,7 +45,7 @@ fn each_field(
         let (value, rest) = payload.split_at_checked(size).ok_or(PeerFault::Payload)?;
         payload = rest;
         if tag == wanted << 3 | 2 {
-            show(value)?;
+            visit(value)?;
         }
     }
     Ok(())

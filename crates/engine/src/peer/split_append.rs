@@ -9,7 +9,7 @@ use prost::{Message, encode_length_delimiter, length_delimiter_len};
 /// The tags of `Body::Append`, `Append::entries` and `Entry::data`.
 const TAGS: [u8; 3] = [5, 4, 3];
 /// The wire type of a field that begins with its size.
-const SIZED: u8 = 2;
+const LENGTH_DELIMITED: u8 = 2;
 
 /// Each of these parts lacks the next one, which is its last field.
 pub(super) struct SplitAppend {
@@ -41,7 +41,7 @@ impl SplitAppend {
     pub(super) fn encode(self, out: &mut Vec<u8>) -> Bytes {
         let sizes = self.sizes();
         let begin_field = |at: usize, out: &mut Vec<u8>| {
-            out.push(TAGS[at] << 3 | SIZED);
+            out.push(TAGS[at] << 3 | LENGTH_DELIMITED);
             encode_length_delimiter(sizes[at], out).expect("a vector grows");
         };
         self.raft.encode_raw(out);

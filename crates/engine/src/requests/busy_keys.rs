@@ -84,7 +84,7 @@ impl Default for BusyKeys {
 
 impl BusyKeys {
     #[inline(never)]
-    pub(super) fn note(&mut self, key: &[u8], contention: Contention) {
+    pub(super) fn record(&mut self, key: &[u8], contention: Contention) {
         // The protocol does not mark the rounds of a long wait, but they ask for its longest wait.
         if contention.wait_seconds == Some(WAIT_SECONDS_MAX) {
             return;

@@ -35,7 +35,7 @@ impl Silence {
         self.has_probed = true;
     }
 
-    pub(crate) const fn note_name(&mut self) {
+    pub(crate) const fn record_name(&mut self) {
         self.has_name = true;
     }
 
@@ -89,7 +89,7 @@ pub(crate) struct SkipLog {
 }
 
 impl SkipLog {
-    pub(crate) fn note(&mut self, session: SessionId, silence: Duration) {
+    pub(crate) fn record(&mut self, session: SessionId, silence: Duration) {
         let is_new = self.skipped.iter().all(|(other, _)| *other != session);
         if is_new && self.skipped.len() < SKIP_LOG_COUNT_MAX {
             self.skipped.push((session, silence));

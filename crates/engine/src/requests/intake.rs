@@ -155,17 +155,17 @@ impl<L: Locks> Engine<L> {
             // These two get `E` 1, whatever the role. Any other answer would overtake replies that
             // wait for the log, and clients would take it as proof of time.
             Message::Note(note) => {
-                self.sessions.get(session).notes.add(note, &mut self.queue_clock, now);
+                self.sessions.get(session).queue_hints.add(note, &mut self.queue_clock, now);
                 ErrorCode::BadKey
             }
             Message::Name(name) => {
                 self.sessions.clients.set_name(session, name);
-                self.sessions.get(session).silence.note_name();
+                self.sessions.get(session).silence.record_name();
                 ErrorCode::BadKey
             }
             Message::Invalid(kind, code) => {
                 if kind.is_acquire() {
-                    self.sessions.get(session).notes.take(request_id);
+                    self.sessions.get(session).queue_hints.take(request_id);
                 }
                 code
             }
@@ -187,12 +187,12 @@ impl<L: Locks> Engine<L> {
     ) -> bool {
         let is_acquire = matches!(operation, Operation::Acquire { .. });
         let first_sent = match is_acquire {
-            true => self.sessions.get(current.session).notes.take(request_id),
+            true => self.sessions.get(current.session).queue_hints.take(request_id),
             false => None,
         };
 
         if let Some(reply) = self.locks.refusal(request_id, now) {
-            self.sessions.unavailable.note(&operation);
+            self.sessions.unavailable.record(&operation);
             if seeks_leader(&operation, current.session) {
                 self.locks.note_refusal(&self.sessions, current.session, reply, now);
             }
@@ -205,7 +205,7 @@ impl<L: Locks> Engine<L> {
             && let Some(key) = rights.foreign(keys)
             && withdrawn_by(&operation).is_none()
         {
-            self.sessions.logins.foreign_keys.note(current.session, rights, key);
+            self.sessions.logins.foreign_keys.record(current.session, rights, key);
             current.reply(Reply::Refused { request_id, code: ErrorCode::BadKey });
             return true;
         }
@@ -224,12 +224,12 @@ impl<L: Locks> Engine<L> {
             }
             Admission::Later => {
                 if first_sent.is_some() {
-                    self.sessions.get(current.session).notes.put_back(request_id);
+                    self.sessions.get(current.session).queue_hints.put_back(request_id);
                 }
                 return false;
             }
             Admission::Never(code) => {
-                self.sessions.unavailable.note(&operation);
+                self.sessions.unavailable.record(&operation);
                 current.reply(Reply::Refused { request_id, code });
                 // The refusal makes the client forget a draining leader, which it needs to renew.
                 if let Some(leader) = self.locks.leader_announcement() {
@@ -244,9 +244,11 @@ impl<L: Locks> Engine<L> {
         let since = match (operation, first_sent) {
             (Operation::Acquire { wait_seconds: 0, .. } | Operation::Release { .. }, _) => 0,
             (_, None) => self.queue_clock.read(now),
-            (_, Some(first)) => {
-                self.sessions.get(owner.session).notes.since(first, &mut self.queue_clock, now)
-            }
+            (_, Some(first)) => self.sessions.get(owner.session).queue_hints.enqueue_time(
+                first,
+                &mut self.queue_clock,
+                now,
+            ),
         };
         self.locks.execute(&mut self.sessions, current, owner, operation, since, now);
         true

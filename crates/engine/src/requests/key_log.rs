@@ -31,14 +31,14 @@ impl<S: EventSink> EventSink for Noting<'_, S> {
 
     fn expired(&mut self, first_key: &[u8], grant: ExpiredGrant) {
         if let Some(log) = &mut self.0 {
-            log.expiries.note(first_key, grant);
+            log.expiries.record(first_key, grant);
         }
         self.1.expired(first_key, grant);
     }
 
     fn contended(&mut self, key: &[u8], contention: Contention) {
         if let Some(log) = &mut self.0 {
-            log.busy_keys.note(key, contention);
+            log.busy_keys.record(key, contention);
         }
     }
 }

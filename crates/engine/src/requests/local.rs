@@ -203,7 +203,7 @@ impl Locks for Local {
             && self.persisted.is_limited()
             && before != (self.grants.token_last, sessions.in_flight_count())
         {
-            self.persisted.note_use(wait_seconds, lease_seconds, now);
+            self.persisted.record_use(wait_seconds, lease_seconds, now);
         }
     }
 

@@ -139,7 +139,7 @@ impl Logins {
 
 impl ForeignKeys {
     #[cold]
-    pub(crate) fn note(&mut self, session: SessionId, rights: &Arc<Rights>, key: &[u8]) {
+    pub(crate) fn record(&mut self, session: SessionId, rights: &Arc<Rights>, key: &[u8]) {
         self.count += 1;
         self.last = Some((session, Arc::clone(rights)));
         self.key.clear();

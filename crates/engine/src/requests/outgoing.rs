@@ -65,18 +65,18 @@ impl Outgoing {
 pub(crate) fn append(frames: &mut Vec<u8>, reply: Reply) {
     /// Compiled for each closure. If that has one kind of reply, its bytes are stored directly.
     #[inline(never)]
-    fn append_made(frames: &mut Vec<u8>, make: impl FnOnce() -> Reply) {
+    fn append_with(frames: &mut Vec<u8>, make: impl FnOnce() -> Reply) {
         frames.extend_from_slice(make().encode().as_bytes());
     }
 
     match reply {
         Reply::Granted { request_id, token } => {
-            append_made(frames, move || Reply::Granted { request_id, token });
+            append_with(frames, move || Reply::Granted { request_id, token });
         }
         Reply::Released { request_id } => {
-            append_made(frames, move || Reply::Released { request_id })
+            append_with(frames, move || Reply::Released { request_id })
         }
-        _ => append_made(frames, move || reply),
+        _ => append_with(frames, move || reply),
     }
 }
 

@@ -119,7 +119,7 @@ impl PersistedLimits {
 
     /// Notes a request that was granted or waits.
     #[inline]
-    pub(crate) fn note_use(&mut self, wait_seconds: u8, lease_seconds: u8, now: Instant) {
+    pub(crate) fn record_use(&mut self, wait_seconds: u8, lease_seconds: u8, now: Instant) {
         let until = now.after_seconds(wait_seconds).after(LEASE_MEMORY_TIME);
         let used_until = &mut self.used_until[usize::from(lease_seconds)];
         *used_until = until.max(*used_until);

@@ -1,7 +1,7 @@
 //! The place of each acquire in line: its *since*, from the clock and the notes of its session.
 //! Protocol, "Keep a place in line".
 
-use crate::limits::{LINE_CLOCK_ORIGIN_MICROSECONDS, NOTE_OFFSET_KEEP_TIME};
+use crate::limits::{HINT_OFFSET_KEEP_TIME, QUEUE_CLOCK_ORIGIN_MICROSECONDS};
 use std::num::NonZeroU64;
 use ticketing_lock_core::Instant;
 use ticketing_wire_codec::{Note, RequestId};
@@ -19,13 +19,13 @@ impl QueueClock {
     #[inline]
     pub(crate) fn read(&mut self, now: Instant) -> u64 {
         self.latest = self.latest.max(now);
-        LINE_CLOCK_ORIGIN_MICROSECONDS + self.latest.as_nanos() / MICROSECOND_NANOSECONDS
+        QUEUE_CLOCK_ORIGIN_MICROSECONDS + self.latest.as_nanos() / MICROSECOND_NANOSECONDS
     }
 }
 
 /// What the notes of one session have said.
 #[derive(Debug, Default)]
-pub(crate) struct Notes {
+pub(crate) struct QueueHints {
     /// The id of the acquire that the last note is about, until that acquire is done.
     request_id: Option<RequestId>,
     /// When that acquire was first sent, on the client's clock.
@@ -38,7 +38,7 @@ pub(crate) struct Notes {
     kept_until: Instant,
 }
 
-impl Notes {
+impl QueueHints {
     pub(crate) fn add(&mut self, note: Note, clock: &mut QueueClock, now: Instant) {
         self.request_id = RequestId::new(note.request_id.get().wrapping_add(1));
         self.first = note.first_microseconds.get();
@@ -52,7 +52,7 @@ impl Notes {
     /// that.
     #[inline]
     pub(crate) fn take(&mut self, request_id: RequestId) -> Option<NonZeroU64> {
-        self.request_id.take_if(|noted| *noted == request_id).and(NonZeroU64::new(self.first))
+        self.request_id.take_if(|hinted| *hinted == request_id).and(NonZeroU64::new(self.first))
     }
 
     /// Undoes [`Self::take`] for an acquire that has to wait until it is executed.
@@ -61,8 +61,13 @@ impl Notes {
     }
 
     /// Returns the since of a noted acquire that is executed now.
-    pub(crate) fn since(&mut self, first: NonZeroU64, clock: &mut QueueClock, now: Instant) -> u64 {
-        self.kept_until = now.after(NOTE_OFFSET_KEEP_TIME);
+    pub(crate) fn enqueue_time(
+        &mut self,
+        first: NonZeroU64,
+        clock: &mut QueueClock,
+        now: Instant,
+    ) -> u64 {
+        self.kept_until = now.after(HINT_OFFSET_KEEP_TIME);
         let offset = i128::from(self.queue_time) - i128::from(self.client_time);
         (i128::from(first.get()) + offset).clamp(1, clock.read(now).into()) as u64
     }

@@ -48,7 +48,7 @@ impl<L: Locks> Engine<L> {
         if let Some(rights) = rights
             && let Some(key) = keys().find_map(|key| rights.foreign(Keys::One(key)))
         {
-            self.sessions.logins.foreign_keys.note(current.session, rights, key);
+            self.sessions.logins.foreign_keys.record(current.session, rights, key);
             current.reply(refused(ErrorCode::BadKey));
             return true;
         }
@@ -60,7 +60,7 @@ impl<L: Locks> Engine<L> {
             Admission::Never(code) => refused(code),
             Admission::Now => {
                 if let Some(lease) = lease {
-                    self.note_renewer(lease.session, current.session);
+                    self.record_renewer(lease.session, current.session);
                 }
                 let owner = Owner { session: current.session, request_id: request_id.get() };
                 let command = Command::Renew { owner, token: token.get(), key };
@@ -79,7 +79,7 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Names are not replicated. So a renewal is how a new leader learns who has a long hold.
-    fn note_renewer(&mut self, holder: SessionId, renewer: SessionId) {
+    fn record_renewer(&mut self, holder: SessionId, renewer: SessionId) {
         if holder == renewer && self.sessions.clients.renewer(holder).is_none() {
             return;
         }

@@ -9,22 +9,22 @@ pub struct Rights {
     /// Sorted, and none begins with another. So only one can fit a key.
     prefixes: Vec<Box<[u8]>>,
     /// Those that are short, which are all of most applications, in the same order.
-    short: Vec<Words>,
+    short: Vec<ShortPrefix>,
     connection_count_max: Option<u32>,
 }
 
-const WORDS_SIZE_BYTES: usize = size_of::<u128>();
+const SHORT_PREFIX_SIZE_BYTES_MAX: usize = size_of::<u128>();
 
 /// A short prefix as a number, which is compared without a call of `memcmp`.
 #[derive(Debug, PartialEq, Eq)]
-struct Words {
+struct ShortPrefix {
     value: u128,
     mask: u128,
 }
 
-impl Words {
+impl ShortPrefix {
     fn new(prefix: &[u8]) -> Option<Self> {
-        let mut mask = [0; WORDS_SIZE_BYTES];
+        let mut mask = [0; SHORT_PREFIX_SIZE_BYTES_MAX];
         mask.get_mut(..prefix.len())?.fill(u8::MAX);
         let mask = u128::from_be_bytes(mask);
         Some(Self { value: head(prefix) & mask, mask })
@@ -35,7 +35,7 @@ impl Words {
 #[inline]
 fn head(text: &[u8]) -> u128 {
     let filled = || {
-        let mut bytes = [u8::MAX; WORDS_SIZE_BYTES];
+        let mut bytes = [u8::MAX; SHORT_PREFIX_SIZE_BYTES_MAX];
         bytes[..text.len()].copy_from_slice(text);
         bytes
     };
@@ -53,7 +53,7 @@ impl Rights {
             prefixes.into_iter().map(|prefix| prefix.as_bytes().into()).collect();
         prefixes.sort_unstable();
         prefixes.dedup_by(|later, earlier| later.starts_with(earlier));
-        let short = prefixes.iter().filter_map(|prefix| Words::new(prefix)).collect();
+        let short = prefixes.iter().filter_map(|prefix| ShortPrefix::new(prefix)).collect();
         Self { name: name.into(), prefixes, short, connection_count_max }
     }
 

@@ -37,10 +37,10 @@ impl<'a, L: Locks> OpenSessions<'a, L> {
     /// already.
     pub fn end_lost(self, session: SessionId, now: Instant) -> bool {
         let sessions = &mut self.0.sessions;
-        let goes_on = sessions.is_open(session) && sessions.get(session).ending.is_none();
-        if goes_on {
+        let is_active = sessions.is_open(session) && sessions.get(session).ending.is_none();
+        if is_active {
             self.0.end(session, EndReason::Withdrawn, now);
         }
-        goes_on
+        is_active
     }
 }
