@@ -1,4 +1,4 @@
-//! Limits that earlier releases had under these names. The server does not use them.
+//! Deprecated limits, kept for compatibility with earlier releases. The server doesn't use them.
 
 use std::time::Duration;
 use ticketing_engine::limits as engine;
@@ -6,16 +6,16 @@ use ticketing_engine::limits as engine;
 /// Number of log entries between two checksums that the nodes compare.
 #[deprecated(note = "use `CHECKSUM_EVERY_ENTRIES`")]
 pub const COMPARE_EVERY_ENTRIES: u64 = engine::CHECKSUM_EVERY_ENTRIES;
-/// Interval at which a process asks the leader for admission.
+/// How often a joining node asks the leader to admit it to the cluster.
 #[deprecated(note = "use `JOIN_REQUEST_PAUSE`")]
 pub const JOIN_ASK_PAUSE: Duration = engine::JOIN_REQUEST_PAUSE;
-/// A lease ends later by this fraction of its length.
+/// The server extends each lease by its length divided by this.
 #[deprecated(note = "it is a limit of the lock table")]
 pub const LEASE_MARGIN_DIVISOR: u64 = ticketing_lock_core::limits::LEASE_MARGIN_DIVISOR;
-/// Pause after a connection was given up for a new one.
+/// Pause after closing a connection to make room for a new one.
 #[deprecated(note = "the value of the first release")]
 pub const MADE_ROOM_PAUSE: Duration = Duration::from_millis(1);
-/// How long a stopping node still names the leader.
+/// How long a stopping node keeps redirecting clients to the leader.
 #[deprecated(note = "the value of the first release")]
 pub const MOVE_ON_TIME: Duration = Duration::from_millis(250);
 /// A timer this late means that the whole process did not run.

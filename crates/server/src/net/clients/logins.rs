@@ -6,8 +6,8 @@ use crate::net::shared::outcomes::Outcome;
 use std::sync::Arc;
 use tokio::time;
 
-/// Runs for ever. It asks regularly rather than after each change, because a handshake may finish
-/// with what was in force before.
+/// Applies the current tokens and rights to open connections, for ever. It polls rather than
+/// running after each reload, because a handshake may still complete with the old credentials.
 pub(crate) async fn review(acceptor: Arc<ClientAcceptor>) {
     loop {
         time::sleep(LOGIN_REVIEW_PAUSE).await;

@@ -1,9 +1,9 @@
-//! Makes room at a limit of connections by ending those that the network has lost.
+//! Frees capacity at a connection limit by closing connections that the network has silently lost.
 //!
-//! The client of such a connection opens another one within seconds, but the kernel needs 25 s to
-//! notice, and behind a proxy it never does. Silence proves nothing, because the protocol has no
-//! heartbeat. A long hold has one, though: its renewals. So while connections are refused, an
-//! overdue renewal costs its host the connections that have been silent since.
+//! A client replaces a lost connection within seconds, but the server's kernel takes 25 s to notice
+//! the loss, and never does behind a proxy. Silence alone proves nothing, because the protocol has
+//! no heartbeat, but a long hold's renewals act as one. So while new connections are being refused,
+//! an overdue renewal makes the server close silent connections from that host.
 
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
 use crate::net::shared::Shared;
@@ -18,38 +18,40 @@ use ticketing_lock_core::{Instant, KeyState, SessionId, lease_time};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-/// How often a client renews a lease within its length.
+/// How many times a client renews a long hold per lease period.
 const RENEWALS_PER_LEASE: u32 = 3;
-/// A renewal is overdue after this time. Its client waits 2.5 s before it connects again.
+/// How late a renewal must be to count as overdue. A client waits 2.5 s before it reconnects.
 const LATENESS_MAX: Duration = Duration::from_secs(1);
-/// Longest time from reading a renewal to its effect, in a cluster that is well.
+/// The longest that a healthy cluster takes from receiving a renewal to applying it.
 const COMMIT_TIME_MAX: Duration = Duration::from_millis(200);
-/// Most connections that one search ends for an overdue hold: those of one client.
+/// How many connections a search may close per overdue hold, which is as many as one client has.
 const CONNECTIONS_PER_HOLD_MAX: usize = 2;
-/// How long the search goes on after a refusal. A client tries again within 3.2 s.
+/// How long to keep searching for lost connections after refusing a client, which will retry
+/// within 3.2 s.
 const SEARCH_TIME: Duration = Duration::from_secs(4);
 /// Shortest pause between two searches.
 const SEARCH_PAUSE_MIN: Duration = Duration::from_millis(250);
-/// With very many locks, the pause is this many times as long as the search.
+/// The pause after a search is at least this many times as long as the search took. This limits the
+/// load when there are very many locks.
 const PAUSE_PER_SEARCH_TIME: u32 = 4;
 
 /// The application whose limit is reached, or `None` for the limit of the server.
 type Limit = Option<Arc<Rights>>;
 
-/// The limits at which connections were refused lately.
+/// Tracks which connection limits were hit recently, and closes lost connections to make room.
 #[derive(Default)]
 pub(crate) struct LostConnections {
-    /// By the name of the application, with the time of the last refusal.
+    /// Each limit that was hit and the time of its last refusal, keyed by application name.
     refusals: Mutex<BTreeMap<Option<String>, (Limit, Instant)>>,
     refused: Notify,
 }
 
-/// A long hold at one moment.
+/// A snapshot of a long hold and the timing of its renewals.
 struct Hold {
     key: Vec<u8>,
-    /// The session that acquired it, which may have ended.
+    /// The session that acquired the lock. That session may have ended since.
     owner: SessionId,
-    /// In a cluster, only the node of that session knows it.
+    /// The IP address of the owner's client, if this server knows it.
     host: Option<IpAddr>,
     renewed_at: Instant,
     due_at: Instant,
@@ -62,7 +64,7 @@ struct Overdue {
     owners: HashSet<SessionId>,
     renewed_at: BTreeSet<Instant>,
     last_due_at: Option<Instant>,
-    /// How many more connections may be ended for them.
+    /// How many more connections may be closed because of these holds.
     allowance: usize,
 }
 
@@ -73,7 +75,7 @@ impl LostConnections {
         self.refused.notify_one();
     }
 
-    /// Runs for ever.
+    /// Finds and closes lost connections whenever clients are being refused. Never returns.
     pub(crate) async fn search(&self, shared: &Shared) {
         loop {
             let begun = shared.now();
@@ -99,8 +101,8 @@ impl LostConnections {
     }
 }
 
-/// Reads the locks in pieces, between which clients have their turns. If the table shrinks
-/// meanwhile, the next search finds what this one misses.
+/// Collects all long holds, scanning the table in batches so that clients are served in between. If
+/// the table shrinks during the scan, some holds may be missed until the next search.
 async fn long_holds(shared: &Shared) -> Vec<Hold> {
     let mut by_token = BTreeMap::new();
     let mut place = Some(0);
@@ -154,8 +156,8 @@ fn make_room(shared: &Shared, application: Option<&Rights>, holds: &[Hold]) {
     }
 }
 
-/// The connections to end: first those that have carried an overdue hold, then those of the same
-/// host that have been silent for the longest.
+/// Picks the connections to close: first those that acquired or last renewed an overdue hold, then
+/// the same host's connections that have been silent longest.
 fn choose(holds: &[&Hold], connections: &[Heard]) -> Vec<Heard> {
     let mut hosts = BTreeMap::<_, Overdue>::new();
     let mut punctual = HashMap::new();

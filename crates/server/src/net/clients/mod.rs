@@ -1,4 +1,4 @@
-//! The connections of clients.
+//! Authenticates and serves client connections.
 
 pub(crate) mod connection;
 pub(crate) mod handshake;

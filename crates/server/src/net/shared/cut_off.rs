@@ -1,4 +1,4 @@
-//! Tells operators of a client that reaches this node but not the leader.
+//! Warns operators about clients that can reach this node but not the leader.
 
 use crate::limits::REFUSAL_LOG_PAUSE;
 use ticketing_auth::visible;
@@ -10,7 +10,7 @@ use tracing::warn;
 const REMEDY: &str =
     "check the leader's firewall, its certificate and its address in the client's URL";
 
-/// The warning of the status and the live page.
+/// Formats the warning about a cut-off client for the status and the live page.
 pub(crate) fn warning(cut_off: &CutOffClient, shows_names: bool) -> String {
     let CutOffClient { client, leader_slot } = cut_off;
     let mut who = String::from(if shows_names { "the client" } else { "a client" });
@@ -22,7 +22,7 @@ pub(crate) fn warning(cut_off: &CutOffClient, shows_names: bool) -> String {
     format!("{who} has reached this node but not the leader (slot {leader_slot}); {REMEDY}")
 }
 
-/// Logs such clients at a limited rate.
+/// Logs clients that can't reach the leader, at a limited rate.
 #[derive(Debug, Default)]
 pub(crate) struct CutOffLog {
     logged_count: u64,

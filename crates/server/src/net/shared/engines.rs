@@ -1,4 +1,5 @@
-//! One type for both engines. It is matched once per turn, not once per request.
+//! Wraps the single-server and cluster engines in one enum. Dispatch happens once per batch of
+//! input rather than once per request.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -172,7 +173,8 @@ impl Engines {
         either!(self, engine => engine.is_draining())
     }
 
-    /// Whether the server knows how long the leases of earlier processes may run.
+    /// Whether lease lengths are recorded, so that the server knows how long leases granted before
+    /// a restart may still run.
     pub(crate) fn records_leases(&self) -> bool {
         match self {
             Self::Cluster(_) => true,
@@ -184,12 +186,13 @@ impl Engines {
         either!(self, engine => engine.counters())
     }
 
-    /// Whether a single server has to record something.
+    /// Whether a single server needs to write new lease and token limits to its state directory.
     pub(crate) fn wants_disk(&self) -> bool {
         self.wanted().is_some()
     }
 
-    /// The limits that a single server has to record next.
+    /// The lease and token limits that a single server needs to write to its state directory,
+    /// if any.
     pub(crate) fn wanted(&self) -> Option<Persisted> {
         match self {
             Self::Cluster(_) => None,
@@ -197,7 +200,7 @@ impl Engines {
         }
     }
 
-    /// How long a single server still waits for its predecessor's leases.
+    /// How much longer a single server must wait for leases from its previous run to expire.
     pub(crate) fn time_to_active(&self, now: Instant) -> Duration {
         match self {
             Self::Cluster(engine) if engine.is_single() => engine.time_to_active(now),
@@ -212,7 +215,8 @@ impl Engines {
         }
     }
 
-    /// While the state directory cannot be written: the longest lease that is granted.
+    /// The longest lease, in seconds, that a single server still grants while writes to its state
+    /// directory are failing. `None` otherwise.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
         match self {
             Self::Cluster(_) => None,
@@ -220,7 +224,8 @@ impl Engines {
         }
     }
 
-    /// Takes the grants of a stopped single server out.
+    /// Takes the lock table out of a stopped single server, so that it can be saved for the
+    /// next run.
     pub(crate) fn take_final_state(&mut self, now: Instant) -> Option<FinalState> {
         match self {
             Self::Cluster(engine) => engine.take_final_state(now),

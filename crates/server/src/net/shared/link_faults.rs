@@ -1,10 +1,10 @@
-//! Why a node cannot connect to others, for its status.
+//! Tracks why this node can't connect to its peers, so that the status can show it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::{Mutex, PoisonError};
 
-/// The reason for each slot that cannot be reached.
+/// The connection error for each unreachable peer, keyed by slot.
 #[derive(Debug, Default)]
 pub(crate) struct LinkFaults(Mutex<BTreeMap<u8, String>>);
 
@@ -17,7 +17,7 @@ impl LinkFaults {
         }
     }
 
-    /// A line for each.
+    /// Returns a status line for each unreachable peer.
     pub(crate) fn text(&self) -> String {
         let faults = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         faults.iter().fold(String::new(), |mut text, (slot, reason)| {

@@ -41,7 +41,7 @@ use ticketing_lock_core::{Instant, LockTable, SessionId};
 use ticketing_raft_log::limits::SLOT_COUNT_MAX;
 use ticketing_wire_codec::Token;
 
-/// What the log and the status say while [`Shared::is_disk_full`].
+/// The message for the log and the status while [`Shared::is_disk_full`] is set.
 pub(crate) const NO_SPACE: &str = "no space in TICKETING_STATE_DIR for the locks that are held; \
                                    free some, or the next restart waits as after a crash";
 
@@ -50,14 +50,14 @@ pub(crate) struct Shared {
     state: Mutex<State>,
     clock: Clock,
     pub(crate) start_unix_milliseconds: u64,
-    /// How often deadlines were handled late by [`SOCKET_DELAY_TIME_MIN`] or more.
+    /// The number of times that deadlines were handled at least [`SOCKET_DELAY_TIME_MIN`] late.
     delay_count: AtomicU32,
     pub(crate) turns: Turns,
     pub(crate) outcomes: Outcomes,
     pub(crate) link_faults: LinkFaults,
     pub(crate) most_keys: MostKeys,
     pub(crate) overloads: Overloads,
-    /// Notified when the engine needs other limits in the state directory.
+    /// Notified when the engine needs new lease or token limits written to the state directory.
     pub(crate) disk: tokio::sync::Notify,
     /// Woken when a cluster node has a job for its state directory.
     disk_thread: OnceLock<Thread>,
@@ -71,7 +71,8 @@ pub(crate) struct Shared {
     pub(crate) snapshots_ready: tokio::sync::Notify,
     /// Notified when a cluster node has to exit.
     pub(crate) exit: tokio::sync::Notify,
-    /// Held for reading while the locks are listed in pieces. They must keep their places so long.
+    /// Read-locked while keys or waiters are listed in batches. This keeps the lock table from
+    /// shrinking, which would move its entries.
     pub(crate) places: tokio::sync::RwLock<()>,
 }
 
@@ -93,7 +94,7 @@ pub(crate) struct Scratch {
     pub(crate) input: Box<[u8]>,
     /// Replies to write.
     pub(crate) out: Vec<u8>,
-    /// Whether a turn has woken another connection since this was last cleared.
+    /// Whether the engine has woken another connection since this flag was last cleared.
     pub(crate) has_woken: bool,
     /// Tasks to wake after the lock is released.
     wakers: Vec<Waker>,
@@ -106,7 +107,7 @@ thread_local! {
         has_woken: false,
         wakers: Vec::new(),
     });
-    /// The memory for tasks to wake after a change outside of a turn.
+    /// A reusable buffer for the wakers that `Shared::change` collects.
     static WAKERS: Cell<Vec<Waker>> = const { Cell::new(Vec::new()) };
 }
 
@@ -150,12 +151,13 @@ impl Shared {
         self.clock.now()
     }
 
-    /// Changes when the process was delayed. What clients did meanwhile may be unread then.
+    /// Counts the times that the process fell behind. If the count has changed, sockets may have
+    /// input or disconnects that the server hasn't seen yet.
     pub(crate) fn delay_count(&self) -> u32 {
         self.delay_count.load(Ordering::Relaxed)
     }
 
-    /// Reserves a session. `None` at the limit.
+    /// Reserves a session ID. Returns `None` if the session limit is reached.
     pub(crate) fn reserve(&self, random: u64) -> Option<SessionId> {
         self.lock().engine.reserve(random)
     }
@@ -165,7 +167,7 @@ impl Shared {
         self.lock().engine.cancel(session);
     }
 
-    /// Opens a reserved session of the client at this address.
+    /// Opens a reserved session once the client at `peer` has authenticated.
     pub(crate) fn open(
         &self,
         session: SessionId,
@@ -186,8 +188,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Gives open sessions the present rights of their tokens, and ends those of removed ones.
-    /// Returns the client of each that it has ended.
+    /// Applies each token's current rights to its open sessions. If `grace` is set, also ends the
+    /// sessions whose token was removed at least that long ago, and returns their clients.
     pub(crate) fn review_logins(
         &self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,
@@ -199,7 +201,7 @@ impl Shared {
         })
     }
 
-    /// The logins in use, each with a number of open sessions.
+    /// The logins in use, each with its number of open sessions. A login may appear more than once.
     pub(crate) fn logins(&self) -> Vec<(Login, u32)> {
         self.lock().engine.logins()
     }
@@ -214,7 +216,8 @@ impl Shared {
         self.lock().engine.holders().of_session(session).address
     }
 
-    /// Reads the locks, and what is known of their clients. All requests wait until it is done.
+    /// Calls `read` with the lock table and its clients' details. This blocks all
+    /// requests meanwhile.
     pub(crate) fn read_locks<T>(
         &self,
         read: impl FnOnce(&LockTable, Holders<'_>, Instant) -> T,
@@ -238,7 +241,8 @@ impl Shared {
         self.lock().engine.take_busy_keys(self.clock.now())
     }
 
-    /// Takes the frozen clients that have to be logged, each with the length of its silence.
+    /// Takes the unresponsive clients that were skipped in a queue and have yet to be logged, each
+    /// with how long it had been silent.
     pub(crate) fn take_skipped(&self) -> Vec<(ClientInfo, Duration)> {
         self.lock().engine.take_skipped(self.clock.now())
     }
@@ -252,7 +256,8 @@ impl Shared {
         self.lock().engine.is_draining()
     }
 
-    /// Whether the server knows how long the leases of earlier processes may run.
+    /// Whether lease lengths are recorded, so that the server knows how long leases granted before
+    /// a restart may still run.
     pub(crate) fn records_leases(&self) -> bool {
         self.lock().engine.records_leases()
     }
@@ -262,7 +267,8 @@ impl Shared {
         self.lock().session_wakers[session.index() as usize] = Some(task.clone());
     }
 
-    /// Runs one turn of a session with the first `input_size` bytes of the input buffer.
+    /// Runs one turn of a session: passes the first `input_size` bytes of `scratch.input` to the
+    /// engine, and appends the session's replies to `scratch.out`.
     pub(crate) fn turn(
         &self,
         session: SessionId,
@@ -300,20 +306,19 @@ impl Shared {
         turn
     }
 
-    /// Notes whether replies are waiting to be written.
+    /// Records whether the session has replies waiting to be written.
     pub(crate) fn set_backlog(&self, session: SessionId, backlog: Backlog) {
         let mut state = self.lock();
         let now = self.clock.now();
         state.engine.set_backlog(session, backlog, now);
     }
 
-    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
-    /// more.
+    /// Removes a batch of a disconnected session's waiters. Returns whether there may be more.
     pub(crate) fn leave_queues(&self, session: SessionId) -> bool {
         self.change(|state, now| state.engine.leave_queues(session, now))
     }
 
-    /// Notes whether a large part of a TLS record takes memory.
+    /// Records whether the session's connection is buffering a large, incomplete TLS record.
     pub(crate) fn set_large_part(&self, session: SessionId, has_large_part: bool) {
         let mut state = self.lock();
         let now = self.clock.now();
@@ -328,7 +333,7 @@ impl Shared {
         });
     }
 
-    /// Handles expired deadlines and returns the time until the next one.
+    /// Handles expired deadlines, and returns how long the timer task may sleep.
     pub(crate) fn handle_timeouts(&self) -> Duration {
         let (sleep, wants_disk) = self.change(|state, now| {
             self.handle_due(state, now);
@@ -340,8 +345,8 @@ impl Shared {
         sleep
     }
 
-    /// Connections see the new count before a grant that follows from a deadline, because they
-    /// receive it under the same lock.
+    /// Handles expired deadlines, and increments `delay_count` if they are late. Both happen under
+    /// the mutex, so a connection sees the new count before it writes any resulting grant.
     #[inline]
     fn handle_due(&self, state: &mut State, now: Instant) {
         if state.handle_timeouts(now) >= SOCKET_DELAY_TIME_MIN {
@@ -349,7 +354,7 @@ impl Shared {
         }
     }
 
-    /// Takes a step of giving back the memory of locks that have ended. Returns whether it did.
+    /// Does one step of freeing the lock table's unused memory. Returns whether it made progress.
     pub(crate) fn shrink_step(&self) -> bool {
         let Ok(_places) = self.places.try_write() else { return false };
         self.change(|state, now| state.engine.shrink_step(memory::left_for_locks_bytes(), now))
@@ -360,7 +365,8 @@ impl Shared {
         self.change(|state, now| state.engine.shut_down(now));
     }
 
-    /// Ends the sessions whose clients do not read, after [`Self::shut_down`]. Returns how many.
+    /// After [`Self::shut_down`], ends the sessions that still have unread replies. Returns
+    /// how many.
     pub(crate) fn abandon_unread(&self) -> usize {
         self.change(|state, _| state.engine.abandon_unread())
     }
@@ -373,7 +379,8 @@ impl Shared {
         self.change(|state, _| state.engine.set_durability(durability));
     }
 
-    /// Takes the grants out for a successor. `None` on a cluster node.
+    /// Takes the lock table out of a stopped single server, so that it can be saved for the next
+    /// run. `None` if a durable server still has log entries to apply.
     pub(crate) fn take_final_state(&self) -> Option<FinalState> {
         self.change(|state, now| state.engine.take_final_state(now))
     }
@@ -382,18 +389,20 @@ impl Shared {
         self.lock().engine.counters()
     }
 
-    /// How long a single server still waits for its predecessor's leases.
+    /// How much longer a single server must wait for leases from its previous run to expire.
     pub(crate) fn time_to_active(&self) -> Duration {
         let state = self.lock();
         state.engine.time_to_active(self.clock.now())
     }
 
-    /// While the state directory cannot be written: the longest lease that is granted.
+    /// The longest lease, in seconds, that a single server still grants while writes to its state
+    /// directory are failing. `None` otherwise.
     pub(crate) fn lease_limit(&self) -> Option<u8> {
         self.lock().engine.lease_limit()
     }
 
-    /// Calls the engine of a cluster node or of a durable single server. `None` on any other.
+    /// Calls `change` with the engine of a cluster node or durable single server. Returns `None` on
+    /// a single server that isn't durable.
     pub(crate) fn cluster<T>(
         &self,
         change: impl FnOnce(&mut Engine<Node>, Instant) -> T,
@@ -429,7 +438,7 @@ impl Shared {
         }
     }
 
-    /// Changes the state outside of a turn and wakes the tasks that have to react.
+    /// Runs `change` under the mutex, then wakes the tasks that have work as a result.
     fn change<T>(&self, change: impl FnOnce(&mut State, Instant) -> T) -> T {
         let mut wakers = WAKERS.take();
         let mut state = self.lock();
@@ -450,13 +459,14 @@ impl Shared {
 }
 
 impl State {
-    /// Handles expired deadlines. Returns how late that is.
+    /// Handles expired deadlines, and returns how long this call was overdue.
     #[inline]
     fn handle_timeouts(&mut self, now: Instant) -> Duration {
         if now < self.due_at {
             return Duration::ZERO;
         }
-        // Every turn and the timer task get here, so a long delay means a paused process.
+        // Both the connections and the timer task call this, so a long delay means that the whole
+        // process was paused.
         let delay = self.due_at.max(self.timeouts_handled_at).until(now);
         if delay >= PROCESS_PAUSE_TIME_MIN {
             self.engine.restart_deadlines(now);
@@ -471,7 +481,7 @@ impl State {
     fn collect(&mut self, wakers: &mut Vec<Waker>) {
         let Self { engine, session_wakers, .. } = self;
         for index in engine.drain_woken() {
-            // Without a waker the task has not started yet. Its first poll takes a turn anyway.
+            // A task without a waker hasn't started yet. Its first poll calls the engine anyway.
             wakers.extend(session_wakers[index as usize].clone());
         }
     }

@@ -1,4 +1,4 @@
-//! Finds out who has used up the connections. The clients that are refused are usually others.
+//! Finds the client that has used up the connection limit, which is rarely the one being refused.
 
 use super::Shared;
 use crate::limits::ADMIN_STEP_COUNT_PER_TURN;
@@ -7,7 +7,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The client that has most connections. Those with the same host and name count together.
+/// The client with the most connections. Connections are grouped by host and client name.
 pub(super) struct MostConnections {
     host: IpAddr,
     name: Option<Arc<str>>,
@@ -15,7 +15,7 @@ pub(super) struct MostConnections {
 }
 
 impl MostConnections {
-    /// Looks at every connection, so it is called for a log line, and not for each refusal.
+    /// Scans every connection, so call this once per log line rather than for each refusal.
     pub(super) async fn find(shared: &Shared) -> Option<Self> {
         let sessions = shared.lock().engine.sessions_of(None);
         let mut counts = BTreeMap::<_, usize>::new();

@@ -1,7 +1,7 @@
-//! Finds out who has filled the lock table. The clients that are refused are usually others.
+//! Finds the client that has filled the lock table, which is rarely the one being refused.
 //!
-//! The table does not count the keys of a client, because every request would pay for that. So they
-//! are counted here, in pieces, and only while acquires are refused.
+//! The table doesn't count keys per client, because that would slow down every request. Instead,
+//! this module scans the table in batches, and only while acquires are being refused.
 
 use super::Shared;
 use crate::limits::{
@@ -17,11 +17,11 @@ use ticketing_engine::requests::clients::ClientInfo;
 use tokio::time::sleep;
 use tracing::warn;
 
-/// The result of the last count, while the table has been full lately.
+/// The holder with the most keys, and its key count. `None` unless the table was full recently.
 #[derive(Default)]
 pub(crate) struct MostKeys(Mutex<Option<(Party, usize)>>);
 
-/// Those whose keys count together.
+/// What keys are grouped by: the holder's application, or else its name, or else its address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Party {
     Application(String),
@@ -46,7 +46,7 @@ impl Party {
 }
 
 impl MostKeys {
-    /// The lines of the status.
+    /// Returns the `most_keys` lines of the status, or an empty string if there is no result.
     pub(crate) fn text(&self) -> String {
         let Some((party, count)) = &*self.lock() else { return String::new() };
         let (kind, value) = match party {
@@ -62,7 +62,8 @@ impl MostKeys {
     }
 }
 
-/// Runs for ever.
+/// Finds and logs the holder with the most keys whenever a full table refuses acquires.
+/// Never returns.
 pub(crate) async fn watch(shared: Arc<Shared>) {
     let mut refusal_count = 0;
     let mut valid_until = shared.now();
@@ -90,8 +91,8 @@ pub(crate) async fn watch(shared: Arc<Shared>) {
     }
 }
 
-/// The table may shrink meanwhile, which must not wait while memory is short. Then some keys are
-/// missed or counted twice.
+/// Counts the keys of each party. The scan doesn't stop the table from shrinking, which is urgent
+/// when memory is low, so some keys may be missed or counted twice.
 async fn count(shared: &Shared) -> Tally {
     let mut tally = Tally::default();
     let mut place = Some(0);
@@ -115,8 +116,8 @@ async fn count(shared: &Shared) -> Tally {
     tally
 }
 
-/// Counts keys in bounded memory, by the method of Misra and Gries: if there are too many parties,
-/// all counts fall by the smallest. So a party with a notable share stays, slightly undercounted.
+/// Counts keys in bounded memory with the Misra-Gries algorithm: when there are too many parties,
+/// the smallest count is subtracted from all. Large holders remain, slightly undercounted.
 #[derive(Default)]
 struct Tally(BTreeMap<Party, usize>);
 

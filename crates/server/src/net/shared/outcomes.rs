@@ -1,6 +1,6 @@
-//! Counts how connections begin and end, and which requests are refused. The log says each kind of
-//! refusal within a second, then at most once per period, with the number, an example and the
-//! remedy. So it explains what clients see, but no client can fill a disk with it.
+//! Counts handshake results, connections ended by the server, and refused requests. Each kind of
+//! refusal is logged within a second and then at a limited rate, with a count, an example and the
+//! remedy. So the log explains the errors that clients see, but clients can't fill a disk with it.
 
 use super::Shared;
 use super::most_connections::MostConnections;
@@ -66,7 +66,7 @@ impl Outcome {
         Self::HandshakeTooMany,
     ];
 
-    /// The name in the status.
+    /// The name of this outcome's counter in the status.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::BusyKeys => "busy_keys",
@@ -93,7 +93,8 @@ impl Outcome {
         }
     }
 
-    /// A refusal in a few words, for the live page. `None` for what is normal.
+    /// A short description for the live page. `None` for outcomes that are part of
+    /// normal operation.
     pub(crate) const fn summary(self) -> Option<&'static str> {
         Some(match self {
             Self::BusyKeys => "acquires refused at TICKETING_MAX_KEYS",
@@ -131,14 +132,14 @@ impl From<BusyLimit> for Outcome {
     }
 }
 
-/// The number of each outcome since the start.
+/// How many times each outcome has occurred since the server started.
 #[derive(Debug, Default)]
 pub(crate) struct Outcomes([Tally; Outcome::ALL.len()]);
 
 #[derive(Debug, Default)]
 struct Tally {
     count: AtomicU64,
-    /// The first one since the last log line.
+    /// The first occurrence since this outcome was last logged.
     example: Mutex<Option<Example>>,
 }
 
@@ -165,7 +166,7 @@ impl Outcomes {
         self.0[outcome as usize].set_example(peer, reason);
     }
 
-    /// Takes over a count of the engine.
+    /// Copies a total that the engine has counted, and records an example if the total has grown.
     fn set(
         &self,
         outcome: Outcome,
@@ -179,7 +180,7 @@ impl Outcomes {
         }
     }
 
-    /// The outcomes so far, with their numbers.
+    /// Returns each outcome with its count so far.
     pub(crate) fn counts(&self) -> impl Iterator<Item = (Outcome, u64)> + '_ {
         let count = |outcome: Outcome| self.0[outcome as usize].count.load(Ordering::Relaxed);
         Outcome::ALL.into_iter().map(move |outcome| (outcome, count(outcome)))
@@ -189,7 +190,7 @@ impl Outcomes {
 impl Tally {
     fn set_example(&self, peer: Option<SocketAddr>, reason: &dyn fmt::Display) {
         let mut example = self.example.lock().unwrap_or_else(PoisonError::into_inner);
-        // Formatting the reason costs more than the rest, and is done once per log line.
+        // Formatting the reason is the expensive part, so do it only once per log line.
         example.get_or_insert_with(|| Example { peer, reason: reason.to_string() });
     }
 
@@ -198,7 +199,7 @@ impl Tally {
     }
 }
 
-/// When an outcome was logged last, and its number at that time.
+/// When an outcome was last logged, and its count at that time.
 #[derive(Clone, Copy, Debug, Default)]
 struct Logged {
     at: Option<Instant>,
@@ -206,7 +207,8 @@ struct Logged {
 }
 
 impl Logged {
-    /// The number to log now. `None` if there is nothing new, or if it is too early.
+    /// Returns the number of occurrences since the last log line, and marks them as logged. `None`
+    /// if there are none, or if it is too early to log again.
     fn due(&mut self, count: u64, now: Instant) -> Option<u64> {
         let is_early = self.at.is_some_and(|at| at.until(now) < REFUSAL_LOG_PAUSE);
         if is_early || count == self.count {
@@ -260,7 +262,7 @@ const fn subject(outcome: Outcome) -> &'static str {
 }
 
 impl Shared {
-    /// Adds what the engine has counted to the outcomes.
+    /// Copies the engine's counts of refused requests into `outcomes`.
     pub(crate) fn update_outcomes(&self) {
         let busy = self.counters().busy;
         for limit in BusyLimit::ALL {

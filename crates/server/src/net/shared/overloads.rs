@@ -1,28 +1,28 @@
-//! Remembers the last keys that were busy, for the events of the live page.
+//! Remembers recently overloaded keys, which the live page shows as events.
 
 use crate::limits::{PAGE_BUSY_KEY_COUNT_MAX, PAGE_EVENT_MERGE_TIME};
 use std::sync::{Arc, Mutex, PoisonError};
 use ticketing_engine::requests::clients::ClientInfo;
 
-/// A time in which the callers of one key kept failing.
+/// A period during which acquires of one key kept timing out or being refused.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Overload {
-    /// When it was last logged.
+    /// When this overload was last logged.
     pub(crate) unix_milliseconds: u64,
     pub(crate) key: Arc<str>,
     pub(crate) timeout_count: u64,
     pub(crate) refusal_count: u64,
-    /// The longest queue, and the holder at that moment.
+    /// The length of the longest queue. `holder` held the key at that moment.
     pub(crate) waiter_count: u32,
     pub(crate) holder: ClientInfo,
 }
 
-/// Newest first.
+/// The most recent overloads, newest first.
 #[derive(Debug, Default)]
 pub(crate) struct Overloads(Mutex<Vec<Overload>>);
 
 impl Overloads {
-    /// A key that stays busy takes one place.
+    /// Adds an overload, merging it with a recent entry for the same key if there is one.
     pub(crate) fn add(&self, mut new: Overload) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let since = new.unix_milliseconds.saturating_sub(PAGE_EVENT_MERGE_TIME.as_millis() as u64);

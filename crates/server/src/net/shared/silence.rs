@@ -1,21 +1,21 @@
-//! When each connection was last heard.
+//! Reports when each connection last received input, and ends silent connections.
 
 use super::Shared;
 use std::net::SocketAddr;
 use ticketing_lock_core::{Instant, SessionId};
 
-/// An open connection at one moment.
+/// A snapshot of an open connection's activity.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Heard {
     pub(crate) session: SessionId,
     pub(crate) address: Option<SocketAddr>,
-    /// Its last input, or its handshake.
+    /// When the connection last received input, or when it authenticated if there has been none.
     pub(crate) at: Instant,
     pub(crate) has_waiters: bool,
 }
 
 impl Shared {
-    /// The connections of an application, or all.
+    /// Returns the activity of an application's connections, or of all connections for `None`.
     pub(crate) fn heard(&self, application: Option<&str>) -> Vec<Heard> {
         let mut state = self.lock();
         let sessions = state.engine.sessions_of(application).into_iter();
@@ -27,7 +27,8 @@ impl Shared {
         sessions.map(heard).collect()
     }
 
-    /// Ends a connection unless it was heard again. Returns whether it did.
+    /// Ends a connection unless it has received input since the snapshot. Returns whether it
+    /// was ended.
     pub(crate) fn end_silent(&self, heard: &Heard) -> bool {
         self.change(|state, now| {
             state.heard_at[heard.session.index() as usize] == heard.at

@@ -1,15 +1,15 @@
-//! Shares the I/O threads between connections whose input never ends.
+//! Shares the I/O threads fairly between connections that send non-stop.
 
 use crate::limits::{FIRST_READ_SIZE_BYTES_MIN, FIRST_READS_SIZE_BYTES_MAX, READ_SIZE_BYTES};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
-/// The line of connections that have more input than one turn takes.
+/// The queue in which connections wait when they have more input than they may process at once.
 #[derive(Debug)]
 pub(crate) struct Turns {
     first: Semaphore,
-    /// The open connections.
+    /// The number of authenticated client connections.
     connection_count: AtomicUsize,
 }
 
@@ -26,20 +26,20 @@ impl Turns {
         self.connection_count.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// How much a connection may read before it has to wait in line. All of them may get input at
-    /// the same moment, and a client that sends little then waits for all these reads.
+    /// How much a connection may read before it must queue for another turn. This shrinks as
+    /// connections are added: if all get input at once, a light client waits for all their reads.
     pub(crate) fn first_read_size_bytes(&self) -> usize {
         let count = self.connection_count.load(Ordering::Relaxed).max(1);
         let share = FIRST_READS_SIZE_BYTES_MAX / count;
         share.clamp(FIRST_READ_SIZE_BYTES_MIN, READ_SIZE_BYTES)
     }
 
-    /// Waits until the others in line have had a turn each. Before every single turn, tokio polls
-    /// all sockets and runs the tasks that have become ready. So a client that sends little waits
-    /// for one turn of a busy one, however many of those there are.
+    /// Waits until each task ahead in the queue has had a turn. Between turns, tokio polls all
+    /// sockets and runs the tasks that are ready. So a light client only waits for one busy
+    /// connection's turn, however many busy connections there are.
     pub(crate) async fn wait(&self) {
         let _first = self.first.acquire().await;
-        // Waking the task here instead would make tokio run it again before it polls the sockets.
+        // With a plain self-wake, tokio would run this task again before polling the sockets.
         yield_now().await;
     }
 }

@@ -1,5 +1,5 @@
-//! Threads for the computations of handshakes. A signature takes milliseconds, in which an I/O
-//! thread would serve thousands of requests.
+//! Background threads for the cryptography in TLS handshakes. A signature takes milliseconds,
+//! during which an I/O thread could serve thousands of requests.
 
 use super::fair_queue::{FairQueue, Turn};
 use super::source::Source;
@@ -13,12 +13,13 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread;
 use tokio::sync::{Notify, oneshot};
 
-/// Most steps of begun handshakes in a row while a new handshake waits. A client needs one or two
-/// such steps, but a stranger can cause one with each byte.
+/// How many polls of handshakes in progress may run in a row while a new handshake is waiting. A
+/// normal client needs one or two such polls, but an attacker can trigger one with every byte.
 const BEGUN_STEP_COUNT_MAX: usize = 4;
 
-/// Threads of low priority. Handshakes that have begun go before new ones, so that they finish and
-/// free their places. Sources take turns in both queues. The threads end when this is dropped.
+/// A pool of low-priority threads, which exit when it is dropped. Handshakes in progress take
+/// priority over new ones, so that they finish and free their memory. Within each priority, source
+/// addresses are served round-robin.
 pub(crate) struct Background(Arc<Jobs>);
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -33,12 +34,12 @@ struct Jobs {
 struct State {
     new: FairQueue<Job>,
     begun: FairQueue<Job>,
-    /// Steps of begun handshakes that may still go before the next new one.
+    /// How many more jobs from `begun` may run before one from `new` must.
     begun_left_count: usize,
     is_closed: bool,
 }
 
-/// A job that is removed from the queue if its result is no longer wanted.
+/// A guard that removes a job from its queue on drop, when the result is no longer wanted.
 struct Queued<'a> {
     jobs: &'a Jobs,
     has_begun: bool,
@@ -46,7 +47,7 @@ struct Queued<'a> {
 }
 
 impl Background {
-    /// Threads for TLS handshakes. There are none without TLS.
+    /// Starts the threads for TLS handshakes, or no threads if TLS is off.
     pub(crate) fn for_tls(name: &str, is_on: bool) -> io::Result<Self> {
         let processor_count = thread::available_parallelism().map_or(1, usize::from);
         let thread_count = (processor_count / 2).clamp(1, BACKGROUND_THREAD_COUNT_MAX);
@@ -129,13 +130,13 @@ impl State {
 impl Drop for Queued<'_> {
     fn drop(&mut self) {
         let job = self.jobs.lock().queue(self.has_begun).remove(self.turn);
-        // The lock is free again before the job closes its socket.
+        // Dropping the job closes its socket, so do that after releasing the mutex.
         drop(job);
     }
 }
 
-/// A future that computes for a long time when it is polled. The threads poll it, while the task
-/// that owns it only waits.
+/// A future that is expensive to poll. The background threads poll it, while the task that owns it
+/// only waits.
 pub(crate) struct Offloaded<T> {
     future: Option<Pin<Box<dyn Future<Output = T> + Send>>>,
     has_begun: bool,
@@ -181,7 +182,7 @@ impl<T: Send + 'static> Offloaded<T> {
         self.wakeup.0.notified().await;
     }
 
-    /// Completes the future, however long it waits.
+    /// Drives the future to completion, without a timeout.
     pub(crate) async fn complete(mut self, threads: &Background, source: Source) -> T {
         loop {
             if let Some(result) = self.step(threads, source).await {

@@ -1,5 +1,5 @@
-//! A queue in which sources take turns. Items of one source keep their order, so a source with a
-//! thousand items delays another one by a single item.
+//! A queue that serves source addresses round-robin, and each source's items in order. A source
+//! with a thousand items queued delays another source by only one item.
 
 use super::source::Source;
 use std::collections::BTreeMap;
@@ -13,14 +13,14 @@ pub(crate) struct FairQueue<T> {
     last_number: u64,
 }
 
-/// The position of an item. A source has one item per round.
+/// An item's position in the queue. Each source has at most one item per round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Turn {
     round: u64,
     number: u64,
 }
 
-/// The items of one source.
+/// How many items a source has queued, and the round of its latest one.
 #[derive(Debug)]
 struct Backlog {
     count: usize,
@@ -55,7 +55,7 @@ impl<T> FairQueue<T> {
         self.remove(turn)
     }
 
-    /// Removes an item. `None` if it was taken.
+    /// Removes an item. Returns `None` if it has already left the queue.
     pub(crate) fn remove(&mut self, turn: Turn) -> Option<T> {
         let (source, item) = self.items.remove(&turn)?;
         let backlog = self.backlogs.get_mut(&source).expect("it has this item");

@@ -19,7 +19,7 @@ impl Lingering {
         Self { places: Semaphore::new(count_max), count_max }
     }
 
-    /// Completes when all of these sockets are closed. Later connections are closed at once.
+    /// Waits until all lingering sockets have closed. After that, connections no longer linger.
     pub(crate) async fn end(&self) {
         let _all = self.places.acquire_many(self.count_max as u32).await;
         self.places.close();

@@ -39,7 +39,7 @@ impl ListenError {
         self.error.kind() == io::ErrorKind::AddrInUse
     }
 
-    /// Names another setting than `TICKETING_LISTEN` as the source of the address.
+    /// Sets which setting the message blames for the address, instead of `TICKETING_LISTEN`.
     pub(crate) fn for_setting(self, setting: &'static str) -> Self {
         Self { setting, ..self }
     }
@@ -53,16 +53,16 @@ pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
     try_bind(address).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
 }
 
-/// Checks that the address could be bound. Connections are not accepted in the meantime.
+/// Checks that the address can be bound, without listening on it.
 ///
 /// # Errors
-/// If it cannot. The message says what to do.
+/// If binding fails. The message says what to do.
 pub(crate) fn check(address: SocketAddr) -> Result<(), ListenError> {
     let bound = bound_socket(address);
     bound.map(drop).map_err(|error| ListenError { setting: "TICKETING_LISTEN", address, error })
 }
 
-/// Whether a server cannot listen on both addresses.
+/// Whether two addresses conflict, so that a server can't listen on both.
 pub(crate) fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let is_same_port = one.port() == other.port() && one.port() != 0;
     let includes = one.ip().is_unspecified() || other.ip().is_unspecified();
@@ -91,12 +91,13 @@ fn bound_socket(address: SocketAddr) -> io::Result<Socket> {
 /// that sends without reading could make them grow to many megabytes.
 pub(crate) fn limit_buffers(listener: &TcpListener, size_bytes: usize) {
     let socket = SockRef::from(listener);
-    // Without these limits the server works too.
+    // Ignore errors, because the server also works without these limits.
     let _ = socket.set_recv_buffer_size(size_bytes);
     let _ = socket.set_send_buffer_size(size_bytes);
 }
 
-/// Accepts connections for ever. If that fails, an unauthenticated one gives up its descriptor.
+/// Accepts connections for ever, passing each to `take`. If accepting fails, closes an
+/// unauthenticated connection to free a file descriptor.
 pub(crate) async fn accept(
     listener: TcpListener,
     take: impl Fn(TcpStream, SocketAddr),
@@ -105,7 +106,7 @@ pub(crate) async fn accept(
     let mut is_failing = false;
     for count in (1..=ACCEPT_COUNT_PER_TURN_MAX).cycle() {
         if count == ACCEPT_COUNT_PER_TURN_MAX {
-            // Clients that are connected come first, however many connections arrive.
+            // Yield, so that a flood of new connections can't starve the existing ones.
             tokio::task::yield_now().await;
         }
         while unauthenticated.is_paused() {
@@ -120,7 +121,7 @@ pub(crate) async fn accept(
             // The peer closed the connection before it was accepted.
             Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
             Err(error) => {
-                // Log it once, not at every retry.
+                // Log only the first failure, not every retry.
                 if !std::mem::replace(&mut is_failing, true) {
                     warn!(
                         %error,

@@ -1,4 +1,4 @@
-//! Judges the certificate of another node, whether it dials or accepts.
+//! Verifies the certificates of other nodes, on both incoming and outgoing connections.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
@@ -10,12 +10,13 @@ use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 use std::sync::Arc;
 use ticketing_auth::{Presenter, Trust};
 
-/// The checks of rustls, and then those of [`Trust`].
+/// Verifies a certificate with rustls, then applies the additional checks of [`Trust`].
 #[derive(Debug)]
 pub(super) struct PeerVerifier {
     trust: Trust,
     provider: Arc<CryptoProvider>,
-    /// It also checks the signatures of the handshake, which are alike in both directions.
+    /// Verifies the certificates of peers that connect to this node. It also verifies handshake
+    /// signatures in both directions, because that check is the same.
     dialers: Arc<dyn ClientCertVerifier>,
 }
 
@@ -30,7 +31,7 @@ impl PeerVerifier {
         Ok(Self { trust, provider, dialers })
     }
 
-    /// Checks all but the host.
+    /// Verifies a certificate chain, without checking the host name.
     pub(super) fn check_chain(
         &self,
         presenter: Presenter,

@@ -1,12 +1,12 @@
-//! Ports that are taken before the settings that name them are made.
+//! Reserves free ports, so that `dev` can put their numbers into its servers' settings.
 
 use super::listener::{self, ListenError};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::TcpListener;
 
-/// Listeners that wait for their servers. They stay open in between, so that no other process can
-/// take a port.
+/// Listeners for servers that haven't started yet. They stay open until then, so that no other
+/// process can take their ports.
 #[derive(Default)]
 pub(crate) struct ReservedPorts(Vec<(SocketAddr, TcpListener)>);
 
@@ -14,7 +14,7 @@ impl ReservedPorts {
     /// Listens on a free loopback port. Must be called within a tokio runtime.
     ///
     /// # Errors
-    /// If there is none, or no file descriptor.
+    /// If no port or file descriptor is available.
     pub(crate) fn reserve(&mut self) -> io::Result<SocketAddr> {
         let listener = listener::bind((Ipv4Addr::LOCALHOST, 0).into()).map_err(io::Error::other)?;
         let address = listener.local_addr()?;
@@ -22,7 +22,7 @@ impl ReservedPorts {
         Ok(address)
     }
 
-    /// Hands out the listener of this address, or binds one if it is not reserved.
+    /// Takes the listener reserved for this address, or binds a new one if there is none.
     ///
     /// # Errors
     /// If the address cannot be used.

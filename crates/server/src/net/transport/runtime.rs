@@ -7,9 +7,9 @@ use tokio::runtime::{Builder, Runtime};
 /// Longer than any process runs.
 const FOR_EVER: Duration = Duration::from_secs(u32::MAX as u64);
 
-/// Creates a runtime with this many I/O threads. A single one is the calling thread, which saves
-/// the cost of scheduling between threads. An idle thread sleeps at once, because spinning cuts
-/// the throughput to a third on a shared core.
+/// Creates a runtime with `thread_count` I/O threads. If that is 1, it runs on the calling thread,
+/// which avoids cross-thread scheduling. Idle threads sleep immediately, because spinning cuts
+/// throughput to a third on a shared core.
 ///
 /// # Errors
 /// If the system refuses another thread or file descriptor.
@@ -24,8 +24,8 @@ pub fn runtime(thread_count: usize) -> io::Result<Runtime> {
     builder.enable_all().thread_keep_alive(FOR_EVER).build()
 }
 
-/// Starts the thread that looks up the names of peers. tokio would start it when it is needed, and
-/// panic if the system refuses it then.
+/// Starts the blocking thread for DNS lookups of peers in advance. Otherwise tokio would start it
+/// on demand, and panic if the system refused to create a thread at that point.
 pub(crate) fn start_lookup_thread() {
     tokio::task::spawn_blocking(|| ());
 }

@@ -1,8 +1,8 @@
-//! Where a connection comes from. Strangers share what the server has for them by source.
+//! A connection's source address, by which resources are shared among unauthenticated peers.
 
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
-/// An IPv4 address, or the /64 network of an IPv6 address: one host usually has all of it.
+/// An IPv4 address, or an IPv6 address's /64 prefix, since one host usually owns the whole /64.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Source(IpAddr);
 

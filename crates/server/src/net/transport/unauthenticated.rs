@@ -1,16 +1,18 @@
-//! Connections that have not authenticated yet. Their number and memory are limited, and a new one
-//! displaces another one. So strangers cannot keep clients out, whether they are silent or busy.
+//! Limits the number and memory of connections that haven't authenticated yet. At the limit, a new
+//! connection displaces an existing one, so neither idle nor busy attackers can lock clients out.
+//! Memory is counted in *places*, each the size of a connection that has sent nothing.
 //!
-//! Connections whose TLS greeting the server has signed form a group of their own, and the larger
-//! group loses a connection. In a crowd nearly all wait for a signature, so the few that have one
-//! can finish. If strangers greet and fall silent, the signed group grows larger and gives way.
+//! Connections are in one of two groups, depending on whether the server has signed their TLS
+//! handshake, and are displaced from the larger group. In a *crowd* (a burst of handshakes), nearly
+//! all are waiting for a signature, so the few signed ones can finish. If attackers send a
+//! `ClientHello` and go silent, the signed group becomes the larger one and loses connections.
 //!
-//! A host that opens thousands of connections answers each of them slowly. Displacing them makes it
-//! slower still, because it tries again. So if admitted clients were slower than distance
-//! explains, and others like them are about to be displaced, the server pauses accepting, and
-//! newcomers wait in the kernel's queue. That takes a token, so strangers cannot cause a pause.
-//! But if clients are always that slow and share their source with a flood, the flood passes for
-//! their crowd, and logins take seconds or have to be repeated.
+//! A host that opens thousands of connections responds slowly on each, and displacing them only
+//! adds retries to its load. So if authenticated clients were slower than network latency explains,
+//! and more connections from their address are about to be displaced, the server pauses accepting.
+//! New connections then wait in the kernel's queue. Only clients with a valid token can cause a
+//! pause. However, if clients are always this slow and share their address with a flood, the flood
+//! is mistaken for their own burst, and logins take seconds or have to be retried.
 
 use super::source::Source;
 use crate::limits::{
@@ -27,18 +29,18 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
-/// The connections of one kind.
+/// The unauthenticated connections of one service: clients, cluster peers or HTTP.
 #[derive(Debug)]
 pub(crate) struct UnauthenticatedConnections {
     places: Mutex<Places>,
     count_max: usize,
-    /// A place stands for the memory of a silent connection.
+    /// The memory budget in places. One place is the memory of a connection that has sent nothing.
     place_count_max: usize,
     /// How long the server waits for a peer during the whole handshake.
     time_max: Duration,
 }
 
-/// What a connection takes, until this is dropped.
+/// A guard that counts an unauthenticated connection against the limits until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Place {
     connections: Arc<UnauthenticatedConnections>,
@@ -48,18 +50,20 @@ pub(crate) struct Place {
     time_left: Duration,
 }
 
-/// Ends, with an error, when the connection is displaced.
+/// Resolves, always to an error, when the connection must close to make room for another.
 pub(crate) type Displaced = oneshot::Receiver<Infallible>;
 
 #[derive(Debug, Default)]
 struct Places {
     last_step: u64,
-    /// Without TLS, all connections stay here.
+    /// Connections whose TLS handshake the server hasn't signed yet. Without TLS, that is all
+    /// of them.
     unsigned: Group,
     signed: Group,
-    /// By how many the slow clients lately admitted from a crowd outnumber the quick ones.
+    /// By how many slow handshakes have recently outnumbered fast ones, counting only clients that
+    /// authenticated during a burst of connections.
     slow_count: usize,
-    /// Until then, no connection is accepted into a crowd.
+    /// Until this time, accepting pauses whenever too many handshakes are pending.
     pause_end: Option<Instant>,
 }
 
@@ -68,55 +72,56 @@ struct Group {
     connection_count: usize,
     used_count: usize,
     sources: BTreeMap<Source, OfSource>,
-    /// The last one loses a connection first.
+    /// The sources ordered by rank. The last source is the next to lose a connection.
     ranks: BTreeMap<Rank, Source>,
 }
 
-/// The number of connections of a source, and the one that is displaced first. Every step happens
-/// once, so ranks are unique.
+/// Orders sources by their number of connections, then by the standing of the connection that they
+/// would lose first. Each standing has its own sequence number, so ranks are unique.
 type Rank = (usize, Reverse<Standing>);
 
 #[derive(Debug, Default)]
 struct OfSource {
     place_count: usize,
-    /// The first one is displaced first.
+    /// This source's connections, in the order in which they will be displaced.
     connections: BTreeMap<Standing, Entry>,
 }
 
 #[derive(Debug)]
 struct Entry {
     place_count: usize,
-    /// When it got its standing.
+    /// When the connection's [`Standing`] last changed.
     since: Instant,
     /// Dropping it tells the connection's task to end.
     _displaced: oneshot::Sender<Infallible>,
 }
 
-/// Connections are displaced in this order.
+/// Which side a handshake is waiting for. The sort order is the order of displacement: idle
+/// connections from oldest to newest, then busy ones from newest to oldest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Standing {
-    /// The server has been waiting for the peer since this step.
+    /// The server is waiting for the peer. The sequence number tells when the wait began.
     Idle(u64),
-    /// The peer has been waiting for the server since this step.
+    /// The peer is waiting for the server. The sequence number tells when the wait began.
     Busy(Reverse<u64>),
 }
 
 impl UnauthenticatedConnections {
     pub(crate) fn new(count_max: usize, time_max: Duration) -> Arc<Self> {
         let place_count_max = memory::unauthenticated_place_count();
-        // The other half is for the TLS state of those that wait for no signature any more.
+        // Leave half of the memory budget for the TLS state of handshakes in progress.
         let count_max = count_max.min(place_count_max / 2);
         Arc::new(Self { places: Mutex::default(), count_max, place_count_max, time_max })
     }
 
-    /// Gives a new connection a place. `None` if it would displace one of its own source that waits
-    /// for the server.
+    /// Registers a new connection, displacing another if a limit is reached. Returns `None` if the
+    /// connection to displace is from the same source and is only waiting for the server.
     pub(crate) fn enter(self: &Arc<Self>, source: Source) -> Option<(Place, Displaced)> {
         self.enter_if(source, || true)
     }
 
-    /// The same for a connection that needs memory too. If there is none, it displaces another one
-    /// even while there are free places.
+    /// Like [`Self::enter`], but if `has_memory` returns `false`, the new connection has to
+    /// displace another even below the limits.
     pub(crate) fn enter_if(
         self: &Arc<Self>,
         source: Source,
@@ -146,7 +151,8 @@ impl UnauthenticatedConnections {
         self.is_crowd(&places) && places.has_pause()
     }
 
-    /// A crowd is as many handshakes as have room even when all are signed.
+    /// Whether the pending handshakes have reached the connection limit, or would use up the memory
+    /// budget if they all had TLS state.
     fn is_crowd(&self, places: &Places) -> bool {
         places.connection_count() >= self.count_max.min(self.place_count_max / TLS_PLACE_COUNT)
     }
@@ -170,7 +176,8 @@ impl Place {
         self.source
     }
 
-    /// Waits for the peer, as long as it has time left. Then the error is [`ErrorKind::TimedOut`].
+    /// Awaits I/O from the peer, and deducts the wait from the handshake's time limit. Fails with
+    /// [`ErrorKind::TimedOut`] when that time runs out.
     pub(crate) async fn wait<T>(&mut self, peer: impl Future<Output = T>) -> io::Result<T> {
         let begun = Instant::now();
         let result = timeout(self.time_left, peer).await;
@@ -178,7 +185,8 @@ impl Place {
         result.map_err(|_| ErrorKind::TimedOut.into())
     }
 
-    /// Waits for the server itself. The peer loses no time by it, and is displaced last.
+    /// Awaits work on the server's side, which doesn't count against the handshake's time limit.
+    /// Meanwhile, idle connections from the same source are displaced before this one.
     pub(crate) async fn wait_for_server<T>(&mut self, work: impl Future<Output = T>) -> T {
         self.set_standing(|step| Standing::Busy(Reverse(step)));
         let result = work.await;
@@ -186,8 +194,8 @@ impl Place {
         result
     }
 
-    /// Joins the signed connections. Takes this many places from now on, and displaces others for
-    /// them.
+    /// Records that the server has signed this connection's TLS handshake. The connection now takes
+    /// `place_count` units of the memory budget, displacing others if necessary.
     pub(crate) fn record_signature(&mut self, place_count: usize) {
         if std::mem::replace(&mut self.is_signed, true) {
             return;
@@ -205,8 +213,8 @@ impl Place {
         {}
     }
 
-    /// Frees the place of a client that the server has admitted. If others of its source would be
-    /// displaced for being about as slow, a pause gives them the time that they need.
+    /// Unregisters a client that has authenticated. If it was slow, and similarly slow connections
+    /// from its source are about to be displaced, this may pause accepting to let them finish.
     pub(crate) fn leave_admitted(self) {
         let time_max = self.connections.time_max;
         let taken = time_max.saturating_sub(self.time_left);
@@ -274,14 +282,15 @@ impl Places {
 }
 
 impl Group {
-    /// The connections of the largest source count first, so that a flood from one source displaces
-    /// its own connections in whichever group they are.
+    /// The key for comparing groups: the connection count of the largest source, then the
+    /// total. This makes a flood from one source displace its own connections, whichever
+    /// group they are in.
     fn size(&self) -> (usize, usize) {
         let largest = self.ranks.last_key_value().map_or(0, |((count, _), _)| *count);
         (largest, self.connection_count)
     }
 
-    /// The source of the connection that is displaced next, and for how long that has been silent.
+    /// Returns the source of the next connection to be displaced, and that connection's idle time.
     fn next_to_go(&self) -> Option<(Source, Duration)> {
         let (&(_, Reverse(first)), &source) = self.ranks.last_key_value()?;
         let silence = match first {
@@ -301,8 +310,8 @@ impl Group {
         !is_behind_its_own && self.displace_one()
     }
 
-    /// The source with the most connections loses one: the one that has been silent for the longest
-    /// time, or the newest one if all wait for the server.
+    /// Displaces a connection of the source that has the most. Picks the connection that has been
+    /// idle longest, or the newest if they are all waiting for the server.
     fn displace_one(&mut self) -> bool {
         let Some((&(_, Reverse(first)), &source)) = self.ranks.last_key_value() else {
             return false;
@@ -310,7 +319,7 @@ impl Group {
         self.change(source, |of_source| of_source.remove(first)).is_some()
     }
 
-    /// Changes the connections of a source, and updates what depends on them.
+    /// Applies `change` to a source's connections, then updates the group's totals and ranks.
     fn change<T>(&mut self, source: Source, change: impl FnOnce(&mut OfSource) -> T) -> T {
         let of_source = self.sources.entry(source).or_default();
         let place_count = of_source.place_count;

@@ -1,4 +1,4 @@
-//! The applications of a rights file, with the tokens of its lines and of the files that it names.
+//! The applications in a rights file, and their tokens, whether inline or in separate token files.
 
 use super::rights_file::{RightsFile, Section, TokenLine, check_token_count};
 use super::{Facts, Loaded, ReadFile, RightsError};
@@ -8,23 +8,23 @@ use ticketing_auth::{ClientToken, Lookalike, PROOF_SIZE_BYTES, TokenError, Token
 use ticketing_engine::requests::logins::{Login, TokenId};
 use ticketing_engine::requests::rights::Rights;
 
-/// Most warnings about one rights file. Each is a line of the log and of the status.
+/// Maximum number of warnings about a rights file. Each adds a line to the log and the status.
 const WARNING_COUNT_MAX: usize = 32;
 
-/// The tokens that have rights.
+/// The applications that a rights file defines, with their rights and tokens.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Applications {
-    /// In the order of the file.
+    /// The rights of each application, in file order.
     all: Vec<Arc<Rights>>,
     tokens: Vec<Listed>,
-    /// Kept through reloads, because the regular check may apply an edit just before the operator
-    /// sends SIGHUP and looks at the status.
+    /// Prefixes inherited from deleted applications. Their warnings survive reloads, because the
+    /// periodic check may apply an edit just before the operator sends SIGHUP and reads the status.
     leftovers: Vec<Leftover>,
 }
 
-/// A prefix that an application gained in the edit that deleted the application below it.
-/// The operator may have meant that, so it only causes a warning. A start and `check` cannot give
-/// that warning, because they have no earlier file to compare with.
+/// A key prefix that application `heir` gained when an edit deleted application `gone` below it in
+/// the rights file. This may be intentional, so it only causes a warning. Only a reload can detect
+/// it, because startup and `check` have no earlier file to compare with.
 #[derive(Clone, Debug, PartialEq)]
 struct Leftover {
     heir: String,
@@ -33,7 +33,8 @@ struct Leftover {
 }
 
 impl Leftover {
-    /// The heir's line and the warning. `None` if the heir no longer has the prefix.
+    /// Returns the line number of the application that inherited the prefix, and the warning's
+    /// text. `None` if that application no longer has the prefix.
     fn warning(&self, file: &RightsFile) -> Option<(usize, String)> {
         let Self { heir, gone, prefix } = self;
         let section = file
@@ -52,10 +53,11 @@ impl Leftover {
     }
 }
 
-/// An application that gets the remaining lines of those that an edit has deleted below it.
+/// An application directly above others that an edit has deleted from the rights file. It inherits
+/// any of their lines that the edit left behind.
 struct Heir<'a> {
     section: &'a Section,
-    /// Its rights before the edit.
+    /// The application's rights before the edit.
     earlier: &'a Rights,
     gone: Vec<&'a Rights>,
 }
@@ -80,7 +82,7 @@ impl Heir<'_> {
 /// A token of an application.
 #[derive(Clone, Debug)]
 pub(super) struct Listed {
-    /// Where it is written.
+    /// Where the token is configured, such as `TICKETING_RIGHTS_FILE:3`.
     pub(super) place: String,
     pub(super) rights: Arc<Rights>,
     forms: Vec<(TokenId, ClientToken)>,
@@ -98,10 +100,12 @@ impl Listed {
 }
 
 impl Applications {
-    /// `token_files` are those of [`RightsFile::token_paths`], and `before` is in force so far.
+    /// Builds the applications from a parsed rights file. `token_files` must match
+    /// [`RightsFile::token_paths`], and `before` is the configuration that is being replaced.
     ///
     /// # Errors
-    /// If a token file cannot be used, or if the lines do not fit together.
+    /// If a token file can't be used, an application has no keys, two applications share a token,
+    /// or there are too many tokens.
     pub(super) fn new(
         file: &RightsFile,
         token_files: &[ReadFile],
@@ -181,7 +185,7 @@ impl Applications {
         check_token_count(self.tokens.len())
     }
 
-    /// The applications of the edited file below which others have been deleted.
+    /// Finds the applications in `edited` that used to be directly above a now deleted application.
     fn heirs<'a>(&'a self, edited: &'a RightsFile) -> Vec<Heir<'a>> {
         let sections: BTreeMap<_, _> =
             edited.sections.iter().map(|section| (&*section.name, section)).collect();
@@ -197,11 +201,12 @@ impl Applications {
         heirs
     }
 
-    /// If only the line `application` is deleted, the lines after it join the application before,
-    /// and each of the two gets the keys of the other. Returns that one's line and the fault.
+    /// Detects an edit that deleted only an `application` line. The lines below it then join the
+    /// previous application, `heir`, so each application gains access to the other's keys. Returns
+    /// the heir's line number and an error message.
     ///
-    /// The tokens show whether this has happened: if they are gone too, the application was deleted
-    /// on purpose. Only for an application without tokens, its prefixes have to show it.
+    /// The sign of this mistake is that the heir now has a token of the deleted application. If the
+    /// tokens are gone too, the deletion was deliberate. If there were none, prefixes are compared.
     fn takeover(&self, heir: &Heir<'_>, before: &Self) -> Option<(usize, String)> {
         let Heir { section: heir, earlier, gone } = heir;
         let prefixes: BTreeSet<_> = heir.prefixes.iter().map(String::as_bytes).collect();
@@ -229,19 +234,22 @@ impl Applications {
         None
     }
 
-    /// What stays in force if `refused` is not applied. A mistake in one place must not keep a
-    /// token valid that was revoked in another.
+    /// Returns the configuration to keep when the edit `refused` is rejected: the current
+    /// one, minus the tokens that the edit deleted. A mistake elsewhere must not keep a
+    /// revoked token valid.
     fn without_deleted_tokens(&self, refused: &Self) -> Self {
         let mut rest = self.clone();
         for token in &mut rest.tokens {
             token.forms.retain(|(id, _)| refused.listed(id).is_some());
         }
         rest.tokens.retain(|token| !token.forms.is_empty());
-        // An application that was deleted with its tokens must not count as one that never had any.
+        // Drop the applications that were deleted along with their tokens. Otherwise the next
+        // reload would mistake them for applications that never had a token.
         let names: BTreeSet<_> = refused.all.iter().map(|rights| rights.name()).collect();
         let is_left = |name| names.contains(name) || rest.has_token(name) || !self.has_token(name);
         rest.all = self.all.iter().filter(|rights| is_left(rights.name())).cloned().collect();
-        // The corrected file can no longer be compared with those applications.
+        // Keep the warnings about prefixes inherited from the dropped applications, because the
+        // next reload can no longer detect those.
         let is_forgotten =
             |leftover: &&Leftover| rest.all.iter().all(|left| left.name() != leftover.gone);
         let leftovers = refused
@@ -252,7 +260,7 @@ impl Applications {
         rest
     }
 
-    /// In the order of the file.
+    /// The tokens of all applications, in file order.
     pub(super) fn tokens(&self) -> &[Listed] {
         &self.tokens
     }
@@ -270,7 +278,8 @@ impl Applications {
         self.tokens.iter().find(|token| token.ids().any(|other| other == id))
     }
 
-    /// The token that made this proof. Checks all, so that the time does not reveal which it was.
+    /// Finds the token that produced `proof`. Tries every token, so timing doesn't reveal
+    /// which matched.
     pub(super) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Login> {
         let forms = self.tokens.iter().flat_map(|token| &token.forms);
         let matching = forms.filter(|(_, form)| form.accepts(message, proof));
@@ -282,7 +291,8 @@ impl Applications {
     }
 }
 
-/// An application without a token is valid. Refusing the file would keep a removed one in force.
+/// Builds an application's rights. An application without tokens is allowed, because rejecting the
+/// file would keep its last token valid after the operator has removed it.
 fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
     let Section { name, prefixes, connection_count_max, .. } = section;
     if prefixes.is_empty() {
@@ -291,7 +301,7 @@ fn rights_of(section: &Section) -> Result<Arc<Rights>, String> {
     Ok(Arc::new(Rights::new(name, prefixes.iter().map(String::as_str), *connection_count_max)))
 }
 
-/// Errors do not name the path, because a token may have been written in its place.
+/// Parses a token file. Errors omit the path, in case the operator wrote a token there by mistake.
 fn token_list(ReadFile { path, content }: &ReadFile) -> Result<TokenList, String> {
     let content = content.as_ref().map_err(|reason| {
         format!(

@@ -1,4 +1,4 @@
-//! The names, the start and the end of a certificate.
+//! A certificate's subject names and validity period.
 
 use crate::limits::CERTIFICATE_NOTICE_DAYS;
 use crate::os::calendar::{DAY_SECONDS, date};
@@ -12,11 +12,12 @@ use webpki::{EndEntityCert, Error};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Certificate {
     names: Vec<String>,
-    /// When it is valid itself. A client may not need the others of its chain.
+    /// The validity period of the leaf certificate alone. A client may not need the rest of
+    /// the chain.
     own_unix_seconds: Range<u64>,
-    /// When the first certificate of its chain ends. From then on, others may refuse it.
+    /// The earliest expiry of any certificate in the chain. After that, peers may reject the chain.
     pub(crate) end_unix_seconds: u64,
-    /// Why other nodes refuse it at any time, and the remedy.
+    /// Why other nodes will reject this certificate regardless of the date, and the remedy.
     pub(crate) flaw: Option<String>,
 }
 
@@ -45,22 +46,22 @@ impl Certificate {
         }
     }
 
-    /// The time at which the certificate is valid that is nearest to this one.
+    /// Clamps `unix_seconds` to the certificate's validity period.
     pub(crate) fn valid_near(&self, unix_seconds: u64) -> u64 {
         unix_seconds.clamp(self.own_unix_seconds.start, self.own_unix_seconds.end)
     }
 
-    /// Whole days until the end, rounded up. 0 after the end.
+    /// Days until the chain expires, rounded up, or 0 if it has expired.
     fn days_left(&self, now_unix_seconds: u64) -> u64 {
         self.end_unix_seconds.saturating_sub(now_unix_seconds).div_ceil(DAY_SECONDS)
     }
 
-    /// Whether the certificate has ended.
+    /// Whether any certificate in the chain has expired.
     pub(crate) fn has_ended(&self, now_unix_seconds: u64) -> bool {
         self.days_left(now_unix_seconds) == 0
     }
 
-    /// Why every client refuses the certificate at this time, if all do.
+    /// Returns the reason if every client would reject the certificate at the given time.
     pub(super) fn refusal(&self, now_unix_seconds: u64) -> Option<&str> {
         if let Some(flaw) = &self.flaw {
             Some(flaw)
@@ -73,20 +74,20 @@ impl Certificate {
         }
     }
 
-    /// Why some or all clients refuse it.
+    /// Returns the reason if at least some clients would reject the chain at the given time.
     pub(super) fn fault(&self, now_unix_seconds: u64) -> Option<&str> {
         let of_chain = "a later certificate of the chain has ended; replace it, or remove it if \
                         clients do not need it";
         self.refusal(now_unix_seconds).or(self.has_ended(now_unix_seconds).then_some(of_chain))
     }
 
-    /// How many notices of its end are due by now. Each is given once.
+    /// How many of the expiry notices in [`CERTIFICATE_NOTICE_DAYS`] have become due.
     pub(crate) fn notice_count(&self, now_unix_seconds: u64) -> usize {
         let days_left = self.days_left(now_unix_seconds);
         CERTIFICATE_NOTICE_DAYS.iter().filter(|days| days_left <= **days).count()
     }
 
-    /// The facts, as `name=value` pairs.
+    /// Formats the expiry date, the days left and the subject names as `name=value` pairs.
     pub(crate) fn describe(&self, now_unix_seconds: u64) -> impl fmt::Display {
         let end = date(self.end_unix_seconds);
         let days_left = self.days_left(now_unix_seconds);
@@ -96,7 +97,7 @@ impl Certificate {
 }
 
 fn fields(certificate: &CertificateDer<'_>) -> Result<Fields, Error> {
-    // The library that judges the certificates of peers decides what TLS can use.
+    // Let webpki, which also verifies peers' certificates, decide whether TLS can use this one.
     EndEntityCert::try_from(certificate)?;
     let fields = Fields::read(certificate).map_err(|_| Error::BadDer)?;
     let Range { start, end } = fields.valid_unix_seconds;

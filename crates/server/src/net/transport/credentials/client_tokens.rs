@@ -6,22 +6,23 @@ use std::sync::Arc;
 use ticketing_auth::{ClientToken, PROOF_SIZE_BYTES, TokenSet};
 use ticketing_engine::requests::logins::{Login, TokenId};
 
-/// The tokens of the settings, and those of the rights file. One that is in both has the rights of
-/// its application.
+/// The tokens from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`, and from the rights file. A token
+/// that appears in both sources is restricted to its application's rights.
 #[derive(Clone)]
 pub(crate) struct ClientTokens {
-    /// These may do everything.
+    /// The tokens that aren't restricted to an application's keys.
     unlimited: Arc<Current<TokenSet>>,
-    /// Whether they are those of a file rather than of a variable.
+    /// Whether the `unlimited` tokens come from a file rather than from `TICKETING_TOKEN`.
     has_file: bool,
     applications: Option<Arc<Current<Applications>>>,
-    /// Whether every proof counts as one without a token. Only if none is required.
+    /// Whether to accept any proof, as if the client had no token. Only set if no token
+    /// is required.
     ignores_proofs: bool,
 }
 
-/// A token of the settings.
+/// An unrestricted token, from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`.
 pub(super) struct Unlimited {
-    /// Where it is written.
+    /// Where the token is configured, such as `TICKETING_TOKEN_FILE:3`.
     pub(super) place: String,
     pub(super) forms: Vec<TokenId>,
 }
@@ -35,7 +36,8 @@ impl ClientTokens {
         Self { unlimited, has_file, applications, ignores_proofs: false }
     }
 
-    /// Other servers without a token refuse a client that has one, because it expects protection.
+    /// Returns a copy that accepts any proof if no token is required. Normally, a server without
+    /// tokens refuses a client that has one, because that client expects a protected server.
     pub(super) fn ignoring_unless_required(&self) -> Self {
         Self { ignores_proofs: !self.is_required(), ..self.clone() }
     }
@@ -45,7 +47,7 @@ impl ClientTokens {
         self.applications.is_some() || self.unlimited.get().is_required()
     }
 
-    /// The token that made this proof, if it is accepted.
+    /// Returns the login for the token that produced `proof`, if that token is accepted.
     pub(crate) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<Login> {
         if self.ignores_proofs {
             return Some(Login { token: ClientToken::none().id(), rights: None });
@@ -58,15 +60,16 @@ impl ClientTokens {
         }
     }
 
-    /// Returns a function that finds a token among those that are accepted now. It computes no hash
-    /// and takes no lock.
+    /// Returns a lookup function over a snapshot of the accepted tokens. Calling the function
+    /// doesn't hash anything or take a lock.
     pub(crate) fn accepted(&self) -> impl Fn(&TokenId) -> Option<Login> + use<> {
         let applications = self.applications.as_ref().map(|all| all.get());
         let unlimited = self.unlimited().map(|all| all.ids()).unwrap_or_default();
         move |token| {
             let limited = |form: &TokenId| applications.as_ref()?.get(form);
             limited(token).or_else(|| {
-                // An application that knows the cleaned form can guess the literal one.
+                // A token is accepted both as written and cleaned up (without quotes, for example).
+                // An application that knows one form can guess the other, so restrict both.
                 let forms = unlimited.iter().find(|forms| forms.contains(token))?;
                 let rights = forms.iter().find_map(limited).and_then(|login| login.rights);
                 Some(Login { token: *token, rights })
@@ -74,7 +77,7 @@ impl ClientTokens {
         }
     }
 
-    /// The lines of those tokens in `other` that clients can use too.
+    /// Returns the line numbers of the tokens in `other` that are also valid client tokens.
     pub(super) fn accepted_lines(&self, other: &TokenSet) -> Vec<usize> {
         let accepted = self.accepted();
         let tokens = other.lines().iter().zip(other.ids());
@@ -82,7 +85,8 @@ impl ClientTokens {
         shared.map(|(line, _)| *line).collect()
     }
 
-    /// The tokens of the settings. Without authentication, that is the empty one.
+    /// The tokens from `TICKETING_TOKEN` or `TICKETING_TOKEN_FILE`. If authentication is off, this
+    /// is just the empty token.
     pub(super) fn of_settings(&self) -> Vec<Unlimited> {
         let Some(all) = self.unlimited() else { return Vec::new() };
         let place = |line| match (all.is_required(), self.has_file) {
@@ -94,12 +98,13 @@ impl ClientTokens {
         tokens.map(|(line, forms)| Unlimited { place: place(line), forms }).collect()
     }
 
-    /// Without a rights file, there are none.
+    /// The current applications, which are empty if there is no rights file.
     pub(super) fn applications(&self) -> Arc<Applications> {
         self.applications.as_ref().map(|all| all.get()).unwrap_or_default()
     }
 
-    /// With a rights file, a client without a token must not get more than those with one.
+    /// The unrestricted tokens. `None` if only a rights file is configured: the set then holds just
+    /// the empty token, which would give full access to clients without a token.
     fn unlimited(&self) -> Option<Arc<TokenSet>> {
         Some(self.unlimited.get()).filter(|all| all.is_required() || self.applications.is_none())
     }

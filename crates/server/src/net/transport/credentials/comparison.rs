@@ -1,8 +1,8 @@
-//! Finds out in which settings the nodes of a cluster differ. Clients notice such a difference only
-//! when the other node leads, which may be days later.
+//! Detects settings that differ between the nodes of a cluster. Clients would only notice such a
+//! difference after a leader change, which may be days later.
 //!
-//! A node reports one number for each setting. Those of tokens and rights are short hashes that are
-//! keyed with the peer token and never shown, so they help nobody to test a guess.
+//! Each node reports one number per setting. For tokens and rights, the number is a short hash that
+//! is keyed with the peer token and never displayed, so it can't be used to guess tokens.
 
 use super::applications::Applications;
 use super::client_tokens::ClientTokens;
@@ -13,8 +13,8 @@ use std::sync::Arc;
 use ticketing_auth::{PeerSide, PeerTokens};
 use ticketing_engine::cluster::health::settings::ComparedSettings;
 
-/// The settings in the order of their numbers. Further ones go to the end, because nodes of
-/// different releases compare by position.
+/// The settings that nodes compare. Always append new ones, because nodes running different
+/// releases match them by position.
 pub(crate) const COMPARED: &[Compared] = &[
     internal("peer_token", Number::Key),
     client_facing("client_tokens", Number::Keyed(|own| own.hash_of_client_tokens())),
@@ -30,7 +30,8 @@ pub(crate) const COMPARED: &[Compared] = &[
     internal("operator_tokens", Number::Keyed(|own| own.hash_of_operator_tokens())),
     internal("auto_step_down", Number::Plain(|settings| settings.auto_step_down.into())),
 ];
-/// No handshake between nodes begins like this, so no hash is a proof.
+/// Domain separation prefix. No peer handshake message starts with it, so the hash of a setting
+/// can't be used as an authentication proof.
 const CONTEXT: &[u8] = b"settings to compare";
 
 /// A setting that the nodes compare.
@@ -40,17 +41,17 @@ pub(crate) struct Compared {
     is_client_facing: bool,
 }
 
-/// How a setting becomes a number.
+/// How a setting is reduced to the `u32` that nodes compare.
 enum Number {
-    /// Stands for the key of the hashes. It is the first number.
+    /// A fingerprint of the peer token with which the hashes are keyed. It must come first.
     Key,
     /// A hash, which can be compared only between nodes that have the same key.
     Keyed(fn(&mut OwnSettings) -> blake3::Hash),
     Plain(fn(&Settings) -> u32),
 }
 
-/// A setting that makes a difference to clients. The leadership does not move by itself to a node
-/// that differs in it, or whose hash of it has another key.
+/// A setting that affects clients. Leadership is never handed over automatically to a node that
+/// reports a different value, even if only because its hash is keyed with another peer token.
 const fn client_facing(name: &'static str, number: Number) -> Compared {
     Compared { name, number, is_client_facing: true }
 }
@@ -60,17 +61,17 @@ const fn internal(name: &'static str, number: Number) -> Compared {
     Compared { name, number, is_client_facing: false }
 }
 
-/// For each position, whether its setting makes a difference to clients.
+/// Whether each setting in [`COMPARED`] affects clients, in the same order.
 pub(crate) fn client_facing_flags() -> Vec<bool> {
     COMPARED.iter().map(|setting| setting.is_client_facing).collect()
 }
 
-/// Computes the numbers of this node.
+/// Computes the numbers that this node reports to its peers for the settings in [`COMPARED`].
 pub(crate) struct OwnSettings {
     tokens: ClientTokens,
     operators: Option<OperatorTokens>,
     settings: Box<Settings>,
-    /// A large rights file is hashed only when it has changed.
+    /// The cached hash of the rights, so that a large rights file is only hashed after a reload.
     rights: Option<(Arc<Applications>, blake3::Hash)>,
 }
 
@@ -119,12 +120,12 @@ fn grace_seconds(settings: &Settings) -> u32 {
     settings.removed_token_grace.and_then(|time| time.as_secs().try_into().ok()).unwrap_or(u32::MAX)
 }
 
-/// What each token may do, however the file says it.
+/// Hashes each token's rights, independently of the order and layout of the rights file.
 fn hash_rights(applications: &Applications) -> blake3::Hash {
     hash_set(applications.tokens().iter().flat_map(|token| {
         let mut rights = blake3::Hasher::new();
         rights.update(&token.rights.connection_count_max().unwrap_or(0).to_be_bytes());
-        // Neither a name nor a prefix has a line feed.
+        // A line feed is a safe separator, because names and prefixes can't contain one.
         for text in [token.rights.name().as_bytes()].into_iter().chain(token.rights.prefixes()) {
             rights.update(text).update(b"\n");
         }
@@ -139,7 +140,7 @@ fn hash_set(members: impl Iterator<Item = blake3::Hash>) -> blake3::Hash {
     blake3::hash(members.as_flattened())
 }
 
-/// The other slots that differ from this node, each with the settings.
+/// The slots whose settings differ from this node's, each with the names of those settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Differences(Vec<(u8, Vec<&'static str>)>);
 
@@ -157,13 +158,13 @@ impl Differences {
         Self(slots.filter(|(_, names)| !names.is_empty()).collect())
     }
 
-    /// In how many other nodes this setting differs.
+    /// The number of nodes that differ from this node in `setting`.
     pub(crate) fn count(&self, setting: &str) -> u64 {
         self.0.iter().filter(|(_, names)| names.contains(&setting)).count() as u64
     }
 }
 
-/// The lines of the status.
+/// Formats a `differs` status line for each slot.
 impl fmt::Display for Differences {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|(slot, names)| {

@@ -8,16 +8,16 @@ use ticketing_auth::{TokenError, visible_path};
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum CredentialError {
-    /// The rights file.
+    /// The rights file can't be used.
     #[error(transparent)]
     Rights(#[from] RightsError),
-    /// A certificate or its key.
+    /// A certificate or its key can't be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// A token or its file.
+    /// A token or its file can't be used.
     #[error(transparent)]
     Token(#[from] TokenError),
-    /// A token of operators is also one of clients.
+    /// An operator's token is also a client token.
     #[error("{0}")]
     SharedToken(String),
 }

@@ -1,5 +1,5 @@
-//! Files with tokens and certificates, and what is made of them. They are compared by content: a
-//! mounted secret may change without a new file time.
+//! Loads token and certificate files, and watches them for changes. Changes are detected by
+//! content, because a mounted secret may change without getting a new modification time.
 
 use super::client_tokens::ClientTokens;
 use super::loaded::{Facts, Loaded, ReadFile};
@@ -16,23 +16,23 @@ use std::sync::Arc;
 use ticketing_auth::{TOKEN_FILE_SIZE_BYTES_MAX, visible_path};
 use tracing::{error, info, warn};
 
-/// Makes a value of files, in the order of their paths.
+/// Builds a value from a setting's files, which are passed in the same order as their paths.
 type Load<T> = dyn Fn(&[ReadFile]) -> Result<Loaded<T>, CredentialError> + Send;
 
-/// Finds the paths of the token files that other files name.
+/// Extracts the paths of any token files that the given files refer to.
 type Follow = fn(&[ReadFile]) -> Vec<PathBuf>;
 
 /// Why files are read again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Occasion {
-    /// The operator asked for it, so the files are complete.
+    /// The operator requested a reload, so the files can be assumed to be completely written.
     Request,
     /// The regular check. It may come while files are being replaced one after another, so a change
     /// counts only if the next check finds the same content.
     Routine,
 }
 
-/// All files in use.
+/// All the token, rights and certificate files that the server is using.
 #[derive(Default)]
 pub(crate) struct Files {
     watched: Vec<Box<dyn Watch>>,
@@ -40,10 +40,10 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    /// Reads the files of a setting. The value follows later changes of them.
+    /// Loads a value from a setting's files. The value is updated whenever the files are reloaded.
     ///
     /// # Errors
-    /// If they cannot be used. The message names the file and says what to do.
+    /// If a file can't be used. The message names the file and says what to do.
     pub(crate) fn open<T: Send + Sync + 'static>(
         &mut self,
         setting: &'static str,
@@ -53,7 +53,8 @@ impl Files {
         self.open_following(setting, paths, |_| Vec::new(), load)
     }
 
-    /// The same for files that name token files. `make` gets these after the others.
+    /// Like [`Self::open`], but also reads the token files whose paths `follow` returns. `load`
+    /// receives them after the files in `paths`.
     pub(super) fn open_following<T: Send + Sync + 'static>(
         &mut self,
         setting: &'static str,
@@ -81,19 +82,19 @@ impl Files {
         Ok(current)
     }
 
-    /// Compares the sources of these tokens, now and after each check.
+    /// Looks for unrestricted tokens that are also in the rights file, now and after each check.
     pub(super) fn compare(&mut self, tokens: ClientTokens) {
         self.overlap = Some(Overlap::new(tokens));
     }
 
-    /// Compares these with the tokens of clients too, after each check.
+    /// Looks for operators' tokens that are also client tokens, after each check of the files.
     pub(super) fn compare_operators(&mut self, tokens: OperatorTokens) {
         if let Some(overlap) = &mut self.overlap {
             overlap.add_operators(tokens);
         }
     }
 
-    /// Compares the peer tokens with the tokens of clients, now and after each check.
+    /// Looks for peer tokens that are also client tokens, now and after each check of the files.
     pub(super) fn compare_peers(&mut self, peers: Peers) {
         if let Some(overlap) = &mut self.overlap {
             overlap.add_peers(peers);
@@ -112,7 +113,7 @@ impl Files {
         self.watched.is_empty()
     }
 
-    /// Logs what is in use from the start.
+    /// Logs a summary of the credentials loaded at startup, and any warnings about them.
     pub(super) fn announce(&mut self, now_unix_seconds: u64) {
         for watched in &mut self.watched {
             watched.condition().announce(now_unix_seconds);
@@ -120,8 +121,8 @@ impl Files {
         self.overlap.iter().flat_map(Overlap::warnings).for_each(|warning| warn!("{warning}"));
     }
 
-    /// Reads all files again, and replaces the values of those that have changed. Logs changes, and
-    /// certificates that end soon.
+    /// Re-reads all files, and reloads the values whose files have changed. Logs the changes, and
+    /// warns about certificates that expire soon.
     pub(super) fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) {
         for watched in &mut self.watched {
             if watched.check(occasion, now_unix_seconds) {
@@ -133,7 +134,7 @@ impl Files {
         self.overlap.iter_mut().flat_map(Overlap::update).for_each(|warning| warn!("{warning}"));
     }
 
-    /// A line for each setting, and one for each fault.
+    /// Returns a status line for each setting, and a `fault` line for each error.
     pub(crate) fn describe(&mut self, now_unix_seconds: u64) -> String {
         let mut text = String::new();
         for watched in &mut self.watched {
@@ -142,18 +143,18 @@ impl Files {
         text
     }
 
-    /// What is odd about the files.
+    /// Warnings about likely mistakes in the files.
     pub(crate) fn warnings(&mut self) -> Vec<String> {
         let own = self.watched.iter_mut().flat_map(|watched| watched.condition().warnings.clone());
         own.chain(self.overlap.iter().flat_map(Overlap::warnings).cloned()).collect()
     }
 
-    /// Why other nodes refuse a certificate that is in use.
+    /// The reasons why other nodes will reject this node's current certificate, if any.
     pub(crate) fn flaws(&mut self) -> Vec<String> {
         self.watched.iter_mut().filter_map(|watched| watched.condition().flaw()).collect()
     }
 
-    /// The setting of each certificate, and its end.
+    /// The name of each certificate's setting, with the certificate's expiry time.
     pub(super) fn ends_unix_seconds(&mut self) -> Vec<(&'static str, u64)> {
         let end = |condition: &mut Condition| match &condition.facts {
             Facts::Certificate(certificate) => {
@@ -165,9 +166,9 @@ impl Files {
     }
 }
 
-/// The files of one setting, whatever is made of them.
+/// A [`Watched`] with its value's type erased.
 trait Watch: Send {
-    /// Returns whether the value now is what the files say.
+    /// Re-reads the files. Returns whether a new value was loaded from them and applied in full.
     fn check(&mut self, occasion: Occasion, now_unix_seconds: u64) -> bool;
     fn condition(&mut self) -> &mut Condition;
 }
@@ -179,7 +180,8 @@ struct Watched<T> {
     follow: Follow,
     load: Box<Load<T>>,
     current: Arc<Current<T>>,
-    /// Hash of the content that was last made into a value, or can never be.
+    /// Hash of the content that was last loaded or permanently rejected, which routine checks skip.
+    /// `None` if the next check should try again.
     last_used: Option<blake3::Hash>,
     /// Hash of the content at the last check.
     last_seen: blake3::Hash,
@@ -193,7 +195,7 @@ struct Condition {
     warnings: Vec<String>,
     /// Why the files cannot be used. The previous value is still in force then.
     fault: Option<String>,
-    /// How many notices of a certificate's end were given.
+    /// How many of the certificate's expiry notices were already due at the last check.
     notice_count: usize,
 }
 
@@ -230,7 +232,7 @@ impl<T: Send + Sync> Watch for Watched<T> {
                 if let Some(fault) = facts.refusal(now_unix_seconds)
                     && is_usable
                 {
-                    // Its time may come, so the next check tries again.
+                    // The new certificate may become valid later, so retry at the next check.
                     self.last_used = None;
                     format!("{setting}: {}: {fault}", visible_path(&self.paths[0]))
                 } else {
@@ -264,7 +266,7 @@ impl Condition {
         certificate.flaw.as_ref().map(|flaw| format!("{}: {flaw}", self.setting))
     }
 
-    /// The line of the setting, and one for each fault.
+    /// Returns the setting's status line, followed by a `fault` line for each error.
     fn status(&self, now_unix_seconds: u64) -> String {
         let mut text = format!("{}\n", self.describe(now_unix_seconds));
         if let Some(fault) = &self.fault {
@@ -311,7 +313,7 @@ impl Condition {
         }
     }
 
-    /// Returns each notice of a certificate's end once.
+    /// Returns a notice about the certificate's expiry if one has become due since the last call.
     fn end_notice(&mut self, now_unix_seconds: u64) -> Option<Notice> {
         let Facts::Certificate(certificate) = &self.facts else { return None };
         let notice_count = certificate.notice_count(now_unix_seconds);
@@ -324,7 +326,7 @@ impl Condition {
     }
 }
 
-/// A notice of a certificate's end, with the facts.
+/// An expiry notice, with a description of the certificate.
 #[derive(Debug)]
 enum Notice {
     Ended(String),
@@ -337,7 +339,8 @@ fn with_token_files(mut files: Vec<ReadFile>, follow: Follow) -> Vec<ReadFile> {
     files
 }
 
-/// Refuses a pipe: waiting for its writer would keep all other files from being read.
+/// Reads a regular file. Pipes are rejected, because waiting for a writer would block the reload of
+/// all other files.
 fn read_regular(path: &Path, size_bytes_max: u64) -> ReadFile {
     let content = open_without_waiting(path).and_then(|file| match file.metadata()?.is_file() {
         true => read(file, size_bytes_max),
@@ -348,7 +351,7 @@ fn read_regular(path: &Path, size_bytes_max: u64) -> ReadFile {
 
 fn read(file: File, size_bytes_max: u64) -> io::Result<Vec<u8>> {
     let mut content = Vec::new();
-    // One byte more shows that the file is too large.
+    // Read one extra byte to detect a file that is too large.
     file.take(size_bytes_max + 1).read_to_end(&mut content)?;
     if content.len() as u64 > size_bytes_max {
         return Err(io::Error::other(format!("larger than {size_bytes_max} bytes")));
@@ -356,7 +359,7 @@ fn read(file: File, size_bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-/// Identifies a content without keeping secrets in memory.
+/// Hashes the files' contents, so that changes can be detected without keeping secrets in memory.
 fn hash(files: &[ReadFile]) -> blake3::Hash {
     let mut hasher = blake3::Hasher::new();
     for file in files {

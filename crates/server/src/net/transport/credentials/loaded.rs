@@ -1,10 +1,10 @@
-//! Files as they were read, and what is made of them.
+//! The raw contents of credential files, and the values loaded from them.
 
 use super::certificate::Certificate;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// A file as it was read.
+/// A file's path and the result of reading it.
 pub(crate) struct ReadFile {
     pub(crate) path: PathBuf,
     /// The bytes, or why the file cannot be read.
@@ -17,14 +17,14 @@ impl ReadFile {
     }
 }
 
-/// A value made of files.
+/// A value loaded from credential files, with its diagnostics.
 pub(crate) struct Loaded<T> {
     pub(crate) value: T,
     pub(crate) facts: Facts,
-    /// What is odd about the files.
+    /// Warnings about likely mistakes in the files.
     pub(crate) warnings: Vec<String>,
-    /// Why a change of the files was refused. The value is then the previous one, without the
-    /// tokens that the files no longer have.
+    /// Why an edit of the files was rejected. If set, `value` is the previous value, minus any
+    /// tokens that the edit deleted.
     pub(crate) refusal: Option<String>,
 }
 
@@ -35,7 +35,7 @@ impl<T> Loaded<T> {
     }
 }
 
-/// What may be said about a value in the log.
+/// A summary of loaded credentials that is safe to log.
 pub(crate) enum Facts {
     Certificate(Certificate),
     Rights { applications: usize, tokens: usize },

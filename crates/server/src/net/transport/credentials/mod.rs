@@ -34,9 +34,9 @@ pub(crate) use sources::{
 };
 pub(crate) use usage::Usage;
 
-/// For the connections of clients.
+/// The tokens and TLS configuration for client connections.
 pub(crate) type ClientCredentials = Credentials<ClientTokens, ServerConfig>;
-/// For the connections between nodes.
+/// The tokens and TLS configuration for connections between nodes.
 pub(crate) type PeerCredentials = Credentials<PeerTokens, PeerTls>;
 
 /// The accepted tokens, and the TLS configuration if there is one.
@@ -50,18 +50,18 @@ impl<Tokens, Tls> Credentials<Tokens, Tls> {
         Self { tokens, tls }
     }
 
-    /// The tokens in force.
+    /// The currently accepted tokens.
     pub(crate) fn tokens(&self) -> Arc<Tokens> {
         self.tokens.get()
     }
 
-    /// The TLS configuration in force. `None` if connections are not encrypted.
+    /// The current TLS configuration. `None` if connections are not encrypted.
     pub(crate) fn tls(&self) -> Option<Arc<Tls>> {
         self.tls.as_ref().map(|tls| tls.get())
     }
 }
 
-/// A value that can be replaced. Those who have the old one may finish with it.
+/// A shared value that can be replaced. Readers that hold the old value can keep using it.
 pub(crate) struct Current<T>(Mutex<Arc<T>>);
 
 impl<T> Current<T> {

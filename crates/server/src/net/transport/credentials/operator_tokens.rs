@@ -6,8 +6,8 @@ use std::sync::Arc;
 use ticketing_auth::{PROOF_SIZE_BYTES, TokenSet};
 use ticketing_engine::requests::logins::TokenId;
 
-/// The tokens of `TICKETING_OPERATOR_TOKEN_FILE`. One that clients have too does not count. Either
-/// file may change at any time, so they are compared at each use.
+/// The tokens in `TICKETING_OPERATOR_TOKEN_FILE`. Any that is also a client token is ignored. Both
+/// sets can be reloaded at any time, so they are compared on every use.
 #[derive(Clone)]
 pub(crate) struct OperatorTokens {
     listed: Arc<Current<TokenSet>>,
@@ -19,7 +19,7 @@ impl OperatorTokens {
         Self { listed, clients }
     }
 
-    /// The line of the token that made this proof, if it is accepted.
+    /// Returns the line number of the token that produced `proof`, if that token is accepted.
     pub(crate) fn find(&self, message: &[u8], proof: &[u8; PROOF_SIZE_BYTES]) -> Option<usize> {
         let listed = self.listed.get();
         let proved = listed.find(message, proof)?.id();
@@ -27,12 +27,12 @@ impl OperatorTokens {
         (!self.clients.accepted_lines(&listed).contains(&line)).then_some(line)
     }
 
-    /// Every form of every token in the file.
+    /// The IDs of all tokens in the file, both as written and in their cleaned-up form.
     pub(super) fn ids(&self) -> Vec<TokenId> {
         self.listed.get().ids().concat()
     }
 
-    /// A message for each token that clients have too.
+    /// Returns an error message for each operator's token that is also a client token.
     pub(super) fn conflicts(&self) -> impl Iterator<Item = String> {
         self.clients.accepted_lines(&self.listed.get()).into_iter().map(|line| {
             format!(

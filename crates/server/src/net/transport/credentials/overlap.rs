@@ -1,6 +1,6 @@
-//! Tokens that are both in the settings and in the rights file. If one is deleted from the rights
-//! file alone, it is not locked out, but may use every key. Also those that clients share with
-//! operators or with nodes.
+//! Detects tokens that are configured twice. If a token is both an unrestricted client token and in
+//! the rights file, deleting it from that file gives it every key instead of revoking it. Client
+//! tokens that double as operators' or peer tokens are reported too.
 
 use super::Current;
 use super::client_tokens::{ClientTokens, Unlimited};
@@ -11,12 +11,13 @@ use std::sync::Arc;
 use ticketing_auth::PeerTokens;
 use ticketing_engine::requests::logins::TokenId;
 
-/// Warns of such tokens.
+/// Produces warnings about client tokens that are also configured in another role.
 pub(super) struct Overlap {
     tokens: ClientTokens,
     operators: Option<OperatorTokens>,
     peers: Option<Peers>,
-    /// The application that each token had last. A token is forgotten when it is not accepted.
+    /// The application to which each token last belonged, kept for as long as the token
+    /// is accepted.
     applications: BTreeMap<TokenId, String>,
     warnings: Vec<String>,
 }
@@ -24,12 +25,12 @@ pub(super) struct Overlap {
 /// The tokens with which nodes authenticate to each other.
 pub(super) struct Peers {
     pub(super) tokens: Arc<Current<PeerTokens>>,
-    /// Whether they come from a file rather than from a variable.
+    /// Whether the tokens come from a file rather than from `TICKETING_PEER_TOKEN`.
     pub(super) has_file: bool,
 }
 
 impl Peers {
-    /// A warning for each peer token that clients have too.
+    /// Returns a warning for each peer token that is also a client token.
     fn conflicts(&self, clients: &ClientTokens) -> impl Iterator<Item = String> {
         clients.accepted_lines(self.tokens.get().as_token_set()).into_iter().map(|line| {
             let place = match self.has_file {
@@ -78,7 +79,7 @@ impl Overlap {
         &self.warnings
     }
 
-    /// Looks at the tokens in force. Returns the warnings that are new.
+    /// Recomputes the warnings from the current tokens, and returns the new warnings.
     pub(super) fn update(&mut self) -> Vec<String> {
         let unlimited = self.tokens.of_settings();
         let listed = self.tokens.applications();
@@ -107,7 +108,8 @@ impl Overlap {
             }
         }
 
-        // A process that has just started does not know what the file had before.
+        // An unrestricted token may have belonged to an application that now has none. After a
+        // restart, the server can't tell, because it hasn't seen the earlier rights file.
         if let Some(name) = listed.without_token()
             && has_unknown
         {

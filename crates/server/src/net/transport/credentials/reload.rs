@@ -1,4 +1,4 @@
-//! Reads the files of tokens and certificates again, on request and regularly.
+//! Reloads token and certificate files, both periodically and on request.
 
 use super::client_tokens::ClientTokens;
 use super::files::{Files, Occasion};
@@ -15,18 +15,18 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time;
 use tracing::{error, info};
 
-/// The times of a running server.
+/// The reload timing used outside tests.
 pub(crate) const PACE: Pace =
     Pace { check_pause: CREDENTIAL_CHECK_PAUSE, read_time_max: CREDENTIAL_READ_TIME_MAX };
 
-/// How often files are checked, and how long that may take until it is reported.
+/// How often files are checked, and how long a check may take before the disk is reported as hung.
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
     pub(crate) check_pause: Duration,
     pub(crate) read_time_max: Duration,
 }
 
-/// The files, which are read on a thread of their own: a disk that hangs blocks only that thread.
+/// Reloads the credential files on a dedicated thread, so that a hung disk blocks nothing else.
 pub(crate) struct Reload {
     requested: Arc<Notify>,
     status: Arc<CredentialStatus>,
@@ -34,7 +34,7 @@ pub(crate) struct Reload {
     reader: Option<Reader>,
 }
 
-/// The reading thread.
+/// The channels to and from the thread that reads the files.
 struct Reader {
     occasions: mpsc::Sender<Occasion>,
     /// Gets a message after each check.
@@ -46,27 +46,28 @@ struct Reader {
 pub(crate) struct CredentialStatus {
     condition: Mutex<Condition>,
     tokens: Option<ClientTokens>,
-    /// What is odd about the settings, which never change.
+    /// Warnings about the settings, which can't change while the server is running.
     warnings: Vec<String>,
 }
 
 #[derive(Debug, Default)]
 struct Condition {
-    /// As of the last check.
+    /// The state of the files at the last check.
     files: CredentialFacts,
     is_disk_hanging: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CredentialFacts {
-    /// Lines of `name value`.
+    /// Status lines in the form `name value`.
     pub(crate) text: String,
-    /// The setting of each certificate, and its end.
+    /// The name of each certificate's setting, with the certificate's expiry time.
     pub(crate) ends_unix_seconds: Vec<(&'static str, u64)>,
 }
 
 impl Reload {
-    /// Logs what is in use, and starts the thread. The status also shows these `warnings`.
+    /// Logs a summary of the credentials, and starts the reader thread if there are files to watch.
+    /// `warnings` are added to the status.
     ///
     /// # Errors
     /// If the system refuses another thread.
@@ -87,13 +88,13 @@ impl Reload {
         Arc::clone(&self.status)
     }
 
-    /// Returns a function that has the files read again.
+    /// Returns a function that triggers a reload.
     pub(crate) fn request(&self) -> impl Fn() + Send + use<> {
         let requested = Arc::clone(&self.requested);
         move || requested.notify_one()
     }
 
-    /// Has the files checked for ever.
+    /// Asks the reader thread to check the files, periodically and on request. Never returns.
     pub(crate) async fn run(self, pace: Pace) {
         let Self { requested, status, reader } = self;
         let Some(mut reader) = reader else {
@@ -109,7 +110,7 @@ impl Reload {
                 () = time::sleep(pace.check_pause) => Occasion::Routine,
             };
 
-            // The thread ends only with the process.
+            // Sending can't fail, because the reader thread keeps running while this sender exists.
             let _ = reader.occasions.send(occasion);
             if time::timeout(pace.read_time_max, reader.checked.recv()).await.is_err() {
                 error!(
@@ -156,7 +157,7 @@ impl CredentialStatus {
         facts
     }
 
-    /// Sorts the connections with these logins by application and by token.
+    /// Groups the connection counts in `logins` by application and token.
     pub(crate) fn usage(&self, logins: &[(Login, u32)]) -> Usage {
         self.tokens.as_ref().map(|tokens| Usage::new(tokens, logins)).unwrap_or_default()
     }

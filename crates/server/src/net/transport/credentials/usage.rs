@@ -1,20 +1,20 @@
-//! The number of connections of each application and token. A token is called by the place where it
-//! is written: whatever is computed from it, even a hash, would let a reader test guesses.
+//! Counts connections by application and token. A token is identified by where it is configured,
+//! because anything derived from its value, even a hash, would let a reader test guesses.
 
 use super::client_tokens::ClientTokens;
 use std::collections::BTreeMap;
 use std::fmt;
 use ticketing_engine::requests::logins::Login;
 
-/// The place of all tokens that have none any more.
+/// Shown instead of the location of a token that is no longer configured.
 const REMOVED: &str = "removed";
 
-/// Has a row for each token that is accepted or in use.
+/// The connection count of each token that is accepted or still in use.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
-    /// By application, which may be empty, and place.
+    /// Keyed by the application's name (empty if there is none) and where the token is configured.
     connection_counts: BTreeMap<(String, String), u32>,
-    /// The limits of applications.
+    /// The connection limit of each application that has one.
     connection_counts_max: BTreeMap<String, u32>,
     has_tokens: bool,
 }
@@ -53,13 +53,14 @@ impl Usage {
         *self.connection_counts.entry((application.into(), place.into())).or_default() += count;
     }
 
-    /// The application, which may be empty, the place and the number of connections.
+    /// For each token, returns its application's name (empty if there is none), where it is
+    /// configured, and its number of connections.
     pub(crate) fn by_token(&self) -> impl Iterator<Item = (&str, &str, u32)> {
         self.connection_counts.iter().map(|((name, place), count)| (&**name, &**place, *count))
     }
 }
 
-/// The lines of the status. There are none without authentication.
+/// Formats the `application` and `token` status lines, or nothing if authentication is off.
 impl fmt::Display for Usage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.has_tokens {
