@@ -82,7 +82,7 @@ impl Powers {
 
         let constraints = signed.extension(BASIC_CONSTRAINTS)?.map(parts).transpose()?;
         let constraint = |tag| constraints.iter().flatten().find(|part| part.tag() == tag);
-        let is_authority = if constraints.is_some() {
+        let is_ca = if constraints.is_some() {
             constraint(Tag::Boolean).is_some_and(|flag| flag.value() != [0])
         } else {
             // Old roots have no basic constraints. OpenSSL knows them by the same signs.
@@ -92,7 +92,7 @@ impl Powers {
         let purposes = signed.extension(EXTENDED_KEY_USAGE)?.map(parts).transpose()?;
         let [start, end] = signed.validity()?;
         Ok(Self {
-            may_sign: is_authority && has_usage != Some(false),
+            may_sign: is_ca && has_usage != Some(false),
             depth_max: constraint(Tag::Integer).map(|depth| depth.decode_as()).transpose()?,
             // Some tools let an authority begin before 1970, which `der` cannot express.
             valid_unix_seconds: unix_seconds(start).unwrap_or(0)..=unix_seconds(end)?,

@@ -26,8 +26,8 @@ mod exit;
 #[cfg(unix)]
 mod front;
 mod lock;
-mod marker;
 mod messages;
+mod minimum_hold;
 mod ping;
 #[cfg(unix)]
 mod processes;

@@ -3,8 +3,8 @@
 use crate::args::Lock;
 use crate::exit::{self, Code, Failure, NOT_ACQUIRED};
 use crate::front::Keeper;
-use crate::marker::Marker;
 use crate::messages::Messages;
+use crate::minimum_hold::MinimumHold;
 use crate::processes::{Processes, Variable};
 use crate::progress::{Progress, report_outages};
 use crate::settings::{FENCING_TOKEN_VARIABLE, TOKEN_VARIABLE, URL_VARIABLE};
@@ -27,7 +27,7 @@ const TOO_LATE: &str = "the lock was granted with too little of its lease left, 
 #[derive(Default)]
 struct Held {
     lock: Option<TicketSet>,
-    marker: Option<TicketSet>,
+    minimum_hold: Option<TicketSet>,
 }
 
 pub(crate) async fn run(
@@ -36,8 +36,8 @@ pub(crate) async fn run(
     messages: &Messages,
 ) -> Result<Code, Failure> {
     let mut terms = Terms::of(&lock)?;
-    let marker = |time| Marker::of(&lock.keys(), time, lock.skip_exit_code.into());
-    let marker = lock.hold_min.as_ref().map(marker).transpose()?;
+    let minimum_hold = |time| MinimumHold::of(&lock.keys(), time, lock.skip_exit_code.into());
+    let minimum_hold = lock.hold_min.as_ref().map(minimum_hold).transpose()?;
 
     // The default name has the process that the caller started, which takes an operator's signals.
     let pid = keeper.as_ref().map_or_else(std::process::id, Keeper::front_pid);
@@ -58,7 +58,7 @@ pub(crate) async fn run(
     let started = tokio::select! {
         biased;
         signal = signals.next() => Err(Ok(exit::of_signal(signal.number))),
-        acquired = held.acquire(&broker, &lock, &mut terms, marker) => acquired.map_err(Err),
+        acquired = held.acquire(&broker, &lock, &mut terms, minimum_hold) => acquired.map_err(Err),
         never = progress.report(&lock, messages) => match never {},
         never = progress.report_refusal(&lock, messages) => match never {},
         never = report_outages(&broker, messages) => match never {},
@@ -109,11 +109,13 @@ impl Held {
         broker: &Broker,
         lock: &Lock,
         terms: &mut Terms,
-        marker: Option<Marker>,
+        minimum_hold: Option<MinimumHold>,
     ) -> Result<&TicketSet, Failure> {
         let waits = !lock.whole_wait().is_zero();
-        let acquired = match &marker {
-            Some(marker) if waits => wait_unless_skipped(broker, lock, terms, marker).await?,
+        let acquired = match &minimum_hold {
+            Some(minimum_hold) if waits => {
+                wait_unless_skipped(broker, lock, terms, minimum_hold).await?
+            }
             _ => broker.acquire_set(&lock.keys(), terms.options(lock.whole_wait())).await,
         };
 
@@ -121,7 +123,7 @@ impl Held {
         let ticket = match acquired {
             Ok(ticket) => self.lock.insert(ticket),
             Err(Error::InsufficientLease) => return Err(Failure::new(NOT_ACQUIRED, TOO_LATE)),
-            Err(Error::Timeout) if marker.is_some() => {
+            Err(Error::Timeout) if minimum_hold.is_some() => {
                 return Err(Failure::new(skipped, "skipped: another run holds the lock"));
             }
             Err(Error::Timeout) => return Err(Failure::of_timeout(skipped, &lock.keys())),
@@ -133,8 +135,8 @@ impl Held {
         };
         terms.granted(ticket);
 
-        if let Some(marker) = marker {
-            self.marker = Some(marker.acquire(broker, waits).await?);
+        if let Some(minimum_hold) = minimum_hold {
+            self.minimum_hold = Some(minimum_hold.acquire(broker, waits).await?);
         }
 
         if terms.has_budget(ticket) {
@@ -151,7 +153,7 @@ async fn wait_unless_skipped(
     broker: &Broker,
     lock: &Lock,
     terms: &Terms,
-    marker: &Marker,
+    minimum_hold: &MinimumHold,
 ) -> Result<Result<TicketSet, Error>, Failure> {
     let keys = lock.keys();
     let begin = Instant::now();
@@ -185,7 +187,7 @@ async fn wait_unless_skipped(
         is_over.notify_one();
         Ok(result)
     };
-    let (result, ()) = tokio::try_join!(wait, marker.watch(broker, is_over.notified()))?;
+    let (result, ()) = tokio::try_join!(wait, minimum_hold.watch(broker, is_over.notified()))?;
     Ok(result)
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use ticketing_auth::{visible, without_url_tokens};
 
 /// Time to write the remaining messages before the program exits.
-const READER_LIMIT: Duration = Duration::from_secs(2);
+const FLUSH_LIMIT: Duration = Duration::from_secs(2);
 
 /// The writing thread.
 pub(crate) struct Messages {
@@ -47,7 +47,7 @@ impl Messages {
     /// Waits for the thread for a limited time.
     pub(crate) fn finish(self) {
         drop(self.queue);
-        let _ = self.written.recv_timeout(READER_LIMIT);
+        let _ = self.written.recv_timeout(FLUSH_LIMIT);
     }
 }
 

@@ -236,7 +236,7 @@ impl<'a> Supervisor<'a> {
         }
         self.is_killing |= signal.number == SIGKILL;
         if signal.number == SIGTERM && self.terms.recipients != Recipients::Command {
-            self.processes.note_stop();
+            self.processes.record_stop();
         }
 
         let reach = match (signal.number, self.terms.recipients) {

@@ -85,7 +85,7 @@ impl Processes {
     }
 
     /// A console has no event that means TERM, so there is nothing to note.
-    pub(crate) const fn note_stop(&mut self) {}
+    pub(crate) const fn record_stop(&mut self) {}
 
     pub(crate) fn complete_stop(&mut self, reach: Reach) {
         self.signal(SIGTERM, reach);

@@ -49,7 +49,7 @@ impl Launcher {
             // While CHLD is ignored, the kernel discards the exit status of children.
             libc::signal(libc::SIGCHLD, libc::SIG_DFL);
             let mut action: libc::sigaction = mem::zeroed();
-            action.sa_sigaction = note as extern "C" fn(_, _, _) as libc::sighandler_t;
+            action.sa_sigaction = record_signal as extern "C" fn(_, _, _) as libc::sighandler_t;
             action.sa_flags = libc::SA_SIGINFO | libc::SA_RESTART;
             for signal in &inherited.signals {
                 if libc::sigaction(*signal, &raw const action, ptr::null_mut()) != 0 {
@@ -197,7 +197,7 @@ impl Drop for Witness {
     }
 }
 
-extern "C" fn note(signal: i32, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
+extern "C" fn record_signal(signal: i32, info: *mut libc::siginfo_t, _: *mut libc::c_void) {
     // SAFETY: with `SA_SIGINFO`, the kernel passes a valid structure.
     let is_for_job = has_reached_job(signal, unsafe { &*info });
     (if is_for_job { &FROM_TERMINAL } else { &FROM_OTHERS }).fetch_or(1 << signal, Relaxed);

@@ -20,14 +20,14 @@ const PROBE_LEASE: Duration = Duration::from_secs(1);
 /// The shortest wait, in which the probes of other calls end.
 const PROBE_WAIT: Duration = Duration::from_secs(1);
 
-pub(crate) struct Marker {
+pub(crate) struct MinimumHold {
     keys: Vec<String>,
     lease: Duration,
     /// The exit code if the marker is held.
     skipped: Code,
 }
 
-impl Marker {
+impl MinimumHold {
     pub(crate) fn of(keys: &[String], hold_min: &Given, skipped: Code) -> Result<Self, Failure> {
         let usage = |problem| Err(Failure::new(USAGE, problem));
         if hold_min.time > LEASE_MAX {
@@ -35,20 +35,20 @@ impl Marker {
             return usage(format!("--hold-min {hold_min}: it must be 1s to {longest}"));
         }
 
-        let markers: Vec<String> = keys.iter().map(|key| format!("{key}{SUFFIX}")).collect();
-        for (key, marker) in keys.iter().zip(&markers) {
-            if marker.len() > KEY_SIZE_BYTES_MAX {
+        let hold_keys: Vec<String> = keys.iter().map(|key| format!("{key}{SUFFIX}")).collect();
+        for (key, hold_key) in keys.iter().zip(&hold_keys) {
+            if hold_key.len() > KEY_SIZE_BYTES_MAX {
                 return usage(format!(
                     "a key of {} bytes: with --hold-min it may have {} at most; shorten it",
                     key.len(),
                     KEY_SIZE_BYTES_MAX - SUFFIX.len()
                 ));
             }
-            if keys.contains(marker) {
-                return usage(format!("key {marker:?}: --hold-min needs it; choose another"));
+            if keys.contains(hold_key) {
+                return usage(format!("key {hold_key:?}: --hold-min needs it; choose another"));
             }
         }
-        Ok(Self { keys: markers, lease: hold_min.time, skipped })
+        Ok(Self { keys: hold_keys, lease: hold_min.time, skipped })
     }
 
     /// Takes the marker for a run. The caller must hold the lock itself. A call that `waits` also
