@@ -1,4 +1,4 @@
-//! The only module of this crate that reads a clock.
+//! The clocks behind all decisions about locks. I/O timeouts use tokio's clock instead.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use ticketing_lock_core::Instant;
@@ -18,7 +18,7 @@ impl Clock {
 
     /// Nanoseconds since the clock was started.
     pub fn now(&self) -> Instant {
-        // A u64 holds 584 years.
+        // The cast is safe, because a `u64` holds 584 years in nanoseconds.
         Instant::from_nanos(self.origin.elapsed().as_nanos() as u64)
     }
 }
@@ -30,7 +30,7 @@ pub fn boot_time() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
     #[cfg(target_os = "linux")]
     let time = clock_gettime(ClockId::Boottime);
-    // On other systems this one counts suspension.
+    // On other systems, the monotonic clock includes time spent suspended.
     #[cfg(not(target_os = "linux"))]
     let time = clock_gettime(ClockId::Monotonic);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
@@ -40,7 +40,7 @@ pub fn boot_time() -> Duration {
 #[cfg(windows)]
 #[expect(unsafe_code, reason = "only this module may read a clock")]
 pub fn boot_time() -> Duration {
-    // SAFETY: reads a number.
+    // SAFETY: `GetTickCount64` takes no arguments and has no preconditions.
     Duration::from_millis(unsafe {
         windows_sys::Win32::System::SystemInformation::GetTickCount64()
     })
@@ -58,7 +58,8 @@ pub fn own_unix_millisecond() -> u64 {
     unique_unix_millisecond()
 }
 
-/// A millisecond since the Unix epoch that has begun and that no earlier run can have returned.
+/// Returns a Unix time in milliseconds that no earlier run of the server can have returned, unless
+/// the clock was set back. Sleeps for 1 ms, so that the result isn't in the future.
 pub fn unique_unix_millisecond() -> u64 {
     let before = unix_milliseconds();
     std::thread::sleep(Duration::from_millis(1));

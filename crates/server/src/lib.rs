@@ -1,9 +1,9 @@
-//! The Ticketing lock server: an engine without I/O and a tokio shell around it.
+//! The Ticketing lock server: an engine without I/O, and a tokio-based I/O layer around it.
 //!
 //! [`engine`] turns request bytes into lock operations and replies. [`net`] has the sockets, timers
 //! and tasks. [`config`] reads the settings.
 //!
-//! A server for a test, which stops at once:
+//! This example starts a server, as a test might, and stops it immediately:
 //!
 //! ```
 //! use clap::Parser;
@@ -35,7 +35,7 @@ mod os;
 mod program;
 mod storage;
 
-/// Everything between bytes and locks, without I/O.
+/// The state machine that turns request bytes into lock operations and replies, without I/O.
 pub mod engine {
     pub use ticketing_engine::requests::{
         Backlog, BusyCount, BusyCounts, BusyLimit, Clients, Counters, Durability, EndReason,

@@ -1,4 +1,4 @@
-//! The program `ticketing-server`: its commands, and serving until it is told to stop.
+//! The `ticketing-server` program: runs a subcommand, or serves until it is told to stop.
 
 use crate::commands::output::{print_in_background, report_as};
 use crate::commands::{
@@ -29,11 +29,11 @@ use tracing_subscriber::fmt;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-/// Exit code if the settings are wrong, as in `sysexits.h`. A supervisor need not try again.
+/// Exit code for invalid settings (`EX_CONFIG` in `sysexits.h`). A supervisor need not retry.
 const EXIT_SETTINGS: u8 = 78;
-/// Exit code of a node whose slot was taken over by another process.
+/// Exit code for [`End::Removed`], such as when another process has taken over the node's slot.
 const EXIT_REMOVED: u8 = 3;
-/// Exit code of a node whose state differs from the leader's.
+/// Exit code of a node whose lock state differs from that of the majority.
 const EXIT_DIVERGED: u8 = 4;
 
 #[derive(Parser)]
@@ -87,12 +87,12 @@ enum Command {
     StepDown,
 }
 
-/// All commands and flags.
+/// Returns clap's definition of all commands and flags.
 pub fn definition() -> clap::Command {
     Arguments::command()
 }
 
-/// The whole program.
+/// Runs `ticketing-server` with the process's arguments and environment.
 pub fn main() -> ExitCode {
     let parent = Parent::find();
     let inherited = Inherited::find();
@@ -134,7 +134,8 @@ pub fn main() -> ExitCode {
     })
 }
 
-/// A server's errors belong to its log, while people read those of a command.
+/// Chooses the format of error messages. A server's errors go to its log and use the log's format,
+/// while a subcommand's errors are plain text for people to read.
 fn format_of_errors(arguments: Option<&Arguments>) -> LogFormat {
     match arguments {
         Some(Arguments { command: None, settings }) => settings.log_format,
@@ -146,7 +147,8 @@ fn format_of_errors(arguments: Option<&Arguments>) -> LogFormat {
     }
 }
 
-/// Prepares the process and runs its servers. Errors before the log has started are returned.
+/// Sets up logging and the runtime, and runs `servers`. Returns an error only if the log can't be
+/// started. Later errors are logged and become the exit code.
 fn run(
     settings: &Settings,
     servers: impl Future<Output = Result<ExitCode, Box<dyn std::error::Error>>>,
@@ -196,12 +198,12 @@ fn start(
         )
     })?;
     let code = runtime.block_on(servers);
-    // Dropping it would wait for the lookup of a peer's name, which may hang.
+    // Dropping the runtime would wait for DNS lookups of peers, which may hang.
     runtime.shutdown_background();
     code
 }
 
-/// Logs what is in force, which may differ from the settings that the operator has in mind.
+/// Logs the effective limits, which may differ from what the operator meant to configure.
 fn log_limits(settings: &Settings, threads: usize) {
     info!(
         version = env!("CARGO_PKG_VERSION"),
@@ -215,7 +217,7 @@ fn log_limits(settings: &Settings, threads: usize) {
 }
 
 async fn serve(settings: &Settings) -> Result<ExitCode, Box<dyn std::error::Error>> {
-    // No warning, because a sidecar is meant to listen there.
+    // This isn't a warning, because listening on loopback is correct for a sidecar.
     if settings.has_default_address() && container::is_inside() {
         info!(
             "the server listens on this container's loopback, which a published port does not \

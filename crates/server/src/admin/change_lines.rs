@@ -1,21 +1,21 @@
-//! What a server answers to `drain` and `step-down`. Each of these is a line of JSON.
+//! The server's replies to `drain` and `step-down`. Each type is sent as one line of JSON.
 
 use serde::{Deserialize, Serialize};
 
-/// How far a drain has come.
+/// The progress of a drain.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct DrainLine {
     pub(crate) is_draining: bool,
-    /// `None` once no lock is held, and none can be granted.
+    /// What the drain is still waiting for. `None` once no lock is held and none can be granted.
     pub(crate) waiting_for: Option<String>,
-    /// How many locks it waits for.
+    /// The number of held locks that the drain is waiting for.
     pub(crate) locks: usize,
 }
 
-/// The node that leads instead of this one.
+/// The reply to `step-down`, which says which node is now the leader.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct LeaderLine {
     pub(crate) leader_slot: u8,
-    /// Whether this node led when it was asked.
+    /// Whether this node was the leader when it was asked to step down.
     pub(crate) has_led: bool,
 }

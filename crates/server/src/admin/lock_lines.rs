@@ -1,4 +1,4 @@
-//! What a server tells an operator about its locks. Each of these is a line of JSON.
+//! The server's replies to the `locks` command. Each key or waiter is sent as one line of JSON.
 
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -8,7 +8,8 @@ use ticketing_engine::requests::clients::ClientInfo;
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct KeyLine {
     pub(crate) key: String,
-    /// `None` while the first waiter also needs another key, which is not free.
+    /// `None` if nobody holds the key because its first waiter also needs another key, which is not
+    /// free.
     pub(crate) holder: Option<HolderLine>,
     pub(crate) waiters: u32,
 }
@@ -22,7 +23,7 @@ pub(crate) struct HolderLine {
     pub(crate) who: ClientFields,
     pub(crate) held_ms: u64,
     pub(crate) lease_left_ms: u64,
-    /// Whether its lease was renewed.
+    /// Whether the grant's lease has been renewed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) long_hold: bool,
     /// Number of keys that the grant holds.
@@ -36,18 +37,18 @@ pub(crate) struct WaiterLine {
     pub(crate) who: ClientFields,
     pub(crate) waited_ms: u64,
     pub(crate) wait_left_ms: u64,
-    /// Number of keys that it waits for.
+    /// Number of keys that the request is waiting for.
     pub(crate) keys: u8,
 }
 
-/// The client of a holder or a waiter. `None` for what this server does not know.
+/// Identifies the client of a holder or waiter. A field is `None` if this server doesn't know it.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct ClientFields {
     pub(crate) client: Option<SocketAddr>,
-    /// The application in the rights file whose token it has proved.
+    /// The application in the rights file whose token the client authenticated with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) application: Option<String>,
-    /// What it calls itself.
+    /// The name that the client has given itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) name: Option<String>,
 }
@@ -59,7 +60,8 @@ impl From<ClientInfo> for ClientFields {
     }
 }
 
-/// Many programs read a number in JSON as a floating-point one, which is too short for a token.
+/// Serialises a fencing token as a string. Many programs parse JSON numbers as floating point,
+/// which would round the token.
 mod token_text {
     use serde::{Deserialize, Deserializer, Serializer, de};
 

@@ -1,4 +1,4 @@
-//! What both ends of the admin socket share: its path and its lines.
+//! The admin socket's default path and reply types, shared by the server and the commands.
 
 pub(crate) mod change_lines;
 pub(crate) mod lock_lines;

@@ -1,5 +1,5 @@
-//! Where the admin socket is if no setting names a path: in a directory that only this user can
-//! open. The commands find it there without any setting too.
+//! The default path of the admin socket, in a directory that only the current user can open. The
+//! commands derive the same path, so they need no setting either.
 
 use crate::config::Settings;
 use crate::os::admin_socket::{is_private, user_id};
@@ -12,31 +12,33 @@ use std::path::{Path, PathBuf};
 /// The socket of the packaged service, as in `packaging/ticketing-server.service`.
 pub(crate) const SERVICE_SOCKET: &str = "/run/ticketing/admin";
 
-/// The name of the socket of a server with the default address.
+/// The socket's file name if the server listens on the default address.
 const DEFAULT_NAME: &str = "5225";
 
-/// The path for a server with these settings. `None` if the system chooses its port, or has no
-/// admin sockets.
+/// The default socket path for a server with these settings. `None` if the server listens on port
+/// 0, or the platform has no admin sockets.
 pub(crate) fn default_path(settings: &Settings) -> Option<PathBuf> {
     let address = settings.listen.first().filter(|address| address.port() != 0)?;
-    // No two servers can have these with one port, so the commands need not know which it is.
+    // Two servers can't listen on 127.0.0.1 and 0.0.0.0 with the same port. The port alone
+    // therefore names the socket, and commands needn't know which of the two addresses is in use.
     let is_usual =
         [Ipv4Addr::LOCALHOST, Ipv4Addr::UNSPECIFIED].iter().any(|ip| address.ip() == *ip);
     let name = if is_usual { address.port().to_string() } else { address.to_string() };
     Some(std::env::temp_dir().join(format!("ticketing-{}", user_id()?)).join(name))
 }
 
-/// The socket that a command should use if no setting names one: this user's, or that of the
-/// service, unless another address was asked for. Only the system can make a file there.
+/// Chooses the socket for a command when none is configured. Prefers the user's `own` socket, and
+/// falls back to the packaged service's socket only for the default address. The `service` path can
+/// be trusted, because only the system can create a file there.
 pub(crate) fn find(own: PathBuf, service: &Path) -> PathBuf {
     let is_service = own.ends_with(DEFAULT_NAME) && !own.exists() && service.exists();
     if is_service { service.to_owned() } else { own }
 }
 
-/// Creates the directory of this path, unless it exists.
+/// Creates the socket's parent directory, unless it exists.
 ///
 /// # Errors
-/// If there is none, or if it is not private.
+/// If the directory can't be created, or isn't private.
 pub(crate) fn prepare(path: &Path) -> io::Result<()> {
     let directory = path.parent().unwrap_or(path);
     match private_files::create_directory(directory) {
@@ -45,11 +47,11 @@ pub(crate) fn prepare(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Checks that only this user can open the directory of this path. Another one may have made it,
-/// to be taken for the server.
+/// Checks that only the current user can open the socket's parent directory. Another user could
+/// have created the directory in order to impersonate the server.
 ///
 /// # Errors
-/// If there is none, or if it is not private.
+/// If the directory doesn't exist, or isn't private.
 pub(crate) fn check(path: &Path) -> io::Result<()> {
     let directory = fs::symlink_metadata(path.parent().unwrap_or(path))?;
     if directory.is_dir() && is_private(&directory) {

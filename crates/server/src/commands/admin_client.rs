@@ -1,4 +1,4 @@
-//! Asks one running server, over its admin socket or its client port.
+//! Sends operators' requests to a running server, over its admin socket or its client port.
 
 use crate::commands::admin_socket::AdminSocket;
 use crate::commands::remote;
@@ -8,11 +8,12 @@ use std::io::{self, BufRead, BufReader, Read};
 use ticketing_auth::visible;
 use ticketing_client::operator::Endpoint;
 
-/// Larger than any status, which has lines for each application and token.
+/// Limit on the size of a status reply. It is generous, because the status has lines for each
+/// application and token.
 const STATUS_SIZE_BYTES_MAX: u64 = 16 << 20;
 const INCOMPLETE: &str = "the server has ended before its answer was complete; try again";
 
-/// The way to a server. Each request has a connection of its own.
+/// A client for admin requests to one server. Each request opens a new connection.
 #[derive(Clone)]
 pub(crate) enum AdminClient {
     Local(AdminSocket),
@@ -20,10 +21,11 @@ pub(crate) enum AdminClient {
 }
 
 impl AdminClient {
-    /// The server on this machine that has these settings.
+    /// Creates a client for the server on this machine that uses these settings.
     ///
     /// # Errors
-    /// If the settings name no socket.
+    /// If the socket's path can't be derived from the settings, or the platform has no admin
+    /// sockets.
     pub(crate) fn local(settings: &Settings) -> Result<Self, String> {
         AdminSocket::of(settings).map(Self::Local)
     }
@@ -35,12 +37,12 @@ impl AdminClient {
         })
     }
 
-    /// Returns the lines of the status.
+    /// Fetches the server's status, as lines of text.
     ///
     /// # Errors
     /// If no server answers.
     pub(crate) fn status(&self) -> Result<String, String> {
-        // An empty request is the one that servers of every version know.
+        // On the admin socket, servers of every version answer an empty request with their status.
         let request = if let Self::Local(_) = self { "" } else { "status\n" };
         let read = |answer: Box<dyn Read>| io::read_to_string(answer.take(STATUS_SIZE_BYTES_MAX));
         match self.ask(request).and_then(read) {
@@ -50,10 +52,10 @@ impl AdminClient {
         }
     }
 
-    /// Sends a request and passes each line of the answer to `take`.
+    /// Sends a request and passes each JSON line of the answer to `take`.
     ///
     /// # Errors
-    /// If the answer is incomplete, or the reason for which the server refuses the request.
+    /// If the answer is missing, incomplete or invalid, or the server refuses the request.
     pub(crate) fn ask_for_lines(
         &self,
         request: &str,

@@ -1,4 +1,4 @@
-//! `ticketing-server certificates`: makes the certificates of servers, and their authority.
+//! `ticketing-server certificates`: creates server certificates and the CA that signs them.
 
 use crate::clock::unix_milliseconds;
 use crate::commands::authority::Authority;
@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use ticketing_auth::{is_misplaced_secret, visible_path};
 
-/// The authority's certificate, beside the directories of the servers and in each of them.
+/// File name of the CA's certificate, both in the output directory and in each server's
+/// subdirectory.
 pub(crate) const AUTHORITY_FILE: &str = "ca.pem";
 const AUTHORITY_KEY_FILE: &str = "ca-key.pem";
 pub(crate) const CERTIFICATE_FILE: &str = "cert.pem";
@@ -33,16 +34,16 @@ pub(crate) struct Arguments {
     authority: Option<PathBuf>,
 }
 
-/// The hosts of one server.
+/// The host names and IP addresses of one server.
 pub(crate) type Hosts = Vec<Host>;
 
-/// Those of several servers, in slot order.
+/// The hosts of each server, in slot order.
 type Servers = Vec<Hosts>;
 
-/// Reads addresses with `/` between them.
+/// Parses one server's hosts from addresses that are separated by `/`.
 ///
 /// # Errors
-/// If there is none, or if a certificate cannot name one of them.
+/// If there is no host, or if a host isn't valid in a certificate.
 pub(crate) fn hosts_of_server(text: &str) -> Result<Hosts, String> {
     let hosts = Some(Host::all_of(text)?).filter(|hosts| !hosts.is_empty());
     hosts.ok_or_else(|| "a server has no host; write a host name or an IP address".into())
@@ -50,7 +51,7 @@ pub(crate) fn hosts_of_server(text: &str) -> Result<Hosts, String> {
 
 fn hosts_of_servers(list: &str) -> Result<Servers, String> {
     let mut items: Vec<_> = list.split(',').collect();
-    // A final comma, as the slots may have.
+    // Allow a trailing comma, as `TICKETING_CLUSTER_SLOTS` does.
     if items.len() > 1 {
         items.pop_if(|last| Host::all_of(last).is_ok_and(|hosts| hosts.is_empty()));
     }
@@ -84,16 +85,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode, Box<dyn std::error:
     Ok(ExitCode::SUCCESS)
 }
 
-/// Has all files of the server in this slot.
+/// The name of the subdirectory for the files of the server in this slot.
 pub(crate) fn slot_directory(slot: usize) -> PathBuf {
     format!("slot-{slot}").into()
 }
 
-/// Writes a directory for each server, and a new authority unless one is given. Returns when the
-/// servers' certificates end, in seconds since the Unix epoch.
+/// Writes each server's key and certificate to its own subdirectory. Creates a new CA unless
+/// `authority` is the directory of an existing one. Returns the expiry time of the server
+/// certificates, in seconds since the Unix epoch.
 ///
 /// # Errors
-/// If the authority cannot be used, or a file cannot be written.
+/// If the CA can't be used, or a file can't be written.
 pub(crate) fn issue(
     directory: &NewDirectory,
     servers: &[Hosts],
@@ -101,7 +103,8 @@ pub(crate) fn issue(
 ) -> Result<u64, String> {
     let now = unix_milliseconds() / 1_000;
     let authority = match authority {
-        // Once a file's name is appended, a token looks like any other directory.
+        // Catch a secret that was passed as the path by mistake. With a file name appended, a token
+        // would no longer be recognised, and would appear in error messages.
         Some(path) if is_misplaced_secret(path) => {
             return Err(format!("--authority: {}; name the CA's directory", visible_path(path)));
         }

@@ -14,7 +14,8 @@ pub(crate) struct Arguments {
     expect_env: Option<PathBuf>,
 }
 
-/// Prints what was found, faults to standard error. The exit code is 0 if there is no fault.
+/// Runs the check and prints its findings, with errors and warnings on standard error. The exit
+/// code is 0 if there are no errors.
 pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,

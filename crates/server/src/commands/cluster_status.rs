@@ -5,12 +5,13 @@ use crate::commands::status_json::status_json;
 use crate::commands::table::table;
 use serde_json::{Value, json};
 
-/// All but the first are lines of a node's status.
+/// The table's columns. Except for `ADDRESS`, each shows the status line of the same name.
 const COLUMNS: [&str; 11] = [
     "ADDRESS", "SLOT", "ROLE", "READY", "HEALTHY", "TERM", "APPLIED", "LOCKS", "WAITERS",
     "SESSIONS", "VERSION",
 ];
-/// The beginnings of the lines that need an operator's attention. They follow the table.
+/// Prefixes of the status lines that need an operator's attention. Such lines are printed below the
+/// table.
 const NOTABLE: [&str; 7] =
     ["waiting_for ", "fault ", "warning ", "differs ", "missing ", "draining true", "most_keys"];
 

@@ -10,9 +10,9 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Interval between two requests for the progress.
+/// How often to ask the server for the drain's progress.
 const POLL: Duration = Duration::from_millis(50);
-/// Shortest time between two reports of what is left.
+/// Minimum time between two printed progress reports.
 const REPORT_PAUSE: Duration = Duration::from_secs(2);
 
 const BEGUN: &str = "draining: nothing new is granted. The drain goes on if you interrupt this \

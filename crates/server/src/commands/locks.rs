@@ -16,11 +16,12 @@ use std::time::Duration;
 use ticketing_auth::visible;
 use ticketing_wire_codec::check_key;
 
-/// Interval between two lists of `--watch`.
+/// Refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
 /// Default of `--limit` with `--watch`, so that a list fits on a screen.
 const WATCH_LIMIT: usize = 20;
-/// Keys beyond the limit are dropped when the list has at least this length.
+/// While a list is being received, it is sorted and truncated whenever it reaches twice `--limit`
+/// or twice this count, whichever is larger.
 const KEPT_COUNT_MIN: usize = 4_096;
 /// Moves to the top left corner of a terminal and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
@@ -64,15 +65,15 @@ enum Order {
     Age,
 }
 
-/// What there is to show.
+/// The result of a `locks` query.
 enum Locks {
-    /// The keys of a list.
+    /// A list of keys, without the details of their waiters.
     Keys(Vec<KeyLine>),
     /// One key, and its waiters in order.
     Queue(KeyLine, Vec<WaiterLine>),
 }
 
-/// Parses a key, or the beginning of one.
+/// Parses a key or a key prefix.
 pub(crate) fn parse_key(text: &str) -> Result<String, &'static str> {
     match check_key(text.as_bytes()) {
         Ok(()) => Ok(text.to_owned()),
@@ -101,7 +102,7 @@ pub(crate) fn run(
     }
 }
 
-/// A table of the keys that have been held longest. It fits on a screen.
+/// Returns a table of the keys that have been held longest, short enough to fit on a screen.
 pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
     let limit = Some(WATCH_LIMIT);
     let list = Arguments { sort: Order::Age, limit, ..Arguments::default() };
@@ -111,8 +112,9 @@ pub(crate) fn oldest_holders(server: &AdminClient) -> Result<String, String> {
     })
 }
 
-/// After a crash, clients may hold keys that the server does not know. A node without a leader does
-/// not learn of changes, and a follower does not learn names.
+/// Warns if the server's list may be incomplete. After a crash, clients may hold keys that the
+/// server doesn't know about. A node without a leader misses changes, and a follower lacks client
+/// names.
 fn warn_of_gaps(server: &AdminClient, shows_names: bool) {
     let status = server.status().unwrap_or_default();
     if let Some(reason) = status.lines().find(|line| line.starts_with("waiting_for ")) {
@@ -150,7 +152,7 @@ impl Arguments {
         Ok(Locks::Keys(keys))
     }
 
-    /// Returns `None` if the key is free.
+    /// Fetches one key's holder and waiters. Returns `None` if the key is free.
     fn read_queue(&self, server: &AdminClient, key: &str) -> Result<Option<Locks>, String> {
         let mut state = None;
         let mut waiters = Vec::new();
@@ -214,7 +216,7 @@ fn json_lines(lines: &[impl Serialize]) -> serde_json::Result<String> {
     Ok(text)
 }
 
-/// Appends JSON with escapes for the invisible characters that JSON allows as they are.
+/// Appends `json` to `text`, escaping invisible characters even where JSON doesn't require it.
 fn push_escaped(text: &mut String, json: &str) {
     for piece in json.split_inclusive(|character| !matches!(character, ' '..='~')) {
         if visible(piece) == piece {
@@ -227,7 +229,8 @@ fn push_escaped(text: &mut String, json: &str) {
     }
 }
 
-/// The last column is the name, which may contain spaces. Scripts parse the others.
+/// The columns to show. The client's name appears only with `--wide`, and comes last because it may
+/// contain spaces and scripts parse the other columns.
 fn columns<'a>(header: &'a [&'a str], is_wide: bool) -> &'a [&'a str] {
     if is_wide { header } else { &header[..header.len() - 1] }
 }
@@ -257,7 +260,7 @@ fn waiter_table(lines: &[WaiterLine], is_wide: bool) -> String {
     })
 }
 
-/// The application with the address, and the name.
+/// Returns the cells for the `CLIENT` column (`application@address`) and the `NAME` column.
 fn client_cells(ClientFields { client, application, name }: &ClientFields) -> (String, String) {
     let address = client.map_or("-".into(), |address| address.to_string());
     let client = match application {

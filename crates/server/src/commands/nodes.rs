@@ -1,4 +1,5 @@
-//! Asks all nodes of a cluster for their status at once, so that one that hangs delays no other.
+//! Asks all nodes of a cluster for their status in parallel, so that a hung node doesn't delay the
+//! others.
 
 use crate::commands::admin_client::AdminClient;
 use crate::commands::output::print_warnings;
@@ -8,23 +9,23 @@ use std::thread;
 use std::time::Duration;
 use ticketing_client::operator::Endpoint;
 
-/// Interval between two requests to a node. Each costs it a handshake.
+/// How often to poll a remote server. Each request costs the server a handshake.
 pub(crate) const REMOTE_POLL: Duration = Duration::from_millis(500);
 
-/// The nodes in a URL.
+/// The cluster nodes that `--url` lists.
 pub(crate) struct Nodes(Vec<Endpoint>);
 
-/// What one node has answered.
+/// One node's answer to a status request.
 pub(crate) struct NodeAnswer {
-    /// Its position in the URL.
+    /// The node's index among the URL's addresses.
     position: usize,
     pub(crate) address: String,
-    /// The lines of its status, or the reason why there are none, which begins with the address.
+    /// The node's status text, or an error message that starts with the node's address.
     pub(crate) status: Result<String, String>,
 }
 
 impl NodeAnswer {
-    /// The rest of the first line that begins with this word.
+    /// The value of the first `name value` status line with this name.
     pub(crate) fn value(&self, name: &str) -> Option<&str> {
         let mut lines = self.status.as_ref().ok()?.lines();
         lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))
@@ -52,8 +53,8 @@ impl Nodes {
         self.ask_until(|_| false)
     }
 
-    /// The leader, which alone knows the names of holders. If that cannot be asked, a node that is
-    /// ready, or else the one whose locks are the newest.
+    /// Chooses the node to ask about locks. Prefers the leader, because only it knows the holders'
+    /// names, then any node that is ready, then the node that has applied the most log entries.
     ///
     /// # Errors
     /// If no node answers.
@@ -71,8 +72,9 @@ impl Nodes {
         Ok(AdminClient::Remote(self.0[best.position].clone()))
     }
 
-    /// Returns the newest answers, as soon as one suffices or every node has given one. While a
-    /// node hangs, the others are asked again, because they may elect a new leader meanwhile.
+    /// Polls all nodes until an answer satisfies `suffices` or every node has answered or failed,
+    /// and returns the latest answers. While one node hangs, the others are polled again, because
+    /// they may elect a new leader in the meantime.
     fn ask_until(&self, suffices: fn(&NodeAnswer) -> bool) -> Result<Vec<NodeAnswer>, String> {
         let (sender, arriving) = mpsc::channel();
         for (position, endpoint) in self.0.iter().cloned().enumerate() {
@@ -100,7 +102,7 @@ impl Nodes {
     }
 }
 
-/// Ends when the node fails, or when nobody takes its answers.
+/// Polls one node for its status, until a request fails or the receiver of `answers` is dropped.
 fn keep_asking(position: usize, endpoint: Endpoint, answers: &mpsc::Sender<NodeAnswer>) {
     let address = endpoint.address();
     let node = AdminClient::Remote(endpoint);

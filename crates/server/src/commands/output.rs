@@ -14,10 +14,10 @@ pub(crate) fn print(text: &str) -> Result<(), String> {
     write(text).map_err(|error| explain(&error))
 }
 
-/// Prints a list, of which a reader such as `head` may take only the beginning.
+/// Prints a list. Ignores a broken pipe, because a reader such as `head` may exit early.
 ///
 /// # Errors
-/// If it cannot be written for another reason.
+/// If writing fails for any other reason.
 pub(crate) fn print_list(text: &str) -> Result<(), String> {
     match write(text) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(explain(&error)),
@@ -25,11 +25,11 @@ pub(crate) fn print_list(text: &str) -> Result<(), String> {
     }
 }
 
-/// Prints what a running server has to say. Writing blocks if standard output is not read, so it
-/// has its own thread. The server goes on if it fails.
+/// Prints a running server's output on a separate thread, because writing blocks if nobody reads
+/// standard output. Write errors are ignored.
 ///
 /// # Errors
-/// If the system refuses the thread.
+/// If the thread can't be spawned.
 pub(crate) fn print_in_background(text: String) -> Result<(), String> {
     match thread::Builder::new().name("start line".into()).spawn(move || write(&text)) {
         Ok(_) => Ok(()),
@@ -46,20 +46,21 @@ fn write(text: &str) -> io::Result<()> {
     stdout.write_all(text.as_bytes()).and_then(|()| stdout.flush())
 }
 
-/// Prints warnings to standard error. They change no exit code, even if they cannot be written.
+/// Prints warnings to standard error. Write errors are ignored, so warnings never affect the exit
+/// code.
 pub(crate) fn print_warnings(warnings: &[String]) {
     for warning in warnings {
         report_as(LogFormat::Text, Level::WARN, &format_args!("warning: {warning}"));
     }
 }
 
-/// Prints a message to standard error. The exit code reports a failure even if this cannot be
-/// written.
+/// Prints an error message to standard error. Write errors are ignored, because the exit code
+/// reports the failure anyway.
 pub(crate) fn report(message: &dyn Display) {
     report_as(LogFormat::Text, Level::ERROR, message);
 }
 
-/// The same in the format of a log.
+/// Prints a message to standard error, with the given log format and level.
 pub(crate) fn report_as(format: LogFormat, level: Level, message: &dyn Display) {
     let _ = io::stderr().write_all(&Style::of_stderr(format).message(level, &message.to_string()));
 }

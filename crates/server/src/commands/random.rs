@@ -11,7 +11,7 @@ pub(crate) fn random<const SIZE: usize>() -> Result<[u8; SIZE], String> {
     Ok(bytes)
 }
 
-/// A new token for clients or nodes.
+/// Generates a random authentication token.
 pub(crate) fn token() -> Result<String, String> {
     Ok(hex(&random::<32>()?))
 }

@@ -1,4 +1,4 @@
-//! `ticketing-server release`: frees a key whose holder does not.
+//! `ticketing-server release`: frees a key that its holder has failed to release.
 
 use crate::commands::locks::parse_key;
 use crate::commands::output::print;

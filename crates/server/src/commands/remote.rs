@@ -1,4 +1,4 @@
-//! Sends an operator's request to a client port. Protocol, "Operators".
+//! Sends an operator's request to a server's client port. See "Operators" in the client protocol.
 
 use std::io::{self, Read};
 use std::time::Duration;
@@ -7,19 +7,21 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
-/// Time limit for the request and for each part of the answer, which may wait for other operators.
+/// Timeout for sending the request and for each read of the answer. The server may have to serve
+/// other operators first.
 const STEP_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// An answer that is read like a file.
+/// The server's answer, as a blocking reader.
 pub(crate) struct Answer {
     stream: Box<dyn Stream>,
     runtime: Runtime,
 }
 
-/// Connects, and sends a line with the name of this process, and then the request.
+/// Connects to the server, and sends a line with this process's client name, followed by the
+/// request.
 ///
 /// # Errors
-/// Each says what to do.
+/// If connecting or sending fails. The message tells the user what to do.
 pub(crate) fn ask(endpoint: &Endpoint, request: &str) -> io::Result<Answer> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let mut stream = runtime.block_on(endpoint.connect()).map_err(io::Error::other)?;

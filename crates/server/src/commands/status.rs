@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use std::thread::sleep;
 use std::time::Duration;
 
-/// Interval between two requests while waiting for readiness.
+/// How often to poll a local server while waiting for it to become ready or healthy.
 const POLL: Duration = Duration::from_millis(50);
 
 #[derive(clap::Args)]
@@ -39,8 +39,8 @@ pub(crate) struct Arguments {
     url: UrlFlag,
 }
 
-/// Prints the status. The exit code is 0 if the server is ready for clients, or healthy if that
-/// was asked for.
+/// Prints the status. The exit code is 0 if the server is ready for clients or, with
+/// `--wait-healthy`, if it is healthy.
 pub(crate) fn run(
     arguments: &Arguments,
     settings: &Settings,
@@ -62,7 +62,7 @@ pub(crate) fn run(
 }
 
 impl Arguments {
-    /// Returns the text to print, and whether the state is the one that was asked for.
+    /// Returns the text to print, and whether the target is ready (healthy, with `--wait-healthy`).
     fn read(&self, target: &Target) -> Result<(String, bool), String> {
         let wants_health = self.wait_healthy.is_some();
         match target {

@@ -1,11 +1,13 @@
-//! The status as JSON. It is made of the lines that a server sends, so it works with any version.
+//! Converts a server's status text to JSON. The command does this itself, so that it works with
+//! servers of any version.
 
 use serde_json::{Map, Value, json};
 
-/// Their values may look like numbers.
+/// Status fields that are always strings, even if their values look like numbers.
 const TEXTS: [&str; 4] = ["checksum", "most_keys_application", "most_keys_name", "version"];
 
-/// One object with a field for each line. Lines that may be repeated are gathered.
+/// Converts the status to an object with a field for each line. Lines that can occur repeatedly,
+/// such as `fault`, are collected in one field.
 pub(crate) fn status_json(text: &str) -> Value {
     let mut fields = Map::new();
     let mut files = Map::new();
@@ -41,7 +43,7 @@ pub(crate) fn status_json(text: &str) -> Value {
     fields.into()
 }
 
-/// Words of the form `name=value`.
+/// Parses space-separated `name=value` pairs into a JSON object.
 fn pairs(text: &str) -> Value {
     let pairs = text.split(' ').filter_map(|word| word.split_once('='));
     let field = |(name, value): (&str, &str)| match name {

@@ -1,4 +1,4 @@
-//! `ticketing-server step-down`: lets another node lead.
+//! `ticketing-server step-down`: hands the leadership over to another node.
 
 use crate::admin::change_lines::LeaderLine;
 use crate::commands::admin_client::AdminClient;

@@ -1,7 +1,7 @@
 //! Tables for a terminal.
 
-/// Aligns the cells of all lines under the header, and leaves out the cells beyond it. They are
-/// made twice, because a list may have a million lines.
+/// Formats `lines` as a table with aligned columns, omitting cells that have no header. Calls
+/// `cells` twice per line instead of storing the result, because there may be a million lines.
 pub(crate) fn table<const COUNT: usize, T>(
     header: &[&str],
     lines: &[T],

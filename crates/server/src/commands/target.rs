@@ -1,4 +1,5 @@
-//! Which server `status`, `locks` and `release` ask: the one on this machine, or those of `--url`.
+//! Selects the server that `status`, `locks` and `release` talk to: the local server, or the
+//! servers in `--url`.
 
 use crate::commands::admin_client::AdminClient;
 use crate::commands::nodes::Nodes;
@@ -24,11 +25,14 @@ pub(crate) enum Target {
 }
 
 impl UrlFlag {
+    /// Returns the servers in `--url`, or the local server if the flag is absent.
+    ///
     /// # Errors
     /// If the URL, a file that it needs, or the settings cannot be used.
     pub(crate) fn target(&self, settings: &Settings) -> Result<Target, Box<dyn Error>> {
         let Some(url) = &self.url else { return Ok(Target::One(AdminClient::local(settings)?)) };
-        // Unlike that of `ticketing`, this flag has no variable.
+        // The client library's errors mention `TICKETING_URL`, but unlike `ticketing`, this program
+        // doesn't take `--url` from that variable.
         let explain =
             |error: ticketing_client::Error| error.to_string().replace(" (TICKETING_URL)", "");
         let mut builder = Broker::builder().url_flag(url).map_err(explain)?;
@@ -45,7 +49,8 @@ impl UrlFlag {
 }
 
 impl Target {
-    /// The server that knows most about the locks at present.
+    /// Chooses the server with the best view of the locks. In a cluster, that is normally the
+    /// leader.
     ///
     /// # Errors
     /// If no node of a cluster answers.

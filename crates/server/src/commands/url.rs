@@ -3,13 +3,13 @@
 use base16ct::lower::encode_string as hex;
 use std::fmt::{self, Write as _};
 
-/// The parts of a URL. `Display` shows the token.
+/// The parts of a client URL. The `Display` output includes the secret token.
 pub(crate) struct Url<'a> {
     pub(crate) token: Option<&'a str>,
-    /// As `host:port`.
+    /// The servers' addresses, as `host:port`.
     pub(crate) addresses: Vec<String>,
     pub(crate) fingerprint: Option<[u8; 32]>,
-    /// The path of the authority's certificate. Without one, there is no TLS.
+    /// The path of the CA's certificate, or `None` for a URL without TLS.
     pub(crate) authority: Option<&'a str>,
 }
 
@@ -32,7 +32,8 @@ impl fmt::Display for Url<'_> {
     }
 }
 
-/// Writes `%XX` for every byte that is neither unreserved nor in `kept`.
+/// Percent-encodes `text`, except for the characters that are unreserved in URLs and the bytes in
+/// `kept`.
 fn write_escaped(f: &mut fmt::Formatter<'_>, text: &str, kept: &[u8]) -> fmt::Result {
     text.bytes().try_for_each(|byte| {
         match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) || kept.contains(&byte) {

@@ -24,9 +24,9 @@ pub struct ClusterConfig {
 /// The addresses of a node, as `host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlotAddress {
-    /// For clients.
+    /// The address that clients connect to.
     pub client: String,
-    /// For other nodes.
+    /// The address that other nodes connect to.
     pub peer: String,
 }
 
@@ -34,7 +34,7 @@ pub struct SlotAddress {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
-    /// This setting is missing, but others of a cluster are set.
+    /// This setting is missing, although other cluster settings are present.
     #[error("{0}: not set, but other cluster settings are; {fix}", fix = missing_remedy(.0))]
     Missing(&'static str),
     /// The slot's peer address has no port to listen on.
@@ -53,7 +53,7 @@ pub enum ClusterError {
         if .0.is_empty() { "an empty slot".into() } else { excerpt(.0) }
     )]
     Slot(String),
-    /// The slot does not exist.
+    /// This node's slot number is out of range.
     #[error(
         "TICKETING_SLOT: {slot}: TICKETING_CLUSTER_SLOTS lists {slot_count} slots, counted from 0"
     )]
@@ -75,7 +75,7 @@ pub enum ClusterError {
         excerpt(.0)
     )]
     SlotTwice(String),
-    /// An invalid peer token. No function returns it.
+    /// An invalid peer token. This variant is no longer returned.
     #[deprecated(note = "a start fails with `StartError::Credentials`")]
     #[error(transparent)]
     Token(ticketing_auth::TokenError),
@@ -99,7 +99,8 @@ impl ClusterConfig {
         self.id.created_unix_seconds() + u64::from(self.id.window_seconds())
     }
 
-    /// The fingerprint of the cluster's identity. It is part of every proof.
+    /// The fingerprint of the cluster's identity. Every authentication proof in a handshake covers
+    /// it.
     pub fn fingerprint(&self) -> [u8; 32] {
         self.id.fingerprint(self.slot_count())
     }
@@ -111,7 +112,7 @@ impl ClusterConfig {
 }
 
 impl Settings {
-    /// The settings that a cluster node still needs, none for a single server.
+    /// The names of the required cluster settings that are missing. Empty for a single server.
     pub(crate) fn missing_for_cluster(&self) -> impl Iterator<Item = &'static str> {
         let has_token = self.peer_token.is_some() || self.peer_token_file.is_some();
         let needed = [
@@ -127,8 +128,9 @@ impl Settings {
         missing.map(|(name, _)| name)
     }
 
-    /// The slots that `cluster new` would refuse. A node still starts, because its cluster may be
-    /// running: it never looks up the addresses for clients, nor its own.
+    /// Returns a warning for each slot address that `cluster new` would reject. These aren't
+    /// errors, because the cluster may already be running with them: a node never resolves client
+    /// addresses or its own peer address.
     pub(crate) fn slot_warnings(&self) -> impl Iterator<Item = String> {
         let faults = self.cluster_slots.iter().filter_map(|slot| Host::all_of(slot).err());
         faults.map(|fault| format!("TICKETING_CLUSTER_SLOTS: {fault}; the identity stays the same"))
@@ -169,7 +171,7 @@ impl Settings {
 /// If an address is invalid or used twice, or if there are neither 3 nor 5 slots.
 pub fn parse_slots(slots: &[String]) -> Result<Vec<SlotAddress>, ClusterError> {
     let mut texts: Vec<_> = slots.iter().map(|text| list_item(text)).collect();
-    // A final comma. Any other empty item would move the later slots.
+    // Allow a trailing comma. Skipping any other empty item would renumber the later slots.
     texts.pop_if(|last| last.is_empty());
     let slots = texts.into_iter().map(parse_slot).collect::<Result<Vec<_>, _>>()?;
     if !matches!(slots.len(), 3 | 5) {
@@ -200,7 +202,7 @@ fn parse_slot(text: &str) -> Result<SlotAddress, ClusterError> {
     Ok(SlotAddress { peer: peer.ok_or_else(bad)?, client })
 }
 
-/// Returns an address as `host:port`. A host alone gets the default port.
+/// Returns the address as `host:port`, adding `default_port` if it has no port.
 fn with_port(address: &str, default_port: Option<u16>) -> Option<String> {
     let address = address.trim();
     if split(address).is_some() {
@@ -210,7 +212,7 @@ fn with_port(address: &str, default_port: Option<u16>) -> Option<String> {
     is_host(address).then(|| format!("{address}:{port}"))
 }
 
-/// Whether a text is a name or an IP address. A number alone is a port without its host.
+/// Whether `text` is a host name or an IP address. A bare number is taken for a port, and rejected.
 fn is_host(text: &str) -> bool {
     if let Some(inner) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
         return inner.parse::<Ipv6Addr>().is_ok();
@@ -229,8 +231,8 @@ fn split(address: &str) -> Option<(&str, u16)> {
     is_host.then_some((host, port))
 }
 
-/// The address to listen on for a slot's client or peer address. It is a loopback address if that
-/// is one, and otherwise all interfaces of the same IP version.
+/// The address to listen on for a slot's client or peer address. A loopback host stays on loopback.
+/// Any other host becomes the wildcard address of its IP version (IPv4 for a host name).
 pub(crate) fn listen_address(address: &str) -> Result<SocketAddr, ClusterError> {
     let (host, port) = split(address).ok_or(ClusterError::PeerListen)?;
     let host = host.trim_start_matches('[').trim_end_matches(']');

@@ -1,4 +1,5 @@
-//! What `ticketing-server dev` takes of the settings: no variables, and only some flags.
+//! The settings of `ticketing-server dev`, which ignores environment variables and accepts only
+//! some flags.
 
 use super::values::parse_switch;
 use super::{ConfigError, Settings, env_file};
@@ -7,7 +8,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, CommandFactory};
 use std::ffi::OsString;
 
-/// The settings whose flags it accepts. It chooses all others itself.
+/// The settings that `dev` accepts as flags. It chooses all other settings itself.
 const ACCEPTED: [&str; 8] = [
     "log",
     "long-holds",
@@ -19,13 +20,14 @@ const ACCEPTED: [&str; 8] = [
     "threads",
 ];
 
-/// Whether the command is `dev`. Each setting before it must be one argument, with its value.
+/// Whether the subcommand is `dev`. Flags before it must already have the form `--flag=value`.
 pub(super) fn is_asked_for(arguments: &[OsString]) -> bool {
     let is_word = |argument: &&OsString| !argument.as_encoded_bytes().starts_with(b"-");
     arguments.iter().skip(1).find(is_word).is_some_and(|command| command == "dev")
 }
 
-/// The program without variables, and with the defaults of a server that runs beside tests.
+/// Adapts the parser for `dev`: ignores environment variables, hides unsupported flags, and lowers
+/// the default log level to `warn`.
 pub(super) fn adapt(program: Command) -> Command {
     program.mut_args(|setting| {
         let setting = setting.env(Resettable::Reset);
@@ -37,7 +39,8 @@ pub(super) fn adapt(program: Command) -> Command {
     })
 }
 
-/// A warning for each variable that is set in vain, where its flag would have an effect.
+/// Returns a warning for each environment variable that `dev` ignores although the corresponding
+/// flag would have had an effect.
 pub(crate) fn ignored_by_dev(
     arguments: impl Iterator<Item = OsString>,
     variable: impl Fn(String) -> Option<OsString>,
@@ -55,7 +58,8 @@ pub(crate) fn ignored_by_dev(
     })
 }
 
-/// A fault for each flag that would have no effect, and for a command that is missing.
+/// Returns an error for each flag that `dev` doesn't accept, and for a `--` with no command after
+/// it.
 pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigError> {
     let settings = Settings::command();
     let given = settings.get_arguments().filter(|setting| {
@@ -75,7 +79,7 @@ pub(super) fn check(matches: &ArgMatches, arguments: &[OsString]) -> Vec<ConfigE
         faults.push(ConfigError::Value(fault.into()));
     }
 
-    // A script whose variable for the command is empty would wait for ever.
+    // Otherwise a script that runs `dev -- $COMMAND` with an empty variable would hang for ever.
     if arguments.iter().skip_while(|argument| *argument != "--").count() == 1 {
         faults.push(ConfigError::Value("no command follows `--`; add one, or remove `--`".into()));
     }

@@ -1,6 +1,8 @@
-//! `--env-file`: variables from files, as systemd, Docker, shells and Windows editors have them.
+//! `--env-file`: reads variables from files written for systemd, Docker or a shell, including files
+//! saved by Windows editors.
 //!
-//! The parser reads only the environment of the process. So a file's settings become flags.
+//! clap only reads variables from the process's environment, so a file's settings are passed to it
+//! as flags.
 
 use super::check::check_environment;
 use super::env_syntax::{self, Assignment, Content, Value};
@@ -14,12 +16,12 @@ use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 use ticketing_auth::{excerpt, is_url, visible_path};
 
-/// The name of the flag.
+/// The long name of the `--env-file` flag.
 pub(super) const LONG: &str = "env-file";
-/// Most faults, and most warnings, that are reported of the lines of all files.
+/// Limit on the errors reported about lines in env files, and separately on the warnings.
 const MESSAGE_COUNT_MAX: usize = 32;
 
-/// The flag. It is no setting, because it has no variable.
+/// Defines `--env-file`. It isn't a flag of [`Settings`], because it has no environment variable.
 pub(crate) fn env_file_flag() -> Arg {
     let flag = Arg::new(LONG).long(LONG).value_name("FILE").value_parser(value_parser!(PathBuf));
     flag.action(ArgAction::Append).global(true).help(
@@ -28,7 +30,8 @@ pub(crate) fn env_file_flag() -> Arg {
     )
 }
 
-/// What `--env-file` has read, for messages about the settings.
+/// The variables and warnings from `--env-file`, kept so that messages can say where a setting came
+/// from.
 #[derive(Clone, Debug, Default)]
 pub struct EnvFiles {
     /// The `TICKETING_*` variables of all files, by name.
@@ -40,12 +43,12 @@ pub struct EnvFiles {
 struct Variable {
     value: Secret,
     is_literal: bool,
-    /// The file and the line.
+    /// The file and line that set the variable, for messages.
     place: String,
 }
 
 impl EnvFiles {
-    /// Reads the files of the arguments, where each flag must be one argument with its path.
+    /// Reads every env file in `arguments`. The flags must already have the form `--env-file=PATH`.
     pub(super) fn read(
         arguments: &[OsString],
         environment: &[(OsString, OsString)],
@@ -55,7 +58,7 @@ impl EnvFiles {
         let own = arguments.iter().take_while(|argument| *argument != "--");
         let lexed = own.filter(|argument| is_flag(argument, LONG));
         let parser = clap::Command::new("").no_binary_name(true).arg(env_file_flag());
-        // The program's own parser reports a missing path, and a URL in its place.
+        // Ignore a missing path, or a URL given as the path. The main parser reports both later.
         let matches = parser.try_get_matches_from(lexed).unwrap_or_default();
         let paths = matches.try_get_many::<PathBuf>(LONG).ok().flatten().into_iter().flatten();
 
@@ -110,14 +113,15 @@ impl EnvFiles {
         fault.map(message).map_or(Ok(()), Err)
     }
 
-    /// Finds the settings of a file that another program has not put into the environment as they
-    /// are written. No message has a value, because it may be a secret.
+    /// Compares an env file with the environment, to find settings that its loader (such as
+    /// systemd) has dropped or altered. The messages never show values, which may be secrets.
     pub(crate) fn compare(path: &Path, faults: &mut Vec<String>, warnings: &mut Vec<String>) {
         let environment: Vec<_> = std::env::vars_os().collect();
         let mut file = Self::default();
         match File::open(path) {
             Ok(_) => faults.extend(file.add(path, &environment).err()),
-            // A service needs no file, and systemd reads it as root.
+            // The service's env file is optional. Other errors are only warnings, because systemd
+            // reads the file as root.
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => warnings.push(format!(
                 "{}: {error}, so its settings are not compared with the environment; let this \
@@ -133,7 +137,7 @@ impl EnvFiles {
             let remedy = "write only NAME=VALUE on the line, without `export` or a comment";
             match std::env::var_os(name) {
                 None => faults.push(format!("{place}: the server does not get {name}; {remedy}")),
-                // A further file may override it on purpose.
+                // Only a warning, because another env file may override the value on purpose.
                 Some(received) if !is_same(&received, value.reveal()) => warnings.push(format!(
                     "{place}: the server gets another value for {name}; unless you set it \
                      elsewhere too, {remedy}"
@@ -143,7 +147,7 @@ impl EnvFiles {
         }
     }
 
-    /// Puts the variables in the place of those of the environment.
+    /// Merges the files' variables into `variables`, overriding entries with the same name.
     pub(super) fn replace(&self, variables: &mut Vec<(OsString, OsString)>) {
         let own = &self.variables;
         variables.retain(|(name, _)| name.to_str().is_none_or(|name| !own.contains_key(name)));
@@ -152,10 +156,12 @@ impl EnvFiles {
         );
     }
 
-    /// Adds a flag for each setting that has none, and keeps only the variables of those.
+    /// Adds the files' settings to `arguments` as flags, unless the command line already sets them.
+    /// Forgets the variables that weren't turned into flags.
     pub(super) fn add_flags(&mut self, arguments: &mut Vec<OsString>) {
         let own: Vec<_> = arguments.iter().skip(1).take_while(|word| *word != "--").collect();
-        // After a command, a flag of the same name may be the command's own.
+        // Count the flags before the subcommand. After it, a flag with a setting's name may belong
+        // to the subcommand instead.
         let leading =
             own.iter().take_while(|word| word.as_encoded_bytes().starts_with(b"-")).count();
 
@@ -176,23 +182,25 @@ impl EnvFiles {
         arguments.splice(start..start, flags);
     }
 
-    /// Says where a variable is set.
+    /// The file and line that set this variable. `None` if it doesn't come from an env file.
     pub(super) fn place_of(&self, name: &str) -> Option<&str> {
         self.variables.get(name).map(|variable| &*variable.place)
     }
 
-    /// Whether a variable is written so that no program would fill in a placeholder.
+    /// Whether the value is quoted or escaped so that no program would expand a placeholder such as
+    /// `${NAME}` in it.
     pub(super) fn is_literal(&self, name: &str) -> bool {
         self.variables.get(name).is_some_and(|variable| variable.is_literal)
     }
 
-    /// The lines that were skipped, or that programs read differently.
+    /// Warnings about lines that were skipped, or that other programs would parse differently.
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }
 }
 
-/// If a list is continued on an indented line, systemd keeps the indent, and our parser drops it.
+/// Compares two values, ignoring whitespace before list items. If a list continues on an indented
+/// line, systemd keeps the indentation while our parser drops it.
 fn is_same(received: &OsStr, written: &str) -> bool {
     let parts = |list| str::split(list, ',').map(str::trim_start);
     received.to_str().is_some_and(|received| parts(received).eq(parts(written)))

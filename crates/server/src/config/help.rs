@@ -1,11 +1,11 @@
-//! Which settings the help of each command shows. The commands accept the other settings too.
+//! Chooses the settings that each subcommand's help shows. Hidden settings are still accepted.
 
 use clap::Command;
 use std::ffi::OsString;
 use ticketing_auth::is_misplaced_secret;
 
-/// The program as its help presents it for the command in `arguments`. Each setting before that
-/// command must be one argument, with its value.
+/// Hides the settings that are irrelevant to the subcommand in `arguments` from the help. Flags
+/// before the subcommand must already have the form `--flag=value`.
 pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
     let words = arguments.iter().skip(1).filter_map(|argument| argument.to_str());
     let words: Vec<_> = words.filter(|word| !word.contains('=') && *word != "help").collect();
@@ -35,7 +35,8 @@ pub(super) fn adapt(program: Command, arguments: &[OsString]) -> Command {
     })
 }
 
-/// These settings mean one thing to a server, and another to a command that asks the server.
+/// Alternative help text for settings that mean something different to a command such as `status`
+/// than to the server.
 fn meaning_for_commands(long: &str) -> Option<&'static str> {
     match long {
         "listen" => {
@@ -47,11 +48,12 @@ fn meaning_for_commands(long: &str) -> Option<&'static str> {
     }
 }
 
-/// Keeps the help from showing a variable's value if that is a URL, a key or a token by mistake.
+/// Hides a variable's value from the help if it was mistakenly set to a URL, a private key or a
+/// token.
 pub(super) fn hide_secrets(command: Command) -> Command {
     command.mut_args(|arg| {
         let is_secret = arg.get_env().and_then(std::env::var_os).is_some_and(|value| {
-            // A URL may follow other items of a list.
+            // Search the whole value, because a URL may be a later item in a list.
             value.to_string_lossy().contains("://") || is_misplaced_secret(value.as_ref())
         });
         if is_secret { arg.hide_env_values(true) } else { arg }

@@ -1,20 +1,21 @@
-//! The host of an address, as `--slots` and `--hosts` name it.
+//! Parses and validates the hosts in `--slots` and `--hosts`.
 
 use super::values::list_item;
 use rustls::pki_types::ServerName;
 use std::net::{IpAddr, Ipv6Addr};
 use ticketing_auth::excerpt;
 
-/// A name or an IP address, in the form in which a certificate has it.
+/// A host name or an IP address, normalised for use in a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Host(String);
 
 impl Host {
-    /// Reads the different hosts of one item of a list: addresses with `/` between them. An empty
-    /// item has none.
+    /// Parses the distinct hosts in one list item, which consists of addresses separated by `/`. An
+    /// empty item has no hosts.
     ///
     /// # Errors
-    /// If a client could not look one of them up, or not find it in a certificate.
+    /// If a host is malformed, so that clients couldn't resolve it or match it against a
+    /// certificate.
     pub(crate) fn all_of(item: &str) -> Result<Vec<Self>, String> {
         let item = list_item(item);
         if item.is_empty() {
@@ -46,7 +47,7 @@ impl Host {
 
     /// Reads `HOST` or `HOST:PORT`.
     fn of_address(address: &str) -> Result<Self, String> {
-        // What stands before it may have a password.
+        // Keep the text before `@` out of the message, because it may contain a password.
         if let Some((_, rest)) = address.rsplit_once('@') {
             return Err(format!("\"…@{}\" has a user's name; write only the host", excerpt(rest)));
         }
@@ -68,7 +69,7 @@ impl Host {
         }
     }
 
-    /// Why some clients refuse a certificate for this host.
+    /// Returns a warning if some clients would reject a certificate for this host.
     pub(crate) fn certificate_warning(&self) -> Option<String> {
         self.0.contains('_').then(|| {
             format!(
@@ -79,7 +80,8 @@ impl Host {
         })
     }
 
-    /// Whether it is an IP address other than loopback, which would change with the machine.
+    /// Whether the host is a non-loopback IP address, which would change if the node moved to
+    /// another machine.
     pub(crate) fn is_fixed_to_machine(&self) -> bool {
         self.0.parse::<IpAddr>().is_ok_and(|address| !address.is_loopback())
     }
@@ -89,7 +91,7 @@ impl Host {
     }
 }
 
-/// The IPv6 address in brackets, without the number of its interface.
+/// Extracts the IPv6 address from `[ADDRESS]` or `[ADDRESS%SCOPE_ID]`.
 fn bracketed(host: &str) -> Option<&str> {
     let inner = host.strip_prefix('[')?.strip_suffix(']')?;
     let scoped = inner.split_once('%').filter(|(_, scope)| scope.parse::<u32>().is_ok());
@@ -97,7 +99,7 @@ fn bracketed(host: &str) -> Option<&str> {
     address.parse::<Ipv6Addr>().is_ok().then_some(address)
 }
 
-/// Why a text is no host.
+/// Explains why `host` is invalid, for an error message.
 fn cause(host: &str) -> String {
     let is_plain = |each: &char| each.is_ascii_alphanumeric() || "-._".contains(*each);
     match host.chars().find(|each| !is_plain(each)) {

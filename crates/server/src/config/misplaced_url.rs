@@ -1,13 +1,15 @@
-//! Refuses a URL of the clients as the value of any flag or setting, without showing its token.
+//! Rejects a client URL that was passed to the wrong flag or setting, without revealing the token
+//! in it.
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{ArgMatches, Command};
 use ticketing_auth::is_url;
 
-/// Names of the values that may be any text.
+/// The value names of the arguments that accept any text, including a URL.
 const FREE_TEXTS: [&str; 4] = ["COMMAND", "KEY", "TOKEN", "URL"];
 
-/// Returns an error like the parser's for the first URL that it has accepted, such as a path.
+/// Finds the first URL that clap has accepted as some other value, such as a path, and returns a
+/// validation error for it.
 pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Error> {
     let own = command.get_arguments().find_map(|arg| {
         let name = arg.get_value_names()?.first()?.as_str();
@@ -29,7 +31,7 @@ pub(super) fn find(command: &Command, matches: &ArgMatches) -> Option<clap::Erro
     })
 }
 
-/// Returns the message in place of the parser's, if that would quote a URL.
+/// Returns a replacement for clap's error message, if that message would quote a URL.
 pub(super) fn explain(error: &clap::Error) -> Option<String> {
     let text = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let argument = text(ContextKind::InvalidArg);

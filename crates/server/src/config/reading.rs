@@ -1,4 +1,5 @@
-//! Reads the command line and the environment, and finds all faults at once.
+//! Reads the command line and the environment, collecting all errors instead of stopping at the
+//! first.
 
 use super::check::{check_client_tls, check_environment, explain, setting_of};
 use super::env_file::{self, EnvFiles};
@@ -8,22 +9,23 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{Arg, Command, CommandFactory, Parser};
 use std::ffi::OsString;
 
-/// Commands that need the settings of a server, as running one does.
+/// The subcommands that need valid server settings. `None` stands for running the server itself.
 const SERVER_COMMANDS: [Option<&str>; 2] = [None, Some("check")];
-/// The settings whose flags need no value.
+/// Boolean flags that mean `true` when given without a value.
 const SWITCHES: [&str; 2] = ["--durable", "--long-holds"];
 
-/// What was read, and all faults. Settings with a fault are left out, so that the others can be
-/// checked further.
+/// The parsed arguments and all errors. Invalid settings are left out, so that the remaining ones
+/// can still be checked.
 #[derive(Debug)]
 pub struct Reading<P> {
-    /// `None` if the command line makes no sense at all.
+    /// `None` if the command line couldn't be parsed even without the invalid settings.
     pub arguments: Option<P>,
-    /// All faults. Their messages say what to do.
+    /// All errors. Each message tells the user what to do.
     pub faults: Vec<ConfigError>,
 }
 
-/// Reads the settings of a program that contains [`Settings`]. Handles `--help` and `--version`.
+/// Parses the arguments into `P`, a clap parser that contains [`Settings`]. For `--help` and
+/// `--version`, prints the text and exits.
 pub fn read<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
@@ -31,7 +33,7 @@ pub fn read<P: Parser>(
     read_with_files(arguments, variables).0
 }
 
-/// The same, and what belongs into [`Settings::env_files`].
+/// Like [`read`], but also returns the value for [`Settings::env_files`].
 pub(crate) fn read_with_files<P: Parser>(
     arguments: impl Iterator<Item = OsString>,
     variables: impl Iterator<Item = (OsString, OsString)>,
@@ -102,9 +104,9 @@ pub(crate) fn read_with_files<P: Parser>(
     (Reading { arguments, faults }, files)
 }
 
-/// Moves the flags of settings from after a command to before it, where the parser expects them.
-/// Declaring them as global would not do: `release` has its own `--token`, and the parser would
-/// check their partners and conflicts on each side alone.
+/// Moves the settings' flags in front of the subcommand, where clap expects them. Making the flags
+/// global wouldn't work: `release` has its own `--token`, and clap would check `requires` and
+/// `conflicts_with` separately on each side of the subcommand.
 fn with_settings_first(
     program: &Command,
     arguments: impl Iterator<Item = OsString>,
@@ -126,7 +128,7 @@ fn with_settings_first(
         };
 
         let is_value = |next: &OsString| next == "-" || !next.as_encoded_bytes().starts_with(b"-");
-        // Joined, so that a flag without its value does not take the command for one.
+        // Rewrite as `--flag=value`, so that a flag without a value can't consume the subcommand.
         if SWITCHES.contains(&&*text) {
             let is_command = |next: &OsString| command.find_subcommand(next).is_some();
             let value = arguments.next_if(|next| is_value(next) && !is_command(next));
@@ -148,14 +150,15 @@ fn with_settings_first(
     first.into_iter().chain(rest).chain(arguments).collect()
 }
 
-/// Leaves out the setting that the parser refuses. `None` if the error is not about a setting.
+/// Removes the setting that caused `error`, so that parsing can be retried to find more errors.
+/// `None` if the error isn't about a setting.
 fn without_fault(
     command: Command,
     arguments: &mut Vec<OsString>,
     error: &clap::Error,
 ) -> Option<Command> {
     if error.kind() == ErrorKind::MissingRequiredArgument {
-        // This error names all settings that are missing beside others.
+        // This one error lists every unmet `requires` rule, so drop all those rules.
         return Some(command.mut_args(|arg| arg.requires(Resettable::Reset)));
     }
 

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
 
-/// Whether a variable is one of them. The value counts too, so that `TICKETING_PORT=5225` is still
-/// found as a mistaken setting.
+/// Whether Kubernetes has set this variable to describe a Service. The value is checked too, so
+/// that a user's `TICKETING_PORT=5225` is still reported as an unknown setting.
 pub(super) fn is_service_link(name: &str, value: &str) -> bool {
     let is_port = |text: &str| text.parse::<u16>().is_ok();
     let is_host = value.parse::<IpAddr>().is_ok();
@@ -21,7 +21,7 @@ pub(super) fn is_service_link(name: &str, value: &str) -> bool {
         }
         [.., "SERVICE", "HOST"] if is_host => true,
         [.., "PORT"] if is_url => true,
-        // The name of the port may follow.
+        // Matches `*_SERVICE_PORT`, optionally followed by the port's name.
         _ => words.windows(2).any(|pair| pair == ["SERVICE", "PORT"]) && is_port(value),
     }
 }

@@ -1,4 +1,4 @@
-//! Settings that are used as they are, although they hardly say what was meant.
+//! Warnings about settings that are accepted, but are probably mistakes.
 
 use super::Settings;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
@@ -35,7 +35,7 @@ impl Settings {
 
         let tokens = [("TICKETING_TOKEN", &self.token), ("TICKETING_PEER_TOKEN", &self.peer_token)];
         for (name, token) in tokens {
-            // An invalid token is a fault, which is reported where the token is used.
+            // Skip an invalid token. It is reported as an error when the tokens are loaded.
             if let Some(token) = token
                 && let Some(place) = self.place(name, token.reveal())
                 && let Ok(list) = TokenList::from_value(&place, token.reveal())
@@ -47,7 +47,9 @@ impl Settings {
         warnings.iter().map(|warning| without_url_tokens(warning)).collect()
     }
 
-    /// How a warning names a setting. `None` if its quotes say that the odd value is meant so.
+    /// The prefix for a warning about a setting: its env file and line, if any, and its name.
+    /// `None` suppresses the warning, because the quoting shows that a placeholder is meant
+    /// literally.
     fn place(&self, name: &str, value: &str) -> Option<String> {
         match self.env_files.place_of(name) {
             _ if self.env_files.is_literal(name) && has_placeholder(value) => None,

@@ -1,4 +1,4 @@
-//! What an engine starts with, on a single server and on a cluster node.
+//! Builds the engine's initial settings, for both single servers and cluster nodes.
 
 use super::start_error::StartError;
 use crate::config::Settings;

@@ -1,4 +1,4 @@
-//! The shell around the engine: sockets, tasks and timers.
+//! The I/O layer around the engine: sockets, tasks and timers.
 
 mod check;
 mod clients;

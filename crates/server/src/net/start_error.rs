@@ -1,4 +1,4 @@
-//! Why a server does not start.
+//! The errors that prevent a server from starting.
 
 use super::observe::admin::AdminError;
 use super::transport::credentials::{CredentialError, TlsError};
@@ -33,10 +33,10 @@ pub enum StartError {
     /// The state directory cannot be used.
     #[error(transparent)]
     State(StateError),
-    /// The system refuses another thread.
+    /// A thread could not be spawned.
     #[error("cannot start a thread: {0}; raise the limit of processes")]
     Thread(io::Error),
-    /// A certificate cannot be used. No function returns it.
+    /// A certificate cannot be used. This variant is no longer returned.
     #[deprecated(note = "a start fails with `StartError::Credentials`")]
     #[error(transparent)]
     Tls(TlsError),

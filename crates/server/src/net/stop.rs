@@ -1,4 +1,5 @@
-//! The end of a server: clients get their replies, and the next server gets the locks.
+//! Graceful shutdown: sends clients their remaining replies, and saves the locks for the next
+//! start.
 
 use super::persist::disk::Disk;
 use super::shared::Shared;
@@ -9,10 +10,10 @@ use tokio::sync::mpsc::Receiver;
 use tokio::time::{self, Instant};
 use tracing::warn;
 
-/// How long clients may delay a stop.
+/// Limits on how long clients may delay a shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StopLimits {
-    /// Everything ends then.
+    /// The deadline for all of [`end_sessions`].
     pub(super) until: Instant,
     /// How long to wait for clients that make no progress.
     pub(super) patience: Duration,
@@ -24,8 +25,8 @@ impl StopLimits {
     }
 }
 
-/// Ends all sessions after their replies, and records the locks. `all_ended` closes when no session
-/// is left.
+/// Ends all sessions once their replies are sent, and saves the locks to `disk`, if given.
+/// `all_ended` closes when no session is left.
 pub(super) async fn end_sessions(
     shared: &Shared,
     all_ended: Receiver<()>,
@@ -50,15 +51,15 @@ pub(super) async fn end_sessions(
     let _ = tokio::join!(closed, recorded);
 }
 
-/// Waits until all sessions have ended. If none makes progress, or after [`STOP_READ_TIME_MAX`],
-/// those whose clients do not read are ended without their replies, and their grants go back.
-/// Returns the number of these.
+/// Waits until all sessions have ended. If no session ends within `limits.patience`, or after
+/// [`STOP_READ_TIME_MAX`], closes the sessions with unread replies and revokes their undelivered
+/// grants. Returns the number of sessions that it gave up on.
 async fn wait_for_sessions(
     shared: &Shared,
     mut all_ended: Receiver<()>,
     limits: StopLimits,
 ) -> usize {
-    // Otherwise clients that end one after the other could keep all others from the next server.
+    // Without this limit, a trickle of slow clients could delay the restart for all other clients.
     let read_until = Instant::now() + STOP_READ_TIME_MAX;
     let mut unread_count = 0;
     let mut count = shared.counters().sessions;

@@ -1,4 +1,4 @@
-//! `dev -- COMMAND`: runs a command beside the servers.
+//! `dev -- COMMAND`: runs the user's command while the development servers are up.
 
 use crate::commands::output::report;
 use crate::os::child::Launcher;
@@ -14,9 +14,10 @@ use tokio::time::sleep;
 const EXIT_CANNOT_START: u8 = 126;
 /// Exit code if the command is not found.
 const EXIT_NOT_FOUND: u8 = 127;
-/// Interval at which the command and the signals are looked at.
+/// How often to poll for signals and for the command's exit.
 const PAUSE: Duration = Duration::from_millis(10);
-/// With the caller's values of these, a client would contradict the URL, or go to another server.
+/// Variables that the command must not inherit. Their values could conflict with our
+/// `TICKETING_URL`, or send a client to another server.
 const OTHER_SERVER_VARIABLES: [&str; 7] = [
     "TICKETING_ADDRESSES",
     "TICKETING_FINGERPRINT",

@@ -1,4 +1,4 @@
-//! The temporary directory of a run: certificates and admin sockets.
+//! The temporary directory in which `dev` keeps its certificates and admin sockets.
 
 use crate::commands::random::random;
 use crate::os::private_files;
@@ -9,24 +9,27 @@ use std::{env, io, thread};
 use ticketing_auth::visible_path;
 
 const PREFIX: &str = "ticketing-dev-";
-/// A run holds a lock on this file. The system releases it however the run ends.
+/// A lock file that marks the directory as in use. The OS releases the lock even if `dev` is
+/// killed.
 const IN_USE: &str = "in-use";
 
-/// Dropping it removes the directory.
+/// A temporary directory that is removed on drop.
 pub(super) struct Directory {
     path: PathBuf,
     in_use: Option<File>,
 }
 
 impl Directory {
-    /// Makes a new one, and removes in the background those of runs that were killed.
+    /// Creates the directory, and starts a thread that removes those left by killed `dev`
+    /// processes.
     pub(super) fn create() -> Result<Self, String> {
         let home = env::temp_dir();
         let fault = |error| explain(&home, &error);
         let name = format!("{PREFIX}{}", hex(&random::<6>()?));
         let path = path::absolute(&home).map_err(fault)?.join(name);
         private_files::create_directory(&path).map_err(fault)?;
-        // On a file system without locks, no other run will remove the directory.
+        // Locking may be unsupported. That is harmless, because `sweep` skips a directory that has
+        // no lock file.
         let in_use = mark_in_use(&path).ok();
         let _ = thread::Builder::new().name("sweep".into()).spawn(move || sweep(&home));
         Ok(Self { path, in_use })
@@ -46,7 +49,8 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        // Some systems do not remove a directory with an open file.
+        // Close the lock file first, because some systems can't remove a directory that contains an
+        // open file.
         self.in_use = None;
         let _ = fs::remove_dir_all(&self.path);
     }
@@ -59,7 +63,8 @@ fn explain(path: &Path, error: &io::Error) -> String {
     )
 }
 
-/// The file gets its name only when it is locked, so no other run takes it for an abandoned one.
+/// Creates and locks the [`IN_USE`] file. It is locked before it gets that name, so that another
+/// `dev` process can't mistake the directory for an abandoned one.
 fn mark_in_use(directory: &Path) -> io::Result<File> {
     let unnamed = directory.join("new");
     let file = File::create_new(&unnamed)?;

@@ -1,7 +1,7 @@
 //! `ticketing-server dev`: a server or a cluster for development and tests.
 //!
-//! All nodes run in this one process and have no state directory. So none can outlive the others,
-//! and a stop has nothing to hand over or to write down.
+//! All nodes run in this one process, without state directories. No node can outlive the others, so
+//! there is no leadership to hand over and no state to save at shutdown.
 
 mod command;
 mod directory;
@@ -30,9 +30,9 @@ use tokio::task::JoinSet;
 use tokio::time;
 use tracing::warn;
 
-/// Interval at which starting servers are asked whether they are ready.
+/// How often to poll the servers for readiness during startup.
 const READY_PAUSE: Duration = Duration::from_millis(5);
-/// Interval at which an input is read that does not block.
+/// How often to poll standard input if it is non-blocking.
 const INPUT_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(clap::Args)]
@@ -67,7 +67,8 @@ pub(crate) struct Arguments {
     command: Vec<OsString>,
 }
 
-/// Serves until the command ends. Without one, until a signal comes, or the parent or input ends.
+/// Runs the servers until the user's command exits. Without a command, runs until a stop signal
+/// arrives, the parent process exits or, with `--stop-with-input`, standard input is closed.
 pub(crate) async fn serve(
     arguments: &Arguments,
     settings: &Settings,
@@ -86,7 +87,8 @@ pub(crate) async fn serve(
     }
 
     let mut stops = Signals::listen().and_then(|all| all.listen_for_stops()).map_err(fault)?;
-    // The caller may survive a Ctrl-C, as a debugger does. If it does not, the input ends.
+    // Ignore a Ctrl-C meant for the parent, which may survive it, as a debugger does. If the parent
+    // does exit, standard input closes and we stop anyway.
     if arguments.stop_with_input && !io::stdin().is_terminal() {
         signals::leave_job(&mut stops);
     }
@@ -95,7 +97,7 @@ pub(crate) async fn serve(
     let servers = Servers::start(arguments, settings)?;
     let announce = async {
         all_ready(&servers.readiness).await;
-        // A URL has its quotes escaped.
+        // Single quotes are safe here, because any quotes within the URL are percent-encoded.
         let (export, quote) = if arguments.export { ("export ", "'") } else { ("", "") };
         let line = format!("{export}TICKETING_URL={quote}{}{quote}\n", servers.url);
         print_in_background(line + &servers.description)?;
@@ -111,7 +113,7 @@ pub(crate) async fn serve(
     while_serving(servers.running, until_stop).await
 }
 
-/// The servers of a run.
+/// The servers that `dev` has started.
 struct Servers {
     url: String,
     variables: Vec<(&'static str, String)>,
@@ -141,7 +143,9 @@ impl Servers {
         };
         for settings in &plan.servers {
             let server = Server::bind_reserved(settings, &mut plan.ports)?;
-            // A client refuses two sources of a token, so no variable can override them both.
+            // The command may load a token or a token file from its own env file. We can't override
+            // both variables, because clients reject two token sources, so accept any token
+            // instead, unless `--tls` requires a specific one.
             if !arguments.command.is_empty() {
                 server.ignore_tokens_unless_required();
             }
@@ -159,7 +163,7 @@ async fn all_ready(readiness: &[Box<dyn Fn() -> bool>]) {
     }
 }
 
-/// Does the work, unless one of the servers fails first.
+/// Runs `work` to completion, or fails if one of the servers stops first.
 async fn while_serving(
     mut running: JoinSet<End>,
     work: impl Future<Output = Result<ExitCode, Box<dyn Error>>>,
@@ -170,8 +174,9 @@ async fn while_serving(
     }
 }
 
-/// Waits for the end of the caller. An open input shows that it is there, even if a launcher in
-/// between has ended. A terminal does not, because it stays open for the next program.
+/// Waits until whoever started `dev` has gone. If standard input is being watched, the parent's
+/// exit is ignored, because the parent may only be a launcher. The exception is a terminal, which
+/// stays open after the caller has exited.
 async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>>) {
     let is_watched = input.is_some();
     let input_end = async {
@@ -187,7 +192,8 @@ async fn caller_gone(parent: Parent, input: Option<oneshot::Receiver<Infallible>
     }
 }
 
-/// How to look at a server. These are comments, so that the whole output is an environment file.
+/// Returns hints on how to inspect a server. They are written as `#` comments, so that the whole
+/// output of `dev` is a valid env file.
 fn describe(server: &Server, settings: &Settings) -> String {
     let whose = settings.slot.map(|slot| format!(" of node {slot}")).unwrap_or_default();
     let mut text = String::new();
@@ -201,7 +207,8 @@ fn describe(server: &Server, settings: &Settings) -> String {
     text
 }
 
-/// The path as a shell reads it. `None` if it cannot stand in a line of text.
+/// Quotes a path for a shell, if necessary. `None` if the path isn't UTF-8 or contains control
+/// characters.
 fn shell_word(path: &Path) -> Option<String> {
     let text = path.to_str().filter(|text| !text.contains(char::is_control))?;
     let is_plain = text.chars().all(|c| c.is_alphanumeric() || "/-._".contains(c));
@@ -212,7 +219,7 @@ fn shell_word(path: &Path) -> Option<String> {
 fn watch_input() -> Result<oneshot::Receiver<Infallible>, String> {
     let (open, end) = oneshot::channel();
     let read = move || {
-        // A pipe that its creator has made non-blocking is not at its end when it is empty.
+        // A non-blocking pipe reports `WouldBlock` while it is empty, which isn't the end of input.
         while io::copy(&mut io::stdin(), &mut io::sink())
             .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
         {

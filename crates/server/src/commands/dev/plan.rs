@@ -1,4 +1,4 @@
-//! The settings of all servers of a run, and the URL that leads to them.
+//! Builds the settings of the servers that `dev` starts, and the URL for their clients.
 
 use super::directory::Directory;
 use crate::clock::unix_milliseconds;
@@ -15,20 +15,21 @@ use std::path::PathBuf;
 use ticketing_auth::{BOOTSTRAP_WINDOW_SECONDS, ClusterId, visible_path};
 use tracing::info;
 
-/// What the certificates are valid for.
+/// The hosts that the certificates are valid for, separated by `/`.
 const HOSTS: &str = "127.0.0.1/localhost";
 
 pub(super) struct Plan {
-    /// By slot.
+    /// Each server's settings, indexed by slot.
     pub(super) servers: Vec<Settings>,
-    /// Has every port that the settings name.
+    /// Open listeners that reserve the servers' client and peer ports.
     pub(super) ports: ReservedPorts,
     fingerprint: Option<[u8; 32]>,
     authority: Option<PathBuf>,
 }
 
 impl Plan {
-    /// One server, or the nodes of a cluster. Must be called within a tokio runtime.
+    /// Plans a single server if `count` is 1, and otherwise a cluster. Must be called within a
+    /// tokio runtime.
     pub(super) fn new(
         common: &Settings,
         count: u8,
@@ -40,7 +41,8 @@ impl Plan {
 
         for slot in 0..count {
             let socket = directory.join(&format!("admin-{slot}"));
-            // Tests need none, and the temporary directory may have too long a path for a socket.
+            // The path may be too long for a Unix socket. Tests don't need the admin socket, so run
+            // without it in that case.
             let usable =
                 check_admin_socket(&socket).inspect_err(|error| info!(%error, "no admin socket"));
             plan.servers.push(Settings {
@@ -72,7 +74,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Adds TLS on all connections, and a token for clients.
+    /// Enables TLS for client and peer connections, and requires a token from clients.
     pub(super) fn secure(&mut self, directory: &Directory) -> Result<(), Box<dyn Error>> {
         let hosts = hosts_of_server(HOSTS)?;
         let token = token()?;
@@ -99,8 +101,9 @@ impl Plan {
         Ok(self.target()?.to_string())
     }
 
-    /// The variables for a command: the URL, and all others that can say the same. If the command
-    /// loads its own env file, the loader leaves these alone, so they cannot contradict the URL.
+    /// The environment for the user's command: `TICKETING_URL`, plus the variables for its separate
+    /// parts. Env file loaders don't override variables that are already set, so the command's own
+    /// env file can't make these conflict with the URL.
     pub(super) fn variables(&self) -> Result<Vec<(&'static str, String)>, String> {
         let url = self.target()?;
         let variables = [

@@ -1,4 +1,5 @@
-//! The admin socket. `remote.rs` brings the same requests from the client port.
+//! Serves operators' requests on the admin socket. `remote.rs` serves those that arrive on the
+//! client port.
 
 mod changes;
 mod operator;
@@ -40,7 +41,8 @@ pub struct AdminError {
 pub(crate) struct Admin {
     listener: Listener,
     path: PathBuf,
-    /// If only this user could open its directory, that must still be so when it is made again.
+    /// Whether the socket's directory was private to this user at startup. If so, it must still be
+    /// private when the socket is recreated.
     is_private: bool,
 }
 
@@ -56,7 +58,8 @@ impl Admin {
         Ok(Self { listener, path: path.to_owned(), is_private: place::check(path).is_ok() })
     }
 
-    /// Makes the socket again, and a private directory too, after something has removed it.
+    /// Recreates the socket after its file was removed, along with its directory if that was
+    /// private.
     fn restore(&mut self) -> io::Result<()> {
         if self.is_private {
             place::prepare(&self.path)?;
@@ -65,8 +68,8 @@ impl Admin {
         Ok(())
     }
 
-    /// Binds the socket for a server whose settings name none. Without a private place for it, the
-    /// server goes on without the socket.
+    /// Binds the socket at its default path. Returns `None` if that isn't possible, for example
+    /// because the directory isn't private. The server then runs without an admin socket.
     pub(crate) fn bind_default(settings: &Settings) -> Option<Self> {
         let path = place::default_path(settings)?;
         let fail = |error| AdminError { path: path.clone(), error, remedy: DEFAULT_REMEDY };
@@ -74,7 +77,7 @@ impl Admin {
         admin.inspect_err(|error| info!(%error, "no admin socket")).ok()
     }
 
-    /// Answers every connection.
+    /// Accepts and answers connections for ever, and recreates the socket if its file is removed.
     pub(crate) async fn serve(mut self, shared: Arc<Shared>, credentials: Arc<CredentialStatus>) {
         let mut connections = JoinSet::new();
         let mut has_warned = false;
@@ -125,15 +128,16 @@ impl Drop for Admin {
     }
 }
 
-/// Fails if there is a file at the path.
+/// Creates a socket that only this user can connect to. Fails if the path already exists.
 fn listen(path: &Path) -> io::Result<Listener> {
     let listener = admin_socket::listen(path)?;
     admin_socket::restrict(path).inspect_err(|_| drop(fs::remove_file(path)))?;
     Ok(listener)
 }
 
-/// Sends a message each time that it finds no file at the path: cleaners of the temporary directory
-/// remove old sockets. It has a thread of its own, because the file system may hang.
+/// Polls the socket's path, and sends a message whenever the file is missing, since tools that
+/// clean the temporary directory remove old sockets. Uses its own thread, because the file system
+/// may hang.
 fn watch_for_removal(path: PathBuf) -> mpsc::Receiver<()> {
     let (removed, removals) = mpsc::channel(1);
     let watch = move || {
@@ -190,7 +194,7 @@ fn find(path: &Path) -> Result<Found, (io::Error, &'static str)> {
     }
 }
 
-/// Checks that a server could bind the socket. Returns whether one is listening on it.
+/// Checks that a server could bind the socket. Returns whether a server is already listening.
 ///
 /// # Errors
 /// If the path cannot be used.

@@ -1,4 +1,4 @@
-//! Logs the keys whose callers have timed out or were refused.
+//! Logs the keys for which acquires have timed out or were refused.
 
 use super::expiries;
 use crate::clock::unix_milliseconds;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ticketing_engine::requests::busy_keys::BusyKey;
 use tracing::info;
 
-/// Logs what is new, and keeps it for the live page.
+/// Logs the busy keys reported since the last call, and records them for the live page.
 pub(crate) fn log(shared: &Shared) {
     for busy in shared.take_busy_keys() {
         let key: Arc<str> = String::from_utf8_lossy(busy.key()).into();

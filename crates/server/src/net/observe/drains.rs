@@ -1,4 +1,5 @@
-//! Logs a drain on every node, wherever it was ordered, and for as long as it lasts.
+//! Logs a periodic warning while a drain lasts. Every node does so, whichever one received the
+//! `drain` command.
 
 use crate::limits::DRAIN_LOG_PAUSE;
 use ticketing_lock_core::Instant;

@@ -5,16 +5,17 @@ use ticketing_engine::limits::EXPIRY_LOG_PERIOD;
 use ticketing_engine::requests::expiries::{Expiry, ExpiryReport};
 use tracing::info;
 
-/// Operators turn this target off to keep their keys out of the log, so busy keys use it too.
+/// The log target for expired locks. Operators turn it off to keep their keys out of the log, so
+/// messages about busy keys use it too.
 pub(super) const TARGET: &str = module_path!();
 
-/// Logs what is new. The log escapes texts, and puts them in quotes.
+/// Logs the expiries since the last call. The logger quotes and escapes strings such as keys.
 pub(crate) fn log(shared: &Shared) {
     let ExpiryReport { expiries, omitted_count } = shared.take_expiries();
     for expiry @ Expiry { grant, client, .. } in &expiries {
         info!(
             key = &*String::from_utf8_lossy(expiry.key()),
-            // As a number, most readers of JSON would round it.
+            // Log the token as a string, because most JSON parsers would round such a large number.
             token = %grant.token,
             name = client.name.as_deref(),
             application = client.application(),

@@ -1,9 +1,9 @@
-//! Logs the frozen clients whose waiters have lost their turns.
+//! Logs frozen clients, whose waiters were skipped because the client had been silent for too long.
 
 use crate::net::shared::Shared;
 use tracing::warn;
 
-/// Logs what is new.
+/// Logs the frozen clients reported since the last call.
 pub(crate) fn log(shared: &Shared) {
     for (client, silence) in shared.take_skipped() {
         warn!(

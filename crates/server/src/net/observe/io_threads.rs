@@ -6,14 +6,14 @@ use tokio::runtime::Handle;
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct IoThreads {
     pub(crate) count: usize,
-    /// The time that all of them together have spent in tasks, which leaves out the polls for ready
-    /// sockets. Unlike processor time, it also grows while the system interrupts a task.
+    /// The total time that the threads have spent running tasks, excluding polling for ready
+    /// sockets. Unlike CPU time, it keeps growing while a thread is preempted.
     pub(crate) busy_time: Duration,
 }
 
 impl IoThreads {
-    /// Must be called within the runtime of the I/O threads. tokio measures this time whether or
-    /// not anyone reads it, so it costs a request nothing.
+    /// Reads tokio's metrics, so it must be called within the I/O threads' runtime. tokio measures
+    /// the busy time anyway, so this adds no cost to requests.
     pub(crate) fn read() -> Self {
         let metrics = Handle::current().metrics();
         let count = metrics.num_workers();

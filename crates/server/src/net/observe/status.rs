@@ -21,12 +21,13 @@ pub(crate) struct Status {
     pub(crate) unix_milliseconds: u64,
     pub(crate) start_unix_milliseconds: u64,
     pub(crate) uptime: Duration,
-    /// `None` on a single server.
+    /// The cluster node's status. `None` on a single server.
     pub(crate) node: Option<NodeStatus>,
-    /// Nodes differ during every rotation, so that is no fault.
+    /// The settings in which other nodes differ from this one. They don't count as faults, because
+    /// nodes differ during every token rotation.
     pub(crate) differences: Differences,
     pub(crate) is_draining: bool,
-    /// How long the records of the log took. `None` without one on a disk.
+    /// How long it took to sync log records to disk. `None` if the server has no log on disk.
     pub(crate) syncs: Option<Histogram>,
     /// Keys that are held or waited for.
     pub(crate) key_count: usize,
@@ -39,23 +40,24 @@ pub(crate) struct Status {
     pub(crate) dropped_line_count: u64,
     pub(crate) tokens: Usage,
     grant_count: usize,
-    /// How long a single server still waits for its predecessor's leases.
+    /// How much longer a single server has to wait for its previous run's leases to expire.
     time_to_active: Duration,
-    /// While the state directory cannot be written: the longest lease that is granted.
+    /// The longest lease, in seconds, that is still granted while the state directory can't be
+    /// written. `None` if writing works, and always on a durable server or a cluster node.
     lease_limit: Option<u8>,
-    /// Why a durable single server cannot write its log, if it cannot.
+    /// The error that is preventing a durable single server from writing its log, if any.
     disk_fault: Option<String>,
     /// Whether a durable single server has not synced its log since its start.
     is_unsynced: bool,
-    /// Lines about links to other nodes and about disk space.
+    /// The status's `fault` lines about links to other nodes and about disks.
     fault_lines: String,
-    /// Lines about the holder of most keys, if the table has been full lately.
+    /// Status lines about the client that holds the most keys, if the lock table was full recently.
     most_keys_lines: String,
     credentials: CredentialFacts,
 }
 
 impl Status {
-    /// Takes a few microseconds, however many locks there are.
+    /// Collects the current status. This takes a few microseconds, however many locks there are.
     pub(crate) fn read(shared: &Shared, credentials: &CredentialStatus) -> Self {
         let mut memory = memory::usage();
         let log = shared.cluster(|engine, now| {
@@ -143,26 +145,29 @@ impl Status {
         }
     }
 
-    /// Whether the server is ready and needs no operator. Only then may a node be stopped.
+    /// Whether the server is ready, has no faults, and its cluster (if any) is complete. Only then
+    /// is it safe to stop a node.
     fn is_healthy(&self) -> bool {
         self.waiting_for().is_none()
             && self.faults().next().is_none()
             && self.node.as_ref().is_none_or(NodeStatus::is_cluster_whole)
     }
 
-    /// What needs an operator, although the server may be ready.
+    /// The problems that need an operator's attention, even if the server is ready.
     pub(crate) fn faults(&self) -> impl Iterator<Item = String> {
         let lines = self.fault_lines.lines().chain(self.credentials.text.lines());
         let faults = lines.filter_map(|line| line.strip_prefix("fault ")).map(str::to_owned);
         faults.chain(self.lease_limit_line())
     }
 
-    /// This is no fault, or one stray client could block a rolling restart.
+    /// A warning about a client that this node keeps redirecting to the leader. It isn't a fault,
+    /// or one stray client could block a rolling restart.
     pub(crate) fn cut_off_warning(&self, shows_names: bool) -> Option<String> {
         Some(cut_off::warning(self.node.as_ref()?.cut_off.as_ref()?, shows_names))
     }
 
-    /// The setting of each certificate, and the time until its end. It is negative afterwards.
+    /// Each certificate's setting name and the seconds until it expires (negative once it has
+    /// expired).
     pub(crate) fn certificate_seconds_left(&self) -> impl Iterator<Item = (&'static str, i64)> {
         let now = (self.unix_milliseconds / 1_000) as i64;
         let ends = self.credentials.ends_unix_seconds.iter();
@@ -175,7 +180,7 @@ impl Status {
     }
 }
 
-/// Lines of `name value`. The second line says whether the server is ready.
+/// Formats the status as `name value` lines. The second line says whether the server is ready.
 impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let waiting_for = self.waiting_for();

@@ -1,4 +1,4 @@
-//! The requests with which an operator prepares a change: a drain, and another leader.
+//! Handles `drain` and `step-down`, the requests with which operators prepare for maintenance.
 
 use super::operator::Operator;
 use crate::admin::change_lines::{DrainLine, LeaderLine};
@@ -13,7 +13,7 @@ use ticketing_lock_core::{Instant, lease_time};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// Begins or cancels a drain, and waits until a majority has the order.
+/// Begins or cancels a drain. In a cluster, waits until a majority has confirmed the change.
 pub(super) async fn set_draining(
     operator: &mut Operator<'_>,
     shared: &Shared,
@@ -39,7 +39,8 @@ pub(super) async fn set_draining(
 
     shared.set_draining(is_on);
     let mut is_awaited = true;
-    // A request that outlives its command still has to be logged.
+    // Keep polling even if the operator disconnects, because the request may still take effect and
+    // then has to be logged.
     while !is_confirmed(shared, is_on)? {
         if is_awaited && !keep_waiting(operator).await {
             is_awaited = false;
@@ -57,8 +58,9 @@ pub(super) async fn set_draining(
     Ok(())
 }
 
-/// Tells the command to go on waiting. Returns `false` if it has ended. One that does not read is
-/// only suspended.
+/// Sends an empty line as a keep-alive to the operator's command. Returns `false` if the command
+/// has disconnected. A write timeout doesn't count, since it only means that the command is
+/// suspended.
 async fn keep_waiting(operator: &mut Operator<'_>) -> bool {
     operator.write(b"\n").await.err().is_none_or(|error| error.kind() == ErrorKind::TimedOut)
 }
@@ -92,7 +94,7 @@ pub(super) fn drain_progress(shared: &Shared) -> DrainLine {
         return DrainLine { is_draining, waiting_for: wait.map(|wait| wait.to_string()), locks };
     }
 
-    // In this order, nothing can be granted between the readings.
+    // Read the drain flag first. If it is set, nothing can be granted between the following reads.
     let is_draining = shared.is_draining();
     let recorded_leases_left = shared.time_to_active();
     let locks = shared.read_locks(|table, _, _| table.grant_count());

@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 use tracing::info;
 
-/// Where a command runs.
+/// Where an operator's connection comes from: the admin socket or the client port.
 #[derive(Clone, Copy)]
 pub(super) enum Origin {
     Local { uid: Option<u32>, pid: Option<i32> },
@@ -23,7 +23,8 @@ pub(super) enum Origin {
 pub(super) struct Operator<'a> {
     stream: BufReader<&'a mut (dyn Stream + Unpin + Send)>,
     origin: Origin,
-    /// What a remote command calls itself, because its address may be that of a proxy.
+    /// The name that a remote operator has sent, which is useful because the address may be a
+    /// proxy's.
     name: Option<String>,
 }
 
@@ -36,11 +37,12 @@ impl<'a> Operator<'a> {
         matches!(self.origin, Origin::Local { .. })
     }
 
-    /// Returns the line of the request, with its line feed unless it is incomplete.
+    /// Reads the request line. It ends with a line feed, unless the request is empty or incomplete.
     pub(super) async fn read_request(&mut self) -> io::Result<String> {
         let mut line = Vec::new();
         if self.is_local() {
-            // Programs of earlier versions send nothing, and do not close their side either.
+            // A timeout isn't an error: older versions of `status` send nothing and keep the
+            // connection open.
             timeout(ADMIN_REQUEST_TIME_MAX, self.read_line(&mut line)).await.unwrap_or(Ok(()))?;
         } else {
             timeout(OPERATOR_STEP_TIME_MAX, self.read_line(&mut line)).await??;
@@ -79,7 +81,7 @@ impl<'a> Operator<'a> {
         self.write(&text).await
     }
 
-    /// Records that this operator has taken a lock from its holder.
+    /// Logs that this operator has forcibly released a lock.
     pub(super) fn log_release(&self, key: &str, token: u64, holder: &ClientInfo) {
         let (uid, pid, operator, operator_token_line) = match self.origin {
             Origin::Local { uid, pid } => (uid, pid, None, None),

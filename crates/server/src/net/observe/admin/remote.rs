@@ -1,5 +1,5 @@
-//! Answers the operators that have authenticated on the client port. They have limits of their own,
-//! so they take no place from clients or from the admin socket.
+//! Serves operators who have authenticated on the client port. Their connections have separate
+//! limits, so they can't crowd out clients or users of the admin socket.
 
 use super::operator::{Operator, Origin};
 use super::requests;
@@ -15,12 +15,12 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tracing::debug;
 
-/// The queue of the operators that wait for an answer.
+/// The queue of operator connections that are waiting to be served.
 #[derive(Clone)]
 pub(crate) struct Operators(mpsc::Sender<(Transport, Origin)>);
 
 impl Operators {
-    /// Closes the connection if too many wait.
+    /// Queues an operator's connection, or closes it if the queue is full.
     pub(crate) fn add(&self, transport: Transport, address: SocketAddr, token_line: usize) {
         if self.0.try_send((transport, Origin::Remote { address, token_line })).is_err() {
             debug!(peer = %address, "connection closed: too many operators at once");
@@ -28,7 +28,8 @@ impl Operators {
     }
 }
 
-/// Returns the queue, and the task that answers it. Dropping the task closes all its connections.
+/// Returns the queue for operator connections, and the future that serves them. Dropping the future
+/// closes all those connections.
 pub(crate) fn start(
     shared: Arc<Shared>,
     credentials: Arc<CredentialStatus>,

@@ -1,7 +1,8 @@
-//! Requests of operators. Each connection carries one line, such as
-//! `keys order-`. The answer has a line of JSON for each key or waiter, and then `end` or a reason
-//! why nothing was done, which never begins with a key. An empty line says that the server is still
-//! looking. Without a request, the answer is the status.
+//! Parses and answers operators' requests.
+//!
+//! Each connection carries one request line, such as `keys order-`. The answer has a line of JSON
+//! for each key or waiter, followed by `end` or an error message, which never begins with a key. An
+//! empty line is a keep-alive while the server is working. An empty request returns the status.
 
 use super::changes;
 use super::operator::Operator;
@@ -23,21 +24,22 @@ use tokio::time::{sleep, timeout};
 
 #[derive(Debug, PartialEq, Eq)]
 enum Request<'a> {
-    /// Begins a drain, or cancels it.
+    /// Begins a drain (`true`) or cancels it (`false`).
     Drain(bool),
     DrainProgress,
-    /// All keys that begin with this text.
+    /// Lists all keys with this prefix.
     Keys(&'a str),
-    /// One key, and then its waiters in order.
+    /// Shows one key, followed by its waiters in order.
     Queue(&'a str),
-    /// Ends a grant.
+    /// Releases the key if it is held with this fencing token.
     Release(&'a str, Token),
     Status,
     StepDown,
 }
 
 impl<'a> Request<'a> {
-    /// Keys contain neither spaces nor line feeds. A line without its end may be incomplete.
+    /// Parses a request line. Splitting is safe, because keys contain neither spaces nor line
+    /// feeds. A non-empty line without its line feed may be truncated, so it is rejected.
     fn parse(line: &'a str) -> Option<Self> {
         if line.is_empty() {
             return Some(Self::Status);
@@ -97,7 +99,8 @@ pub(super) async fn answer(
     operator.write(format!("{}\n", end.err().unwrap_or("end".into())).as_bytes()).await
 }
 
-/// Without a majority, a member still knows what was recorded before.
+/// Whether this server can list the locks, which a node can't until it has joined the cluster. A
+/// member that has lost contact with the majority still knows the locks committed until then.
 fn knows_locks(shared: &Shared) -> bool {
     let status = shared.cluster(|engine, now| engine.status(now));
     let log = status.map(|status| status.log);
@@ -127,7 +130,8 @@ async fn send_queue(operator: &mut Operator<'_>, shared: &Shared, key: &str) -> 
     let first = shared.read_locks(|table, clients, now| {
         table.key_state(key.as_bytes(), now).map(|state| key_line(&state, clients))
     });
-    // Waiters that have come since then would lack the line of their key.
+    // Stop if the key is free. Otherwise we might send newly arrived waiters without the key's
+    // line, which has to come first.
     let Some(first) = first else { return Ok(()) };
     operator.send(&[first]).await?;
 
@@ -200,7 +204,8 @@ async fn release(
 
     let number = token.get();
     let Some(holder) = shared.free(key.as_bytes(), token) else {
-        // Clients choose keys, and no quoting is safe in every shell, so the command has none.
+        // The suggested command says `KEY` instead of the real key, because clients choose keys and
+        // no quoting is safe in every shell.
         return Err(format!(
             "the key {key} is not held with token {number}, so nothing was released; \
              `ticketing-server locks KEY` shows who holds it now"

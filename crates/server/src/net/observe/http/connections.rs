@@ -1,5 +1,5 @@
-//! HTTP connections. Each carries one request. So the limits on their number, their rate and their
-//! time also limit the work for requests.
+//! HTTP connections. Each carries a single request, so the limits on the number, rate and duration
+//! of connections also bound the work spent on requests.
 
 use super::routes::Site;
 use crate::limits::{
@@ -23,7 +23,8 @@ use tokio::sync::Mutex;
 use tokio::time::sleep;
 use tracing::debug;
 
-/// Accepts connections for ever. At the limit, the source with the most of them loses one.
+/// Accepts connections for ever. At the connection limit, the source address with the most
+/// connections loses one.
 pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
     let connections = UnauthenticatedConnections::new(HTTP_CONNECTION_COUNT_MAX, HTTP_TIME_MAX);
     loop {
@@ -35,7 +36,7 @@ pub(super) async fn accept(listener: TcpListener, site: &Arc<Site>) {
             }
             Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
             Err(error) => {
-                // The listener for clients has the same trouble, and warns of it.
+                // Only log at debug level, because the client listener warns about the same errors.
                 debug!(%error, "cannot accept HTTP connections; trying again");
                 sleep(ACCEPT_PAUSE).await;
             }
@@ -56,8 +57,8 @@ async fn serve(
     let respond = service_fn(move |request: Request<_>| async move {
         let (head, _) = request.into_parts();
         let response = place.lock().await.wait_for_server(site.respond(&head, peer)).await;
-        // Many responses are due at once when a status arrives. An I/O thread that waits for this
-        // processor goes first.
+        // A new status wakes many requests at once. Yield between their responses, in case an I/O
+        // thread is waiting for this CPU.
         std::thread::yield_now();
         Ok::<_, Infallible>(response)
     });
@@ -73,8 +74,8 @@ async fn serve(
             debug!(%peer, %error, "HTTP connection ended");
         }
 
-        // The response takes memory in the kernel until the peer has received it. So the connection
-        // keeps its place until it has ended in both directions.
+        // The response occupies kernel memory until the peer has received it, so the connection
+        // counts towards the limit until it is closed in both directions.
         let _ = stream.read_u8().await;
         while stream.peer_addr().is_ok() {
             sleep(HTTP_CLOSE_PAUSE).await;
@@ -87,6 +88,6 @@ async fn serve(
         _ = displaced => {}
     }
 
-    // A reset frees that memory at once.
+    // Reset the connection, so that the kernel frees any unsent response immediately.
     let _ = SockRef::from(&stream).set_linger(Some(Duration::ZERO));
 }

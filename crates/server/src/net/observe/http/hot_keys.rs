@@ -1,4 +1,5 @@
-//! The longest lines and the oldest holders. They are looked for only while a page asks for them.
+//! Finds the keys with the longest queues and the oldest holders. The search only runs when a live
+//! page asks for it.
 
 use super::observer::OnRequest;
 use crate::admin::lock_lines::ClientFields;
@@ -25,7 +26,7 @@ pub(super) struct Search {
 pub(super) struct HotKeys {
     longest_lines: Vec<HotKey>,
     oldest_holders: Vec<HotKey>,
-    /// The waiters in all lines of standbys, whether or not those are listed.
+    /// The total number of waiters in queues that contain only standbys, including unlisted queues.
     standbys: u64,
 }
 
@@ -42,7 +43,7 @@ struct HotKey {
 }
 
 impl Search {
-    /// Must be called within the runtime of the I/O threads.
+    /// Spawns the search task. Must be called within the I/O threads' runtime.
     pub(super) fn start(shared: Arc<Shared>) -> Self {
         let (requests, mut requested) = mpsc::channel(1);
         let (publisher, results) = watch::channel(Arc::default());
@@ -65,7 +66,8 @@ impl Search {
         }
     }
 
-    /// The result of a new search. With very many keys or pages, it is that of the last one.
+    /// Requests a new search and returns its result. Falls back to the previous result if the
+    /// search takes too long, or too many pages are already waiting.
     pub(super) async fn result(&self) -> HotKeys {
         if let Ok(_place) = self.waiting.try_acquire() {
             let _ = timeout(2 * PAGE_SEARCH_PAUSE, self.task.next()).await;
@@ -101,7 +103,8 @@ impl HotKeys {
         found
     }
 
-    /// Lines of standbys come last, so that they cannot crowd out a key that is stuck.
+    /// Adds a queue to the list of the longest queues, if it ranks high enough. Queues with only
+    /// standbys rank last, so that they can't crowd out a key that is stuck.
     fn add_queue(
         &mut self,
         waiter_count: u32,
@@ -134,7 +137,8 @@ impl HotKey {
         let who =
             state.holder.map(|holder| clients.of_grant(holder.owner.session, holder.is_long_hold));
         let mut first_waiter = None;
-        // The holder, if there is one, is the first member of the queue.
+        // The holder, if any, counts as the queue's first member, so visit one more to reach a
+        // waiter.
         let member_count = u32::from(state.holder.is_some()) + 1;
         table.visit_waiters(state.key, QueuePlace::default(), member_count, now, |waiter| {
             first_waiter = Some(clients.of_session(waiter.owner.session).into());
@@ -151,8 +155,9 @@ impl HotKey {
     }
 }
 
-/// A standby waits behind a long hold, and expects that to last. The protocol does not mark the
-/// rounds of a long wait, but they ask for the longest wait that it has.
+/// Whether the waiters at the front of the key's queue are all standbys, that is, long waits behind
+/// a long hold. The protocol doesn't mark long waits, so we recognise them by their requests for
+/// the maximum wait time.
 fn has_only_standbys(state: &KeyState<'_>, table: &LockTable, now: Instant) -> bool {
     if !state.holder.is_some_and(|holder| holder.is_long_hold) {
         return false;

@@ -1,4 +1,4 @@
-//! The data of the live page. Only the page of the same version reads it, so its form may change.
+//! The JSON data for the live page. Only this server's own page reads it, so the format may change.
 
 use super::history::History;
 use super::hot_keys::HotKeys;

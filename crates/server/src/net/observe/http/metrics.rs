@@ -1,5 +1,5 @@
-//! The status as metrics for Prometheus. No label has a value that a client chooses, and every
-//! counter exists from the start, so that its first increase shows.
+//! Renders the status as Prometheus metrics. Label values are never chosen by clients. Every
+//! counter is exported from the start, so that its first increase is visible.
 
 use crate::net::observe::status::Status;
 use crate::net::shared::outcomes::Outcome;
@@ -38,7 +38,7 @@ pub(super) fn text(status: &Status) -> String {
 #[derive(Default)]
 struct Metrics(Vec<MetricFamily>);
 
-/// The series of one name.
+/// A metric family: all series that share a metric name.
 struct Family<'a>(&'a mut MetricFamily);
 
 impl Metrics {
@@ -218,7 +218,7 @@ impl Metrics {
 }
 
 impl Family<'_> {
-    /// Adds the only series.
+    /// Sets the value of a metric that has no labels.
     fn set(mut self, value: impl Into<u64>) {
         self.series(&[], value.into() as f64);
     }

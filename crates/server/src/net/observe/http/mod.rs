@@ -1,7 +1,7 @@
 //! The HTTP listener: metrics, probes and the live page.
 //!
-//! It has a thread of its own, with a low priority. That thread never takes the engine's lock,
-//! because it may be interrupted for long. It asks an I/O thread for what it needs.
+//! HTTP runs on its own low-priority thread. That thread may be preempted for a long time, so it
+//! never takes the engine's lock, and asks an I/O thread for data instead.
 
 mod connections;
 mod history;
@@ -29,23 +29,24 @@ use tokio::sync::oneshot;
 
 pub(crate) const SETTING: &str = "TICKETING_HTTP_LISTEN";
 
-/// A running listener. It ends when this is dropped.
+/// A handle to the running HTTP listener. Dropping it stops the listener.
 pub(crate) struct Http {
     pub(crate) address: SocketAddr,
     _running: oneshot::Sender<Infallible>,
 }
 
-/// Binds the address.
+/// Binds the HTTP listener's socket.
 pub(crate) fn bind(address: SocketAddr) -> Result<TcpListener, ListenError> {
     let listener = listener::bind(address).map_err(|error| error.for_setting(SETTING))?;
-    // Both limit the kernel's memory for connections that wait. The server works without that too.
+    // Limit the kernel memory used by connections that are waiting to be accepted. This is best
+    // effort, so errors are ignored.
     let _ = SockRef::from(&listener).set_recv_buffer_size(HTTP_RECEIVE_SIZE_BYTES);
     let _ = SockRef::from(&listener).listen(HTTP_BACKLOG);
     Ok(listener)
 }
 
 impl Http {
-    /// Starts the thread. Must be called within the runtime of the I/O threads.
+    /// Starts the HTTP thread. Must be called within the I/O threads' runtime.
     pub(crate) fn start(
         listener: TcpListener,
         shared: &Arc<Shared>,

@@ -1,4 +1,5 @@
-//! Gets the status from an I/O thread. So a status also proves that the server is alive.
+//! Fetches the status for the HTTP thread. An I/O thread reads it, so getting a status also proves
+//! that the server is alive.
 
 use super::metrics;
 use crate::limits::{HTTP_OBSERVATION_PAUSE, LIVENESS_TIME_MAX};
@@ -9,8 +10,8 @@ use std::sync::{Arc, OnceLock};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
-/// The results of a task on an I/O thread, which works only on request. Requests that arrive
-/// together share one result.
+/// A handle to a task that computes results on demand, on an I/O thread. Concurrent requests share
+/// one result.
 pub(super) struct OnRequest<T> {
     pub(super) requests: mpsc::Sender<()>,
     pub(super) results: watch::Receiver<T>,
@@ -28,7 +29,7 @@ impl<T: Clone> OnRequest<T> {
     pub(super) async fn next(&self) -> Option<T> {
         let mut results = self.results.clone();
         results.mark_unchanged();
-        // Fails if another request is waiting already.
+        // If the channel is full, another request is already pending and we share its result.
         let _ = self.requests.try_send(());
         results.changed().await.ok()?;
         Some(results.borrow().clone())
@@ -36,7 +37,7 @@ impl<T: Clone> OnRequest<T> {
 }
 
 impl Observer {
-    /// Must be called within the runtime of the I/O threads.
+    /// Spawns the task that reads the status. Must be called within the I/O threads' runtime.
     pub(super) fn start(shared: Arc<Shared>, credentials: Arc<CredentialStatus>) -> Self {
         let (requests, mut requested) = mpsc::channel(1);
         let (publisher, results) = watch::channel(None);
@@ -51,7 +52,7 @@ impl Observer {
         Self(OnRequest { requests, results })
     }
 
-    /// A new observation. `None` if the I/O threads do not answer.
+    /// Fetches a fresh status. `None` if the I/O threads don't answer in time.
     pub(super) async fn observe(&self) -> Option<Arc<Observation>> {
         timeout(LIVENESS_TIME_MAX, self.0.next()).await.ok()??
     }

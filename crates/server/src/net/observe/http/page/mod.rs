@@ -1,4 +1,4 @@
-//! The live page, as one document.
+//! The live page, as a single HTML document with inline CSS and JavaScript.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::header::HeaderValue;
@@ -10,7 +10,8 @@ const SCRIPT: &str = include_str!("page.js");
 
 pub(super) struct Page {
     pub(super) document: String,
-    /// Lets a browser run nothing but the page's own script, whatever a key contains.
+    /// The Content Security Policy. It only allows the page's own script, so a lock key can't
+    /// inject code.
     pub(super) policy: HeaderValue,
 }
 
