@@ -1,13 +1,14 @@
-//! Finds out which commit is built.
+//! Determines which commit is being built, for the version string.
 
 use std::env;
 use std::path::Path;
 use std::process::Command;
 
-/// Names the commit of sources that have no repository.
+/// The environment variable that supplies the commit when building outside a Git repository.
 const VARIABLE: &str = "SOURCE_COMMIT";
 const ROOT: &str = "../..";
-/// Git's own abbreviation depends on the clone, and the same commit has to give the same program.
+/// The hash is shortened to a fixed length to keep builds reproducible. Git's own abbreviation
+/// varies between clones.
 const COMMIT_DIGIT_COUNT: usize = 7;
 
 fn main() {
@@ -21,7 +22,8 @@ fn main() {
 }
 
 fn head() -> Option<String> {
-    // The second file grows with every commit. Cargo would take a missing one for changed.
+    // Rebuild when the commit changes: `logs/HEAD` grows with every commit. Only watch files that
+    // exist, because Cargo treats a missing file as always changed.
     for name in ["HEAD", "logs/HEAD"] {
         let path = Path::new(ROOT).join(rev_parse(&["--git-path", name])?);
         if path.exists() {
@@ -32,7 +34,8 @@ fn head() -> Option<String> {
 }
 
 fn rev_parse(arguments: &[&str]) -> Option<String> {
-    // Sources that were copied into another repository must not get its commit.
+    // `--git-dir` stops Git from searching parent directories, so sources that were copied into
+    // another repository don't report that repository's commit.
     let mut git = Command::new("git");
     git.current_dir(ROOT).args(["--git-dir=.git", "rev-parse"]).args(arguments);
     let output = git.output().ok().filter(|output| output.status.success())?;

@@ -4,9 +4,9 @@ use core::time::Duration;
 
 use crate::limits::{SESSION_COUNT_MAX, SESSION_INDEX_BITS};
 
-/// A session of the engine: a dense index in the low 20 bits, and 44 bits that distinguish the
-/// sessions that share one, also those of other processes. The engine reuses an index only after
-/// [`Command::CloseSession`].
+/// Identifies a client session. The low 20 bits are a dense index, which the engine reuses only
+/// after [`Command::CloseSession`]. The other 44 bits distinguish sessions that have the same
+/// index, including sessions of other server processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(u64);
 
@@ -35,23 +35,25 @@ impl SessionId {
 /// Identifies a request by its session and its request id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Owner {
-    /// The session.
+    /// The session that sent the request.
     pub session: SessionId,
     /// The request id. The table attaches no meaning to it.
     pub request_id: u64,
 }
 
-/// Capacity of a table. Zero is a limit of zero, not the absence of one.
+/// The capacity of a lock table. A limit of zero means zero, not unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TableLimits {
-    /// Most keys that are held at once.
+    /// Maximum number of keys that can be held or waited for at once.
     pub key_count_max: u32,
-    /// Most waiters for one key.
+    /// Maximum number of waiters for one key.
     pub waiters_per_key_max: u32,
 }
 
-/// A state change. `keys` is one key, or a set of 2–16 keys in strictly ascending order. The caller
-/// has validated it; a command that is invalid anyway gets [`Event::Refused`].
+/// A change to apply to the lock table.
+///
+/// `keys` is either one key or a set of 2–16 keys in strictly ascending order. The caller should
+/// validate commands first, but an invalid acquire or release just gets [`Event::Refused`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Command<'a> {
@@ -59,17 +61,20 @@ pub enum Command<'a> {
     /// taken and the wait is 0.
     Acquire {
         owner: Owner,
-        /// Longest time in the queue; 0 does not queue.
+        /// How long the request may wait in the queue. With 0, it is never queued.
         wait_seconds: u8,
-        /// Lease, from 1 to [`LEASE_SECONDS_MAX`](crate::limits::LEASE_SECONDS_MAX).
+        /// The length of the lease, from 1 to
+        /// [`LEASE_SECONDS_MAX`](crate::limits::LEASE_SECONDS_MAX).
         lease_seconds: u8,
         keys: &'a [&'a [u8]],
-        /// The request's place in line: waiters are ordered by this number, then by arrival. It
-        /// never displaces a holder, and has no effect if the wait is 0.
+        /// The enqueue time: when the client first sent the request. Waiters are ordered by this
+        /// value, then by arrival. An early time never displaces a holder, and the value is ignored
+        /// if `wait_seconds` is 0.
         since: u64,
     },
-    /// Drops every waiter, ordered by length of wait and then by arrival. It is the first command
-    /// of a new term. The events include waiters whose sessions the caller does not know.
+    /// Drops every waiter, in order of `wait_seconds` and then of arrival. This is the first
+    /// command of a new Raft term, so its events may refer to sessions that the caller doesn't
+    /// know.
     ClearWaiters,
     /// Drops the session's waiters in order of arrival. Its grants stay.
     CloseSession { session: SessionId },
@@ -82,14 +87,15 @@ pub enum Command<'a> {
     /// the grant was renewed.
     Expire {
         token: u64,
-        /// Any key of the grant, to find it by.
+        /// Any one of the grant's keys, used to look the grant up.
         key: &'a [u8],
     },
-    /// The same for a long hold. No effect if it was renewed since its lease was seen to end.
+    /// Ends a long hold (a grant that has been renewed) whose lease has run out. No effect if it
+    /// was renewed again after its timer fired.
     ExpireHold {
         token: u64,
         key: &'a [u8],
-        /// The number from [`Due::Hold`](crate::Due::Hold).
+        /// The renewal count when the timer fired, from [`Due::Hold`](crate::Due::Hold).
         renewal_count: u16,
     },
     /// Makes all later tokens greater than `floor`.
@@ -97,31 +103,32 @@ pub enum Command<'a> {
     /// Ends a grant whose reply cannot be delivered. No effect if the request does not hold the
     /// token. May follow [`Command::CloseSession`].
     Reclaim {
-        /// Request id 0 stands for every request of the session. The search then takes longer.
+        /// The request that was granted. Request id 0 matches any request of the session, but makes
+        /// the lookup slower.
         owner: Owner,
         token: u64,
     },
     /// Releases a grant. The keys must be exactly those that it was granted for.
     Release { owner: Owner, token: u64, keys: &'a [&'a [u8]] },
-    /// Begins a grant's lease again, which makes it a long hold. The key is any of the grant's.
+    /// Restarts a grant's lease, which makes the grant a long hold. `key` may be any of its keys.
     Renew { owner: Owner, token: u64, key: &'a [u8] },
-    /// Ends a wait. No effect if the request no longer waits.
+    /// Times out a waiter. No effect if the request is no longer waiting.
     TimeOut {
-        /// The number from [`Event::Queued`]. It is never reused, so a late command cannot end
-        /// another request's wait.
+        /// The waiter's arrival number, from [`Event::Queued`]. These numbers are never reused, so
+        /// a late command can't time out another request.
         arrival: u64,
     },
-    /// Ends whatever a request has: its wait, which answers it with [`Event::TimedOut`], or its
-    /// grant.
+    /// Cancels an acquire. If it is still waiting, it gets [`Event::TimedOut`]. If it has already
+    /// been granted, its keys are released.
     Withdraw {
-        /// The request to answer.
+        /// The withdrawal request itself, which gets [`Event::Withdrawn`].
         owner: Owner,
-        /// The request to end.
+        /// The acquire to cancel.
         target: Owner,
     },
 }
 
-/// An acquire without its keys.
+/// The parameters of an acquire, apart from its keys.
 #[derive(Clone, Copy)]
 pub(crate) struct Request {
     pub(crate) owner: Owner,
@@ -135,7 +142,7 @@ pub(crate) struct Request {
 pub enum RefusedReason {
     /// Too many keys or requests.
     Capacity,
-    /// The number, order or size of keys or the lease is invalid.
+    /// The lease is out of range, or the number, order or size of the keys is invalid.
     Malformed,
     /// The request needs more memory than [`LockTable::set_memory_left`] allows.
     ///
@@ -145,14 +152,14 @@ pub enum RefusedReason {
     Waiters,
 }
 
-/// An effect of a command. An event with an owner answers that request.
+/// An effect of a command. `owner` identifies the request that the event is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Event {
-    /// A lease ended. No request is answered.
+    /// A grant's lease ran out. This event doesn't answer any request.
     Expired { token: u64 },
-    /// The request holds its keys. [`Command::Acquire`] grants only its own request, and every
-    /// other command grants only waiters.
+    /// The request now holds its keys. [`Command::Acquire`] can only grant its own request, and
+    /// other commands can only grant requests that were waiting.
     Granted {
         owner: Owner,
         token: u64,
@@ -160,37 +167,37 @@ pub enum Event {
         key_count: u8,
         lease_seconds: u8,
     },
-    /// The token is current, but was granted for other keys.
+    /// A release had the right token, but its keys aren't exactly those of the grant.
     GroupMismatch { owner: Owner },
-    /// The token does not hold the key.
+    /// A release failed because its token doesn't hold the key.
     NotHeld { owner: Owner },
-    /// The token of a renewal does not hold the key.
+    /// A renewal failed because its token doesn't hold the key.
     NotRenewed { owner: Owner },
-    /// The request waits in the queue of each key.
+    /// The request is now waiting in the queue of each of its keys.
     Queued {
         owner: Owner,
-        /// Counts up by one for every request that queues.
+        /// The arrival number, which increases by one for every request that is queued.
         arrival: u64,
     },
     /// The request was invalid or over a limit.
     Refused { owner: Owner, reason: RefusedReason },
     /// The grant was released.
     Released { owner: Owner },
-    /// The grant's lease has begun again.
+    /// The grant's lease was restarted.
     Renewed { owner: Owner, token: u64 },
-    /// The wait ended first. The request is gone and will never be granted.
+    /// The request's wait ended without a grant. The request is gone and will never be granted.
     TimedOut {
         owner: Owner,
         /// Number of keys; more than 1 for a set.
         key_count: u8,
     },
-    /// [`Command::ClearWaiters`] or [`Command::CloseSession`] dropped the waiter.
+    /// The waiter was dropped because its session is closing, or by [`Command::ClearWaiters`].
     WaiterDropped { owner: Owner },
-    /// The target of the withdrawal holds nothing and does not wait.
+    /// A withdrawal is complete: its target is neither holding nor waiting for any key.
     Withdrawn { owner: Owner },
 }
 
-/// A grant at the moment at which its lease ends.
+/// The details of a grant whose lease has just run out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpiredGrant {
     /// The request that was granted.
@@ -201,9 +208,9 @@ pub struct ExpiredGrant {
     pub key_count: u8,
     /// Time since the grant.
     pub held: Duration,
-    /// Whether its lease was renewed.
+    /// Whether the grant was ever renewed.
     pub is_long_hold: bool,
-    /// Number of requests that wait for its first key.
+    /// Number of requests waiting for the grant's first key.
     pub waiter_count: u32,
 }
 
@@ -216,22 +223,22 @@ pub struct Holder {
     pub token: u64,
     /// Number of keys that the grant holds.
     pub key_count: u8,
-    /// Time since the grant. A replica that has copied the state counts from then on.
+    /// Time since the grant. A table restored from an untimed snapshot counts from the restore.
     pub held: Duration,
     /// Time until the lease ends.
     pub lease_left: Duration,
-    /// Whether its lease was renewed.
+    /// Whether the grant has ever been renewed.
     pub is_long_hold: bool,
 }
 
-/// A key's queue at the moment at which an acquire fails because of it.
+/// The state of a key's queue when an acquire timed out in it, or found it full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Contention {
-    /// The wait that has run out, or `None` if the queue was too long to join.
+    /// The length of the wait that timed out, or `None` if the queue was full.
     pub wait_seconds: Option<u8>,
-    /// Number of requests that wait for the key, with the one whose wait has run out.
+    /// Number of requests waiting for the key, including the one that is timing out.
     pub waiter_count: u32,
-    /// `None` while the first waiter also needs another key, which is not free.
+    /// The key's holder. `None` if the key is free, but its first waiter is blocked on another key.
     pub holder: Option<Holder>,
 }
 
@@ -240,21 +247,21 @@ pub trait EventSink {
     /// Handles one event.
     fn event(&mut self, event: Event);
 
-    /// For statistics: a waiter is granted after this time. Unlike events, times differ between
-    /// replicas.
+    /// Reports how long a waiter has waited when it is granted, for statistics. Unlike events,
+    /// durations differ between replicas.
     fn waited(&mut self, _nanoseconds: u64) {}
 
-    /// For statistics: a grant ends after this time, for whichever reason.
+    /// Reports how long a grant was held when it ends for any reason, for statistics.
     fn held(&mut self, _nanoseconds: u64) {}
 
-    /// For statistics: [`Command::Reclaim`] has found its grant.
+    /// Reports that [`Command::Reclaim`] has revoked a grant, for statistics.
     fn reclaimed(&mut self) {}
 
-    /// For the log: the details of an [`Event::Expired`].
+    /// Reports the details of an [`Event::Expired`], for logging.
     fn expired(&mut self, _first_key: &[u8], _grant: ExpiredGrant) {}
 
-    /// For the log: a wait for this key has run out, or its queue has refused an acquire. Tries
-    /// with a wait of 0 and withdrawn waiters are not reported.
+    /// Reports that an acquire timed out waiting for the key or found its queue full, for logging.
+    /// Acquires with a wait of 0 and withdrawn waiters aren't reported.
     fn contended(&mut self, _key: &[u8], _contention: Contention) {}
 }
 

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 pub(crate) const SECOND_NANOSECONDS: u64 = 1_000_000_000;
 
-/// Returns how long the server keeps a lease: its length and a margin for the holder's clock.
+/// Returns how long a lease lasts on the server: its nominal length plus a margin for clock drift.
 pub const fn lease_time(lease_seconds: u8) -> Duration {
     Duration::from_nanos(lease_nanoseconds(lease_seconds))
 }

@@ -1,18 +1,18 @@
-//! What the build script of `raft-proto` calls, without `protoc`.
+//! The part of the `protobuf-build` API that `raft-proto`'s build script uses, without `protoc`.
 //!
-//! `[patch]` in the workspace's manifest puts this crate in the place of the published
-//! `protobuf-build`. That one runs `protoc` 3: it has none for Apple Silicon, and refuses newer
-//! ones. Here a parser in Rust feeds the same code generator.
+//! The workspace's `[patch]` section substitutes this crate for the published `protobuf-build`,
+//! which needs `protoc` 3, bundles no binary for Apple Silicon, and rejects newer versions. This
+//! crate feeds the same code generator from a parser written in Rust.
 
 use protobuf_codegen_pure::Codegen;
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
-/// The generator's call for a field with an enumeration. It accepts unknown values.
+/// The start of the call that generated code uses to read an enum field. It accepts unknown values.
 const READ_ANY_VALUE: &str =
     "::protobuf::rt::read_proto3_enum_with_unknown_fields_into(wire_type, is, &mut ";
 
-/// The `.proto` files to translate.
+/// Generates Rust code from a directory of `.proto` files.
 #[derive(Debug, Default)]
 pub struct Builder {
     directory: PathBuf,
@@ -20,12 +20,12 @@ pub struct Builder {
 }
 
 impl Builder {
-    /// Starts without files.
+    /// Creates a builder with no input files.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Chooses all files of this directory.
+    /// Uses every file in `directory` as input.
     pub fn search_dir_for_protos(&mut self, directory: &str) -> &mut Self {
         self.directory = directory.into();
         self
@@ -37,7 +37,7 @@ impl Builder {
         self
     }
 
-    /// Changes nothing: the parser contains Google's definitions.
+    /// Does nothing, because Google's standard definitions are built into the parser.
     pub fn include_google_protos(&mut self) -> &mut Self {
         self
     }
@@ -45,7 +45,7 @@ impl Builder {
     /// Writes a module for each file, and `mod.rs`, into `$OUT_DIR/protos`.
     ///
     /// # Panics
-    /// If a file cannot be read, understood or written.
+    /// Panics if a file can't be read, parsed or written.
     pub fn generate(&self) {
         let output = env::var_os("OUT_DIR").expect("cargo sets it for build scripts");
         if let Err(error) = self.write(&Path::new(&output).join("protos")) {
@@ -69,8 +69,8 @@ impl Builder {
     }
 }
 
-/// Makes an unknown value of an enumeration an error, as raft expects. The generator's code would
-/// read it as the first value.
+/// Rewrites a line of generated code so that an unknown enum value is an error, as raft expects.
+/// The original code would treat it as the enum's first variant.
 fn strict(line: &str) -> String {
     let field =
         line.trim_start().strip_prefix(READ_ANY_VALUE).and_then(|rest| rest.split(',').next());

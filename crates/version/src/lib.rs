@@ -1,4 +1,4 @@
-//! What `--version` prints after the name of the server or the command line.
+//! The version string that the server and the command-line tool print for `--version`.
 
-/// The version, and in brackets the commit, if the build could find it out.
+/// The version number, followed by the commit in parentheses if it was known at build time.
 pub const TEXT: &str = env!("VERSION_TEXT");

@@ -1,5 +1,5 @@
-//! The name that a client gives itself: an `R` whose key begins with a line feed. Protocol, "Name
-//! the client".
+//! The frame in which a client sends its name. It is encoded as a release (`R`) whose key begins
+//! with a line feed. Protocol, "Name the client".
 
 use crate::error::ErrorCode;
 use crate::head::Head;
@@ -9,17 +9,17 @@ use crate::limits::{CLIENT_NAME_SIZE_BYTES_MAX, HEAD_SIZE_BYTES, REQUEST_SIZE_BY
 use crate::reader::Reader;
 use crate::request::Writer;
 
-/// The token 1, and the first byte of the key. No key may contain a line feed, so every server
-/// answers `E` 1.
+/// The bytes that mark a release as a client name: token 1, then a line feed as the key's first
+/// byte. Keys can't contain line feeds, so every server answers with `BadKey`.
 const MARK: [u8; 9] = [0, 0, 0, 0, 0, 0, 0, 1, b'\n'];
 
 /// Tells the server what operators should see as the name of this connection's client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientName<'a> {
-    /// The id to answer with.
+    /// The request id, which the server repeats in its reply.
     pub request_id: RequestId,
-    /// From 1 to [`CLIENT_NAME_SIZE_BYTES_MAX`] bytes. It may contain any character, so escape it
-    /// wherever it is shown.
+    /// The name, from 1 to [`CLIENT_NAME_SIZE_BYTES_MAX`] bytes long. It may contain any character,
+    /// so escape it wherever it is shown.
     pub name: &'a str,
 }
 

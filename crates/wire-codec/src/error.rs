@@ -1,4 +1,4 @@
-//! Error codes of the protocol, and faults that close a connection.
+//! The protocol's error codes, and the decoding errors that close a connection.
 
 use crate::kind::RequestKind;
 use core::fmt;
@@ -20,12 +20,12 @@ macro_rules! error_codes {
                 match code { $($code => Some(Self::$name),)* _ => None }
             }
 
-            /// Returns the name that the protocol page uses.
+            /// Returns the code's name as it appears in the protocol specification.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$name => stringify!($name),)* }
             }
 
-            /// Returns when the server sends the code.
+            /// Returns a short description of when the server sends this code.
             pub const fn text(self) -> &'static str {
                 match self { $(Self::$name => $text,)* }
             }
@@ -39,17 +39,18 @@ macro_rules! error_codes {
 }
 
 error_codes! {
-    /// A key breaks the key rule.
+    /// A key is empty, too long or not UTF-8, or contains a space, LF or CR. Also sent for a key or
+    /// a renewal that the server doesn't permit.
     BadKey = 1, "ARSG", "a key breaks the key rule";
     /// The lease is out of range.
     BadLease = 2, "AS", "lease out of range";
-    /// The server or node does not serve yet, or no longer.
+    /// The server or node isn't serving requests yet, or has stopped serving them.
     NotActive = 3, "ARSG", "this server or node does not serve yet, or no longer";
     /// No leader is known, or there is no majority.
     NoLeader = 4, "ARSG", "no leader known, or no majority";
     /// The number of keys is outside 2–16, or they are not strictly ascending.
     BadKeySet = 5, "SG", "count outside 2-16, or keys not strictly ascending";
-    /// The token is current, but was granted for other keys.
+    /// The token holds a lock, but the release's keys aren't exactly those of the grant.
     GroupMismatch = 6, "RG", "the token is current but was granted for another set of keys";
     /// The token is 0.
     BadToken = 7, "RG", "token 0";
@@ -78,13 +79,13 @@ pub enum RequestFault {
 /// An invalid reply. The client closes the connection. Protocol, "Reply frames".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplyFault {
-    /// The body length is not that of the opcode.
+    /// The body length is wrong for the opcode.
     BodyLength,
-    /// An `L` in single mode.
+    /// A single server sent a leader announcement (`L`), which only cluster nodes may send.
     NotInCluster,
     /// The request id is 0.
     RequestIdZero,
-    /// The slot is outside the cluster.
+    /// The leader's slot number doesn't exist in the cluster.
     Slot,
     /// The token of a grant is 0.
     TokenZero,
@@ -97,7 +98,7 @@ pub enum ReplyFault {
 /// An invalid server hello. The client closes the connection. Protocol, "Connection".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HelloFault {
-    /// Not a Ticketing server, or another protocol.
+    /// The magic bytes are wrong, so the peer doesn't speak Ticketing's client protocol.
     Magic,
     /// The mode is neither 0 nor 1.
     Mode,

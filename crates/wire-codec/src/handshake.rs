@@ -1,4 +1,5 @@
-//! The server's hello, the message of the client's proof, and the result. Protocol, "Connection".
+//! The handshake: the server's hello, the message that the client signs to authenticate, and the
+//! server's result byte. Protocol, "Connection".
 
 use crate::error::HelloFault;
 use crate::id::Slot;
@@ -9,11 +10,12 @@ use crate::reader::Reader;
 pub(crate) const MAGIC: [u8; 8] = *b"TCKCLI3\0";
 /// Version of the protocol.
 pub const WIRE_VERSION: u16 = 3;
-/// The slot byte for "no slot": in a hello in single mode, and in replies without a known leader.
+/// The slot byte that means "no slot". Used in a single server's hello, and in replies when no
+/// leader is known.
 pub const NO_SLOT: u8 = 255;
-/// The first bytes of the proof's message.
+/// The domain separator at the start of the message that the client signs.
 pub const PROOF_DOMAIN: [u8; 16] = *b"TCK/CLIENT/AUTH3";
-/// Size of the proof's message.
+/// Size in bytes of the message that the client signs. See [`proof_message`].
 pub const PROOF_MESSAGE_SIZE: usize = 16 + 2 + 1 + FINGERPRINT_SIZE_BYTES + 1 + NONCE_SIZE_BYTES;
 /// Result byte: the server accepted the proof, and frames follow.
 pub const VERDICT_ACCEPTED: u8 = 1;
@@ -51,9 +53,9 @@ impl Mode {
 /// The first message on a connection, sent by the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hello {
-    /// Mode, and slot in a cluster.
+    /// Whether the server is a cluster node and, if so, its slot.
     pub mode: Mode,
-    /// Random bytes, new for each connection.
+    /// A new value for each connection, of which at least 96 bits are random.
     pub nonce: [u8; NONCE_SIZE_BYTES],
 }
 
@@ -72,7 +74,7 @@ impl Hello {
     /// Decodes a hello.
     ///
     /// # Errors
-    /// Returns the first fault in wire order.
+    /// Returns the error for the first invalid field, in wire order.
     pub fn decode(bytes: &[u8; HELLO_SIZE_BYTES]) -> Result<Self, HelloFault> {
         let mut reader = Reader::new(bytes);
         if reader.array() != Some(&MAGIC) {

@@ -1,8 +1,9 @@
-//! Typed numbers of the protocol.
+//! Newtypes for the protocol's fencing tokens, request ids and slot numbers.
 
 use core::num::NonZeroU64;
 
-/// A fencing token. It is not 0, and greater than every earlier token of the same fencing domain.
+/// A fencing token. It is never 0, and is greater than every earlier token from the same server or
+/// cluster identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Token(NonZeroU64);
 

@@ -12,12 +12,13 @@ pub fn check_key(key: &[u8]) -> Result<(), ErrorCode> {
     if is_plain(key) { Ok(()) } else { check_any_key(key) }
 }
 
-/// Whether a key is of the common kind: at least 8 characters of ASCII, all above the space.
+/// The fast path for typical keys: whether `key` has 8–128 bytes, all ASCII from `!` upwards.
 #[inline]
 fn is_plain(key: &[u8]) -> bool {
     const ONES: u64 = u64::MAX / 255;
     let Some(last) = key.last_chunk() else { return false };
-    // The high bit is set in the lowest byte that is out of range.
+    // Checks 8 bytes at once. A non-ASCII byte already has its high bit set, and subtracting `!`
+    // sets that bit in the first byte that is too small.
     let is_plain_word = |bytes: &[u8; 8]| {
         let word = u64::from_le_bytes(*bytes);
         (word | word.wrapping_sub(ONES * u64::from(b'!'))) & ONES << 7 == 0

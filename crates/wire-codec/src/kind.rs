@@ -20,7 +20,7 @@ pub enum RequestKind {
 }
 
 impl RequestKind {
-    /// All kinds, in the order of the protocol page.
+    /// All request kinds, in the order in which the protocol specification lists them.
     pub const ALL: [Self; 4] = [Self::Acquire, Self::Release, Self::AcquireSet, Self::ReleaseSet];
 
     /// Returns the opcode.

@@ -1,7 +1,7 @@
 //! Codec for version 3 of the client protocol.
 //!
 //! Decoded frames borrow from the input. The codec does not allocate and does no I/O. Decoding
-//! never panics: any input yields a frame, [`Step::Incomplete`] or a fault. The protocol is
+//! never panics: any input yields a frame, [`Step::Incomplete`] or an error. The protocol is
 //! specified on the handbook's *Client protocol* page; comments refer to its sections.
 //!
 //! ```

@@ -1,5 +1,5 @@
-//! The queue position hint before an acquire that is sent again: an `R` whose key begins with a
-//! space. Protocol, "Keep a place in line".
+//! The queue position hint that a client sends before it retries an acquire. It is encoded as a
+//! release (`R`) whose key begins with a space. Protocol, "Keep a place in line".
 
 use crate::head::Head;
 use crate::id::RequestId;
@@ -8,7 +8,8 @@ use crate::limits::HEAD_SIZE_BYTES;
 use crate::reader::Reader;
 use core::num::NonZeroU64;
 
-/// No key may contain it, so every server answers a note with `E` 1.
+/// The first byte of a queue position hint's key. Keys can't contain spaces, so every server
+/// answers the hint with `BadKey`.
 const MARK: u8 = b' ';
 
 /// A queue position hint, which the protocol calls a *note*. It says when the acquire with the next
@@ -16,11 +17,11 @@ const MARK: u8 = b' ';
 /// microseconds on one monotonic clock of the client, with any origin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// The id of the note itself.
+    /// The request id of the hint itself. The acquire that it applies to has the next id.
     pub request_id: RequestId,
     /// When the acquire was first sent.
     pub first_microseconds: NonZeroU64,
-    /// When the note is sent.
+    /// When this hint was sent.
     pub now_microseconds: u64,
 }
 
@@ -28,7 +29,7 @@ impl Note {
     /// Size of the frame, including its header.
     pub const SIZE_BYTES: usize = 28;
 
-    /// Reads one whole request frame as a note. `None` if it is any other request.
+    /// Decodes a complete request frame as a queue position hint. `None` for any other request.
     pub fn decode(frame: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(frame.strip_prefix(&head())?);
         let request_id = RequestId::new(reader.u64()?)?;
@@ -39,7 +40,7 @@ impl Note {
         (mark == MARK && reader.rest().is_empty()).then_some(note)
     }
 
-    /// Returns the frame.
+    /// Encodes the hint as a request frame.
     pub fn encode(self) -> [u8; Self::SIZE_BYTES] {
         let parts: [&[u8]; 5] = [
             &head(),

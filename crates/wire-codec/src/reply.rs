@@ -38,7 +38,7 @@ pub enum Reply {
     Indeterminate { request_id: RequestId },
     /// `E`: the request was refused. Nothing was changed.
     Refused { request_id: RequestId, code: ErrorCode },
-    /// `L`: the leader has changed. Not an answer to a request.
+    /// `L`: announces the current leader, which may be unchanged. Not an answer to a request.
     Leader { leader: Option<Slot> },
 }
 
@@ -49,7 +49,7 @@ pub struct EncodedReply {
     size: u8,
 }
 
-/// What replies are valid on a connection.
+/// Determines which replies are valid on a connection, depending on the server's mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplyRules {
     /// Cluster mode. Slots below the number of voters (1–5) are valid.
@@ -57,7 +57,7 @@ pub enum ReplyRules {
         /// Number of voters.
         voter_count: u8,
     },
-    /// Single mode. `L` and every slot but 255 are invalid.
+    /// A single server, which must not announce a leader (`L`) or send any slot but [`NO_SLOT`].
     Single,
 }
 
@@ -70,7 +70,7 @@ impl EncodedReply {
 }
 
 impl Reply {
-    /// Returns the id of the answered request. `None` for `L`.
+    /// Returns the id of the answered request, or `None` for [`Reply::Leader`].
     pub const fn request_id(self) -> Option<RequestId> {
         match self {
             Self::Granted { request_id, .. }
@@ -129,7 +129,7 @@ impl Reply {
 fn empty(opcode: u8, body_size: usize) -> EncodedReply {
     let mut buffer = [0; REPLY_SIZE_BYTES_MAX];
     buffer[..HEAD_SIZE_BYTES].copy_from_slice(&Head { opcode, body_size }.encode());
-    // At most 19 bytes.
+    // The cast can't truncate, because a reply has at most 19 bytes.
     EncodedReply { buffer, size: (HEAD_SIZE_BYTES + body_size) as u8 }
 }
 

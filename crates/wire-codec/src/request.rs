@@ -14,27 +14,27 @@ use crate::reader::Reader;
 /// A well-formed request frame. It borrows from the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RequestFrame<'a> {
-    /// The id to answer with.
+    /// The request id, which the server repeats in its reply.
     pub request_id: RequestId,
     /// The kind of request.
     pub kind: RequestKind,
-    /// The validated operation, or the `E` code to answer with.
+    /// The validated operation, or the error code that the server should reply with.
     pub operation: Result<Operation<'a>, ErrorCode>,
 }
 
 /// A request with valid values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation<'a> {
-    /// `A` or `S`.
+    /// Acquires one key (`A`) or a set of keys (`S`).
     Acquire {
-        /// Longest time in the queue, in seconds; 0 does not queue.
+        /// How long the request may wait in the queue. With 0, it is never queued.
         wait_seconds: u8,
         /// Lease in seconds, from 1 to [`LEASE_SECONDS_MAX`].
         lease_seconds: u8,
-        /// The keys.
+        /// The keys to acquire.
         keys: Keys<'a>,
     },
-    /// `R` or `G`.
+    /// Releases one key (`R`) or a set of keys (`G`).
     Release {
         /// The grant's token.
         token: Token,
@@ -46,9 +46,9 @@ pub enum Operation<'a> {
 /// One key or a set of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keys<'a> {
-    /// `A` and `R`.
+    /// The single key of an `A` or `R` frame.
     One(&'a [u8]),
-    /// `S` and `G`.
+    /// The key set of an `S` or `G` frame.
     Set(SetKeys<'a>),
 }
 
@@ -99,7 +99,7 @@ impl ExactSizeIterator for SetKeys<'_> {}
 ///
 /// # Errors
 /// Returns a [`RequestFault`] if the server must close the connection. An invalid value in a
-/// well-formed frame is no fault, but the `Err` of [`RequestFrame::operation`].
+/// well-formed frame is reported in [`RequestFrame::operation`] instead.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub fn decode_request(bytes: &[u8]) -> Result<Step<RequestFrame<'_>>, RequestFault> {
     let Some(head) = Head::decode(bytes) else {
@@ -208,10 +208,10 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// Encodes `A` into `buffer` and returns the frame.
+/// Encodes a single-key acquire (`A`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// Returns the code that the server would answer with.
+/// If the key or lease is invalid, returns the code that the server would answer with.
 pub fn encode_acquire<'a>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -228,10 +228,10 @@ pub fn encode_acquire<'a>(
     Ok(writer.finish(RequestKind::Acquire))
 }
 
-/// Encodes `R` into `buffer` and returns the frame.
+/// Encodes a single-key release (`R`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// Returns the code that the server would answer with.
+/// If the key is invalid, returns the code that the server would answer with.
 pub fn encode_release<'a>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -246,10 +246,10 @@ pub fn encode_release<'a>(
     Ok(writer.finish(RequestKind::Release))
 }
 
-/// Encodes `S` into `buffer` and returns the frame.
+/// Encodes the acquire of a key set (`S`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// Returns the code that the server would answer with.
+/// If the key set or lease is invalid, returns the code that the server would answer with.
 pub fn encode_acquire_set<'a, 'k>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,
@@ -266,10 +266,10 @@ pub fn encode_acquire_set<'a, 'k>(
     Ok(writer.finish(RequestKind::AcquireSet))
 }
 
-/// Encodes `G` into `buffer` and returns the frame.
+/// Encodes the release of a key set (`G`) into `buffer` and returns the frame.
 ///
 /// # Errors
-/// Returns the code that the server would answer with.
+/// If the key set is invalid, returns the code that the server would answer with.
 pub fn encode_release_set<'a, 'k>(
     buffer: &'a mut [u8; REQUEST_SIZE_BYTES_MAX],
     request_id: RequestId,

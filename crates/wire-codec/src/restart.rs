@@ -1,4 +1,5 @@
-//! The renewal of a lease: a `G` whose first record is one space. Protocol, "Restart a lease".
+//! The frame that renews a lease. It is encoded as a set release (`G`) whose first key is a single
+//! space. Protocol, "Restart a lease".
 
 use crate::error::ErrorCode;
 use crate::head::Head;
@@ -9,14 +10,14 @@ use crate::limits::{HEAD_SIZE_BYTES, REQUEST_SIZE_BYTES_MAX};
 use crate::reader::Reader;
 use crate::request::Writer;
 
-/// The count of the records, and the first one. No key may contain a space, so a server without
-/// long holds answers `E` 1.
+/// The bytes that mark a set release as a renewal: a key count of 2, then a one-byte key that is a
+/// space. Keys can't contain spaces, so a server that doesn't support renewals answers `BadKey`.
 const MARKER: [u8; 3] = [2, 1, b' '];
 
-/// A renewal, which the protocol calls a *restart*: it asks that the lease of a grant begins again.
+/// A request to renew a grant's lease. The protocol calls this a *restart*.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Restart<'a> {
-    /// The id to answer with.
+    /// The request id, which the server repeats in its reply.
     pub request_id: RequestId,
     /// The grant's token.
     pub token: Token,
@@ -44,7 +45,7 @@ impl<'a> Restart<'a> {
     /// Encodes the renewal into `buffer` and returns the frame.
     ///
     /// # Errors
-    /// Returns the code that the server would answer with.
+    /// If the key is invalid, returns the code that the server would answer with.
     pub fn encode(self, buffer: &mut [u8; REQUEST_SIZE_BYTES_MAX]) -> Result<&[u8], ErrorCode> {
         check_key(self.key)?;
         let mut writer = Writer::new(buffer);

@@ -1,11 +1,12 @@
-//! The withdrawal of an acquire: an `R` whose key names a connection. Protocol, "Withdraw".
+//! The frame that withdraws an acquire. It is encoded as a release (`R`) whose token is the
+//! acquire's request id, and whose key identifies its connection. Protocol, "Withdraw".
 
 use crate::id::{RequestId, Token};
 use crate::limits::{NONCE_SIZE_BYTES, TOKEN_MIN, WITHDRAWAL_KEY_SIZE_BYTES};
 
 const DIGITS: &[u8; 16] = b"0123456789abcdef";
 
-/// Names the acquire that an `R` withdraws.
+/// Identifies the acquire that a client wants to withdraw.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Withdrawal {
     /// The id of the acquire.
@@ -15,9 +16,10 @@ pub struct Withdrawal {
 }
 
 impl Withdrawal {
-    /// Reads the withdrawal in the token and the key of an `R`. `None` if it is a release.
+    /// Decodes a withdrawal from the token and key of a release frame (`R`). Returns `None` for an
+    /// ordinary release.
     pub fn of(token: Token, key: &[u8]) -> Option<Self> {
-        // Every release ends here, so it costs one comparison.
+        // Ordinary releases return here, so they only pay for one comparison.
         if token.get() >= TOKEN_MIN {
             return None;
         }
@@ -29,7 +31,7 @@ impl Withdrawal {
         Some(Self { request_id: RequestId::new(token.get())?, nonce })
     }
 
-    /// Returns the key that names the connection with this nonce.
+    /// Returns the key to send in a withdrawal, which identifies a connection by its nonce.
     pub fn key(nonce: &[u8; NONCE_SIZE_BYTES]) -> [u8; WITHDRAWAL_KEY_SIZE_BYTES] {
         let mut key = [0; WITHDRAWAL_KEY_SIZE_BYTES];
         for ([high, low], byte) in key[1..].as_chunks_mut().0.iter_mut().zip(nonce) {

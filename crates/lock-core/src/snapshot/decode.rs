@@ -1,4 +1,4 @@
-//! Reading the header and the records of a snapshot, which may be any bytes.
+//! Decodes the header and records of a snapshot from untrusted bytes.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -7,8 +7,8 @@ use super::{Format, Header, LONG_HOLD_BIT, RECORD_HEAD_SIZE_BYTES, RECORD_SIZE_B
 use crate::command::{Owner, Request, SessionId, TableLimits};
 use crate::limits::SET_KEY_COUNT_MAX;
 
-/// Why a snapshot cannot be used. For every fault but `Memory` and `Version` the remedy is to fetch
-/// it again, from another replica if the fault repeats.
+/// Why a snapshot can't be used. For every error except `Memory` and `Version`, the remedy is to
+/// fetch the snapshot again, from another replica if the error repeats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SnapshotFault {
@@ -16,7 +16,7 @@ pub enum SnapshotFault {
     HeldTwice,
     /// A value is out of range. Tokens and arrivals must not exceed the newest ones in the header.
     OutOfRange,
-    /// Two grants have the same token, or two waiters the same arrival.
+    /// Two grants have the same token, or two waiters have the same arrival number.
     Duplicate,
     /// The table needs more memory than it may allocate.
     Memory,
@@ -27,7 +27,7 @@ pub enum SnapshotFault {
         /// The snapshot's format version.
         found: u32,
     },
-    /// A waiter should have been granted.
+    /// A waiter is first in line for keys that are all free, so it should have been granted.
     GrantableWaiter,
 }
 
@@ -63,7 +63,7 @@ impl fmt::Display for SnapshotFault {
 
 impl core::error::Error for SnapshotFault {}
 
-/// Where a record begins after the header, and the token or arrival that orders it.
+/// A record's offset from the end of the header, and its sort key: the token or arrival number.
 pub(crate) struct RecordAt {
     number: u64,
     pub(crate) offset: usize,
@@ -94,7 +94,8 @@ impl Header {
         })
     }
 
-    /// Reads all records, and sorts the grants and the waiters in at most `size_bytes_max`.
+    /// Scans all records, and returns the positions of the grants sorted by token and of the
+    /// waiters sorted by arrival. Fails if the two lists would take more than `size_bytes_max`.
     pub(crate) fn sort_records(
         &self,
         mut reader: Reader<'_>,
@@ -132,19 +133,19 @@ impl Header {
     }
 }
 
-/// What follows a record in the timed form, in nanoseconds.
+/// The durations that follow each record in a timed snapshot, in nanoseconds.
 #[derive(Clone, Copy)]
 pub(crate) struct Times {
     pub(crate) left: u64,
-    /// Only for a long hold: since its grant.
+    /// The time since the grant for a long hold, and otherwise 0.
     pub(crate) held: u64,
 }
 
-/// An encoded grant or waiter.
+/// A grant or waiter as read from a snapshot.
 pub(crate) struct Record<'a> {
     pub(crate) number: u64,
     pub(crate) request: Request,
-    /// `None` unless it is a long hold.
+    /// `None` unless the record is a long hold.
     pub(crate) renewal_count: Option<u16>,
     key_count: usize,
     keys: [&'a [u8]; SET_KEY_COUNT_MAX],
@@ -180,19 +181,19 @@ impl<'a> Record<'a> {
         Some(Self { number, request, renewal_count, key_count, keys })
     }
 
-    /// Returns the first key of the record with which `bytes` begin.
+    /// Returns the first key of the record at the start of `bytes`.
     pub(crate) fn first_key(bytes: &'a [u8]) -> Option<&'a [u8]> {
         let (size, rest) = bytes.get(RECORD_HEAD_SIZE_BYTES..)?.split_first()?;
         rest.get(..usize::from(*size))
     }
 
-    /// The owner of the record that begins with these bytes.
+    /// Returns the owner of the record at the start of `bytes`.
     pub(crate) fn owner(bytes: &[u8]) -> Option<Owner> {
         let mut reader = Reader::new(bytes.get(size_of::<u64>()..)?);
         Some(Owner { session: SessionId::from_u64(reader.u64()?), request_id: reader.u64()? })
     }
 
-    /// Reads the times after this record.
+    /// Reads the durations that follow this record in a timed snapshot.
     pub(crate) fn read_times(&self, reader: &mut Reader<'_>) -> Option<Times> {
         let left = reader.u64()?;
         Some(Times { left, held: if self.renewal_count.is_some() { reader.u64()? } else { 0 } })

@@ -46,8 +46,8 @@ pub(crate) fn record(store: &Store, index: u32, format: Format, out: &mut Vec<u8
     }
 }
 
-/// Appends a record, and the nanoseconds that it has left at `now`, if that is given. For a
-/// long hold, those since its grant follow.
+/// Appends a record. If `now` is given, also appends the time left on its lease or wait and, for a
+/// long hold, the time since its grant, both in nanoseconds.
 pub(crate) fn timed_record(
     store: &Store,
     index: u32,
@@ -65,8 +65,8 @@ pub(crate) fn timed_record(
     }
 }
 
-/// Visits grants by token, then waiters by arrival. Every timer ring but those of long holds is
-/// already sorted that way, so merging the rings is enough.
+/// Visits grants in token order, then waiters in arrival order. Only the long holds need sorting:
+/// the other timer rings are already in that order, so they are just merged.
 pub(crate) fn visit_in_order(store: &Store, mut visit: impl FnMut(u32)) {
     let grants = (0..=u8::MAX).map(|lease| store.timers().first_holding(lease));
     let token_of = |grant: u32| store.nodes().get(grant).number;

@@ -1,7 +1,7 @@
 //! A snapshot taken in slices while commands are being applied.
 //!
-//! Each slice encodes the next nodes, a record that is about to end or to be renewed is encoded
-//! early, and requests that began after the start are left out. The result is the state at the
+//! Each slice encodes the next range of nodes. A request that is about to change is encoded early,
+//! and requests that arrived after the snapshot began are skipped. The result is the state at the
 //! start, with records in no particular order.
 
 use alloc::vec::Vec;
@@ -14,23 +14,24 @@ use crate::time::Instant;
 /// A snapshot in progress.
 #[derive(Debug)]
 pub(crate) struct Export {
-    /// Nodes below this index are done.
+    /// Nodes below this index have already been scanned.
     visited: u32,
-    /// Nodes from this index on were added after the start.
+    /// Nodes from this index on were added after the snapshot began.
     end: u32,
     header: Header,
-    /// The records that the header announces and that are not encoded yet.
+    /// How many of the records counted in the header have yet to be encoded.
     missing_count: usize,
-    /// If set, each record is followed by the time that it had left then.
+    /// If set, each record is followed by the time left on its lease or wait at this instant.
     timed_at: Option<Instant>,
-    /// The header, and records encoded early.
+    /// Output for the next slice: the header, and records that were encoded ahead of a change.
     pending: Vec<u8>,
-    /// One bit for each node: the grants that were encoded before a renewal. Empty until the first.
+    /// Bit set, by node index, of the grants that were encoded early because of a renewal.
+    /// Allocated on first use.
     renewed: Vec<u64>,
 }
 
 impl Export {
-    /// Begins with the state that `header` describes.
+    /// Starts a snapshot of the store's current state, which `header` must describe.
     pub(crate) fn new(header: Header, store: &Store, timed_at: Option<Instant>) -> Self {
         let mut pending = Vec::new();
         header.write(&mut pending);
@@ -61,8 +62,8 @@ impl Export {
         has_more
     }
 
-    /// Must be called before a waiter or a grant ends or changes state. Returns whether the
-    /// snapshot still needed its record.
+    /// Encodes a request early if the snapshot still needs its record, and returns whether it did.
+    /// Must be called before a waiter or grant ends or changes state.
     #[cold]
     pub(crate) fn before_change(&mut self, store: &Store, index: u32) -> bool {
         let is_needed = self.needs_record(index, store.nodes().get(index));
@@ -79,7 +80,8 @@ impl Export {
         is_needed
     }
 
-    /// The same before a renewal, after which the grant goes on.
+    /// Like [`Self::before_change`], but for a renewal. The grant stays in the table, so it is
+    /// marked to keep it from being encoded twice.
     pub(crate) fn before_renewal(&mut self, store: &Store, grant: u32) {
         if self.before_change(store, grant) {
             self.renewed.resize(self.end.div_ceil(u64::BITS) as usize, 0);

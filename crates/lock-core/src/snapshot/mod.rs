@@ -1,4 +1,4 @@
-//! The bytes of a snapshot.
+//! The binary format of a snapshot.
 //!
 //! All integers are unsigned and big-endian. The header has 44 bytes: format u32 · key limit u32 ·
 //! limit of waiters per key u32 · newest token u64 · newest arrival u64 · history u64 · grant
@@ -8,13 +8,13 @@
 //! ordered by arrival. Deadlines, hashes and memory locations are local to a process and not part
 //! of it.
 //!
-//! The format is 1 if the since of every waiter is 0 and no grant is a long hold, so programs that
-//! know neither can read every state that they can share. Otherwise it is 2. There each waiter's
-//! record ends with its since u64. A long hold's has 128 added to its key count, and ends with the
-//! count of its renewals u16.
+//! Format 1 is used if every waiter's enqueue time (`since`) is 0 and there are no long holds, so
+//! that older versions without these features can read every state that they support. Otherwise the
+//! format is 2, in which each waiter's record ends with its `since` u64. A long hold's record has
+//! 128 added to its key count, and ends with its renewal count u16.
 //!
-//! The timed form has 8 more bytes after each record: the time left in nanoseconds. A long hold has
-//! 8 further ones: the time since its grant.
+//! In a timed snapshot, each record is followed by the time left on its lease or wait and, for a
+//! long hold, the time since its grant. Both are u64 nanoseconds.
 
 pub(crate) mod decode;
 pub(crate) mod encode;
@@ -25,31 +25,32 @@ use crate::limits::{KEY_SIZE_BYTES_MAX, SET_KEY_COUNT_MAX};
 use crate::store::Store;
 
 pub(crate) const HEADER_SIZE_BYTES: usize = 44;
-/// What a record has before its keys.
+/// Size of the fixed fields that precede a record's keys.
 pub(crate) const RECORD_HEAD_SIZE_BYTES: usize = 27;
-/// A record with one key of one byte.
+/// Size of the smallest record, which has a single one-byte key.
 pub(crate) const RECORD_SIZE_BYTES_MIN: usize = RECORD_HEAD_SIZE_BYTES + 2;
-/// A record without its keys, and its time left.
+/// Size of a timed record without its keys: the fixed fields plus the time left.
 pub(crate) const RECORD_SIZE_BYTES_WITHOUT_KEYS: usize = RECORD_HEAD_SIZE_BYTES + 8;
-/// What a long hold has beyond that: its count, and the time since its grant.
+/// Extra size of a long hold's timed record: its renewal count and the time since its grant.
 pub(crate) const HOLD_SIZE_BYTES: usize = 2 + 8;
-/// A long hold's record with the most and the longest keys. A waiter's since is shorter.
+/// Size of the largest record: a timed long hold with the maximum number and length of keys. A
+/// waiter's extra field (`since`) is smaller than a long hold's extra fields.
 pub(crate) const RECORD_SIZE_BYTES_MAX: usize =
     RECORD_SIZE_BYTES_WITHOUT_KEYS + SET_KEY_COUNT_MAX * (1 + KEY_SIZE_BYTES_MAX) + HOLD_SIZE_BYTES;
-/// Marks the key count of a long hold.
+/// Set in a record's key count to mark the record as a long hold.
 const LONG_HOLD_BIT: u8 = 0x80;
 
-/// The first number of a snapshot.
+/// The format version, which is the first field of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u32)]
 pub(crate) enum Format {
     Plain = 1,
-    /// With the since of waiters, and with long holds.
+    /// Adds long holds and the enqueue times of waiters.
     Extended = 2,
 }
 
 impl Format {
-    /// The earliest format that can hold these requests.
+    /// Returns the oldest format that can represent every request in `store`.
     pub(crate) fn of(store: &Store) -> Self {
         if store.has_enqueue_times() || store.hold_count() > 0 {
             Self::Extended
@@ -59,13 +60,13 @@ impl Format {
     }
 }
 
-/// The forms in which a table is stored. The records may be in any order.
+/// Whether a snapshot includes remaining times. In both forms, records may be in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stored {
-    /// Each record is followed by the time that it has left, as [`crate::LockTable::save`] and
-    /// [`crate::LockTable::begin_timed_snapshot`] write it.
+    /// Each record is followed by the time left on its lease or wait. Written by
+    /// [`crate::LockTable::save`] and [`crate::LockTable::begin_timed_snapshot`].
     Timed,
-    /// Leases and waits start again.
+    /// No times are stored, so leases and waits restart in full when the snapshot is restored.
     Untimed,
 }
 

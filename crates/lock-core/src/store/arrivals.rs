@@ -1,4 +1,4 @@
-//! Finds the proxy of a waiter by its arrival number.
+//! An index from a waiter's arrival number to its proxy node.
 
 use super::buckets::Buckets;
 use super::node::{NIL, Nodes};
@@ -23,7 +23,7 @@ impl Arrivals {
         self.buckets.size_bytes()
     }
 
-    /// Adds the buckets for `count` further waiters.
+    /// Adds enough hash buckets for `count` more waiters, as far as `bytes_left` allows.
     pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
         let rehash = |buckets: &mut Buckets, first| rehash(nodes, buckets, first);
         self.buckets.grow(self.count + count, bytes_left, rehash);
@@ -42,7 +42,6 @@ impl Arrivals {
         (proxy != NIL).then_some(proxy)
     }
 
-    /// Adds a new proxy.
     pub(crate) fn insert(&mut self, nodes: &mut Nodes, proxy: u32) {
         rehash(nodes, &mut self.buckets, proxy);
         self.count += 1;
@@ -54,7 +53,7 @@ impl Arrivals {
         self.count -= 1;
     }
 
-    /// Lets what points to the proxy `old` of this arrival point to `new`.
+    /// Replaces the reference to `old` with `new` in the bucket chain for `arrival`.
     pub(crate) fn replace(&mut self, nodes: &mut Nodes, arrival: u64, old: u32, new: u32) {
         let mut link = self.buckets.first_mut(hash(arrival));
         while *link != old {
@@ -65,7 +64,7 @@ impl Arrivals {
     }
 }
 
-/// Puts a chain of proxies into their buckets.
+/// Inserts each node of the chain that starts at `proxy` into the bucket for its arrival number.
 fn rehash(nodes: &mut Nodes, buckets: &mut Buckets, mut proxy: u32) {
     while proxy != NIL {
         let node = nodes.get_mut(proxy);

@@ -1,8 +1,7 @@
-//! The buckets of a hash table whose members are linked through their own fields.
+//! The bucket array of an intrusive hash table, whose members are chained through their own fields.
 //!
-//! Buckets come and go one at a time (linear hashing): a new one takes its members from one old
-//! bucket, and gives them back when it goes. So no request waits until all members are sorted
-//! again, and a member costs 4 bytes.
+//! The table uses linear hashing: it grows by splitting one bucket at a time, and shrinks by
+//! merging them back. So no request ever waits for a full rehash, and a member costs 4 bytes.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -12,17 +11,17 @@ use super::growth::make_room;
 use super::pool::NIL;
 
 const BUCKET_COUNT_MIN: usize = 16;
-/// A small table has so many buckets for each member. Searches are then short, and the buckets
-/// still stay in the cache between two turns.
+/// Buckets per member in a small table. The extra buckets keep chains short, and the array is still
+/// small enough to stay in the CPU cache between batches of requests.
 const SPARSE_BUCKETS_PER_MEMBER: usize = 2;
-/// Beyond so many buckets, there is one for each member.
+/// Above this number of buckets, the table only uses one bucket per member.
 const SPARSE_BUCKET_COUNT_MAX: usize = 1 << 12;
 
 #[derive(Debug)]
 pub(crate) struct Buckets {
     /// The first member of each bucket.
     firsts: Vec<u32>,
-    /// The bits of a hash that can tell the buckets apart.
+    /// Selects the bits of a hash that determine its bucket.
     mask: usize,
 }
 
@@ -52,8 +51,8 @@ impl Buckets {
         &self.firsts
     }
 
-    /// Makes the buckets for this number of members at once, if `bytes_left` allows it. There must
-    /// be no member yet.
+    /// Allocates all buckets for `member_count` members up front, if `bytes_left` allows it. The
+    /// table must be empty.
     pub(crate) fn presize(&mut self, member_count: usize, bytes_left: &mut usize) {
         let more = bucket_count_for(member_count).saturating_sub(self.firsts.len());
         if make_room(&mut self.firsts, more, bytes_left) >= more {
@@ -61,9 +60,9 @@ impl Buckets {
         }
     }
 
-    /// Adds buckets for this number of members, as far as `bytes_left` allows. Fewer only make
-    /// searches longer. `rehash` gets the first member of a bucket that was emptied, and puts all
-    /// of them back.
+    /// Adds buckets until there are enough for `member_count` members, as far as `bytes_left`
+    /// allows. Having too few only slows down lookups. For each bucket that is split, `rehash`
+    /// receives the head of its detached chain, and must reinsert every member.
     pub(crate) fn grow(
         &mut self,
         member_count: usize,
@@ -73,7 +72,7 @@ impl Buckets {
         let more = bucket_count_for(member_count).saturating_sub(self.firsts.len());
         for _ in 0..more.min(make_room(&mut self.firsts, more, bytes_left)) {
             let count = self.firsts.len();
-            // Its members were sorted without the highest bit of the new bucket's number.
+            // The bucket to split has the new bucket's index without the highest bit.
             let old = count & !(1 << count.ilog2());
             let first = core::mem::replace(&mut self.firsts[old], NIL);
             self.resize(count + 1);
@@ -81,8 +80,8 @@ impl Buckets {
         }
     }
 
-    /// Removes at most `count_max` buckets that this number of members does not need, and frees
-    /// their memory. Returns whether there are more.
+    /// Removes and frees up to `count_max` buckets that aren't needed for `member_count` members.
+    /// Returns whether any surplus buckets remain.
     pub(crate) fn shrink(
         &mut self,
         member_count: usize,

@@ -15,14 +15,14 @@ impl Store {
         assert!(self.owners.check_invariants(&self.nodes) + self.check_recent() == request_count);
         assert!(self.sessions.check_invariants(&self.nodes) == self.waiter_count() as u32);
         assert!(self.grant_count + self.waiter_count() as u32 == request_count);
-        // A request for one key is itself in the queue; a set is represented by its links.
+        // Only multi-key requests and waiters' proxies take nodes in addition to the queue members.
         assert!(self.nodes.count() == link_count + set_count + self.waiter_count() as u32);
         self.order.check_invariants(&self.nodes, &self.keys);
         self.nodes.check_invariants();
         self.keys.check_invariants();
     }
 
-    /// Counts the grants that are not in the index of owners.
+    /// Checks the recent grants, which aren't in the owner index yet, and returns their number.
     fn check_recent(&self) -> u32 {
         let is_recent = |index: &u32| {
             let node = self.nodes.get(*index);
@@ -56,7 +56,7 @@ impl Store {
         count
     }
 
-    /// Counts requests for one key, and sets.
+    /// Checks every request, and returns the numbers of single-key and multi-key requests.
     fn check_requests(&self) -> (u32, u32) {
         let mut single_count = 0;
         let mut set_count = 0;

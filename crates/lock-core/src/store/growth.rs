@@ -1,18 +1,18 @@
-//! The steps in which a pool of the table grows.
+//! The growth policy for the lock table's pools.
 
 use alloc::vec::Vec;
 
-/// A full pool grows by this fraction of its size. Large blocks of memory grow without being
-/// copied, so doubling them would save little time and leave up to half of them unused.
+/// A full pool grows by its capacity divided by this number. Large allocations grow without being
+/// copied, so doubling would save little time and leave up to half of the memory unused.
 const GROWTH_DIVISOR: usize = 8;
-/// A pool grows by no more than this at once.
+/// The most that a pool grows in one step, unless the caller asks for more.
 const GROWTH_SIZE_BYTES_MAX: usize = 64 << 20;
-/// A step takes at most this fraction of the memory that is left. So all pools reach the limit
-/// together, and little of it stays unused.
+/// A growth step is capped at the remaining memory divided by this number. This way all pools reach
+/// the memory limit together, and little memory is stranded as spare capacity.
 const LEFT_DIVISOR: usize = 8;
 
-/// Returns how many more entries fit into the memory of `entries`. If those are fewer than `count`,
-/// allocates more, but at most `bytes_left`.
+/// Tries to reserve capacity for `count` more entries. Allocates at most `bytes_left`, and
+/// subtracts the allocation from it. Returns how many more entries now fit.
 pub(crate) fn make_room<T>(entries: &mut Vec<T>, count: usize, bytes_left: &mut usize) -> usize {
     let used = entries.len();
     let capacity = entries.capacity();

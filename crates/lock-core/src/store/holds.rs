@@ -1,7 +1,8 @@
-//! What a long hold has beyond a plain grant: the count of its renewals, and the time of its grant.
+//! The extra state of a long hold (a grant that has been renewed): its renewal count and the time
+//! of the original grant.
 //!
-//! A node has no room for them. So they are in an array beside the nodes. A table that has
-//! never had a long hold has no such array.
+//! These don't fit into a node, so they are stored in an array parallel to the node pool. The array
+//! isn't allocated until the table's first renewal.
 
 use alloc::vec::Vec;
 
@@ -11,13 +12,13 @@ use crate::time::Instant;
 
 const MILLISECOND_NANOSECONDS: u64 = 1_000_000;
 
-/// The count in the low 16 bits. The others are the time of the grant in milliseconds. That wraps,
-/// because a grant may be older than the clock.
+/// A long hold's renewal count in the low 16 bits, and the time of its grant in milliseconds in the
+/// high 48. The time uses wrapping arithmetic, because a grant may predate the clock's origin.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Hold(u64);
 
 impl Hold {
-    /// A hold whose grant was `held_nanoseconds` before `now`.
+    /// Creates the state of a long hold that was granted `held_nanoseconds` before `now`.
     pub(crate) const fn new(renewal_count: u16, held_nanoseconds: u64, now: Instant) -> Self {
         let held = held_nanoseconds / MILLISECOND_NANOSECONDS;
         Self(milliseconds(now).wrapping_sub(held) << u16::BITS | renewal_count as u64)
@@ -27,7 +28,7 @@ impl Hold {
         self.0 as u16
     }
 
-    /// The same hold with one more renewal.
+    /// Returns a copy with the renewal count incremented, wrapping on overflow.
     pub(crate) const fn renewed(self) -> Self {
         Self(self.0 >> u16::BITS << u16::BITS | self.renewal_count().wrapping_add(1) as u64)
     }
@@ -45,7 +46,7 @@ const fn milliseconds(time: Instant) -> u64 {
 
 #[derive(Debug, Default)]
 pub(crate) struct Holds {
-    /// By the index of a node. Only those of long holds mean something.
+    /// Indexed like the node pool. An entry is only meaningful if its node is a long hold.
     by_node: Vec<Hold>,
     count: usize,
 }
@@ -56,7 +57,7 @@ impl Holds {
         self.count
     }
 
-    /// Whether the array exists.
+    /// Whether the array for long holds has been allocated.
     pub(crate) const fn is_used(&self) -> bool {
         self.by_node.capacity() > 0
     }
@@ -65,8 +66,8 @@ impl Holds {
         self.by_node.capacity() * size_of::<Hold>()
     }
 
-    /// Returns for how many more nodes there is a place. Allocates at most `bytes_left` if those
-    /// are fewer than `count`.
+    /// Tries to reserve entries for all existing nodes and `count` more, allocating at most
+    /// `bytes_left`. Returns how many more nodes the array can now cover.
     pub(crate) fn make_room(
         &mut self,
         nodes: &Nodes,
@@ -75,14 +76,14 @@ impl Holds {
     ) -> usize {
         let slot_count = nodes.slot_count() as usize;
         let used_count = nodes.count() as usize;
-        // The steps of growth follow from what is used.
+        // `make_room` reserves beyond the array's length, so first bring the length up to date.
         self.by_node.resize(slot_count.min(self.by_node.capacity()), Hold::default());
         let more = slot_count.max(used_count + count) - self.by_node.len();
         make_room(&mut self.by_node, more, bytes_left);
         self.by_node.capacity().saturating_sub(used_count)
     }
 
-    /// Frees the room for all but `count` further nodes.
+    /// Shrinks the array to cover the node pool's slots and at most `count` more.
     pub(crate) fn keep_room(&mut self, nodes: &Nodes, count: usize) {
         self.by_node.truncate(nodes.slot_count() as usize);
         self.by_node.shrink_to(nodes.slot_count() as usize + count);

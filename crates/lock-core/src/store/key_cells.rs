@@ -1,5 +1,5 @@
-//! The bytes of a key in cells of one size, the last one filled with zeros. They are copied and
-//! compared cell by cell, because a call of the C library takes longer than that, most of all in
+//! Stores the bytes of a key in fixed-size cells, padding the last cell with zeros. Keys are copied
+//! and compared cell by cell, which is faster than calling `memcpy` or `memcmp`, especially with
 //! musl.
 
 pub(crate) const CELL_SIZE_BYTES: usize = 16;
@@ -11,7 +11,7 @@ pub(crate) const fn cell_count(size_bytes: usize) -> usize {
     size_bytes.div_ceil(CELL_SIZE_BYTES)
 }
 
-/// Writes a key that is not empty into as many cells as it needs.
+/// Copies a non-empty key into `cells`, which must have exactly the length that the key needs.
 #[inline(always)]
 pub(crate) fn write(cells: &mut [Cell], key: &[u8]) {
     let [front @ .., last] = cells else { return };
@@ -27,14 +27,15 @@ pub(crate) fn write(cells: &mut [Cell], key: &[u8]) {
     }
 }
 
-/// Whether the cells have this key, given that they have one of its size.
+/// Whether `cells` contain `key`. The caller must have checked that the key lengths are equal.
 #[inline(always)]
 pub(crate) fn are_equal(cells: &[Cell], key: &[u8]) -> bool {
     let [front @ .., last] = cells else { return false };
     *last == last_cell(key) && front.iter().zip(key.as_chunks().0).all(|(cell, part)| cell == part)
 }
 
-/// Reads overlapping numbers, and shifts out what they share.
+/// Returns the key's last cell, padded with zeros. For keys of 8 bytes or more, this uses
+/// overlapping fixed-size loads and shifts instead of a variable-length copy.
 #[inline(always)]
 fn last_cell(key: &[u8]) -> Cell {
     let size = key.len();

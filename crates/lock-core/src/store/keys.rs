@@ -1,7 +1,8 @@
 //! The keys that are held or waited for: their bytes, their queues and the lookup by key.
 //!
-//! There is one pool for each number of [cells](super::key_cells) that a key needs. The index of a
-//! key names its pool and its slot, so nothing has to point from an entry to its bytes.
+//! Keys are grouped into size classes by the number of [cells](super::key_cells) that they need,
+//! with one pool per class. A key's index encodes its class and slot, which also locate its bytes,
+//! so an entry needs no pointer to them.
 
 use alloc::vec::Vec;
 
@@ -14,23 +15,23 @@ use super::pool::{Compacted, NIL, Neighbours, Pool, Slot};
 use crate::limits::{KEY_COUNT_MAX, KEY_SIZE_BYTES_MAX};
 
 pub(crate) const SIZE_CLASS_COUNT: usize = cell_count(KEY_SIZE_BYTES_MAX);
-/// The bits of an index that are its slot. The others are its size class.
+/// Number of low bits of a key index that hold the slot. The high bits hold the size class.
 const SLOT_BITS: u32 = u32::BITS - SIZE_CLASS_COUNT.ilog2();
-/// So many keys are fetched into the cache together.
+/// Number of keys that are prefetched into the CPU cache in one batch.
 pub(crate) const WARMED_KEY_COUNT: usize = 256;
-/// Few buckets have more keys than this.
+/// How many keys of each bucket's chain are prefetched. Few chains are longer.
 const WARMED_CHAIN_KEY_COUNT: usize = 4;
-/// Most members of a queue, including the holder. The count has 24 bits.
+/// Maximum length of a queue, including the holder. The length is stored in 24 bits.
 const MEMBER_COUNT_MAX: u32 = (1 << 24) - 1;
 
 const _: () = assert!(SIZE_CLASS_COUNT.is_power_of_two() && KEY_COUNT_MAX < 1 << SLOT_BITS);
 const _: () = assert!(MEMBER_COUNT_MAX > crate::limits::WAITERS_PER_KEY_MAX);
 
-/// One key, in 16 bytes.
+/// The metadata of one key, in 16 bytes. The key's bytes are stored separately.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    /// `prev` is the head of the queue: the holder, if there is one. `next` is the next key in the
-    /// bucket.
+    /// `prev` is the head of the key's queue, which is the holder if there is one. `next` is the
+    /// next key in the same hash bucket.
     links: Neighbours,
     hash: u32,
     /// Key size in the high 8 bits, queue length in the low 24.
@@ -63,15 +64,15 @@ impl Slot for Entry {
     }
 }
 
-/// The keys with the same number of cells.
+/// Storage for all keys that need the same number of 16-byte cells.
 #[derive(Debug)]
 struct SizeClass {
     entries: Pool<Entry>,
-    /// The bytes of each slot of `entries`.
+    /// The keys' bytes, with a fixed number of cells for each slot of `entries`.
     cells: Vec<Cell>,
 }
 
-/// All entries and their bytes, by index.
+/// The entries and bytes of all keys, addressed by key index.
 #[derive(Debug)]
 struct Entries([SizeClass; SIZE_CLASS_COUNT]);
 
@@ -92,12 +93,12 @@ impl Entries {
         &self.0[class_of(index)].cells[slot_of(index) as usize * count..][..count]
     }
 
-    /// Returns each class with the number of cells of its keys.
+    /// Returns each size class together with its number of cells per key.
     fn classes(&self) -> impl Iterator<Item = (&SizeClass, usize)> {
         self.0.iter().zip(1..)
     }
 
-    /// Puts a chain of keys into their buckets.
+    /// Inserts each key of the chain that starts at `index` into the bucket for its hash.
     fn rehash(&mut self, buckets: &mut Buckets, mut index: u32) {
         while index != NIL {
             let entry = self.get_mut(index);
@@ -137,7 +138,7 @@ impl Keys {
         self.entries.0.iter().map(size).sum::<usize>() + self.buckets.size_bytes()
     }
 
-    /// Returns the memory of keys that have ended.
+    /// Returns the memory taken up by the free slots of removed keys.
     pub(crate) fn free_size_bytes(&self) -> usize {
         let sizes = self.entries.classes().map(|(class, cell_count)| {
             class.entries.free_count() * (size_of::<Entry>() + cell_count * CELL_SIZE_BYTES)
@@ -145,8 +146,8 @@ impl Keys {
         sizes.sum()
     }
 
-    /// Returns how many more keys fit, whatever their size. Allocates at most `bytes_left` if those
-    /// are fewer than `count`.
+    /// Tries to reserve capacity for `count` more keys of any size, allocating at most
+    /// `bytes_left`. Returns how many more keys are now certain to fit.
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
         let mut room = usize::MAX;
         for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
@@ -158,7 +159,7 @@ impl Keys {
         room
     }
 
-    /// Frees the room for all but `count` further keys of each size.
+    /// Shrinks the spare capacity of each size class to at most `count` keys.
     pub(crate) fn keep_room(&mut self, count: usize) {
         for (SizeClass { entries, cells }, cell_count) in self.entries.0.iter_mut().zip(1..) {
             entries.keep_room(count);
@@ -172,7 +173,7 @@ impl Keys {
         self.buckets.presize(count, bytes_left);
     }
 
-    /// Adds the buckets for `count` further keys.
+    /// Adds enough hash buckets for `count` more keys, as far as `bytes_left` allows.
     pub(crate) fn grow_buckets(&mut self, count: usize, bytes_left: &mut usize) {
         let rehash = |buckets: &mut Buckets, first| self.entries.rehash(buckets, first);
         self.buckets.grow(self.count + count, bytes_left, rehash);
@@ -184,8 +185,8 @@ impl Keys {
         self.buckets.shrink(self.count, count_max, rehash)
     }
 
-    /// One step of [`Pool::compact`] for a size class. If a key has moved, the caller tells the
-    /// members of its queue.
+    /// Performs one step of [`Pool::compact`] for a size class. If a key moves, the caller must
+    /// update the key index in every member of its queue.
     pub(crate) fn compact(&mut self, class: usize) -> Compacted {
         let SizeClass { entries, cells } = &mut self.entries.0[class];
         let cell_count = class + 1;
@@ -203,7 +204,7 @@ impl Keys {
         Compacted::Moved { from, to }
     }
 
-    /// Returns an upper bound of the size of all keys, each with a byte for its length.
+    /// Returns an upper bound on the encoded size of all keys, including a length byte for each.
     pub(crate) fn encoded_size_max(&self) -> usize {
         let sizes = self.entries.classes().map(|(class, cell_count)| {
             class.entries.count() as usize * (1 + cell_count * CELL_SIZE_BYTES)
@@ -229,20 +230,20 @@ impl Keys {
         None
     }
 
-    /// The same for a caller that needs no hash.
+    /// Like [`Self::find`], but computes the hash itself.
     #[inline(always)]
     pub(crate) fn lookup(&self, key: &[u8]) -> Option<u32> {
         self.find(self.hash(key), key)
     }
 
-    /// Reads what looking up the first of these keys will read. These reads do not depend on each
-    /// other, so the processor waits for the memory once instead of once for each key.
+    /// Prefetches the buckets and entries needed to look up the first [`WARMED_KEY_COUNT`] keys.
+    /// The loads for different keys are independent, so their cache misses overlap.
     pub(crate) fn warm<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
         let mut batch = [NIL; WARMED_KEY_COUNT];
         let mut count = batch.iter_mut().zip(keys).map(|(at, key)| *at = self.hash(key)).count();
         batch[..count].iter_mut().for_each(|at| *at = self.buckets.first(*at));
         for _ in 0..WARMED_CHAIN_KEY_COUNT {
-            // Without a branch, which would have to wait for the reads.
+            // Filter out finished chains without a branch, which would stall on the loads.
             for at in 0..core::mem::take(&mut count) {
                 batch[count] = batch[at];
                 count += usize::from(batch[at] != NIL);
@@ -278,7 +279,7 @@ impl Keys {
         *first
     }
 
-    /// Removes a key whose queue is empty, or has only a member that ends with it.
+    /// Removes a key. Its queue must be empty, or contain only a node that is being removed too.
     #[inline(always)]
     pub(crate) fn remove(&mut self, index: u32) {
         let entry = *self.entries.get(index);
@@ -288,7 +289,7 @@ impl Keys {
         self.count -= 1;
     }
 
-    /// Lets what points to `old` in a bucket point to `new`.
+    /// Replaces the reference to `old` in a bucket's chain with `new`.
     #[inline(always)]
     fn replace_in_bucket(&mut self, hash: u32, old: u32, new: u32) {
         let mut link = self.buckets.first_mut(hash);
@@ -309,7 +310,7 @@ impl Keys {
         self.entries.get(index).links.prev
     }
 
-    /// The same, for changing the order of the queue.
+    /// Returns a mutable reference to the head of the key's queue, for reordering the queue.
     pub(crate) fn first_mut(&mut self, index: u32) -> &mut u32 {
         &mut self.entries.get_mut(index).links.prev
     }
@@ -320,7 +321,7 @@ impl Keys {
         self.entries.get(index).count()
     }
 
-    /// Counts a member that the caller is about to add. Returns the queue's head for that.
+    /// Increments the queue's length, and returns its head so that the caller can link a node in.
     #[inline]
     pub(crate) fn grow_queue(&mut self, index: u32) -> &mut u32 {
         let entry = self.entries.get_mut(index);
@@ -329,7 +330,7 @@ impl Keys {
         &mut entry.links.prev
     }
 
-    /// Counts a member that the caller is about to remove. Returns the queue's head for that.
+    /// Decrements the queue's length, and returns its head so that the caller can unlink a node.
     pub(crate) fn shrink_queue(&mut self, index: u32) -> &mut u32 {
         let entry = self.entries.get_mut(index);
         assert!(entry.count() > 0);
@@ -337,7 +338,7 @@ impl Keys {
         &mut entry.links.prev
     }
 
-    /// Returns the indices of all slots from `start` on, used or not, in rising order.
+    /// Returns the indices of all slots from `start` on, occupied or free, in ascending order.
     pub(crate) fn slots_from(&self, start: u32) -> impl Iterator<Item = u32> {
         self.entries.0.iter().enumerate().flat_map(move |(class, SizeClass { entries, .. })| {
             start.max(index_of(class, 0))..index_of(class, entries.slot_count())

@@ -1,4 +1,4 @@
-//! How the pools and buckets of a store grow, become dense and shrink. Its caller decides when.
+//! Growing, compacting and shrinking a store's pools and hash buckets. The caller decides when.
 
 use super::Store;
 use super::node::{Node, QUEUE, State};
@@ -6,25 +6,26 @@ use super::pool::Compacted;
 use super::search_tree::SearchTrees;
 use crate::command::Owner;
 
-/// A waiter takes two nodes, a set of n keys at most n + 2.
+/// Worst-case nodes per requested key: a waiter needs 2 nodes for one key, or n + 2 for n keys.
 const NODE_COUNT_PER_KEY: usize = 2;
-/// Moving a slot takes as long as looking at so many.
+/// The cost of moving a slot during compaction, where examining a slot costs 1.
 const SLOT_COUNT_PER_MOVE: usize = 4;
 
 impl Store {
-    /// Returns the memory of all pools, used or not.
+    /// Returns the memory allocated for all pools, including unused capacity.
     pub(crate) fn size_bytes(&self) -> usize {
         let indices = self.order.arrivals().size_bytes() + self.owners.size_bytes();
         self.nodes.size_bytes() + self.keys.size_bytes() + self.holds.size_bytes() + indices
     }
 
-    /// Returns the memory of requests and keys that have ended.
+    /// Returns the memory taken up by the free slots of removed requests and keys.
     pub(crate) fn free_size_bytes(&self) -> usize {
         self.nodes.free_count() * size_of::<Node>() + self.keys.free_size_bytes()
     }
 
-    /// Returns for how many more keys requests of any kind fit into every pool. Allocates at most
-    /// `bytes_left` if those are fewer than `key_count`.
+    /// Tries to reserve capacity in every pool for requests with `key_count` keys in total,
+    /// allocating at most `bytes_left`. Returns how many keys' worth of requests are certain to
+    /// fit.
     pub(crate) fn make_room(&mut self, key_count: usize, bytes_left: &mut usize) -> usize {
         let node_count = NODE_COUNT_PER_KEY * key_count;
         let mut node_room = self.nodes.make_room(node_count, bytes_left);
@@ -38,26 +39,26 @@ impl Store {
         self.holds.is_used()
     }
 
-    /// Adds the pool of long holds, and returns its room in keys.
+    /// Tries to allocate the array for long holds. Returns its spare capacity, measured in keys.
     pub(crate) fn make_room_for_holds(&mut self, bytes_left: &mut usize) -> usize {
         self.holds.make_room(&self.nodes, 0, bytes_left) / NODE_COUNT_PER_KEY
     }
 
-    /// Frees the room at the end of each pool, except that for `key_count` keys.
+    /// Shrinks each pool's spare capacity to what requests for `key_count` keys would need.
     pub(crate) fn keep_room(&mut self, key_count: usize) {
         self.nodes.keep_room(NODE_COUNT_PER_KEY * key_count);
         self.keys.keep_room(key_count);
         self.holds.keep_room(&self.nodes, NODE_COUNT_PER_KEY * key_count);
     }
 
-    /// Adds the buckets for `key_count` further keys and their requests.
+    /// Adds enough hash buckets for `key_count` more keys and their requests.
     pub(crate) fn grow_buckets(&mut self, key_count: usize, bytes_left: &mut usize) {
         self.keys.grow_buckets(key_count, bytes_left);
         self.owners.grow_buckets(&mut self.nodes, key_count, bytes_left);
         self.order.grow_buckets(&mut self.nodes, key_count, bytes_left);
     }
 
-    /// Makes the buckets of an empty store at once, which saves sorting them again and again.
+    /// Allocates an empty store's hash buckets up front, to avoid rehashing while it fills.
     pub(crate) fn presize(
         &mut self,
         key_count: usize,
@@ -68,26 +69,26 @@ impl Store {
         self.owners.presize(request_count, &mut bytes_left);
     }
 
-    /// Prepares the cache for adding requests with these keys and owners.
+    /// Prefetches the memory needed to add requests with these keys and owners.
     pub(crate) fn warm<'a>(
         &mut self,
         keys: impl Iterator<Item = &'a [u8]>,
         owners: impl Iterator<Item = Owner>,
     ) {
-        // Otherwise they would enter the index much later, when the cache has lost their buckets.
+        // Index the previous batch of grants now, while their buckets are still in the CPU cache.
         self.index_all_grants();
         self.keys.warm(keys);
         self.owners.warm(&self.nodes, owners);
     }
 
-    /// Returns whether it is done.
+    /// Removes up to `count_max` surplus buckets from each index. Returns `true` if none remain.
     pub(crate) fn shrink_buckets(&mut self, count_max: usize) -> bool {
         !(self.keys.shrink_buckets(count_max)
             | self.owners.shrink_buckets(&mut self.nodes, count_max)
             | self.order.shrink_buckets(&mut self.nodes, count_max))
     }
 
-    /// Returns whether it is done.
+    /// Compacts the node pool, examining about `slot_count` slots. Returns `true` when finished.
     pub(crate) fn compact_nodes(&mut self, mut slot_count: usize) -> bool {
         self.index_all_grants();
         while slot_count > 0 {
@@ -103,7 +104,8 @@ impl Store {
         false
     }
 
-    /// Returns whether it is done. A key moves with its whole queue, however long that is.
+    /// Compacts one size class of keys, examining about `slot_count` slots. Returns `true` when
+    /// finished. Moving a key updates its whole queue, so a long queue can exceed that budget.
     pub(crate) fn compact_keys(&mut self, class: usize, mut slot_count: usize) -> bool {
         while slot_count > 0 {
             slot_count = slot_count.saturating_sub(match self.keys.compact(class) {
@@ -118,7 +120,7 @@ impl Store {
         false
     }
 
-    /// Corrects all that points to a node.
+    /// Updates all references to a node that compaction has moved.
     fn node_moved(&mut self, from: u32, to: u32) {
         let Node { state, key, key_count, number, .. } = *self.nodes.get(to);
         if state == State::Link || key_count == 1 {

@@ -1,11 +1,11 @@
-//! The requests in memory, and all that finds them.
+//! In-memory storage for requests, and the indexes over them.
 //!
-//! A request is a [`Node`] in the queue of each of its keys. A grant is also in the timers, and
-//! among the recent grants or in the index of owners. A waiter is in the timers and in the ring of
-//! its session, and its proxy in the index of owners and in the order of waiters.
+//! Each request is a [`Node`], and is in the queue of each of its keys. A grant also has a timer,
+//! and is in either [`RecentGrants`] or the [`Owners`] index. A waiter has a timer and is in its
+//! session's list. A second node, its *proxy*, represents it in [`Owners`] and [`Order`].
 //!
-//! [`Store`] keeps these in step: others may read nodes, keys and timers, but only its methods
-//! change them. It decides nothing. Who is granted, with which token, is up to its caller.
+//! [`Store`] keeps these structures consistent: other modules may read nodes, keys and timers, but
+//! only its methods change them. The caller decides which request is granted, and with which token.
 
 mod arrivals;
 mod buckets;
@@ -92,7 +92,7 @@ impl Store {
         self.order.arrivals().count()
     }
 
-    /// Whether the since of any waiter is not 0.
+    /// Whether any waiter has a non-zero enqueue time (`since`).
     pub(crate) const fn has_enqueue_times(&self) -> bool {
         self.order.has_enqueue_times()
     }
@@ -128,12 +128,13 @@ impl Store {
         self.owners.first(&self.nodes, owner, State::Proxy).map(|proxy| self.nodes.get(proxy).key)
     }
 
-    /// Returns the owner's oldest grant, of those up to the last [`Self::index_all_grants`].
+    /// Returns the owner's oldest grant. May miss grants made since the last call to
+    /// [`Self::index_all_grants`].
     pub(crate) fn grant_of(&self, owner: Owner) -> Option<u32> {
         self.owners.first(&self.nodes, owner, State::Holding)
     }
 
-    /// Returns the owner's grant with this token. Request id 0 stands for all of the session.
+    /// Returns the owner's grant with this token. Request id 0 matches any request of the session.
     pub(crate) fn find_grant(&mut self, owner: Owner, token: u64) -> Option<u32> {
         if owner.request_id == 0 {
             let grant = self.timers.find_grant(&self.nodes, token);
@@ -143,7 +144,8 @@ impl Store {
         self.owners.grant(&self.nodes, owner, token)
     }
 
-    /// Must be called before grants are sought by their owners, or moved.
+    /// Adds all recent grants to the owner index. Must be called before looking up grants by owner,
+    /// and before moving their nodes.
     pub(crate) fn index_all_grants(&mut self) {
         self.recent.drain(|grant| self.owners.add(&mut self.nodes, grant));
     }
@@ -160,7 +162,7 @@ impl Store {
         if usize::from(self.nodes.get(request).key_count) != keys.len() {
             return false;
         }
-        // A grant of one key was found by that key.
+        // The caller looked the grant up by this key, so there is nothing left to compare.
         if keys.len() == 1 {
             return true;
         }
@@ -172,8 +174,8 @@ impl Store {
         })
     }
 
-    /// Whether a waiter heads all its queues. A holder heads the queues of its keys, so all keys
-    /// are then free.
+    /// Whether a waiter is first in the queue of each of its keys. A holder is always first in its
+    /// queues, so this implies that all the keys are free.
     pub(crate) fn heads_all_queues(&self, waiter: u32) -> bool {
         self.nodes.links(waiter).all(|link| self.keys.first(self.nodes.get(link).key) == link)
     }
@@ -182,13 +184,13 @@ impl Store {
         self.order.since_of(&self.nodes, waiter)
     }
 
-    /// Returns `None` unless the request is a long hold.
+    /// Returns the renewal count and grant time of a long hold, or `None` for any other node.
     #[inline]
     pub(crate) fn hold(&self, request: u32) -> Option<Hold> {
         self.nodes.get(request).is_long_hold().then(|| self.holds.get(request))
     }
 
-    /// The time since a grant. `now` must not be before the table's clock.
+    /// Returns how long a grant has been held. `now` must not be before the table's clock.
     #[inline]
     pub(crate) fn held_nanoseconds(&self, grant: u32, now: Instant) -> u64 {
         match self.hold(grant) {
@@ -206,9 +208,9 @@ impl Store {
     }
 }
 
-/// The life of a request: it joins its queues, may wait, may hold, and leaves its queues.
+/// The lifecycle of a request: joining its queues, waiting, holding, and leaving the queues.
 impl Store {
-    /// Adds a key that is not in the store. A request must join its queue next.
+    /// Adds a key that isn't in the store yet. The caller must then add a request to its queue.
     #[inline(always)]
     pub(crate) fn add_key(&mut self, hash: u32, key: &[u8]) -> u32 {
         self.keys.insert(hash, key)
@@ -222,7 +224,8 @@ impl Store {
         index
     }
 
-    /// Adds a set to the ends of its queues. `entries` has those of its keys that exist already.
+    /// Appends a multi-key request to the queue of each of its keys. `entries` contains each key's
+    /// index in the store, or `None` if the key has yet to be added.
     #[inline(always)]
     pub(crate) fn join_queues(
         &mut self,
@@ -241,7 +244,8 @@ impl Store {
         index
     }
 
-    /// See [`Order::go_first`].
+    /// Moves a new request to the front of its queues if it may overtake every waiter. See
+    /// [`Order::go_first`].
     #[inline(always)]
     pub(crate) fn go_first(&mut self, request: u32, since: u64) -> bool {
         self.order.go_first(&mut self.nodes, &mut self.keys, request, since)
@@ -284,7 +288,7 @@ impl Store {
         self.timers.start(&mut self.nodes, index, now);
     }
 
-    /// Turns a plain grant into a long hold, whose lease begins now.
+    /// Turns a grant into a long hold, and restarts its lease at `now`.
     pub(crate) fn begin_hold(&mut self, grant: u32, hold: Hold, now: Instant) {
         self.holds.add(grant, hold);
         self.timers.stop(&mut self.nodes, grant);
@@ -292,7 +296,7 @@ impl Store {
         self.timers.start(&mut self.nodes, grant, now);
     }
 
-    /// Begins the lease of a long hold again.
+    /// Restarts the lease of a long hold, and counts the renewal.
     pub(crate) fn renew_hold(&mut self, grant: u32, now: Instant) {
         self.holds.set(grant, self.holds.get(grant).renewed());
         self.timers.stop(&mut self.nodes, grant);
@@ -307,7 +311,8 @@ impl Store {
         self.stop_lease(grant);
     }
 
-    /// Removes a plain grant that is alone in the queue of its only key, and that key.
+    /// Removes a single-key grant together with its key. The key must have no waiters, and the
+    /// grant must not be a long hold.
     #[inline(always)]
     pub(crate) fn remove_with_key(&mut self, grant: u32, entry: u32) {
         self.stop_lease(grant);
@@ -324,8 +329,8 @@ impl Store {
         self.grant_count -= 1;
     }
 
-    /// Removes a member from its queue and frees its node. Returns the queue's new head if the
-    /// member was the old one, otherwise [`NIL`].
+    /// Removes a node from its key's queue and frees it. If the node was the head of the queue,
+    /// returns the new head, and otherwise [`NIL`].
     pub(crate) fn leave_queue(&mut self, link: u32) -> u32 {
         let entry = self.nodes.get(link).key;
         let first = self.keys.shrink_queue(entry);
@@ -339,7 +344,8 @@ impl Store {
         if was_first { next } else { NIL }
     }
 
-    /// The same for all links of a set, in key order. Frees the set too.
+    /// Removes a multi-key request from all its queues and frees it. Returns the result of
+    /// [`Self::leave_queue`] for each queue, in key order.
     #[inline(always)]
     pub(crate) fn leave_queues(&mut self, set: u32) -> [u32; SET_KEY_COUNT_MAX] {
         let mut next = [NIL; SET_KEY_COUNT_MAX];
@@ -356,7 +362,7 @@ impl Store {
     }
 }
 
-/// Dropping many waiters. Those that are marked are not granted when another one leaves.
+/// Dropping waiters in bulk. Marking them first ensures that removing one can't grant another.
 impl Store {
     pub(crate) fn mark_session(&mut self, session: SessionId) {
         self.sessions.mark_dropping(&mut self.nodes, session);
@@ -366,7 +372,7 @@ impl Store {
         self.sessions.first_dropping(&self.nodes, session)
     }
 
-    /// Marks all waiters. They must be dropped before the next one arrives.
+    /// Marks all waiters to be dropped. The caller must drop them before adding another waiter.
     pub(crate) fn mark_all_waiters(&mut self) {
         for wait_seconds in 1..=u8::MAX {
             self.timers.mark_dropping(&mut self.nodes, wait_seconds);
@@ -378,8 +384,9 @@ impl Store {
         self.sessions.newest(&self.nodes, session)
     }
 
-    /// If a waiter of the same session would head a queue without this one, makes that the newest
-    /// of the session. Returns whether it did.
+    /// Checks whether removing `waiter` would put another waiter of the same session at the head of
+    /// a queue. If so, makes that successor the session's newest waiter, so that it is dropped
+    /// first, and returns `true`.
     pub(crate) fn promote_own_successor(&mut self, waiter: u32) -> bool {
         let next = self.own_successor(waiter);
         next.inspect(|next| self.sessions.make_newest(&mut self.nodes, *next)).is_some()
@@ -396,15 +403,15 @@ impl Store {
     }
 }
 
-/// Deadlines.
+/// The deadlines of leases and waits.
 impl Store {
-    /// See [`Timers::due`].
+    /// Returns the request with the earliest deadline, if that has passed. See [`Timers::due`].
     #[inline(always)]
     pub(crate) fn due(&mut self, now: Instant) -> Option<u32> {
         self.timers.due(now)
     }
 
-    /// The same, but returns each request only once until [`Self::rearm`].
+    /// Like [`Self::due`], but doesn't return the same request again until [`Self::rearm`].
     pub(crate) fn poll_due(&mut self, now: Instant) -> Option<u32> {
         self.timers.due(now).inspect(|request| self.timers.mark_polled(&self.nodes, *request))
     }
@@ -413,7 +420,8 @@ impl Store {
         self.timers.rearm(&self.nodes);
     }
 
-    /// Moves all times to a clock on which `to` is what `from` was. Includes [`Self::rearm`].
+    /// Converts all stored times to a new clock, where `from` on the old clock corresponds to `to`.
+    /// Also calls [`Self::rearm`].
     pub(crate) fn change_clock(&mut self, from: Instant, to: Instant) {
         for index in 0..self.nodes.slot_count() {
             if let Some(hold) = self.hold(index) {
@@ -428,7 +436,9 @@ impl Store {
         self.rearm();
     }
 
-    /// Gives the newest request the times of a stored one. See [`Timers::shorten_last`].
+    /// Restores the time `left` of the request that was added last and, for a long hold, the time
+    /// `held`, both in nanoseconds. Returns `false` if [`Timers::shorten_last`] rejects the
+    /// deadline.
     pub(crate) fn set_times(&mut self, index: u32, left: u64, held: u64, now: Instant) -> bool {
         if let Some(hold) = self.hold(index) {
             self.holds.set(index, Hold::new(hold.renewal_count(), held, now));
@@ -436,7 +446,7 @@ impl Store {
         self.timers.shorten_last(&mut self.nodes, index, now.after(Duration::from_nanos(left)))
     }
 
-    /// Must follow the last [`Self::set_times`].
+    /// Sorts the timers of long holds by deadline. Call this after the last [`Self::set_times`].
     pub(crate) fn sort_holds(&mut self) {
         self.timers.sort_holds(&mut self.nodes);
     }

@@ -1,12 +1,13 @@
-//! The memory of requests: one pool of nodes, linked into rings.
+//! The nodes that store requests. They live in one pool and form intrusive lists called *rings*.
 //!
-//! A request has one node from its arrival until its grant ends. The node of a request for one key
-//! is itself a member of that key's queue. A set has one more node per key, a *link*, which is the
-//! member of that key's queue. Rings are circular, so a list is just its first member; the last one
-//! precedes it.
+//! A request keeps the same node from its arrival until it ends. The node of a single-key request
+//! is itself a member of that key's queue. A multi-key request (a *set*) has an extra node per key,
+//! a *link*, which represents it in that key's queue. Rings are circular and doubly linked, so the
+//! index of the first member is enough to reach both ends.
 //!
-//! Proxies and links have no timer. They use those fields for the waiter's since and for their
-//! place in a [search tree](super::search_tree).
+//! Each waiter also has a [*proxy*](State::Proxy) node. Proxies and links have no timer, so they
+//! reuse the timer's fields for the waiter's enqueue time and for their children in a [search
+//! tree](super::search_tree).
 
 use super::pool::{Neighbours as Ring, Pool, Slot};
 use crate::command::Owner;
@@ -14,21 +15,22 @@ use crate::time::{Instant, SECOND_NANOSECONDS, lease_nanoseconds};
 
 pub(crate) use super::pool::NIL;
 
-/// A key's queue: the holder, then the waiters.
+/// Selects the ring that forms a key's queue: the holder, then the waiters.
 pub(crate) const QUEUE: usize = 0;
-/// All plain grants or all long holds with the same lease, or all waiters with the same wait.
+/// Selects the ring of timers with the same duration. Waiters, long holds and other grants have
+/// separate rings.
 pub(crate) const TIMER: usize = 1;
-/// A session's waiters, or the members of one bucket of [`Owners`](super::owners::Owners).
+/// Selects the ring of a session's waiters, or of one bucket of [`Owners`](super::owners::Owners).
 pub(crate) const OWNER: usize = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum State {
     Free,
-    /// A set's member in one key's queue.
+    /// Represents a multi-key request in the queue of one of its keys.
     Link,
-    /// Stands for a waiter, its `key`, among the requests of one owner. The waiter's own ring is
-    /// that of its session.
+    /// Represents a waiter in the owner index, because the waiter's own [`OWNER`] ring is taken by
+    /// its session's list. The proxy's `key` is the index of the waiter.
     Proxy,
     /// Waits in the queue of each of its keys.
     Waiting,
@@ -55,23 +57,29 @@ impl Side {
     }
 }
 
-/// A request, a proxy or a link, in 64 bytes.
+/// A 64-byte pool entry: either a request or one of its auxiliary nodes. See [`State`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Node {
-    /// The arrival number while waiting, the token while holding. In a link, its parent.
+    /// The arrival number of a waiter or its proxy, or the token of a grant. A link node stores its
+    /// search tree parent here.
     pub(crate) number: u64,
     pub(crate) owner: Owner,
-    /// End of the wait or the lease, on the local clock. In a proxy or a link, the since.
+    /// When the wait or lease ends, on the local clock. Proxy and link nodes store the waiter's
+    /// enqueue time here instead.
     pub(crate) deadline: Instant,
-    /// A link belongs to no session ring. It stores its set in that ring's `prev`, and the set's
-    /// next link in `next`. A proxy belongs to no queue, and stores its parent in that ring's
-    /// `prev`, and the next proxy in its bucket of arrivals in `next`. Both store their children in
-    /// the timer's ring.
+    /// The node's neighbours in the [`QUEUE`], [`TIMER`] and [`OWNER`] rings. Link and proxy nodes
+    /// reuse the entries that they don't need:
+    ///
+    /// - A link stores its request in `OWNER`'s `prev`, and the request's next link in `next`.
+    /// - A proxy stores its search tree parent in `QUEUE`'s `prev`, and the next proxy in its
+    ///   bucket of the arrival index in `next`.
+    /// - Both store their search tree children in `TIMER`.
     rings: [Ring; 3],
-    /// The key. For a set, its first link.
+    /// The index of the key. A multi-key request stores the index of its first link node here, and
+    /// a proxy that of its waiter.
     pub(crate) key: u32,
     pub(crate) lease_seconds: u8,
-    /// A grant has no wait. There it is 1 for a long hold, and otherwise 0.
+    /// The requested wait. Once granted, this is reused as a flag: 1 for a long hold, otherwise 0.
     pub(crate) wait_seconds: u8,
     pub(crate) key_count: u8,
     pub(crate) state: State,
@@ -80,7 +88,7 @@ pub(crate) struct Node {
 const _: () = assert!(size_of::<Node>() == 64);
 
 impl Node {
-    /// Creates a request that is in no ring.
+    /// Creates a request node that isn't linked into any list yet.
     pub(crate) const fn request(
         owner: Owner,
         wait_seconds: u8,
@@ -101,7 +109,7 @@ impl Node {
         }
     }
 
-    /// Whether it is a grant that was renewed.
+    /// Whether this node is a grant that has been renewed.
     pub(crate) const fn is_long_hold(&self) -> bool {
         matches!(self.state, State::Holding) && self.wait_seconds > 0
     }
@@ -115,12 +123,13 @@ impl Node {
         self.age(lease_nanoseconds(self.lease_seconds), now)
     }
 
-    /// The time since a waiter has arrived. `now` must not be before the table's clock.
+    /// Returns how long a waiter has been queued. `now` must not be before the table's clock.
     pub(crate) const fn waited_nanoseconds(&self, now: Instant) -> u64 {
         self.age(self.wait_seconds as u64 * SECOND_NANOSECONDS, now)
     }
 
-    /// The start of a timer is not stored, because it follows from its end and its length.
+    /// Returns the nanoseconds since the node's timer started. The start isn't stored, because it
+    /// can be computed from the deadline and the timer's length.
     const fn age(&self, length_nanoseconds: u64, now: Instant) -> u64 {
         now.as_nanos().wrapping_add(length_nanoseconds).wrapping_sub(self.deadline.as_nanos())
     }
@@ -140,7 +149,7 @@ impl Slot for Node {
     }
 }
 
-/// The fields of proxies and links.
+/// Accessors for the fields that proxy and link nodes reuse for other purposes.
 impl Node {
     pub(crate) const fn next_in_bucket(&self) -> u32 {
         self.rings[QUEUE].next
@@ -158,7 +167,8 @@ impl Node {
         self.parent() != NIL
     }
 
-    /// The root is its own parent.
+    /// Returns the node's search tree parent, or [`NIL`] if it isn't in a tree. The root is its own
+    /// parent.
     pub(crate) const fn parent(&self) -> u32 {
         if matches!(self.state, State::Link) { self.number as u32 } else { self.rings[QUEUE].prev }
     }
@@ -186,12 +196,12 @@ impl Node {
     }
 }
 
-/// The pool of nodes, and the rings that they form.
+/// The pool of all nodes, with operations on the circular lists (rings) that they form.
 pub(crate) type Nodes = Pool<Node>;
 
 impl Nodes {
-    /// Adds a link to `set`, for the queue of `key`. `previous` is the set's previous link, or
-    /// [`NIL`] for the first.
+    /// Creates the link node that will represent the multi-key request `set` in the queue of `key`.
+    /// `previous` is the request's previous link, or [`NIL`] for the first.
     pub(crate) fn insert_link(&mut self, set: u32, previous: u32, key: u32) -> u32 {
         let mut node = Node::request(self.get(set).owner, 0, 0, 0, key);
         node.state = State::Link;
@@ -206,7 +216,7 @@ impl Nodes {
         link
     }
 
-    /// Adds the proxy of a waiter.
+    /// Creates the proxy node that will represent `waiter` in the indexes.
     pub(crate) fn insert_proxy(&mut self, waiter: u32, since: u64) -> u32 {
         let Node { owner, number, .. } = *self.get(waiter);
         let mut node = Node::request(owner, 0, 0, 0, waiter);
@@ -216,7 +226,7 @@ impl Nodes {
         self.insert(node)
     }
 
-    /// Gives each link of a set the since of its proxy.
+    /// Stores the enqueue time in each link node of a multi-key request.
     pub(crate) fn set_since_of_links(&mut self, set: u32, since: u64) {
         let mut link = self.get(set).key;
         while link != NIL {
@@ -225,19 +235,20 @@ impl Nodes {
         }
     }
 
-    /// Returns the request's first queue member: its first link, or itself.
+    /// Returns the node that represents a request in its first key's queue. For a single-key
+    /// request, that is the request's own node.
     pub(crate) fn first_link(&self, request: u32) -> u32 {
         let node = self.get(request);
         if node.key_count == 1 { request } else { node.key }
     }
 
-    /// Returns the request's next queue member in key order, or [`NIL`].
+    /// Returns the node that represents the same request in its next key's queue, or [`NIL`].
     pub(crate) fn next_link(&self, link: u32) -> u32 {
         let node = self.get(link);
         if node.state == State::Link { node.rings[OWNER].next } else { NIL }
     }
 
-    /// Returns the request's queue members in key order.
+    /// Returns the nodes that represent a request in the queues of its keys, in key order.
     pub(crate) fn links(&self, request: u32) -> impl Iterator<Item = u32> {
         let next = |link: &u32| Some(self.next_link(*link)).filter(|next| *next != NIL);
         core::iter::successors(Some(self.first_link(request)), next)
@@ -249,7 +260,7 @@ impl Nodes {
         if node.state == State::Link { node.rings[OWNER].prev } else { link }
     }
 
-    /// Returns the request that a queue member belongs to, if that is a grant.
+    /// Returns the request that a queue member belongs to, if the request has been granted.
     pub(crate) fn as_grant(&self, link: u32) -> Option<u32> {
         let request = self.request_of(link);
         (self.get(request).state == State::Holding).then_some(request)
@@ -301,7 +312,7 @@ impl Nodes {
         after.prev = prev;
     }
 
-    /// Corrects the ring that starts at `*first` after one of its members has moved.
+    /// Repairs the ring that starts at `*first` after a member has moved to another pool slot.
     pub(crate) fn relink<const RING: usize>(&mut self, first: &mut u32, from: u32, to: u32) {
         let moved = |index| if index == from { to } else { index };
         let Ring { prev, next } = self.get(to).rings[RING];
@@ -310,7 +321,7 @@ impl Nodes {
         *first = moved(*first);
     }
 
-    /// Tells the links of a set where it is now.
+    /// Points the link nodes of a multi-key request at `set`, the slot that it has moved to.
     pub(crate) fn key_set_moved(&mut self, set: u32) {
         let mut link = self.get(set).key;
         while link != NIL {
@@ -319,7 +330,7 @@ impl Nodes {
         }
     }
 
-    /// Corrects the list of a set's links after one of them has moved.
+    /// Repairs a multi-key request's list of link nodes after one has moved to another slot.
     pub(crate) fn link_moved(&mut self, from: u32, to: u32) {
         let mut link = &mut self.get_mut(self.request_of(to)).key;
         while *link != from {
@@ -329,7 +340,7 @@ impl Nodes {
         *link = to;
     }
 
-    /// Tells the members of the queue that starts at `first` where their key is now.
+    /// Updates the key index in each member of the queue at `first`, after the key has moved.
     pub(crate) fn set_key_of_queue(&mut self, first: u32, key: u32) {
         let mut member = first;
         while member != NIL {

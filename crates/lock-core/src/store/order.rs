@@ -1,24 +1,26 @@
-//! The order of waiters: by their since, then by arrival. It is the same in all queues, so two sets
-//! never wait for each other.
+//! Keeps waiters ordered by enqueue time (`since`), then by arrival. All queues use the same order,
+//! so two multi-key requests can never wait for each other.
 //!
-//! Nearly every request has the latest since, and stays at the end of its queues. Any other finds
-//! its place through a [search tree](super::search_tree). A queue's tree has only its first
-//! waiters, as many as searches have needed. So each waiter is added at most once, and a queue that
-//! only grows at its end pays nothing.
+//! Nearly every new request has the latest enqueue time, and stays at the end of its queues. The
+//! others find their position through a [search tree](super::search_tree). A queue's tree is built
+//! lazily, and only covers as much of the front of the queue as searches have needed. So each
+//! waiter is inserted at most once, and a queue that only grows at its end needs no tree.
 
 use super::arrivals::Arrivals;
 use super::keys::Keys;
 use super::node::{NIL, Nodes, QUEUE, State};
 use super::search_tree::{Gap, SearchTrees};
 
-/// The place of every waiter. Its proxy has its arrival number and its since.
+/// Keeps each queue sorted by enqueue time and arrival number. Both values are stored in a waiter's
+/// proxy node.
 #[derive(Debug)]
 pub(super) struct Order {
     arrivals: Arrivals,
     trees: SearchTrees,
-    /// No waiter has a later since. It only saves work, and may differ between replicas.
+    /// An upper bound on the enqueue times of all waiters. It is only an optimisation, and may
+    /// differ between replicas.
     since_max: u64,
-    /// The waiters whose since is not 0.
+    /// Number of waiters with a non-zero enqueue time.
     enqueue_time_count: u32,
 }
 
@@ -32,12 +34,13 @@ impl Order {
         &self.arrivals
     }
 
-    /// Whether the since of any waiter is not 0.
+    /// Whether any waiter has a non-zero enqueue time (`since`).
     pub(crate) const fn has_enqueue_times(&self) -> bool {
         self.enqueue_time_count > 0
     }
 
-    /// Only if all waiters leave. The next ones may take their since from a clock that is behind.
+    /// Resets `since_max`, because future enqueue times may come from a clock that is behind the
+    /// current one. Only call this when all waiters are being dropped.
     pub(crate) const fn forget_latest_since(&mut self) {
         self.since_max = 0;
     }
@@ -57,7 +60,7 @@ impl Order {
         SearchTrees::node_moved(nodes, from, to);
     }
 
-    /// Returns the proxy of a request that waits.
+    /// Returns the proxy node of the waiter with this arrival number, which must exist.
     #[inline(always)]
     pub(crate) fn proxy(&self, nodes: &Nodes, arrival: u64) -> u32 {
         self.arrivals.find(nodes, arrival).expect("every waiter has one")
@@ -67,8 +70,8 @@ impl Order {
         nodes.get(self.tree_node(nodes, nodes.first_link(waiter))).since()
     }
 
-    /// Moves a request that was just admitted to the head of all its queues, if it belongs there
-    /// and none of its keys is held. Returns whether it did.
+    /// Moves a new request to the head of all its queues, if none of its keys is held and `since`
+    /// is earlier than the enqueue time of every waiter there. Returns whether it was moved.
     #[inline]
     pub(crate) fn go_first(
         &self,
@@ -99,7 +102,7 @@ impl Order {
         true
     }
 
-    /// Adds the newest waiter, and moves it from the end of its queues to its place in each.
+    /// Registers a new waiter, and moves it from the end of each queue to its sorted position.
     #[inline]
     pub(crate) fn add(
         &mut self,
@@ -121,7 +124,8 @@ impl Order {
         }
     }
 
-    /// Must be called before a waiter is granted or leaves its queues.
+    /// Removes a waiter from the search trees and the arrival index. Must be called before the
+    /// waiter is granted or leaves its queues.
     #[inline]
     pub(crate) fn remove(&mut self, nodes: &mut Nodes, waiter: u32, proxy: u32) {
         let node = nodes.get(proxy);
@@ -157,7 +161,8 @@ impl Order {
         }
     }
 
-    /// Sorts in the last member of a queue, which belongs before another waiter.
+    /// Moves `member` from the end of its queue to its sorted position, which must be ahead of at
+    /// least one other waiter.
     fn sort_into_queue(
         &self,
         nodes: &mut Nodes,
@@ -175,7 +180,7 @@ impl Order {
             before => nodes.next::<QUEUE>(first, member_of(nodes, before)),
         };
 
-        // The waiters between the end of the tree and the place join the tree.
+        // The tree only covers the front of the queue, so extend it up to the insertion point.
         while gap.is_at_end && !self.yields_to(nodes, behind, since) {
             let index = self.tree_node(nodes, behind);
             self.trees.insert(nodes, gap, index);
@@ -188,13 +193,13 @@ impl Order {
         move_before(nodes, keys, member, behind);
     }
 
-    /// Whether a new request with this since belongs before a member of a queue.
+    /// Whether a new request with the enqueue time `since` belongs ahead of `member` in its queue.
     fn yields_to(&self, nodes: &Nodes, member: u32, since: u64) -> bool {
         nodes.as_grant(member).is_none() && since < nodes.get(self.tree_node(nodes, member)).since()
     }
 
-    /// Returns the node that stands for a waiting member in the tree of its queue: the link itself,
-    /// or the proxy of a request for one key.
+    /// Returns the node that represents a waiting `member` in its queue's search tree. A link node
+    /// represents itself, and a single-key request is represented by its proxy.
     fn tree_node(&self, nodes: &Nodes, member: u32) -> u32 {
         let node = nodes.get(member);
         if node.state == State::Link {
@@ -203,7 +208,7 @@ impl Order {
         self.proxy(nodes, node.number)
     }
 
-    /// Panics unless the waiters of every queue are in order, and its tree has the first of them.
+    /// Panics unless every queue is sorted, and its search tree covers a prefix of its waiters.
     pub(crate) fn check_invariants(&self, nodes: &Nodes, keys: &Keys) {
         let mut enqueue_time_count = 0;
         for entry in keys.indices() {

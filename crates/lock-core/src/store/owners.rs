@@ -1,25 +1,25 @@
-//! Finds grants and waiters by the request that they belong to.
+//! An index of grants and waiters by owner (session and request id).
 //!
-//! Requests are in buckets by a hash of their owner. Each bucket is a ring, oldest first. Clients
-//! choose their request ids, and may use one again. So the hash has a secret key, and no operation
-//! searches among requests with equal ids for longer than it has to.
+//! This is a hash table in which each bucket is a ring, oldest first. Clients choose their own
+//! request ids, so the hash is keyed with a secret. They may also reuse an id, so lookups stop at
+//! the first match instead of scanning every request with that id.
 
 use super::buckets::Buckets;
 use super::keys::WARMED_KEY_COUNT;
 use super::node::{NIL, Nodes, OWNER, State};
 use crate::command::Owner;
 
-/// Request ids that differ only in so many low bits get neighbouring buckets. Clients count their
-/// ids up, so a large table has fewer misses of the cache.
+/// Request ids that differ only in this many low bits map to neighbouring buckets. Clients use
+/// sequential ids, so this reduces cache misses in a large table.
 const NEIGHBOUR_BITS: u32 = 5;
-/// Keeps the factors of the hash away from 0 if a test has no random seed.
+/// Mixed into the seed, so that the hash doesn't multiply by 0 when a test uses an all-zero seed.
 const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
 
 #[derive(Clone, Copy, Debug)]
 struct Hasher([u64; 2]);
 
 impl Hasher {
-    /// Multiplies both numbers to 128 bits and folds the halves together.
+    /// Hashes the session and request id with a 128-bit multiply whose halves are XORed together.
     #[inline]
     fn hash(self, Owner { session, request_id }: Owner) -> u32 {
         let left = u128::from(session.get() ^ self.0[0]);
@@ -28,7 +28,8 @@ impl Hasher {
         (folded >> 32 ^ folded ^ request_id) as u32
     }
 
-    /// Puts the members of a ring into their buckets, in their order.
+    /// Moves each member of the ring at `rest` into the bucket for its hash, preserving their
+    /// order.
     fn rehash(self, nodes: &mut Nodes, buckets: &mut Buckets, mut rest: u32) {
         while rest != NIL {
             let index = rest;
@@ -41,7 +42,8 @@ impl Hasher {
 #[derive(Debug)]
 pub(crate) struct Owners {
     hasher: Hasher,
-    /// The members are the proxies of waiters, and all grants but the [newest](super::recent).
+    /// Contains the proxy node of every waiter, and all but the [most recent](super::recent)
+    /// grants.
     buckets: Buckets,
     count: usize,
 }
@@ -63,7 +65,7 @@ impl Owners {
         self.buckets.size_bytes()
     }
 
-    /// Adds the buckets for `count` further members.
+    /// Adds enough hash buckets for `count` more entries, as far as `bytes_left` allows.
     pub(crate) fn grow_buckets(&mut self, nodes: &mut Nodes, count: usize, bytes_left: &mut usize) {
         let rehash = |buckets: &mut Buckets, first| self.hasher.rehash(nodes, buckets, first);
         self.buckets.grow(self.count + count, bytes_left, rehash);
@@ -75,13 +77,13 @@ impl Owners {
         self.buckets.shrink(self.count, count_max, rehash)
     }
 
-    /// Adds a grant that is newer than all others here, or the proxy of a new waiter.
+    /// Adds a grant or a new waiter's proxy node. Grants must be added in token order.
     pub(crate) fn add(&mut self, nodes: &mut Nodes, index: u32) {
         self.count += 1;
         nodes.push_back::<OWNER>(self.first_mut(nodes.get(index).owner), index);
     }
 
-    /// Reads what adding members with these owners will read, as [`Keys::warm`] does for keys.
+    /// Prefetches the memory needed to add entries for these owners, like [`Keys::warm`].
     ///
     /// [`Keys::warm`]: super::keys::Keys::warm
     pub(crate) fn warm(&self, nodes: &Nodes, owners: impl Iterator<Item = Owner>) {
@@ -93,7 +95,7 @@ impl Owners {
             batch[count] = batch[at];
             count += usize::from(batch[at] != NIL);
         }
-        // The first member of each ring, and then its last one.
+        // Load the first node of each bucket's ring, then the last. An insertion touches both.
         for _ in 0..2 {
             batch[..count].iter_mut().for_each(|at| *at = nodes.last::<OWNER>(*at));
         }
@@ -114,7 +116,7 @@ impl Owners {
         self.buckets.first_mut(self.hasher.hash(owner))
     }
 
-    /// Returns the owner's oldest member in this state.
+    /// Returns the owner's oldest indexed node that is in `state`.
     pub(crate) fn first(&self, nodes: &Nodes, owner: Owner, state: State) -> Option<u32> {
         let first = self.buckets.first(self.hasher.hash(owner));
         let mut at = first;
@@ -124,7 +126,7 @@ impl Owners {
         (at != NIL).then_some(at)
     }
 
-    /// Returns the owner's grant with this token. The newest is found first.
+    /// Returns the owner's grant with this token, searching from newest to oldest.
     pub(crate) fn grant(&self, nodes: &Nodes, owner: Owner, token: u64) -> Option<u32> {
         let first = self.buckets.first(self.hasher.hash(owner));
         let is_match = |index: u32| {
@@ -138,7 +140,7 @@ impl Owners {
         (at != NIL).then_some(at)
     }
 
-    /// Panics unless every member is in its bucket. Returns their number.
+    /// Panics unless every node is in the right bucket. Returns the number of indexed nodes.
     pub(crate) fn check_invariants(&self, nodes: &Nodes) -> u32 {
         let mut count = 0;
         for first in self.buckets.firsts() {

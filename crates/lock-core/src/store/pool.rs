@@ -1,13 +1,13 @@
-//! An array whose unused slots are used again, and which can be made dense in small steps.
+//! A slab that reuses free slots and can be compacted incrementally.
 //!
-//! The `slab` crate made commands 8 % slower (bench `apply`): it checks on every access whether the
-//! entry is in use, which the table's links guarantee here.
+//! The `slab` crate made commands 8 % slower in the `apply` benchmark, because it checks on every
+//! access that the entry is occupied. Here, the table's own invariants guarantee that.
 
 use alloc::vec::Vec;
 
 use super::growth::make_room;
 
-/// No slot.
+/// The null index, which refers to no slot.
 pub(crate) const NIL: u32 = u32::MAX;
 
 /// The neighbours of a member in a list.
@@ -17,34 +17,34 @@ pub(crate) struct Neighbours {
     pub(crate) next: u32,
 }
 
-/// What a pool stores.
+/// A value that can be stored in a [`Pool`].
 pub(crate) trait Slot: Copy {
     fn is_free(&self) -> bool;
 
     fn set_free(&mut self);
 
-    /// Two fields that the pool may use while the slot is free.
+    /// Returns the two fields that the pool uses for its free list while the slot is free.
     fn free_neighbours(&mut self) -> &mut Neighbours;
 }
 
-/// What a step of [`Pool::compact`] has done.
+/// The outcome of one step of [`Pool::compact`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Compacted {
-    /// Nothing: the pass is over.
+    /// The compaction pass is complete.
     Done,
-    /// It has moved the last slot. The caller corrects all that points to it.
+    /// The last entry was moved into a free slot. The caller must update all references to it.
     Moved { from: u32, to: u32 },
-    /// It has looked at a slot, or dropped an unused one.
+    /// Nothing moved: the step skipped an occupied slot, or dropped a free one from the end.
     Passed,
 }
 
 #[derive(Debug)]
 pub(crate) struct Pool<T> {
     slots: Vec<T>,
-    /// The first unused slot. Its `prev` means nothing.
+    /// The head of the free list, or [`NIL`]. The head's `prev` isn't kept up to date.
     free: u32,
     count: u32,
-    /// A pass of compaction looks for unused slots from here on.
+    /// The index at which compaction resumes its search for free slots.
     next_to_fill: u32,
 }
 
@@ -58,12 +58,12 @@ impl<T: Slot> Pool<T> {
         self.count
     }
 
-    /// Indices are below it.
+    /// Returns the number of slots, occupied or free. Every valid index is less than this.
     pub(crate) const fn slot_count(&self) -> u32 {
         self.slots.len() as u32
     }
 
-    /// Returns the number of slots that were used before, and are not now.
+    /// Returns the number of slots on the free list.
     pub(crate) const fn free_count(&self) -> usize {
         self.slots.len() - self.count as usize
     }
@@ -72,13 +72,14 @@ impl<T: Slot> Pool<T> {
         self.slots.capacity() * size_of::<T>()
     }
 
-    /// Returns how many more fit. Allocates at most `bytes_left` if those are fewer than `count`.
+    /// Tries to reserve capacity for `count` more entries, allocating at most `bytes_left`. Returns
+    /// how many more entries now fit.
     pub(crate) fn make_room(&mut self, count: usize, bytes_left: &mut usize) -> usize {
         let more = count.saturating_sub(self.free_count());
         self.free_count() + make_room(&mut self.slots, more, bytes_left)
     }
 
-    /// Frees the room for all but `count` further slots.
+    /// Shrinks the spare capacity to at most `count` slots.
     pub(crate) fn keep_room(&mut self, count: usize) {
         self.slots.shrink_to(self.slots.len() + count);
     }
@@ -93,7 +94,7 @@ impl<T: Slot> Pool<T> {
         &mut self.slots[index as usize]
     }
 
-    /// Returns the slot, used or not, if there is one with this index.
+    /// Returns the slot at `index`, even if it is free, or `None` if `index` is out of bounds.
     #[inline]
     pub(crate) fn try_get(&self, index: u32) -> Option<&T> {
         self.slots.get(index as usize)
@@ -126,8 +127,8 @@ impl<T: Slot> Pool<T> {
         self.count -= 1;
     }
 
-    /// Takes one step of a pass that fills unused slots from the front with those from the back.
-    /// The pool may change between two steps.
+    /// Performs one step of compaction, which moves entries from the end of the pool into free
+    /// slots near the front. The pool may be modified between steps.
     #[inline]
     pub(crate) fn compact(&mut self) -> Compacted {
         if self.next_to_fill >= self.slot_count() || self.free == NIL {
@@ -151,7 +152,7 @@ impl<T: Slot> Pool<T> {
         }
     }
 
-    /// Takes a slot out of the list of unused ones.
+    /// Removes a slot from the free list.
     fn unlist(&mut self, index: u32) {
         let Neighbours { prev, next } = *self.get_mut(index).free_neighbours();
         if index == self.free {
@@ -164,7 +165,7 @@ impl<T: Slot> Pool<T> {
         }
     }
 
-    /// Panics unless every slot is either in use or in the list of unused ones.
+    /// Panics unless every slot is either occupied or on the free list.
     pub(crate) fn check_invariants(&self) {
         let mut free_count = 0;
         let mut before = NIL;

@@ -1,20 +1,22 @@
-//! Where the newest grants are, by their tokens. Most locks are released soon. Such a release needs
-//! no hash of its key, and such a grant never enters the index of [owners](super::owners).
+//! A ring buffer that finds the most recent grants by token. Most locks are released quickly, so
+//! their release doesn't have to hash the key, and they never enter the [owner
+//! index](super::owners).
 
 use alloc::boxed::Box;
 
 use super::node::{NIL, Nodes, State};
 
-/// Tokens are consecutive, so this many of the newest have a place each.
+/// Size of the ring buffer. Tokens are consecutive, so this many recent grants never collide.
 const GRANT_COUNT: u64 = 4_096;
 
 #[derive(Debug)]
 pub(crate) struct RecentGrants {
-    /// Exact for the tokens from `oldest` on. The others are only hints.
+    /// Node indices, by token modulo [`GRANT_COUNT`]. Entries are exact for the `count` tokens
+    /// starting at `oldest`. The others may be stale.
     grants: Box<[u32; GRANT_COUNT as usize]>,
-    /// The grants from this token on are not in the index of owners.
+    /// The first token of the range whose grants haven't been added to the owner index yet.
     oldest: u64,
-    /// The number of such tokens.
+    /// Number of consecutive tokens in the range that starts at `oldest`.
     count: u64,
 }
 
@@ -23,7 +25,7 @@ impl RecentGrants {
         Self { grants: Box::new([NIL; _]), oldest: 0, count: 0 }
     }
 
-    /// Adds the newest grant. `index` gets those that have to make room for it, oldest first.
+    /// Adds the newest grant. Any grants that this evicts are passed to `index`, oldest first.
     #[inline(always)]
     pub(crate) fn add(&mut self, token: u64, grant: u32, mut index: impl FnMut(u32)) {
         if token.wrapping_sub(self.oldest) != self.count {
@@ -41,7 +43,8 @@ impl RecentGrants {
         }
     }
 
-    /// Notes the end of a grant. Returns whether it is in the index of owners.
+    /// Records that a grant has ended. Returns `true` if the grant had already moved to the owner
+    /// index, in which case the caller must remove it from there.
     #[inline(always)]
     pub(crate) fn remove(&mut self, token: u64) -> bool {
         let is_here = self.has(token);
@@ -51,7 +54,7 @@ impl RecentGrants {
         !is_here
     }
 
-    /// Passes all grants to `index` that are not in it yet, oldest first.
+    /// Calls `index` for every grant that isn't in the owner index yet, oldest first.
     #[cold]
     pub(crate) fn drain(&mut self, mut index: impl FnMut(u32)) {
         for age in 0..core::mem::take(&mut self.count) {
@@ -62,12 +65,12 @@ impl RecentGrants {
         }
     }
 
-    /// Whether the grant with this token is known only here.
+    /// Whether `token` is in the range of recent grants that aren't in the owner index yet.
     pub(crate) const fn has(&self, token: u64) -> bool {
         token.wrapping_sub(self.oldest) < self.count
     }
 
-    /// Returns the grant with this token, if it is known here.
+    /// Returns the grant with this token, if the ring buffer still points to it.
     #[inline]
     pub(crate) fn find(&self, nodes: &Nodes, token: u64) -> Option<u32> {
         let grant = self.grants[(token % GRANT_COUNT) as usize];

@@ -1,34 +1,34 @@
-//! A search tree over waiters, ordered by their since.
+//! A search tree over waiters, ordered by enqueue time (`since`).
 //!
-//! It is a treap: the parent of a node has a higher priority. A priority is a hash of the waiter's
-//! arrival number with a secret key, so the depth is logarithmic in whichever order clients add
-//! waiters. The tree lies in the unused fields of proxies and links, and nothing points to its
-//! root: that is found from any of its nodes.
+//! The tree is a treap: each parent has a higher priority than its children. The priority is a
+//! keyed hash of the waiter's arrival number, so the expected depth is logarithmic whatever order
+//! clients add waiters in. The tree is stored in spare fields of proxy and link nodes. There is no
+//! root pointer: the root is found by walking up from any node.
 
 use super::node::{NIL, Nodes, Side};
 
 /// The fractional part of the golden ratio: odd, with evenly spread bits.
 const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The operations on all trees of a table.
+/// Operations on the per-queue search trees. Holds only the secret key for their priorities.
 #[derive(Debug)]
 pub(crate) struct SearchTrees {
     key: u64,
 }
 
-/// Where a new node belongs: behind all nodes whose since is not later.
+/// The insertion point for a new node: after all nodes with the same or an earlier enqueue time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gap {
     parent: u32,
     side: Side,
     /// The node before the gap, or [`NIL`].
     pub(crate) before: u32,
-    /// Whether no node follows it.
+    /// Whether the gap is after the last node of the tree.
     pub(crate) is_at_end: bool,
 }
 
 impl Gap {
-    /// The gap behind the last node of a tree.
+    /// Returns the insertion point after `last`, the last node of a tree.
     pub(crate) const fn behind_last(last: u32) -> Self {
         Self { parent: last, side: Side::Right, before: last, is_at_end: true }
     }
@@ -40,7 +40,8 @@ impl SearchTrees {
         Self { key: seed as u64 ^ (seed >> 64) as u64 }
     }
 
-    /// Finds the gap for `since` in the tree of a node. A node without a tree becomes one.
+    /// Finds the insertion point for `since` in the tree that contains the node `any`. If that node
+    /// isn't in a tree yet, it becomes the root of a new one.
     pub(crate) fn find_gap(nodes: &mut Nodes, any: u32, since: u64) -> Gap {
         if !nodes.get(any).is_in_tree() {
             nodes.get_mut(any).set_parent(any);
@@ -63,7 +64,7 @@ impl SearchTrees {
     pub(crate) fn insert(&self, nodes: &mut Nodes, gap: Gap, index: u32) {
         set_child(nodes, gap.parent, gap.side, index);
         let priority = self.priority(nodes, index);
-        // The parent of the root is the root.
+        // The root is its own parent, so the loop ends there at the latest.
         while priority > self.priority(nodes, nodes.get(index).parent()) {
             rotate_up(nodes, index);
         }
@@ -76,7 +77,7 @@ impl SearchTrees {
             match (node.child(Side::Left), node.child(Side::Right)) {
                 (NIL, only) | (only, NIL) => {
                     replace(nodes, index, only);
-                    // The links of a set stay when it is granted.
+                    // Mark the node as detached, because link nodes live on after a grant.
                     return nodes.get_mut(index).set_parent(NIL);
                 }
                 (left, right) if self.priority(nodes, left) > self.priority(nodes, right) => {
@@ -87,7 +88,7 @@ impl SearchTrees {
         }
     }
 
-    /// Corrects the tree of a proxy or a link that has moved, if it is in one.
+    /// Repairs a node's search tree, if it is in one, after the node has moved to another slot.
     pub(crate) fn node_moved(nodes: &mut Nodes, from: u32, to: u32) {
         match nodes.get(to).parent() {
             NIL => return,
@@ -104,7 +105,8 @@ impl SearchTrees {
         mix(mix(mix(self.key ^ nodes.get(nodes.request_of(index)).number)))
     }
 
-    /// Panics unless the tree of `any` is consistent. Visits its nodes in order.
+    /// Panics unless the tree that contains the node `any` is consistent. Visits its nodes in
+    /// order.
     pub(crate) fn check_invariants(&self, nodes: &Nodes, any: u32, visit: &mut impl FnMut(u32)) {
         self.check_subtree(nodes, root(nodes, any), visit);
     }
@@ -142,7 +144,7 @@ fn set_child(nodes: &mut Nodes, parent: u32, side: Side, child: u32) {
     }
 }
 
-/// Hangs `new`, which may be [`NIL`], where `old` hangs.
+/// Puts the subtree `new`, which may be [`NIL`], in the position of `old`.
 fn replace(nodes: &mut Nodes, old: u32, new: u32) {
     let parent = nodes.get(old).parent();
     if parent != old {
@@ -152,7 +154,7 @@ fn replace(nodes: &mut Nodes, old: u32, new: u32) {
     }
 }
 
-/// Makes a node the parent of its parent, and keeps the order.
+/// Rotates a node above its parent, preserving the sort order.
 fn rotate_up(nodes: &mut Nodes, index: u32) {
     let parent = nodes.get(index).parent();
     let side = side_of(nodes, parent, index);

@@ -1,4 +1,4 @@
-//! The waiters of each session, in order of arrival until the session leaves.
+//! The waiters of each session. They are in order of arrival, except while a session is closing.
 //!
 //! There is one ring per session index. Sessions that use the same index one after the other share
 //! it, and lookups compare the whole session id.
@@ -10,7 +10,7 @@ use crate::command::SessionId;
 
 #[derive(Debug)]
 pub(crate) struct Sessions {
-    /// The first waiter, by session index.
+    /// The first waiter in each session's ring, indexed by session index.
     rings: Vec<u32>,
 }
 
@@ -38,7 +38,8 @@ impl Sessions {
         nodes.relink::<OWNER>(&mut self.rings[session_index], from, to);
     }
 
-    /// Moves a waiter to the end of its ring. Only for a session that leaves.
+    /// Moves a waiter to the end of its session's list. This breaks the order of arrival, so only
+    /// use it while the session is closing.
     pub(crate) fn make_newest(&mut self, nodes: &mut Nodes, index: u32) {
         self.remove_waiter(nodes, index);
         self.add_waiter(nodes, index);

@@ -4,8 +4,8 @@
 //! ring is therefore sorted by deadline, and starting, stopping and expiring a timer take constant
 //! time. A ring's cursor separates the members that were already polled from those that were not.
 //!
-//! The rings of plain grants and of waiters are sorted by token or arrival too. A renewal breaks
-//! that order, so long holds have rings of their own.
+//! The rings of waiters are also sorted by arrival number, and those of grants by token. A renewal
+//! would break that order, so long holds have separate rings.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,7 +13,8 @@ use alloc::vec::Vec;
 use super::node::{NIL, Nodes, State, TIMER};
 use crate::time::Instant;
 
-/// Classes 0–255 are leases, 256–511 are waits, 512–767 are the leases of long holds.
+/// There is one timer class for each kind of timer and duration in seconds: 0–255 for leases,
+/// 256–511 for waits, and 512–767 for the leases of long holds.
 const CLASS_COUNT: usize = 768;
 const WAIT_CLASS: usize = 256;
 const HOLD_CLASS: usize = 512;
@@ -22,7 +23,7 @@ const HOLD_CLASS: usize = 512;
 struct Class {
     first: u32,
     cursor: u32,
-    /// Deadline of the member at the cursor, so that comparing rings reads no node.
+    /// A copy of the deadline of the node at `cursor`, so that comparing classes loads no nodes.
     deadline: Instant,
 }
 
@@ -32,9 +33,10 @@ const NEVER: Instant = Instant::from_nanos(u64::MAX);
 #[derive(Debug)]
 pub(crate) struct Timers {
     classes: Box<[Class; CLASS_COUNT]>,
-    /// Bit set of the classes whose cursor is at a member.
+    /// Bit set of the classes that have a pending timer, meaning that their cursor isn't [`NIL`].
     armed: [u64; CLASS_COUNT / 64],
-    /// Lower bound of all pending deadlines. It is exact after `due` has returned `None`.
+    /// A lower bound on all pending deadlines. `due` makes it exact if this time has been reached
+    /// and no timer has expired.
     deadline_min: Instant,
 }
 
@@ -78,9 +80,11 @@ impl Timers {
         }
     }
 
-    /// Moves the deadline of the timer that was started last to an earlier time. Returns `false` if
-    /// it would be later than now, or before that of an older timer of this length. Long holds may
-    /// come in any order, if [`Self::sort_holds`] follows.
+    /// Brings forward the deadline of `index`, which must be the most recently started timer.
+    ///
+    /// Returns `false` if `deadline` is after the timer's current deadline, or before that of an
+    /// older timer with the same duration. Long holds are exempt from the second check, so the
+    /// caller must call [`Self::sort_holds`] afterwards.
     pub(crate) fn shorten_last(
         &mut self,
         nodes: &mut Nodes,
@@ -103,7 +107,7 @@ impl Timers {
         true
     }
 
-    /// Sorts the rings of long holds by deadline, and those with the same one by token.
+    /// Sorts the timer rings of long holds by deadline, then by token.
     pub(crate) fn sort_holds(&mut self, nodes: &mut Nodes) {
         let mut holds: Vec<u32> = self.holds(nodes).collect();
         holds.sort_unstable_by_key(|hold| (nodes.get(*hold).deadline, nodes.get(*hold).number));
@@ -168,20 +172,20 @@ impl Timers {
         }
     }
 
-    /// Returns the longest lease of all grants, or 0 without any.
+    /// Returns the longest lease of any grant in seconds, or 0 if there are no grants.
     pub(crate) fn longest_lease(&self) -> u8 {
         let is_used = |class: usize| self.classes[class].first != NIL;
         let has_grants = |lease: usize| is_used(lease) || is_used(HOLD_CLASS + lease);
         (0..=u8::MAX).rev().find(|lease| has_grants(usize::from(*lease))).unwrap_or(0)
     }
 
-    /// Returns the oldest plain grant with this lease.
+    /// Returns the oldest grant with this lease length that was never renewed, or [`NIL`].
     pub(crate) fn first_holding(&self, lease_seconds: u8) -> u32 {
         self.classes[lease_seconds as usize].first
     }
 
-    /// Finds a grant by its token alone. Takes as many steps as there are younger grants with the
-    /// same lease, and then one for each long hold.
+    /// Finds a grant by its token alone. In the worst case, this scans all newer grants and then
+    /// all long holds.
     pub(crate) fn find_grant(&self, nodes: &Nodes, token: u64) -> Option<u32> {
         let find_in = |class: &Class| {
             let mut at = nodes.last::<TIMER>(class.first);
@@ -194,12 +198,12 @@ impl Timers {
         plain.or_else(|| self.holds(nodes).find(|hold| nodes.get(*hold).number == token))
     }
 
-    /// Returns the oldest waiter with this wait.
+    /// Returns the oldest waiter with this wait length, or [`NIL`].
     pub(crate) fn first_waiting(&self, wait_seconds: u8) -> u32 {
         self.classes[WAIT_CLASS + wait_seconds as usize].first
     }
 
-    /// Marks all waiters with this wait to be dropped.
+    /// Marks all waiters with this wait length to be dropped.
     pub(crate) fn mark_dropping(&self, nodes: &mut Nodes, wait_seconds: u8) {
         let first = self.first_waiting(wait_seconds);
         let mut at = first;
@@ -231,7 +235,7 @@ impl Timers {
         }
     }
 
-    /// Returns the class with the earliest deadline, and the lowest number among equals.
+    /// Returns the class with the earliest pending deadline. Ties go to the lowest class number.
     fn earliest(&self) -> Class {
         let mut found = EMPTY;
         for (word, bits) in self.armed.iter().enumerate() {

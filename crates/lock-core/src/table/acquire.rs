@@ -9,7 +9,8 @@ use crate::limits::{
 use crate::store::node::{NIL, Node};
 
 impl LockTable {
-    /// Whether an acquire would be refused or time out at once.
+    /// Whether an acquire would time out at once, or be refused because a queue or the table is
+    /// full. Doesn't validate the keys or check the memory limit.
     pub fn refuses(&self, wait_seconds: u8, keys: &[&[u8]]) -> bool {
         let mut found_count = 0;
         for key in keys {
@@ -24,8 +25,8 @@ impl LockTable {
         self.check_capacity(keys.len() - found_count, node_count).is_err()
     }
 
-    /// Grants a free key and returns the token. Otherwise returns the result of admitting the
-    /// request, for [`Self::finish_acquire`].
+    /// The fast path of an acquire: if the key is free, grants it and returns the token. Otherwise
+    /// returns the result of admitting the request, to be passed to [`Self::finish_acquire`].
     pub(super) fn take_free_key(
         &mut self,
         request: Request,
@@ -69,7 +70,8 @@ impl LockTable {
         }
     }
 
-    /// Looks for the queue again, so that requests which are admitted need not carry it along.
+    /// Reports the full queue that caused a refusal. The queue is looked up again here, so that the
+    /// hot path doesn't have to pass it along.
     #[cold]
     fn report_full_queue(&self, keys: &[&[u8]], events: &mut impl EventSink) {
         let mut entries = keys.iter().filter_map(|key| self.store.keys().lookup(key));
@@ -78,7 +80,7 @@ impl LockTable {
         }
     }
 
-    /// Adds a request to the ends of the queues of its keys, or changes nothing.
+    /// Appends a request to the queue of each of its keys. On error, the state is unchanged.
     pub(super) fn admit(
         &mut self,
         request: Request,
@@ -150,9 +152,9 @@ impl LockTable {
         }
     }
 
-    /// Checks the limits of keys and nodes, and that a token and an arrival number are left. These
-    /// numbers last for centuries unless a command raises them; at the end they stop rather than
-    /// wrap.
+    /// Checks the limits on keys and nodes, and that tokens and arrival numbers haven't run out.
+    /// Both counters last for centuries unless a command raises the token floor. If one does run
+    /// out, requests are refused instead of letting it wrap.
     fn check_capacity(&self, key_count: usize, node_count: usize) -> Result<(), AdmitError> {
         let key_count_max = self.limits.key_count_max.min(KEY_COUNT_MAX);
         let keys_fit = self.store.keys().count() + key_count <= key_count_max as usize;
@@ -179,7 +181,7 @@ impl LockTable {
         self.emit(Event::Granted { owner, token, key_count, lease_seconds }, events);
     }
 
-    /// Returns the token.
+    /// Makes the request the holder of its keys, and returns its new token.
     #[inline(always)]
     fn begin_holding(&mut self, index: u32) -> u64 {
         assert!(self.token_last < u64::MAX);
@@ -210,7 +212,7 @@ impl Request {
     }
 }
 
-/// A request that is in its queues, and whether all of its keys were free.
+/// A request that has been added to its queues. `is_free` means that all of them were empty.
 pub(super) struct Admitted {
     pub(super) index: u32,
     pub(super) is_free: bool,

@@ -1,26 +1,26 @@
-//! Room for requests that are still to come.
+//! Reserves memory for future requests.
 //!
-//! The pools of the table grow only from here, and only for an acquire or the first renewal. So a
-//! request is refused before it needs more memory than there is, and releases need none.
+//! The table's pools only grow through this module, and only for an acquire or the first renewal.
+//! So a request can be refused before memory runs out, and a release never needs more memory.
 
 use super::shrink::Shrinking;
 use crate::store::Store;
 use crate::time::Instant;
 
-/// Room is made for at least this many keys at once, so that it has to be checked rarely.
+/// Capacity is reserved for at least this many keys at a time, so that it rarely needs checking.
 const KEY_COUNT_MIN: usize = 64;
-/// Room is checked again after so many keys, and buckets are added for them. That bounds the time
-/// which it takes.
+/// Capacity is rechecked after this many keys. Each check adds the hash buckets for the next keys,
+/// so this limit bounds how long a check takes.
 const KEY_COUNT_PER_CHECK: usize = 256;
 
 /// Decides when the memory of a store grows and shrinks.
 #[derive(Debug)]
 pub(super) struct Budget {
-    /// The number of keys in further requests that certainly fit into the memory of all pools.
+    /// How many more keys can be requested before any pool might have to grow.
     room: usize,
-    /// The most requests that are still to come. It is known only while the table is restored.
+    /// How many requests remain to be restored from a snapshot, or `usize::MAX` at other times.
     expected_count: usize,
-    /// How much more memory may be allocated. `None` if the table is replicated.
+    /// How many more bytes may be allocated. `None` means no limit, as in a replicated table.
     memory_left: Option<usize>,
     shrinking: Shrinking,
 }
@@ -35,13 +35,14 @@ impl Budget {
         self.memory_left = bytes;
     }
 
-    /// Makes no room for more requests than these, unless it is asked to.
+    /// Limits speculative reservations to `request_count` more requests. An explicit reservation
+    /// can still be larger.
     pub(super) const fn expect_at_most(&mut self, request_count: usize) {
         self.expected_count = request_count;
     }
 
-    /// Takes room for a request, which is made if there is not enough. Returns whether the request
-    /// may go on. On a replica it always may.
+    /// Claims capacity for a request, growing the pools if necessary. Returns `false` if there
+    /// isn't enough memory. Without a memory limit, as on a replica, it always returns `true`.
     #[inline]
     pub(super) fn take_room(&mut self, store: &mut Store, key_count: usize) -> bool {
         if self.room < key_count && !self.find_room(store, key_count) {
@@ -59,7 +60,8 @@ impl Budget {
         has_room || self.memory_left.is_none()
     }
 
-    /// Returns whether there is room for `key_count` keys, after allocating at most `bytes_left`.
+    /// Tries to reserve capacity for `key_count` keys, allocating at most `bytes_left`. Returns
+    /// whether they fit.
     #[inline]
     pub(super) fn reserve(
         &mut self,
@@ -84,7 +86,8 @@ impl Budget {
         store.grow_buckets(self.room, bytes_left);
     }
 
-    /// Returns whether there is room for long holds, which is made if the limit allows it.
+    /// Allocates the array for long holds if the memory limit allows. Returns whether it now
+    /// exists.
     pub(super) fn reserve_long_holds(&mut self, store: &mut Store) -> bool {
         if !store.has_room_for_holds() {
             let mut bytes_left = self.memory_left.unwrap_or(usize::MAX);
@@ -99,7 +102,7 @@ impl Budget {
         self.room = 0;
     }
 
-    /// Begins to shrink if that is due.
+    /// Starts shrinking if enough memory is unused. See [`Shrinking::review`].
     pub(super) fn review(&mut self, store: &Store, bytes_left: usize, now: Instant) {
         self.shrinking.review(store, store.size_bytes() > bytes_left, now);
     }
@@ -114,7 +117,7 @@ impl Budget {
         !matches!(self.shrinking, Shrinking::No | Shrinking::Sparse(_))
     }
 
-    /// Takes a step of about `slot_count` slots, if shrinking has begun. Returns whether it did.
+    /// If shrinking is in progress, processes about `slot_count` slots and returns `true`.
     pub(super) fn shrink(&mut self, store: &mut Store, slot_count: usize) -> bool {
         let is_shrinking = self.is_shrinking();
         if is_shrinking {

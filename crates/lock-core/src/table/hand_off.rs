@@ -22,9 +22,9 @@ impl LockTable {
         self.finish_release(owner, grant, keys, events);
     }
 
-    /// Ends a plain grant of this key alone, if no request waits for it, and returns how long it
-    /// was held. Otherwise changes nothing, and returns the grant that holds the key with this
-    /// token, for [`Self::finish_release`].
+    /// The fast path of a release: ends a single-key grant that has no waiters and was never
+    /// renewed, and returns how many nanoseconds it was held. In other cases, or during a snapshot,
+    /// changes nothing and returns the matching grant, if any, for [`Self::finish_release`].
     pub(super) fn free_key(&mut self, token: u64, key: &[u8]) -> FastPath<u64, Option<u32>> {
         let Some(grant) = self.store.find_holder(token, key) else {
             return FastPath::Unfinished(None);
@@ -40,7 +40,8 @@ impl LockTable {
         FastPath::Done(held_nanoseconds)
     }
 
-    /// `grant` holds one of the keys with the release's token.
+    /// The slow path of a release. `grant` is the grant that has the release's token and holds one
+    /// of `keys`, if there is one.
     #[inline(never)]
     pub(super) fn finish_release(
         &mut self,
@@ -66,7 +67,7 @@ impl LockTable {
         }
     }
 
-    /// A grant is a long hold from its first renewal on.
+    /// Restarts a grant's lease. The first renewal turns the grant into a long hold.
     pub(super) fn renew(
         &mut self,
         owner: Owner,
@@ -85,7 +86,8 @@ impl LockTable {
         if self.store.nodes().get(grant).is_long_hold() {
             self.store.renew_hold(grant, self.clock);
         } else {
-            // A replica cannot refuse. Others have asked before.
+            // The result is ignored: a replica must not refuse a command, and a server without
+            // replication has already reserved the memory.
             self.reserve_long_holds();
             let hold = Hold::new(1, self.store.held_nanoseconds(grant, self.clock), self.clock);
             self.store.begin_hold(grant, hold, self.clock);
@@ -94,7 +96,8 @@ impl LockTable {
         self.emit(Event::Renewed { owner, token }, events);
     }
 
-    /// `renewal_count` is what the timer has seen. A renewal since then has confirmed a new lease.
+    /// Expires the grant, unless it was renewed after its timer fired. `renewal_count` is the count
+    /// at that moment, or `None` if it had never been renewed.
     pub(super) fn expire(
         &mut self,
         token: u64,
@@ -133,13 +136,13 @@ impl LockTable {
         }
     }
 
-    /// Ends every wait and grant of the target. There is more than one only if a client has used an
-    /// id again.
+    /// Ends every wait and grant of `target`. There can be several if the client reused the id.
     pub(super) fn withdraw(&mut self, owner: Owner, target: Owner, events: &mut impl EventSink) {
         while let Some(waiter) = self.store.waiter_of(target) {
             self.time_out_waiter(waiter, events);
         }
-        // Only now, because the end of one wait may grant another. After that none is left.
+        // End the grants last, because removing one of the target's waiters may grant another. With
+        // no waiters left, the target can't get any new grants.
         self.store.index_all_grants();
         while let Some(grant) = self.store.grant_of(target) {
             self.history.change(Change::Withdrawn, self.store.nodes().get(grant).number);
@@ -154,8 +157,8 @@ impl LockTable {
         }
     }
 
-    /// Ends a wait whose time is up. For a set, it reports the longest of the queues in which
-    /// another request is ahead.
+    /// Times out a waiter and reports the contention. For a multi-key request, reports the longest
+    /// queue in which another request is ahead of it.
     pub(super) fn expire_wait(&mut self, waiter: u32, events: &mut impl EventSink) {
         let nodes = self.store.nodes();
         let keys = self.store.keys();
@@ -173,7 +176,7 @@ impl LockTable {
         self.end_waiter(waiter, events);
     }
 
-    /// Marks all of the session's waiters first, so that removing one cannot grant another.
+    /// Drops the session's waiters. All are marked first, so that removing one can't grant another.
     pub(super) fn close_session(&mut self, session: SessionId, events: &mut impl EventSink) {
         self.store.mark_session(session);
         while let Some(waiter) = self.store.first_marked(session) {
@@ -182,8 +185,10 @@ impl LockTable {
     }
 
     /// Drops at most `count_max` of the session's waiters, and returns whether there may be more.
-    /// For a table that is not replicated. It grants nothing to the session: the newest go first,
-    /// and one that holds back another of the session goes after that.
+    /// Only for a table that isn't replicated.
+    ///
+    /// This never grants a lock to the session. Waiters are dropped newest first, except that a
+    /// waiter that blocks another of the same session is dropped after the one that it blocks.
     pub fn drop_newest_waiters(
         &mut self,
         session: SessionId,
@@ -194,7 +199,8 @@ impl LockTable {
         self.advance_clock(now);
         for _ in 0..count_max {
             let Some(waiter) = self.store.newest_waiter(session) else { return false };
-            // This happens at most once to each waiter, because the order of queues has no cycle.
+            // Each waiter is promoted at most once, because waiters can't block each other in a
+            // cycle.
             if !self.store.promote_own_successor(waiter) {
                 self.drop_waiter(waiter, events);
             }
@@ -202,7 +208,7 @@ impl LockTable {
         true
     }
 
-    /// Drops all waiters in an order that the timers already keep.
+    /// Drops all waiters, in the order of the timer lists: by wait length, then by arrival.
     pub(super) fn clear_waiters(&mut self, events: &mut impl EventSink) {
         self.store.mark_all_waiters();
         for wait_seconds in 1..=u8::MAX {
@@ -236,8 +242,8 @@ impl LockTable {
         self.leave_queues(waiter, events);
     }
 
-    /// Removes a request from all its queues, frees it, and then grants the requests that have
-    /// become grantable, in key order. Only queues that it headed get a new head.
+    /// Removes a request from all its queues and frees it. Then tries to grant the new head of each
+    /// queue in which the request was first, in key order.
     fn leave_queues(&mut self, request: u32, events: &mut impl EventSink) {
         let key_count = usize::from(self.store.nodes().get(request).key_count);
         if key_count == 1 {
@@ -254,7 +260,8 @@ impl LockTable {
         }
     }
 
-    /// Grants the request of `link`, a new head, if it heads all its queues.
+    /// Called when `link` has become the head of a queue. Grants its request if that is now first
+    /// in all its queues.
     fn try_grant(&mut self, link: u32, events: &mut impl EventSink) {
         let request = self.store.nodes().request_of(link);
         if self.store.nodes().get(request).state == State::Waiting && self.is_grantable(request) {
@@ -265,7 +272,7 @@ impl LockTable {
         }
     }
 
-    /// When the tokens are used up, no waiter can be granted.
+    /// Whether a waiter is first in all its queues, and there is still a token left to give it.
     pub(super) fn is_grantable(&self, waiter: u32) -> bool {
         self.store.heads_all_queues(waiter) && self.token_last < u64::MAX
     }

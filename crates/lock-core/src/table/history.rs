@@ -1,4 +1,4 @@
-//! A checksum over all effects so far.
+//! A running checksum of the effects of all commands applied to a table.
 
 use crate::command::{Event, Owner, RefusedReason};
 
@@ -41,7 +41,7 @@ impl History {
     pub(crate) fn event(&mut self, event: &Event) {
         match *event {
             Event::Expired { token } => self.fold(1, token),
-            // Replicas of earlier versions leave the lease out, and must get the same checksum.
+            // Older versions don't hash the lease, and all replicas must get the same checksum.
             Event::Granted { owner, token, key_count, lease_seconds: _ } => {
                 self.answer(2 + ((key_count as u64) << 8), owner);
                 self.fold(0, token);
@@ -50,7 +50,8 @@ impl History {
             Event::NotHeld { owner } => self.answer(4, owner),
             Event::Queued { owner, arrival } => self.queued(owner, arrival, 0),
             Event::Refused { owner, reason: RefusedReason::Malformed } => self.answer(7, owner),
-            // One kind, as for replicas of earlier versions. Both get the same reply.
+            // These reasons share one code, to match the checksum of older versions. The client
+            // gets the same reply for all of them.
             Event::Refused {
                 owner,
                 reason: RefusedReason::Capacity | RefusedReason::Memory | RefusedReason::Waiters,
@@ -69,7 +70,8 @@ impl History {
         }
     }
 
-    /// With a since of 0, the checksum is that of replicas that know none.
+    /// Records that a request was queued. If `since` is 0, the checksum matches that of older
+    /// versions without enqueue times.
     #[inline]
     pub(crate) fn queued(&mut self, owner: Owner, arrival: u64, since: u64) {
         self.answer(5, owner);
@@ -77,11 +79,11 @@ impl History {
     }
 
     fn answer(&mut self, kind: u64, owner: Owner) {
-        // Shifted high enough to stay clear of the request ids that clients choose.
+        // Shift `kind` into the high bits, which clients' request ids don't normally reach.
         self.fold(owner.session.get(), owner.request_id ^ kind << 48);
     }
 
-    /// Multiplies both words to 128 bits and folds the halves together.
+    /// Mixes two words into the checksum, with a 128-bit multiply whose halves are XORed together.
     fn fold(&mut self, left: u64, right: u64) {
         let product = u128::from(self.0.rotate_left(23) ^ left ^ MULTIPLIER)
             * u128::from(right.wrapping_mul(MULTIPLIER) ^ self.0 | 1);

@@ -1,5 +1,5 @@
-//! Loading a table that an earlier process has saved. It is read in pieces, so that a large table
-//! needs no second copy.
+//! Loads a table that an earlier process has saved. The input is streamed in pieces, so that a
+//! large table never has to be in memory twice.
 
 use alloc::vec::Vec;
 
@@ -16,18 +16,18 @@ use crate::time::Instant;
 pub struct Loader {
     hash_seed: [u8; 16],
     now: Instant,
-    /// The size of all pieces together, or 0 if it is not known.
+    /// The total size of the input, or 0 if it is unknown.
     size_bytes: usize,
     memory_left: usize,
     /// `None` until the header is complete.
     restoration: Option<Restoration>,
-    /// The beginning of an incomplete record.
+    /// Buffered input that doesn't form a complete header or record yet.
     rest: Vec<u8>,
 }
 
 impl Loader {
-    /// Starts loading. Leases and waits continue at `now` with the time that they had left.
-    /// `hash_seed` is that of [`LockTable::new`].
+    /// Starts loading. Leases and waits resume at `now` with the time that they had left. See
+    /// [`LockTable::new`] for `hash_seed`.
     pub const fn new(hash_seed: [u8; 16], now: Instant) -> Self {
         Self {
             hash_seed,
@@ -39,13 +39,14 @@ impl Loader {
         }
     }
 
-    /// Notes the size of all pieces together, before the first. A large table then loads faster.
+    /// Sets the total size of the input, which lets a large table load faster. Call this before the
+    /// first [`Self::push`].
     pub const fn expect_size(&mut self, size_bytes: usize) {
         self.size_bytes = size_bytes;
     }
 
-    /// Notes how much more memory the table may allocate for the next pieces. The requests in the
-    /// piece with the header are not limited.
+    /// Sets how much more memory the table may allocate. Call this before each [`Self::push`]: a
+    /// limit that is set before the header has been read only applies to the initial hash buckets.
     pub fn set_memory_left(&mut self, bytes: usize) {
         self.memory_left = bytes;
         if let Some(restoration) = &mut self.restoration {
@@ -53,7 +54,7 @@ impl Loader {
         }
     }
 
-    /// Takes the next piece, of any size.
+    /// Loads the next piece of the input, which may have any size.
     ///
     /// # Errors
     /// Returns a [`SnapshotFault`] if the table is invalid or needs more memory.
@@ -79,7 +80,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Returns the table after the last piece.
+    /// Returns the loaded table. Call this after pushing all the input.
     ///
     /// # Errors
     /// Returns a [`SnapshotFault`] if the table is invalid or incomplete.
@@ -90,7 +91,7 @@ impl Loader {
         }
     }
 
-    /// Takes the header or a record. Returns `false` if the input is incomplete.
+    /// Consumes the header or the next record. Returns `false` if more input is needed.
     fn take_next(&mut self, reader: &mut Reader<'_>) -> Result<bool, SnapshotFault> {
         let Some(restoration) = &mut self.restoration else {
             if reader.remaining() < HEADER_SIZE_BYTES {
@@ -106,7 +107,7 @@ impl Loader {
         let record = restoration.read(&mut ahead);
         let times = record.as_ref().and_then(|record| record.read_times(&mut ahead));
         let (Some(record), Some(times)) = (record, times) else {
-            // No valid record is that long.
+            // If even the largest record would fit, the input is invalid rather than incomplete.
             let is_too_long = reader.remaining() >= RECORD_SIZE_BYTES_MAX;
             return if is_too_long { Err(SnapshotFault::Size) } else { Ok(false) };
         };

@@ -1,7 +1,7 @@
-//! The lock table: its state, its commands, its time and its memory.
+//! [`LockTable`], with its methods for applying commands, handling deadlines and managing memory.
 //!
-//! The table decides, numbers and reports. Its requests are in a [`Store`], whose memory grows and
-//! shrinks as the [`Budget`] says.
+//! The table decides what happens to each request, assigns tokens and arrival numbers, and emits
+//! events. Requests are kept in a [`Store`], and [`Budget`] decides when that grows and shrinks.
 
 mod acquire;
 mod budget;
@@ -24,7 +24,7 @@ use crate::time::Instant;
 use budget::Budget;
 use history::{Change, History};
 
-/// The slots that one step of shrinking looks at. It bounds the time in which no request is served.
+/// Number of slots examined in one shrinking step. This bounds how long a step delays requests.
 const SLOT_COUNT_PER_STEP: usize = 2_048;
 
 /// The complete lock state: holders, FIFO queues and local deadlines.
@@ -34,9 +34,9 @@ const SLOT_COUNT_PER_STEP: usize = 2_048;
 #[derive(Debug)]
 pub struct LockTable {
     limits: TableLimits,
-    /// The newest token, or the floor if that is higher.
+    /// The last token issued, or the floor from [`Command::RaiseTokenFloor`] if that is higher.
     token_last: u64,
-    /// The newest arrival number.
+    /// The arrival number of the most recently queued request.
     arrival_last: u64,
     history: History,
     /// The latest time passed in. It never goes back.
@@ -50,28 +50,28 @@ pub struct LockTable {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names of the other fields explain them")]
 pub enum Due<'a> {
-    /// Apply [`Command::ExpireHold`].
+    /// A long hold's lease has run out. Apply [`Command::ExpireHold`].
     Hold {
         token: u64,
         key: &'a [u8],
-        /// How often the grant was renewed. It wraps, so the command has to be applied before
-        /// 2^16 further renewals.
+        /// How many times the grant has been renewed. The count wraps, so the command must be
+        /// applied before another 2^16 renewals.
         renewal_count: u16,
     },
-    /// Apply [`Command::Expire`].
+    /// The lease of a grant that was never renewed has run out. Apply [`Command::Expire`].
     Lease {
         token: u64,
         /// One of the grant's keys.
         key: &'a [u8],
     },
-    /// Apply [`Command::TimeOut`].
+    /// A waiter's time is up. Apply [`Command::TimeOut`].
     Wait { arrival: u64 },
 }
 
-/// The outcome of the short code for the most common acquires and releases.
+/// The outcome of the fast path for uncontended single-key acquires and releases.
 enum FastPath<D, U> {
     Done(D),
-    /// The general code has to continue with what was found so far. The command may still succeed.
+    /// The slow path must continue from this partial result. The command may still succeed.
     Unfinished(U),
 }
 
@@ -155,7 +155,7 @@ impl LockTable {
         }
     }
 
-    /// Returns the newest token, or the floor if that is higher.
+    /// Returns the last token issued, or the floor from [`Command::RaiseTokenFloor`] if higher.
     pub fn token_last(&self) -> u64 {
         self.token_last
     }
@@ -200,17 +200,17 @@ impl LockTable {
     }
 }
 
-/// Time.
+/// The deadlines of leases and waits.
 impl LockTable {
     /// Returns when to call [`LockTable::apply_due`] or [`LockTable::poll_due`] next, or `None` if
-    /// nothing is pending. May be earlier than the first deadline, never later; that call then
-    /// makes it exact.
+    /// no timer is pending. The result may be too early, but never too late. If it was too early,
+    /// calling either method at that time corrects it.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.store.timers().next_deadline()
     }
 
-    /// Ends at most `count_max` requests whose time is up, in order of
-    /// their deadlines, and returns how many it ended. For a table that is not replicated.
+    /// Ends at most `count_max` leases and waits whose time is up, in deadline order, and returns
+    /// how many it ended. Only for a table that isn't replicated.
     pub fn apply_due(
         &mut self,
         now: Instant,
@@ -231,8 +231,8 @@ impl LockTable {
         count_max
     }
 
-    /// Returns the next request whose time is up, for a caller that has to replicate the command
-    /// first. Returns each request once; [`LockTable::rearm_due`] makes it due again.
+    /// Returns the next lease or wait whose time is up, without ending it, so that the caller can
+    /// replicate the command first. Each is returned only once until [`LockTable::rearm_due`].
     pub fn poll_due(&mut self, now: Instant) -> Option<Due<'_>> {
         self.advance_clock(now);
         let request = self.store.poll_due(self.clock)?;
@@ -248,23 +248,23 @@ impl LockTable {
         })
     }
 
-    /// Makes every request due again that [`LockTable::poll_due`] returned and no command has
-    /// ended, because the proposal may have been lost.
+    /// Makes [`LockTable::poll_due`] return all overdue requests again, in case the commands that
+    /// were proposed to end them have been lost.
     pub fn rearm_due(&mut self) {
         self.store.rearm();
     }
 
-    /// Moves the table to another clock, on which `to` is what `from` was on the last one. Every
-    /// lease and wait keeps the time that it has left. Includes [`LockTable::rearm_due`].
+    /// Switches the table to a new clock, where `from` on the old clock corresponds to `to`. Every
+    /// lease and wait keeps its remaining time. Also has the effect of [`LockTable::rearm_due`].
     pub fn change_clock(&mut self, from: Instant, to: Instant) {
         self.store.change_clock(from.max(self.clock), to);
         self.clock = to;
     }
 }
 
-/// Memory.
+/// Memory management.
 impl LockTable {
-    /// Notes how much more memory the table may allocate. An acquire that needs more is refused.
+    /// Sets how much more memory the table may allocate. An acquire that needs more is refused.
     ///
     /// Replicas must all refuse the same requests, so a replicated table has no such limit. There,
     /// the leader checks the memory of all nodes before it proposes a request.
@@ -273,55 +273,56 @@ impl LockTable {
         self.budget.set_memory_left(Some(bytes));
     }
 
-    /// Returns whether requests for `key_count` more keys fit into the table's memory. If they do
-    /// not, allocates more, but at most `bytes_left`, which it reduces by what it has allocated.
+    /// Tries to reserve capacity for requests with `key_count` keys in total, and returns whether
+    /// they fit. Allocates at most `bytes_left`, and subtracts the allocation from it.
     ///
-    /// The requests may be of any kind, and need not follow at once.
+    /// The reservation covers requests of any kind, and they don't have to follow immediately.
     #[inline]
     pub fn reserve(&mut self, key_count: usize, bytes_left: &mut usize) -> bool {
         self.budget.reserve(&mut self.store, key_count, bytes_left)
     }
 
-    /// Returns whether the table has memory for long holds: 8 bytes for each node, from the first
-    /// one on. If not, allocates it within the limit of [`LockTable::set_memory_left`].
+    /// Allocates the extra 8 bytes per node that a table needs once it has a long hold, within the
+    /// limit of [`LockTable::set_memory_left`]. Returns whether the table now has that memory.
     pub fn reserve_long_holds(&mut self) -> bool {
         self.budget.reserve_long_holds(&mut self.store)
     }
 
-    /// Frees the room at the end of each pool, except that for a few requests.
+    /// Frees the spare capacity of each pool, keeping enough for a few requests.
     pub fn give_back_room(&mut self) {
         self.budget.give_back_room(&mut self.store);
     }
 
-    /// Takes a step of giving back memory, if that is due: when half of it has been unused for a
-    /// few seconds, and at once if the table is larger than `bytes_left`, which it could still
-    /// allocate. Does nothing during a snapshot.
+    /// Performs one shrinking step if needed. Shrinking starts once half of the table's memory has
+    /// been unused for a few seconds. That delay is skipped if the table is larger than
+    /// `bytes_left`, the memory that is still available. No step is taken during a snapshot.
     ///
-    /// Returns whether it took a step. Then the places of [`LockTable::visit_keys`] and
-    /// [`LockTable::visit_sessions`] may have changed, and the next step should follow soon.
+    /// Returns whether it took a step. If so, call it again soon. A step may move entries, which
+    /// affects scans with [`LockTable::visit_keys`] and [`LockTable::visit_sessions`].
     pub fn shrink_if_sparse(&mut self, bytes_left: usize, now: Instant) -> bool {
         self.budget.review(&self.store, bytes_left, now);
         self.shrink_step(SLOT_COUNT_PER_STEP)
     }
 
-    /// Takes a step of about `slot_count` slots, whether that is due or not. Returns whether more
-    /// steps follow.
+    /// Performs one shrinking step of about `slot_count` slots, even if the table isn't sparse.
+    /// Returns whether more steps follow.
     pub fn shrink_by(&mut self, slot_count: usize) -> bool {
         self.budget.begin_shrinking();
         self.shrink_step(slot_count) && self.budget.is_shrinking()
     }
 
-    /// Gives back all unused memory at once. Does nothing during a snapshot.
+    /// Runs all shrinking steps at once to free unused memory. Frees nothing during a snapshot.
     pub fn shrink(&mut self) {
         while self.shrink_by(usize::MAX) {}
     }
 
-    /// A snapshot in progress knows requests by their places, so none may move.
+    /// Performs one shrinking step and returns whether it did. A snapshot in progress tracks
+    /// requests by slot index, so nothing may move until it is complete.
     fn shrink_step(&mut self, slot_count: usize) -> bool {
         self.export.is_none() && self.budget.shrink(&mut self.store, slot_count)
     }
 
-    /// Returns the memory of all pools, used or not.
+    /// Returns the memory allocated for all pools, including unused capacity.
     pub fn size_bytes(&self) -> usize {
         self.store.size_bytes()
     }

@@ -1,5 +1,5 @@
-//! Building a table from the records of a snapshot. They enter it as new requests do, so that no
-//! input can break an invariant.
+//! Rebuilds a table from the records of a snapshot. Records go through the same code as new
+//! requests, so that no input can break an invariant.
 
 use super::LockTable;
 use super::acquire::{AdmitError, Admitted};
@@ -12,10 +12,10 @@ use crate::store::keys::WARMED_KEY_COUNT;
 use crate::store::node::State;
 use crate::time::Instant;
 
-/// The memory that is left is asked for again after so many records.
+/// Number of records to restore between measurements of the available memory.
 const RECORDS_PER_MEASUREMENT: usize = 1_024;
 
-/// Restored requests were answered before the snapshot was taken.
+/// Discards an event. The events of restored requests were emitted before the snapshot was taken.
 fn ignore(_: Event) {}
 
 /// Decodes a snapshot whose records may be in any order.
@@ -60,7 +60,8 @@ pub(super) fn decode(
     Ok(table)
 }
 
-/// A table that gets its grants by token, then its waiters by arrival.
+/// A table that is being restored. It expects all grants in token order, followed by all waiters in
+/// arrival order.
 #[derive(Debug)]
 pub(super) struct Restoration {
     table: LockTable,
@@ -69,14 +70,15 @@ pub(super) struct Restoration {
 
 impl Restoration {
     pub(super) fn new(header: Header, hash_seed: [u8; 16], now: Instant) -> Self {
-        // The limits may have been lowered after these requests arrived.
+        // Restore without limits, because they may have been lowered after the requests arrived.
         let unlimited = TableLimits { key_count_max: u32::MAX, waiters_per_key_max: u32::MAX };
         let mut table = LockTable::new(hash_seed, unlimited);
         table.advance_clock(now);
         Self { table, header }
     }
 
-    /// Prepares for all records. The header's counts may be lies, so the input's size bounds them.
+    /// Allocates the hash buckets for all records. The header's counts are untrusted, so they are
+    /// capped at the number of records that could fit into the input.
     pub(super) fn presize(&mut self, input_size_bytes: usize, bytes_left: usize) {
         let count_max = input_size_bytes / RECORD_SIZE_BYTES_MIN;
         let Header { grant_count, waiter_count, .. } = self.header;
@@ -88,12 +90,12 @@ impl Restoration {
         self.table.set_memory_left(bytes);
     }
 
-    /// Reads a record in the format of the header.
+    /// Reads a record, using the format version from the snapshot's header.
     pub(super) fn read<'a>(&self, reader: &mut Reader<'a>) -> Option<Record<'a>> {
         Record::read(reader, self.header.format)
     }
 
-    /// The same as [`Self::warm`] for timed records that follow each other.
+    /// Calls [`Self::warm`] for the consecutive timed records at the start of `reader`.
     pub(super) fn warm_timed(&mut self, mut reader: Reader<'_>) {
         let format = self.header.format;
         self.warm(core::iter::from_fn(|| {
@@ -102,7 +104,8 @@ impl Restoration {
         }));
     }
 
-    /// Prepares the cache for the next [`WARMED_KEY_COUNT`] records, which begin with these bytes.
+    /// Prefetches the memory needed to restore the next [`WARMED_KEY_COUNT`] records. Each item of
+    /// `records` is a slice that starts with one encoded record.
     pub(super) fn warm<'a>(&mut self, records: impl Iterator<Item = &'a [u8]>) {
         let mut batch: [&[u8]; WARMED_KEY_COUNT] = [&[]; _];
         batch.iter_mut().zip(records).for_each(|(place, record)| *place = record);
@@ -148,7 +151,8 @@ impl Restoration {
         }
         check_order(record.number, table.arrival_last, header.arrival_last)?;
 
-        // When the tokens are used up, new requests are refused, but older ones may still wait.
+        // `admit` refuses requests once tokens have run out, but existing waiters must still be
+        // restored. `finish` sets the real value.
         table.token_last = 0;
         let Admitted { index, .. } = admit(table, record)?;
         table.arrival_last = record.number - 1;
@@ -156,7 +160,7 @@ impl Restoration {
         Ok(index)
     }
 
-    /// Shortens the lease or the wait that was restored last.
+    /// Applies the saved times to `index`, which must be the most recently restored request.
     pub(super) fn set_times(&mut self, index: u32, times: Times) -> Result<(), SnapshotFault> {
         let is_possible =
             self.table.store.set_times(index, times.left, times.held, self.table.clock);
@@ -190,7 +194,8 @@ impl Restoration {
     }
 }
 
-/// Checks a token or an arrival against the one before and the newest one.
+/// Checks that a token or arrival number is greater than the previous one (`before`), and doesn't
+/// exceed the newest one according to the header (`last`).
 const fn check_order(number: u64, before: u64, last: u64) -> Result<(), SnapshotFault> {
     if number == 0 || number < before || number > last {
         return Err(SnapshotFault::OutOfRange);

@@ -1,8 +1,8 @@
-//! Giving back the memory of requests that have ended.
+//! Frees the memory left behind by requests that have ended.
 //!
-//! The requests that are left lie anywhere in the pools. So the table moves them to the front and
-//! cuts off the rest, in steps between which it serves requests. The state and the deadlines stay
-//! the same, so each replica decides for itself.
+//! The remaining requests are scattered over the pools, so the table moves them to the front and
+//! truncates the pools. It does this in small steps, and serves requests in between. Shrinking
+//! changes neither the lock state nor any deadline, so each replica can do it independently.
 
 use core::time::Duration;
 
@@ -10,27 +10,28 @@ use crate::store::Store;
 use crate::store::keys::SIZE_CLASS_COUNT;
 use crate::time::Instant;
 
-/// Less memory is not worth the work.
+/// Shrinking isn't worth the work unless at least this much memory is unused.
 const FREE_SIZE_BYTES_MIN: usize = 1 << 20;
-/// Half of the table's memory must have been unused for so long, unless memory is short. So a load
-/// that comes in waves keeps its memory.
+/// How long half of the table's memory must stay unused before shrinking starts, unless memory is
+/// low. The delay lets a bursty load keep its memory between bursts.
 const SPARSE_TIME_MIN: Duration = Duration::from_secs(3);
 
-/// Whether a table gives back its memory, and how far it has come.
+/// Whether a table is shrinking, and which phase it has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shrinking {
-    /// It uses its memory.
+    /// Not shrinking, and too little memory is unused to start.
     No,
-    /// Much of its memory has been unused since then.
+    /// Not shrinking yet, but at least half of the memory has been unused since this instant.
     Sparse(Instant),
     Nodes,
-    /// The keys of this size class.
+    /// Compacting the keys of this size class.
     Keys(usize),
     Buckets,
 }
 
 impl Shrinking {
-    /// Begins if that is due. Shrinking that has begun goes on.
+    /// Starts shrinking if the store has been sparse for [`SPARSE_TIME_MIN`], or without that delay
+    /// if memory is short. Has no effect while shrinking is already in progress.
     pub(super) fn review(&mut self, store: &Store, is_short: bool, now: Instant) {
         let since = match *self {
             Self::No => now,
@@ -44,8 +45,8 @@ impl Shrinking {
         };
     }
 
-    /// Must be called now and then while requests arrive, because the table may fill and empty
-    /// between two reviews.
+    /// Cancels the countdown to shrinking if the store is no longer sparse. Call this regularly as
+    /// requests arrive, because the table may fill and empty between calls to [`Self::review`].
     pub(super) fn reset_unless_sparse(&mut self, store: &Store) {
         if matches!(self, Self::Sparse(_)) && !is_sparse(store) {
             *self = Self::No;

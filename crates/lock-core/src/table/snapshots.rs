@@ -1,4 +1,4 @@
-//! Snapshots of a table: at once, as a digest, in slices, and for a later process.
+//! The methods of [`LockTable`] that encode, hash, save and decode snapshots of its state.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,7 @@ use crate::time::Instant;
 
 /// The digest is computed over chunks of about this size.
 const DIGEST_CHUNK_SIZE_BYTES: usize = 64 * 1024;
-/// About the size of the pieces in which a table is written.
+/// Approximate size of the pieces that [`LockTable::save`] writes.
 const PIECE_SIZE_BYTES: usize = 64 * 1024;
 
 impl LockTable {
@@ -83,28 +83,29 @@ impl LockTable {
         result.and_then(|()| write(&piece))
     }
 
-    /// Returns an upper bound, in bytes, of what [`LockTable::save`] would write if all waiters
-    /// were dropped before. Takes constant time.
+    /// Returns an upper bound on the bytes that [`LockTable::save`] would write after all waiters
+    /// have been dropped. Takes constant time.
     pub fn saved_size_max(&self) -> usize {
         let records = self.grant_count() * RECORD_SIZE_BYTES_WITHOUT_KEYS
             + self.store.hold_count() * HOLD_SIZE_BYTES;
         HEADER_SIZE_BYTES + records + self.store.keys().encoded_size_max()
     }
 
-    /// Starts a snapshot of the current state, to be taken in slices. Drops one in progress.
+    /// Starts a snapshot of the current state, to be taken in slices. Abandons any snapshot that is
+    /// already in progress.
     pub fn begin_snapshot(&mut self) {
         self.export = Some(Export::new(self.header(), &self.store, None));
     }
 
-    /// The same with the time that each lease and wait has left at `now`. The slices are input for
-    /// [`LockTable::decode_stored`], in the form [`crate::Stored::Timed`].
+    /// Like [`LockTable::begin_snapshot`], but includes the time left on each lease and wait at
+    /// `now`. Decode the result with [`LockTable::decode_stored`] and [`crate::Stored::Timed`].
     pub fn begin_timed_snapshot(&mut self, now: Instant) {
         self.export = Some(Export::new(self.header(), &self.store, Some(now.max(self.clock))));
     }
 
-    /// Appends the next slice: records encoded early, and those of the next `node_count_max` nodes.
-    /// Returns whether more slices follow. All slices together are input for
-    /// [`LockTable::decode_snapshot`].
+    /// Appends the next slice of the snapshot, and returns whether more follow. A slice covers the
+    /// next `node_count_max` nodes, plus any records that were encoded ahead of a change.
+    /// Concatenate the slices to get the input for [`LockTable::decode_snapshot`].
     pub fn continue_snapshot(&mut self, node_count_max: u32, out: &mut Vec<u8>) -> bool {
         self.export.take_if(|export| !export.next_slice(&self.store, node_count_max, out));
         self.export.is_some()
@@ -135,8 +136,9 @@ impl LockTable {
         Self::decode_stored(bytes, Stored::Untimed, hash_seed, now, None)
     }
 
-    /// The same for a snapshot of either form. `memory_left` tells how much more may be allocated;
-    /// the result has no such limit, so it can be a replica.
+    /// Like [`LockTable::decode_snapshot`], but also supports timed snapshots. `memory_left`
+    /// returns how many more bytes may be allocated while decoding. The returned table has no
+    /// memory limit, so it can be used as a replica.
     ///
     /// # Errors
     /// Returns a [`SnapshotFault`] if the snapshot is invalid or needs more memory.
