@@ -3,8 +3,8 @@
 use super::Settings;
 use ticketing_auth::{TokenList, has_placeholder, path_warning, without_url_tokens};
 
-const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, because an \
-                       empty one would grant its locks again";
+const STATE_DIR_REMEDY: &str = "; to correct it, stop the server and move that directory too, \
+    because an empty one would grant its locks again";
 
 impl Settings {
     /// Returns the warnings about env files, about paths and about tokens in variables.
