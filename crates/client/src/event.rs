@@ -1,4 +1,4 @@
-//! What a broker tells its listener. BEHAVIOUR.md, "Events".
+//! The events that a broker reports to its listener. BEHAVIOUR.md, "Events".
 
 use crate::config::keys::Keys;
 use crate::error::Error;
@@ -10,8 +10,9 @@ use std::time::Duration;
 /// A definite answer to a release. In both cases the lock is no longer held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReleaseOutcome {
-    /// The token held no lock: the lease had ended. If a connection was lost during the release, or
-    /// an earlier release was cancelled, that attempt may have released the lock.
+    /// The fencing token no longer held the lock, usually because the lease had ended. If a
+    /// connection was lost during the release, or an earlier release was cancelled, that attempt
+    /// may have released the lock.
     NotHeld,
     /// The lock was released.
     Released,
@@ -48,10 +49,11 @@ pub enum Event<'a> {
     Disconnected {
         /// The address of the server.
         address: &'a str,
-        /// Why, as a text for persons.
+        /// A human-readable description of the cause.
         reason: &'a str,
     },
-    /// A release has ended, in the background too.
+    /// A release has finished. This includes releases in the background, such as that of a dropped
+    /// ticket.
     Released {
         /// The keys of the lock.
         keys: Vec<&'a str>,
@@ -64,7 +66,7 @@ pub enum Event<'a> {
 
 type Function = dyn Fn(&Event<'_>) + Send + Sync;
 
-/// The program's function, if it has given one.
+/// The program's event callback, if it has set one.
 #[derive(Clone, Default)]
 pub(crate) struct Listener(Option<Arc<Function>>);
 
@@ -77,10 +79,12 @@ impl Listener {
         self.0.is_some()
     }
 
-    /// Creates an event if there is a listener. Must not be called with a lock held.
+    /// Builds the event and passes it to the callback, if there is one. Must not be called with a
+    /// mutex held.
     pub(crate) fn emit<'a>(&self, event: impl FnOnce() -> Event<'a>) {
         if let Some(function) = &self.0 {
-            // A panic must not end a connection or a call. The panic hook reports it.
+            // A panic in the callback must not end a connection or a call. The panic hook still
+            // reports it.
             let _ = catch_unwind(AssertUnwindSafe(|| function(&event())));
         }
     }

@@ -7,32 +7,37 @@ use ticketing_wire_codec::limits::REQUEST_SIZE_BYTES_MAX;
 pub const PENDING_COUNT_DEFAULT: usize = 1024;
 /// Largest number of pending acquires that can be configured.
 pub const PENDING_COUNT_MAX: usize = 16_384;
-/// Longest URL or variable. A valid one with every byte escaped is shorter.
+/// Maximum size of a URL or an environment variable. Valid values fit even if every byte is
+/// percent-encoded.
 pub(crate) const SETTING_SIZE_BYTES_MAX: usize = 64 << 10;
-/// Longest bound of a long hold: 30 days.
+/// Largest allowed value of [`hold_max`](crate::AcquireOptions::hold_max): 30 days.
 pub const HOLD_MAX_LONGEST: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// Longest bound of a long wait: 7 days.
+/// Largest allowed value of [`wait_max`](crate::AcquireOptions::wait_max): 7 days.
 pub const WAIT_MAX_LONGEST: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
-/// Renewals of a long hold within one lease.
+/// How many times a long hold is renewed per lease period.
 pub(crate) const RENEWAL_COUNT_PER_LEASE: u32 = 3;
-/// The stand-in takes a renewal for late once the lease divided by this is left.
+/// The renewal thread considers a renewal late once the time left drops to the lease divided by
+/// this number.
 pub(crate) const LATE_RENEWAL_LEASE_DIVISOR: u32 = 2;
-/// Times within one lease that the stand-in then looks whether the runtime is blocked.
+/// How many times per lease period the renewal thread checks whether the program's runtime is
+/// blocked, while a renewal is late.
 pub(crate) const RUNTIME_CHECK_COUNT_PER_LEASE: u32 = 20;
-/// Port of an address that names none.
+/// Port to use when an address doesn't specify one.
 pub(crate) const PORT_DEFAULT: u16 = 5225;
-/// Time to look up a name. A resolver asks its next name server after 5 s.
+/// Timeout for a DNS lookup. It allows for a resolver that takes 5 s to fall back to its next name
+/// server.
 pub(crate) const LOOKUP_TIMEOUT: Duration = Duration::from_secs(30);
-/// Addresses of a name that are tried.
+/// Maximum number of a host name's IP addresses to try.
 pub(crate) const ADDRESS_COUNT_MAX: usize = 16;
-/// Time until the next address of a name is tried too.
+/// Delay before the host's next IP address is tried in parallel.
 pub(crate) const CONNECT_STAGGER: Duration = Duration::from_millis(250);
-/// After this time, an error names the step of an attempt to connect, and not the failure before.
+/// Once a step of a connection attempt has taken this long, error messages may report that step
+/// instead of the previous attempt's failure.
 pub(crate) const STEP_SLOW: Duration = Duration::from_millis(250);
-/// Time to connect to one address over TCP.
+/// Timeout for a TCP connect to one IP address.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for TLS and the protocol's handshake together. Protocol, "Connection".
+/// Timeout for the TLS and protocol handshakes together. Protocol, "Connection".
 pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// First pause before reconnecting.
 pub(crate) const BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -45,51 +50,55 @@ pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(10);
 /// Longest pause between two attempts of one call.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(100);
 
-/// Time for an acquire with wait 0 to find a server that accepts it.
+/// How long an acquire with a wait of 0 keeps looking for a server that accepts it.
 pub(crate) const SEARCH_WINDOW: Duration = Duration::from_secs(5);
-/// Time to wait for an answer beyond the wait that was sent, and for the answer to a probe.
+/// How long to wait for an acquire's answer after its wait has run out at the server. Also the
+/// timeout for the answer to a probe.
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
-/// Time between two checks of a long wait for a refused token.
+/// How often a long wait checks whether the servers are refusing the client token.
 pub(crate) const TOKEN_CHECK_PERIOD: Duration = Duration::from_secs(5);
-/// A server has queued a request that it has not refused within this time.
+/// If a server hasn't refused an acquire within this time, we assume that it has queued it.
 pub(crate) const TAKEN_AFTER: Duration = Duration::from_secs(2);
-/// A long wait that no server has taken for this long causes a warning. Elections and quick
-/// restarts are shorter.
+/// The broker warns when no server has queued a long wait's request for this long. Elections and
+/// quick restarts take less time, so they cause no warning.
 pub(crate) const WARNING_DELAY: Duration = Duration::from_secs(10);
-/// Least time between two such warnings in the log of a broker.
+/// Minimum time between a broker's log warnings about long waits that no server has queued.
 pub(crate) const WARNING_PERIOD: Duration = Duration::from_secs(60);
-/// Time between two probes for the sake of the lease, and until a connection first looks at a
-/// request without an answer.
+/// Interval between the probes (no-op requests) that a connection sends while an acquire is
+/// waiting. Also the delay before a connection first checks on an unanswered request.
 pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);
-/// Shortest time between two searches for overdue answers.
+/// Minimum time between two scans for overdue requests.
 pub(crate) const SWEEP_PERIOD: Duration = Duration::from_millis(100);
-/// Time for all attempts of a release, from the call, and of a withdrawal that no caller waits for.
+/// Total time for the attempts of a release, of a long hold's first renewal, or of a withdrawal
+/// that no caller is waiting for. Background retries come on top.
 pub(crate) const RELEASE_WINDOW: Duration = Duration::from_secs(5);
 /// Time to wait for an answer before the release is sent again.
 pub(crate) const RELEASE_ATTEMPT: Duration = Duration::from_secs(2);
-/// Unanswered attempts of one release whose late answers still count.
+/// Maximum number of timed-out attempts that a release keeps, in case their answers arrive late.
 pub(crate) const SILENT_ATTEMPT_COUNT_MAX: usize = 8;
-/// Time for which an unconfirmed release or withdrawal goes on, from its beginning.
+/// How long an unconfirmed release or withdrawal is retried, counted from when it began.
 pub(crate) const BACKGROUND_RETRY_WINDOW: Duration = Duration::from_secs(600);
-/// Pause between its attempts.
+/// Pause between background retries of a release or withdrawal.
 pub(crate) const BACKGROUND_RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Unconfirmed releases and withdrawals that go on, per broker.
+/// Maximum number of releases and withdrawals that a broker retries in the background.
 pub(crate) const BACKGROUND_RETRY_COUNT_MAX: usize = 16_384;
-/// Time without a byte after a release, withdrawal or probe until the connection is suspected.
+/// A connection is suspected of being dead if it receives nothing for this long after sending a
+/// release, renewal, withdrawal or probe.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// Time for a suspected connection to receive a byte.
+/// A connection that is suspected of being dead is closed unless it receives a byte in this time.
 pub(crate) const SUSPICION: Duration = Duration::from_millis(500);
-/// A timer that is later than this shows that the process stood still.
+/// If a timer fires more than this late, we assume that the process was paused.
 pub(crate) const TIMER_DELAY_MAX: Duration = Duration::from_millis(500);
-/// The wall clock must gain more than this on the monotonic one to show a suspension.
+/// If the wall clock gains more than this on the monotonic clock, we assume that the machine was
+/// suspended.
 pub(crate) const SUSPENSION_MIN: Duration = Duration::from_millis(50);
-/// Time between two looks for a suspension while a task waits for the end of a lease.
+/// How often a task that waits for a lease to end checks whether the machine was suspended.
 pub(crate) const SUSPENSION_PERIOD: Duration = Duration::from_secs(1);
-/// Step by which a paused clock follows the real one while the client waits for a server.
+/// Step by which a test's paused Tokio clock advances while the client waits for a real server.
 pub(crate) const PACE_STEP: Duration = Duration::from_millis(10);
-/// Tokio rounds a timer up to this.
+/// The granularity to which Tokio rounds timers up.
 pub(crate) const TIMER_RESOLUTION: Duration = Duration::from_millis(1);
-/// Time to shut down a connection.
+/// Timeout for shutting down a connection.
 pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time that `close` waits for releases and withdrawals.
 pub(crate) const CLOSE_WINDOW: Duration = Duration::from_secs(5);
@@ -99,23 +108,25 @@ pub(crate) const KEEPALIVE_IDLE: Duration = Duration::from_secs(10);
 /// Time between keepalive probes.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Encoded requests that may wait for the socket. Further requests stay queued, and so unsent.
+/// Once the output buffer holds this many bytes, further requests stay queued and count as unsent.
 pub(crate) const OUTPUT_SIZE_BYTES_MAX: usize = 64 * 1024;
 /// Size of the read buffer.
 pub(crate) const INPUT_SIZE_BYTES: usize = 16 * 1024;
-/// Requests taken from the queue at once.
+/// Maximum number of commands that a session takes from its channel in one batch.
 pub(crate) const TAKE_COUNT_MAX: usize = 256;
-/// Unanswered requests per connection. Further requests stay queued.
+/// Maximum number of unanswered requests per connection. Further requests stay queued.
 pub(crate) const UNANSWERED_COUNT_MAX: usize = 65_536;
-/// Connections to a single server.
+/// Number of connections that a broker opens to a single (non-clustered) server.
 pub(crate) const SINGLE_CONNECTION_COUNT: usize = 2;
-/// The host's part of the default name is cut to this size, so that the process id always fits.
+/// The host name in the default client name is truncated to this size, so that the process id
+/// always fits.
 pub(crate) const HOST_NAME_SIZE_BYTES_MAX: usize = 64;
 
 const _: () = {
     assert!(OUTPUT_SIZE_BYTES_MAX > REQUEST_SIZE_BYTES_MAX);
-    // Each acquire can have a note.
+    // An acquire counts twice, because a queue position hint may be sent with it.
     assert!(UNANSWERED_COUNT_MAX > 2 * PENDING_COUNT_MAX + BACKGROUND_RETRY_COUNT_MAX);
-    // A release sets its timer when the connection has looked at it.
+    // A release only starts its retry timer once the session has woken it, so that wake-up must
+    // come before the retry is due.
     assert!(RELEASE_ATTEMPT.as_millis() > PROBE_PERIOD.as_millis() + SWEEP_PERIOD.as_millis());
 };

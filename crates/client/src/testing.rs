@@ -25,14 +25,14 @@ use std::thread;
 use std::time::Duration;
 use ticketing_auth::visible_path;
 
-/// Longest time until the server prints its URL.
+/// How long to wait for the server to print its URL.
 const START_LIMIT: Duration = Duration::from_secs(30);
-/// Time that the server has to end by itself, before it is killed.
+/// How long to wait for the server to exit before killing it.
 const STOP_LIMIT: Duration = Duration::from_secs(5);
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Longest wait for the rest of the standard error of a server that has ended.
+/// How long to wait for the rest of the server's standard error after it has exited.
 const LOG_LIMIT: Duration = Duration::from_secs(1);
-/// So much is kept of the first line, and of the standard error.
+/// Maximum number of bytes kept of the server's first output line, and of its standard error.
 const OUTPUT_SIZE_BYTES_MAX: u64 = 64 * 1024;
 
 /// A running `ticketing-server dev` on free loopback ports. Dropping it closes its brokers and
@@ -56,7 +56,8 @@ pub struct TestServerBuilder {
 /// A process that is stopped when it is dropped.
 struct Process {
     child: Child,
-    /// Its standard input. Unlike a pipe, a socket can be ended while a fork has a copy of it.
+    /// The child's standard input. Unlike a pipe, a socket can be shut down while a forked process
+    /// still has a copy of it.
     #[cfg(unix)]
     input: UnixStream,
 }
@@ -106,7 +107,7 @@ impl TestServerBuilder {
         self
     }
 
-    /// Turns on TLS, with a new authority that the URL names.
+    /// Turns on TLS with a freshly generated CA. The server's URL includes the path of the CA file.
     pub fn tls(mut self) -> Self {
         self.has_tls = true;
         self
@@ -121,8 +122,8 @@ impl TestServerBuilder {
     /// Starts the server, and blocks until it grants locks.
     ///
     /// # Errors
-    /// Fails if the program cannot be run, or if it ends or is not ready within 30 s. Then the
-    /// message has its standard error.
+    /// Fails if the program cannot be run. Also fails if it exits or isn't ready within 30 s, in
+    /// which case the message includes its standard error.
     pub fn start(&self) -> io::Result<TestServer> {
         let name = visible_path(&self.program);
         let mut process = Process::start(self.command()).map_err(|error| {
@@ -132,7 +133,7 @@ impl TestServerBuilder {
         })?;
 
         let line = read_beginning(process.child.stdout.take().expect("piped"), b'\n')?;
-        // A log has no zero, so it is read to its end.
+        // The log contains no NUL byte, so this delimiter reads it to the end.
         let log = read_beginning(process.child.stderr.take().expect("piped"), 0)?;
         let problem = match line.recv_timeout(START_LIMIT) {
             Ok(line) => match line.trim_end().strip_prefix("TICKETING_URL=") {
@@ -164,14 +165,15 @@ impl TestServerBuilder {
     }
 }
 
-/// Sends the output up to the byte `end`, and discards the rest, so that its writer never blocks.
+/// Reads `output` on a new thread, and sends the text up to the delimiter `end` to the returned
+/// channel. The rest is read and discarded, so that the server never blocks on a full pipe.
 fn read_beginning(output: impl Read + Send + 'static, end: u8) -> io::Result<Receiver<String>> {
     let (sender, receiver) = channel();
     thread::Builder::new().name("ticketing-test-server".into()).spawn(move || {
         let mut output = BufReader::new(output);
         let mut bytes = Vec::new();
         if output.by_ref().take(OUTPUT_SIZE_BYTES_MAX).read_until(end, &mut bytes).is_ok() {
-            // Nothing waits for the log of a server that has started.
+            // The receiver of the log is gone if the server has started successfully.
             let _ = sender.send(String::from_utf8_lossy(&bytes).into_owned());
             let _ = io::copy(&mut output, &mut io::sink());
         }
@@ -182,7 +184,7 @@ fn read_beginning(output: impl Read + Send + 'static, end: u8) -> io::Result<Rec
 impl Drop for TestServer {
     fn drop(&mut self) {
         let brokers = self.brokers.get_mut().unwrap_or_else(PoisonError::into_inner);
-        // Their locks end with the server, so there is nothing to release.
+        // The brokers' locks end with the server, so there is nothing to release.
         brokers.iter().filter_map(Weak::upgrade).for_each(|broker| broker.close_at_once());
     }
 }
@@ -201,9 +203,9 @@ impl Process {
 
     #[cfg(unix)]
     fn end_input(&mut self) {
-        // A fork cannot wait for its parent's server, and so leaves it alone.
+        // `try_wait` fails in a forked process, which therefore leaves its parent's server running.
         if matches!(self.child.try_wait(), Ok(None)) {
-            // It fails only if the process has ended meanwhile.
+            // The shutdown only fails if the server has exited in the meantime.
             let _ = self.input.shutdown(std::net::Shutdown::Write);
         }
     }
@@ -223,14 +225,14 @@ impl Drop for Process {
             }
             thread::sleep(STOP_POLL_INTERVAL);
         }
-        // Both fail only if the process has ended meanwhile.
+        // These calls only fail if the server has exited in the meantime.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
 }
 
 impl fmt::Debug for TestServer {
-    /// Leaves out the URL, which may have a token.
+    /// Leaves out the URL, which may contain a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("TestServer")
             .field("process", &self.process.child.id())

@@ -40,7 +40,7 @@ impl Broker {
         self.anchor.shared.domain
     }
 
-    /// Waits up to `limit` until a connection is usable. An acquire does this by itself.
+    /// Waits up to `limit` until a connection is usable. An acquire does this automatically.
     ///
     /// # Errors
     /// [`Error::NotConnected`] or [`Error::Unauthorized`] if no connection is usable by then,
@@ -48,7 +48,7 @@ impl Broker {
     pub async fn ready(&self, limit: Duration) -> Result<(), Error> {
         let pool = &self.anchor.shared.pool;
         let _pace = Pace::begin(clock::now());
-        // `limit` may be too large to add.
+        // Adding a very large `limit` would overflow.
         let deadline = clock::now().checked_add(limit);
         let deadline = deadline.unwrap_or_else(|| clock::now() + Duration::from_secs(86_400 * 365));
         if !pool.wait_usable(Stage::Open, deadline).await {
@@ -152,25 +152,26 @@ impl Broker {
         Ok(TicketSet::new(Arc::clone(&self.anchor), grant))
     }
 
-    /// For the command line: takes the warnings of long waits away from the log. The receiver gets
-    /// one for each outage.
+    /// For the CLI: sends warnings about stalled long waits to the returned channel instead of the
+    /// log, one per outage.
     #[doc(hidden)]
     pub fn divert_warnings(&self) -> UnboundedReceiver<String> {
         self.anchor.shared.warnings.divert()
     }
 
-    /// For the command line: warns as a long wait would, for calls that have failed `since` then.
+    /// For the CLI's own retry loop: reports that acquires of `key` have been failing since
+    /// `since`, so that the broker warns as it would for a long wait.
     #[doc(hidden)]
     pub fn check_outage(&self, key: &str, since: Instant, cause: Error) {
         self.anchor.shared.warnings.check(key, since, || cause);
     }
 
-    /// Closes the broker: refuses new calls, withdraws pending acquires, waits up to 5 s for that
-    /// and for pending releases, and closes the connections. It can be called more than once.
+    /// Closes the broker: refuses new acquires, withdraws pending ones, waits up to 5 s for
+    /// withdrawals and releases, and closes the connections. It can be called more than once.
     ///
     /// Pending acquires fail at once: with [`Error::Indeterminate`] if the request may have been
-    /// sent, otherwise with [`Error::Closed`]. A long hold is not renewed any more, and its
-    /// [`lease_end`](Ticket::lease_end) comes with the last confirmed lease.
+    /// sent, otherwise with [`Error::Closed`]. A long hold is no longer renewed, and its
+    /// [`lease_end`](Ticket::lease_end) completes when the last confirmed lease runs out.
     ///
     /// This doesn't wait for tickets that are still held, and they cannot be released afterwards.
     /// So [let their work finish](crate#in-a-web-service) and release them first.

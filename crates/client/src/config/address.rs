@@ -16,7 +16,7 @@ pub(crate) struct Address {
 impl Address {
     pub(crate) fn parse(text: &str) -> Result<Self, Error> {
         if text.contains("://") || text.contains('@') {
-            // The text is not quoted, because it may have a token.
+            // Don't quote the text, because it may contain a token.
             return Err(Error::invalid(
                 "an address is a URL, or has an @; write it as host:port, or give the URL to \
                  Broker::from_url, --url or TICKETING_URL",
@@ -50,7 +50,8 @@ impl Address {
             if [trimmed, host].iter().any(|part| part.parse::<Ipv6Addr>().is_ok()) {
                 return Err(invalid("an IPv6 address needs brackets"));
             }
-            // A number alone is meant as a port, but a resolver takes it for an IPv4 address.
+            // Reject a bare number: the user means a port, but a resolver would read it as an IPv4
+            // address.
             let is_port = port.is_none() && host.bytes().all(|byte| byte.is_ascii_digit());
             if host.is_empty() || is_port || host.contains(['[', ']', ':', '/', ',']) {
                 return Err(invalid("it has no valid host name or IP address"));
@@ -64,7 +65,7 @@ impl Address {
         let Some(port) = port else {
             return Ok(Self { host: host.to_owned(), port: PORT_DEFAULT });
         };
-        // `parse` accepts a sign.
+        // Check the digits ourselves, because `parse` accepts a leading `+`.
         let is_number = port.bytes().all(|byte| byte.is_ascii_digit());
         match port.parse() {
             Ok(port) if is_number && port != 0 => Ok(Self { host: host.to_owned(), port }),
@@ -72,7 +73,7 @@ impl Address {
         }
     }
 
-    /// Whether connections stay on this machine, which is required without a token.
+    /// Whether this is a loopback address. Only those may be used without a client token.
     pub(crate) fn is_loopback(&self) -> bool {
         match self.host.parse::<IpAddr>() {
             Ok(address) => address.is_loopback(),

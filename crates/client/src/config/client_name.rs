@@ -10,13 +10,13 @@ use ticketing_wire_codec::limits::CLIENT_NAME_SIZE_BYTES_MAX;
 
 const VARIABLE: &str = "TICKETING_CLIENT_NAME";
 
-/// A name that fits into its frame.
+/// A client name that is within the protocol's size limit.
 #[derive(Clone, Debug)]
 pub(crate) struct Name(Arc<str>);
 
 impl Name {
-    /// Returns `None` for `off`. An error names `source`, and does not quote the value, because it
-    /// may be a URL with a token.
+    /// Validates a client name, and returns `None` for `off`. Errors mention the setting `source`,
+    /// but don't quote the value, which may be a URL with a token.
     pub(crate) fn parse(source: &str, value: &OsStr) -> Result<Option<Self>, Error> {
         let problem = match value.to_str().map(bare) {
             None => "it is not valid UTF-8",
@@ -31,12 +31,12 @@ impl Name {
         )))
     }
 
-    /// Returns the name of a program that gives none itself.
+    /// Returns the name from `TICKETING_CLIENT_NAME`, or the default name if that isn't set.
     pub(crate) fn from_environment() -> Result<Option<Self>, Error> {
         if let Some(value) = std::env::var_os(VARIABLE) {
             return Self::parse(VARIABLE, &value);
         }
-        // Unlike the first argument, this is never a process title, which may contain arguments.
+        // Avoid `argv[0]`, which may have been replaced by a process title that includes arguments.
         let program = std::env::current_exe().unwrap_or_default();
         Ok(Some(Self::of_process(std::process::id(), &program)))
     }
@@ -58,7 +58,7 @@ impl Name {
     }
 }
 
-/// Returns as many whole characters as fit.
+/// Truncates `text` to at most `size_bytes_max` bytes, at a character boundary.
 fn truncate(text: &str, size_bytes_max: usize) -> &str {
     (0..=size_bytes_max).rev().find_map(|size| text.get(..size)).unwrap_or_default()
 }

@@ -35,10 +35,10 @@ impl From<[u8; FINGERPRINT_SIZE_BYTES]> for Fingerprint {
 impl FromStr for Fingerprint {
     type Err = Error;
 
-    /// Reads 64 hexadecimal digits of either case, without the white space or quotes around them.
+    /// Parses 64 hexadecimal digits of either case, ignoring white space or quotes around them.
     fn from_str(text: &str) -> Result<Self, Error> {
         let invalid = || {
-            // A URL in the wrong place may have a token.
+            // Don't quote a URL that was passed here by mistake, because it may contain a token.
             let shown = match text.contains("://") {
                 true => "(a URL)".into(),
                 false => format!("\"{}\"", ticketing_auth::excerpt(text)),

@@ -1,4 +1,4 @@
-//! Reads the variables that the command line reads.
+//! Reads settings from the same environment variables as the CLI.
 
 use crate::config::address::Address;
 use crate::config::settings::{Settings, TokenSource, VARIABLES};
@@ -8,7 +8,7 @@ use crate::error::Error;
 use std::ffi::OsString;
 use ticketing_auth::{TokenSet, bare};
 
-/// Returns the value of a variable, if it is set.
+/// A function that looks up an environment variable by name.
 pub(crate) struct Environment<'a>(pub(crate) &'a dyn Fn(&str) -> Option<OsString>);
 
 impl Environment<'_> {
@@ -81,8 +81,8 @@ impl Environment<'_> {
     }
 }
 
-/// For the command line: splits a list of addresses. Quotes may be around the list, or around each
-/// address.
+/// Splits a comma-separated list of addresses, removing quotes around the list or around each
+/// address. Exported for the CLI.
 #[doc(hidden)]
 pub fn split_addresses(list: &str) -> impl Iterator<Item = &str> {
     let list = bare(list);

@@ -9,7 +9,7 @@ use ticketing_wire_codec::{check_key, check_key_set};
 /// One key, or a set in wire order.
 #[derive(Clone)]
 pub(crate) enum Keys {
-    /// Also used for a set whose keys are all equal. Protocol, "Request frames".
+    /// A single key, or a set with only one distinct key. Protocol, "Request frames".
     One(Arc<str>),
     Set(Arc<[Box<str>]>),
 }

@@ -5,9 +5,9 @@ use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use std::fmt::Write;
 use ticketing_wire_codec::limits::KEY_SIZE_BYTES_MAX;
 
-/// Longest key for a name. It leaves room for the suffix of a minimum hold.
+/// Maximum size of a generated key. It leaves space for the `#min` suffix of a minimum-hold key.
 const NAME_SIZE_BYTES_MAX: usize = KEY_SIZE_BYTES_MAX - "#min".len();
-/// Longest beginning of a name that fits before `#` and the hash.
+/// How many bytes of an overlong name are kept in front of the `#` and the hash.
 const START_SIZE_BYTES_MAX: usize = NAME_SIZE_BYTES_MAX - "#".len() - 2 * SHA256_OUTPUT_LEN;
 
 /// Turns a name that comes from data, such as a path or a URL, into a valid key.

@@ -1,4 +1,4 @@
-//! Reads and checks what a program gives: settings, keys and options.
+//! Parses and validates the program's input: settings, keys and options.
 
 pub(crate) mod address;
 pub(crate) mod client_name;

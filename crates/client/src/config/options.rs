@@ -8,7 +8,7 @@ use ticketing_wire_codec::limits::{LEASE_SECONDS_MAX, LEASE_SECONDS_MIN, WAIT_SE
 /// Wait, lease and work budget of one acquire.
 ///
 /// Ask for a lease that is 3 s longer than the work needs, because time in the queue can use up
-/// about 2 s of it. With a server that is too old for withdrawals, it has to cover the wait too.
+/// about 2 s of it. If the server is too old for withdrawals, the lease has to cover the wait too.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,7 +31,7 @@ pub struct AcquireOptions {
 /// Checked options in the protocol's units.
 #[derive(Clone, Copy)]
 pub(crate) struct Terms {
-    /// The whole wait, over all rounds.
+    /// The total wait, which a long wait may spread over several requests.
     pub(crate) wait_seconds: u32,
     pub(crate) wait_kind: WaitKind,
     pub(crate) lease_seconds: u8,
@@ -44,12 +44,12 @@ pub(crate) enum WaitKind {
     /// The wait is 0, and every attempt sends 0.
     Immediate,
     Plain,
-    /// The call asks in rounds. BEHAVIOUR.md, "Long waits".
+    /// The request is resent each time it times out, until `wait_max`. BEHAVIOUR.md, "Long waits".
     Long,
 }
 
 impl AcquireOptions {
-    /// Waits up to 30 s for a lease of 60 s, without a work budget.
+    /// Returns the defaults: a wait of 30 s, a lease of 60 s and no work budget.
     pub const fn new() -> Self {
         Self {
             wait: Duration::from_secs(30),
@@ -68,8 +68,8 @@ impl AcquireOptions {
         self
     }
 
-    /// Makes it a *long wait*: the call keeps asking for this long at most, and keeps its place in
-    /// the queue. From 0 to 7 days, rounded up to whole seconds. It replaces [`wait`](Self::wait).
+    /// Makes the acquire a *long wait*: it keeps its place in the queue for up to `wait_max`, which
+    /// is 0 to 7 days, rounded up to whole seconds. This replaces [`wait`](Self::wait).
     ///
     /// A long wait outlasts an outage, but ends within seconds if the token is refused. The lease
     /// and [`hold_max`](Self::hold_max) count from the grant. If no server takes the request for
@@ -88,16 +88,17 @@ impl AcquireOptions {
         self
     }
 
-    /// Least time that the work needs, shorter than the lease. A lock granted with less time left
-    /// is released and reported as [`Error::InsufficientLease`].
+    /// Minimum time that the work needs, which must be shorter than the lease. A lock granted with
+    /// less time left is released and reported as [`Error::InsufficientLease`].
     #[must_use]
     pub const fn budget(mut self, budget: Duration) -> Self {
         self.budget = budget;
         self
     }
 
-    /// Makes it a *long hold*: the broker renews the lease in the background until the lock is
-    /// released, for this long at most. From the lease to 30 days, whole seconds only.
+    /// Makes the lock a *long hold*: the broker renews the lease in the background until the lock
+    /// is released or `hold_max` has passed. `hold_max` must be whole seconds, at least as long as
+    /// the lease, and at most 30 days.
     ///
     /// The server must allow it with `TICKETING_LONG_HOLDS`; otherwise the acquire fails with
     /// [`Error::HoldRefused`]. The hold survives an outage of up to two thirds of the lease, less

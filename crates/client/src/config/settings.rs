@@ -1,4 +1,4 @@
-//! The settings that a URL can give, and the rules for giving them beside one.
+//! Connection settings, and the rules for combining a URL with settings that are given separately.
 
 use crate::config::address::Address;
 use crate::config::domain::Fingerprint;
@@ -7,7 +7,7 @@ use crate::error::Error;
 use std::path::PathBuf;
 use ticketing_auth::{ClientToken, TokenFault, TokenSet};
 
-/// Where the servers are, and how to connect to them. What is not given is empty.
+/// Where the servers are, and how to connect to them. Unset fields are empty or `None`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     /// The text of an invalid address is not kept, because it may be a URL with a token.
@@ -26,7 +26,7 @@ pub(crate) enum TokenSource {
     Value(Result<ClientToken, TokenFault>),
 }
 
-/// What messages call each setting.
+/// The name of each setting in error messages: a builder method, a variable or a flag.
 pub(crate) struct Names {
     pub(crate) url: &'static str,
     pub(crate) addresses: &'static str,
@@ -72,7 +72,7 @@ pub(crate) const FLAGS: Names = Names {
 };
 
 impl TokenSource {
-    /// A token that may still have the line end of its file.
+    /// Wraps a literal token, removing one trailing line ending in case it was read from a file.
     pub(crate) fn value(token: &[u8]) -> Self {
         let token = token.strip_suffix(b"\n").unwrap_or(token);
         let token = token.strip_suffix(b"\r").unwrap_or(token);
@@ -96,7 +96,7 @@ impl Settings {
         self.addresses.iter().cloned().collect()
     }
 
-    /// Completes the settings of a URL with those that are given beside it.
+    /// Merges a URL's settings (`self`) with those given separately. Fails if they conflict.
     pub(crate) fn completed_by(&self, beside: &Self, names: &Names) -> Result<Self, Error> {
         if let Some(name) = self.contradiction(beside, names)? {
             let url = names.url;
@@ -113,7 +113,7 @@ impl Settings {
         })
     }
 
-    /// Returns the name of a setting that contradicts this URL.
+    /// Returns the name of the first setting in `beside` that conflicts with the URL's (`self`).
     fn contradiction(&self, beside: &Self, names: &Names) -> Result<Option<&'static str>, Error> {
         let addresses_differ = !beside.addresses.is_empty()
             && self.sorted_addresses()? != beside.sorted_addresses()?;
@@ -146,7 +146,7 @@ impl Settings {
     }
 }
 
-/// Whether both are given, and not the same.
+/// Whether both values are set and differ.
 fn differ<T: PartialEq>(ours: &Option<T>, theirs: &Option<T>) -> bool {
     ours.is_some() && theirs.is_some() && ours != theirs
 }

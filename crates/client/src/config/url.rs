@@ -1,5 +1,5 @@
-//! Reads `ticketing://[TOKEN@]HOST[:PORT][,…][?…]`. No message quotes the URL, because a token may
-//! stand in the wrong place.
+//! Parses `ticketing://[TOKEN@]HOST[:PORT][,…][?…]`. Error messages never quote the URL, because a
+//! misplaced token could be in any part of it.
 
 use crate::config::address::Address;
 use crate::config::settings::{Settings, TokenSource};
@@ -31,7 +31,7 @@ struct Parts<'a> {
     has_tls: bool,
     token: Option<&'a str>,
     hosts: &'a str,
-    /// From the end of the hosts on.
+    /// Everything after the hosts: the path and the query.
     tail: &'a str,
 }
 
@@ -51,16 +51,16 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// For the command line, which keeps tokens from its command. Returns `None` unless the text is a
-/// URL with a token.
+/// Returns the URL without its token, or `None` unless the text is a URL with a token. The CLI uses
+/// this to hide the token from the command that it runs.
 #[doc(hidden)]
 pub fn url_without_token(url: &str) -> Option<String> {
     let Parts { scheme, token, hosts, tail, .. } = Parts::of(url).ok()?;
     token.map(|_| format!("{scheme}://{hosts}{tail}"))
 }
 
-/// For the command line, which warns of what is odd about them: the paths `token_file` and `ca` of
-/// a valid URL.
+/// Returns the `token_file` and `ca` paths of a valid URL, so that the CLI can warn about problems
+/// with them.
 #[doc(hidden)]
 pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
     let Settings { token, tls, .. } = parse(url).unwrap_or_default();
@@ -70,7 +70,7 @@ pub fn url_paths(url: &str) -> (Option<PathBuf>, Option<PathBuf>) {
     )
 }
 
-/// Refuses a URL or a variable that is not worth parsing.
+/// Rejects a URL or an environment variable that is too long to be worth parsing.
 pub(crate) fn check_size(size_bytes: usize) -> Result<(), String> {
     if size_bytes > SETTING_SIZE_BYTES_MAX {
         let size = SETTING_SIZE_BYTES_MAX;
@@ -79,7 +79,7 @@ pub(crate) fn check_size(size_bytes: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns the settings of a URL, or its fault. They always have addresses and a TLS mode.
+/// Parses a URL into settings, which always include addresses and a TLS mode.
 pub(crate) fn parse(url: &str) -> Result<Settings, String> {
     check_size(url.len())?;
     let is_odd = |one: &char| is_blank(*one) || CURLY_QUOTES.contains(one);
@@ -186,7 +186,7 @@ fn parameters(query: &str) -> Result<[Option<String>; PARAMETERS.len()], String>
     Ok(values)
 }
 
-/// Replaces each `%XX` by its byte. Messages call the text `name`.
+/// Percent-decodes `text`. Error messages refer to it as `name`.
 fn decode(name: &str, text: &str) -> Result<String, String> {
     let mut decoded = Vec::new();
     let mut bytes = text.bytes();

@@ -1,4 +1,4 @@
-//! Opens a TCP connection: looks up the name, and tries its addresses side by side.
+//! Opens a TCP connection: resolves the host name, and races its addresses with staggered starts.
 
 use crate::config::address::Address;
 use crate::limits::{ADDRESS_COUNT_MAX, CONNECT_STAGGER, CONNECT_TIMEOUT, LOOKUP_TIMEOUT};
@@ -13,10 +13,11 @@ use tokio::time::{sleep_until, timeout};
 
 type Found = io::Result<Vec<SocketAddr>>;
 
-/// The lookups of one connection.
+/// Resolves the host name for one connection, with at most one lookup at a time.
 pub(crate) struct Resolver {
     look_up: fn(&Address) -> Found,
-    /// A lookup cannot be stopped. If it outlasts its limit, the next attempt waits for it.
+    /// The lookup in progress. It can't be cancelled, so after a timeout the next connection
+    /// attempt waits for it instead of starting another.
     under_way: Option<oneshot::Receiver<Found>>,
 }
 
@@ -50,7 +51,7 @@ impl Resolver {
     }
 }
 
-/// Uses a thread of its own, because a runtime does not end before its blocking tasks.
+/// Starts a lookup on a new thread. With `spawn_blocking`, it would delay the runtime's shutdown.
 fn start(
     look_up: fn(&Address) -> Found,
     address: Address,

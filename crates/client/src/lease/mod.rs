@@ -16,7 +16,7 @@ use tokio::time::sleep_until;
 
 #[derive(Clone)]
 pub(crate) enum Lease {
-    /// The server granted the lock after the span began.
+    /// A lease without renewals. The span starts no later than the server's grant.
     Plain(Span),
     Long(Arc<Hold>),
 }
@@ -48,7 +48,8 @@ impl Lease {
         let lease = self.clone();
         async move {
             let mut sleep = pin!(lease.sleep_to_end());
-            // After a pause, the work in the same `select!` can be woken before any timer fires.
+            // Check the clock on every poll. After a process pause, work in the same `select!` can
+            // be woken before our timer fires.
             poll_fn(|context| match lease.remaining() {
                 Duration::ZERO => Poll::Ready(()),
                 _ => sleep.as_mut().poll(context),
@@ -59,7 +60,7 @@ impl Lease {
 
     async fn sleep_to_end(&self) {
         if let Self::Long(hold) = self {
-            // After this, `valid_before` moves only as that of a plain lease.
+            // Once renewals have stopped, `valid_before` behaves as it does for a plain lease.
             hold.stopped().await;
         }
         loop {

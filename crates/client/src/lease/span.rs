@@ -1,4 +1,4 @@
-//! A length of time that counts on both clocks. BEHAVIOUR.md, "Suspension".
+//! A time span that keeps elapsing while the machine is suspended. BEHAVIOUR.md, "Suspension".
 
 use crate::limits::SUSPENSION_MIN;
 use crate::time::clock::{Instant, Moment};
@@ -8,7 +8,8 @@ use std::time::Duration;
 pub(crate) struct Span {
     begin: Moment,
     length: Duration,
-    /// The most that the monotonic clock was seen to have missed since `begin`.
+    /// The furthest that the monotonic clock has been seen to fall behind the wall clock since
+    /// `begin`.
     missed_nanoseconds: AtomicU64,
 }
 
@@ -17,7 +18,8 @@ impl Span {
         Self { begin, length, missed_nanoseconds: AtomicU64::new(0) }
     }
 
-    /// Moves earlier after a suspension of the machine, and never later.
+    /// Returns the end of the span on the monotonic clock. It moves earlier after the machine has
+    /// been suspended, and never moves later.
     pub(crate) fn end(&self) -> Instant {
         let missed = self.begin.missed();
         if missed > SUSPENSION_MIN {

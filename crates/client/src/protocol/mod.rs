@@ -1,4 +1,4 @@
-//! A request: its state, its frame and its note.
+//! Requests: their state, their encoding and their queue position hints.
 
 pub(crate) mod call;
 pub(crate) mod frame;

@@ -1,11 +1,11 @@
-//! Notes, by which an acquire that is sent again keeps its place in the queue.
+//! Queue position hints (`Note` frames), which let a resent acquire keep its place in the queue.
 
 use crate::time::clock::{self, Instant};
 use std::num::NonZeroU64;
 use std::sync::atomic::{AtomicU64, Ordering};
 use ticketing_wire_codec::{Note, RequestId};
 
-/// The clock of a broker's notes, in microseconds.
+/// Provides the timestamps for queue position hints, in microseconds since the broker started.
 pub(crate) struct NoteClock {
     origin: Instant,
     first_last: AtomicU64,
@@ -16,7 +16,8 @@ impl NoteClock {
         Self { origin: clock::now(), first_last: AtomicU64::new(0) }
     }
 
-    /// Returns the time of a first sending. It is later than all before it.
+    /// Returns the timestamp for an acquire that is being sent for the first time. The timestamps
+    /// are strictly increasing.
     #[allow(deprecated, reason = "Rust 1.90 lacks `try_update`, the new name of `fetch_update`")]
     pub(crate) fn first(&self, now: Instant) -> NonZeroU64 {
         let now = self.microseconds(now);
@@ -27,14 +28,15 @@ impl NoteClock {
         NonZeroU64::new(after(last)).expect("more than the last")
     }
 
-    /// Encodes the note for the acquire with the next id.
+    /// Encodes a queue position hint. It applies to the acquire whose id is `request_id + 1`.
     pub(crate) fn note(
         &self,
         request_id: RequestId,
         first: NonZeroU64,
         now: Instant,
     ) -> [u8; Note::SIZE_BYTES] {
-        // Ties can put first sendings ahead of the clock.
+        // `Self::first` breaks ties by adding 1 µs, so its timestamps can be ahead of the clock.
+        // The hint's current time must not be earlier than they are.
         let now = self.microseconds(now).max(self.first_last.load(Ordering::Relaxed));
         Note { request_id, first_microseconds: first, now_microseconds: now }.encode()
     }

@@ -1,13 +1,14 @@
-//! Tells since when no server has taken a call. BEHAVIOUR.md, "A long wait that no server takes".
+//! Tracks how long a call has gone without a server queueing its request. BEHAVIOUR.md,
+//! "A long wait that no server takes".
 
 use crate::limits::TAKEN_AFTER;
 use crate::time::clock::Instant;
 
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Outage {
-    /// When the request was sent, until it is answered or lost.
+    /// When the request in flight was sent. `None` between attempts.
     sent_at: Option<Instant>,
-    /// When the last request ended that a server had taken.
+    /// The last time at which a server is believed to have had the request in its queue.
     taken_until: Option<Instant>,
 }
 
@@ -16,8 +17,8 @@ impl Outage {
         self.sent_at = Some(now);
     }
 
-    /// Notes that the request was refused or lost. No server confirms that it has queued a request,
-    /// so only the time until then shows that.
+    /// Records that the request was refused or lost. Servers don't confirm queueing a request, so
+    /// we assume that it was queued if it went unanswered for `TAKEN_AFTER`.
     pub(crate) fn failed(&mut self, now: Instant) {
         if self.sent_at.take().is_some_and(|sent_at| now >= sent_at + TAKEN_AFTER) {
             self.taken_until = Some(now);

@@ -4,40 +4,40 @@ use crate::error::Error;
 use crate::limits::STEP_SLOW;
 use crate::time::clock::{self, Instant};
 
-/// The remedy if a server without TLS sends no hello.
+/// The advice to show when a plain TCP connection receives no hello from the server.
 pub(crate) const SPEAKS_FIRST: &str = "the server may expect TLS, or a proxy may wait for the \
     client's first byte; in this protocol the server speaks first";
-/// The failure if a connection ends between the hello and the verdict.
+/// The message for a connection that closes after the hello but before the authentication result.
 pub(crate) const NO_VERDICT: &str = "handshake: the server closed the connection without a result; \
     it has reached its connection limit or is stopping: check its log";
-/// The cause while the first attempt to connect has not ended.
+/// The message for a wait that ends while the first connection attempt is still in progress.
 const CONNECTING: &str = "the wait ended while the connection was still being made: wait longer";
 
 /// What an attempt to connect waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Step {
     Lookup,
-    /// The first byte of the hello, without TLS.
+    /// Waiting for the first byte of the server's hello on a connection without TLS.
     Hello,
     Other,
 }
 
 struct Entry {
     address: String,
-    /// From the last hello.
+    /// The cluster slot that the node reported in its most recent hello.
     slot: Option<usize>,
     /// Why the connection last failed.
     failure: Option<String>,
-    /// The step of the attempt that is under way, and its beginning.
+    /// The current step of the connection attempt in progress, and when that step began.
     step: Option<(Step, Instant)>,
 }
 
 pub(crate) struct Directory {
-    /// One for each lane.
+    /// One entry per connection, in the order of their indices.
     entries: Vec<Entry>,
-    /// For each slot, the lane that had it last.
+    /// For each cluster slot, the index of the connection that last claimed it.
     owners: Vec<Option<usize>>,
-    /// The lane that failed last.
+    /// The index of the connection that failed most recently.
     failed_last: Option<usize>,
     /// Whether the last completed handshake was refused.
     is_refused: bool,
@@ -59,17 +59,20 @@ impl Directory {
         self.entries[index].slot
     }
 
-    /// Returns the lane whose last hello had this slot.
+    /// Returns the index of the connection that owns `slot`, unless it has since reported another
+    /// slot.
     pub(crate) fn index_of(&self, slot: usize) -> Option<usize> {
         self.owners[slot].filter(|index| self.slot(*index) == Some(slot))
     }
 
-    /// Whether the next attempt of this lane may lead to this slot.
+    /// Whether connection `index` may reach the node in `slot` when it reconnects: either it was
+    /// the last to do so, or its slot is still unknown.
     pub(crate) fn may_lead_to(&self, index: usize, slot: usize) -> bool {
         self.owners[slot] == Some(index) || self.slot(index).is_none()
     }
 
-    /// Records the slot of a hello. It is refused if `holder`, a usable lane, has it.
+    /// Records the slot that connection `index` received in the server's hello. Fails if another
+    /// usable connection, `holder`, already has that slot.
     pub(crate) fn claim(
         &mut self,
         index: usize,
@@ -124,7 +127,7 @@ impl Directory {
         Error::NotConnected { reason: self.reasons(&indices) }
     }
 
-    /// Returns the error of a call that was sent on to a slot without a usable connection.
+    /// Returns the error for a call that was redirected to a leader with no usable connection.
     pub(crate) fn leader_unreachable(&self, slot: usize, unusable: &[usize]) -> Error {
         let assumed = self.slot(slot).is_none().then_some(slot);
         let (addresses, reason) = match self.index_of(slot).or(assumed) {
@@ -151,8 +154,9 @@ impl Directory {
 }
 
 impl Entry {
-    /// Says what the attempt waits for, if that tells something. Every attempt passes these steps,
-    /// so after a failure only a slow one does.
+    /// Describes what the current connection attempt is waiting for, if that helps to explain an
+    /// error. Every attempt passes through these steps, so after a failure only a slow step is
+    /// worth reporting.
     fn stuck(&self) -> Option<String> {
         let (step, since) = self.step?;
         if self.failure.is_some() && clock::now() - since < STEP_SLOW {
@@ -164,7 +168,8 @@ impl Entry {
             }
             (Step::Hello, None) => Some(format!("no answer yet; {SPEAKS_FIRST}; {CONNECTING}")),
             (Step::Other, None) => Some(format!("no answer yet; {CONNECTING}")),
-            // A full server has sent a hello before, so it does not expect TLS.
+            // `NO_VERDICT` means that this server has sent a hello before, so don't suggest that it
+            // expects TLS.
             (Step::Hello, Some(NO_VERDICT)) | (Step::Other, Some(_)) => None,
             (Step::Hello, Some(_)) => Some(format!("no answer yet; {SPEAKS_FIRST}")),
         }

@@ -1,4 +1,4 @@
-//! The encoded requests of a connection that wait for the socket.
+//! A connection's output buffer: encoded requests that are waiting to be written to the socket.
 
 use crate::limits::OUTPUT_SIZE_BYTES_MAX;
 use std::io;
@@ -9,7 +9,7 @@ use tokio::io::AsyncWrite;
 pub(crate) struct Output {
     bytes: Vec<u8>,
     start: usize,
-    /// Size of the stream up to the last byte that may have been sent.
+    /// Total number of bytes that may have been sent on this connection.
     sent_size_bytes: u64,
     needs_flush: bool,
     /// Whether a failed write certainly sent nothing.

@@ -1,4 +1,4 @@
-//! Keeps track of the releases and withdrawals that go on after their time is over.
+//! Tracks the unconfirmed releases and withdrawals that are being retried in the background.
 
 use crate::config::keys::Keys;
 use crate::limits::BACKGROUND_RETRY_COUNT_MAX;
@@ -8,16 +8,17 @@ use std::sync::Mutex;
 use ticketing_wire_codec::Token;
 use tokio::sync::oneshot;
 
-/// The token and the first key. Withdrawals of different connections can have the same token.
+/// Identifies a retry task by its token and first key. The key is needed because withdrawals for
+/// different connections can have the same token.
 type Name = (Token, String);
 
-/// Dropping a sender stops its task.
+/// The running retry tasks. Dropping a task's sender stops that task.
 #[derive(Default)]
 pub(crate) struct BackgroundRetries(Mutex<HashMap<Name, oneshot::Sender<()>>>);
 
 impl BackgroundRetries {
-    /// Takes a place, and stops an earlier task for the same token. Returns the signal to stop, or
-    /// `None` if there is no room.
+    /// Registers a retry task, and stops any earlier one for the same lock. Returns the new task's
+    /// stop signal, or `None` if there are too many tasks.
     pub(crate) fn enter(&self, keys: &Keys, token: Token) -> Option<oneshot::Receiver<()>> {
         let (sender, receiver) = oneshot::channel();
         let mut tasks = lock(&self.0);
@@ -27,7 +28,7 @@ impl BackgroundRetries {
         })
     }
 
-    /// Gives the place back, unless a later task has taken it.
+    /// Unregisters a retry task, unless a newer task has replaced its entry.
     pub(crate) fn leave(&self, keys: &Keys, token: Token, stop: oneshot::Receiver<()>) {
         drop(stop);
         let name = name(keys, token);

@@ -1,4 +1,4 @@
-//! Warns of long waits that no server takes.
+//! Warns about long waits that are stalled because no server is queueing their requests.
 
 use crate::error::Error;
 use crate::limits::{WARNING_DELAY, WARNING_PERIOD};
@@ -8,23 +8,25 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, OnceLock};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
-/// The warnings of one broker.
+/// Rate-limits and delivers a broker's warnings about stalled long waits.
 #[derive(Default)]
 pub(crate) struct Warnings {
     warned_at: Mutex<Option<Instant>>,
-    /// If set, it gets one warning for each outage, and the log gets none.
+    /// If set, warnings go to this channel instead of the log, once per outage.
     channel: OnceLock<UnboundedSender<String>>,
 }
 
 impl Warnings {
-    /// Takes the warnings away from the log. Only the first receiver gets any.
+    /// Sends warnings to the returned channel instead of the log. Only the first call has an
+    /// effect.
     pub(crate) fn divert(&self) -> UnboundedReceiver<String> {
         let (sender, receiver) = unbounded_channel();
         let _ = self.channel.set(sender);
         receiver
     }
 
-    /// Warns of a call that no server has taken since this time, if a warning is due.
+    /// Warns that no server has queued the acquire of `key` since `since`, unless the outage is
+    /// still short or the warning is rate-limited.
     pub(crate) fn check(&self, key: &str, since: Instant, cause: impl FnOnce() -> Error) {
         let now = clock::now();
         if now < since + WARNING_DELAY || !self.take_turn(since, now) {
@@ -39,7 +41,7 @@ impl Warnings {
         );
         match self.channel.get() {
             Some(channel) => drop(channel.send(text)),
-            // The logger is the program's code. Its panic must not end the call.
+            // The logger is user code, and a panic in it must not end the call.
             None => drop(catch_unwind(AssertUnwindSafe(|| {
                 log::warn!(target: "ticketing_client", "{text}");
             }))),

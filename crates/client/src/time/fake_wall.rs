@@ -6,11 +6,11 @@ use tokio::time::Instant;
 
 thread_local! {
     static WALL_ORIGIN: Instant = Instant::now();
-    /// By how much the wall clock is ahead, as after a suspension.
+    /// How far the wall clock is ahead of Tokio's clock. Tests set it to simulate a suspension.
     pub(crate) static WALL_LEAD: Cell<Duration> = const { Cell::new(Duration::ZERO) };
 }
 
-/// The wall clock of these tests. It follows the paused clock.
+/// Returns the fake wall-clock time, which follows Tokio's paused clock.
 pub(crate) fn wall() -> SystemTime {
     SystemTime::UNIX_EPOCH + WALL_ORIGIN.with(Instant::elapsed) + WALL_LEAD.get()
 }
