@@ -31,9 +31,9 @@ const PAUSES: [Duration; 4] = [
     Duration::from_millis(1_500),
 ];
 
-/// Feeds `bytes` to a node. The first byte selects the node's initial state. Then come frames, each
-/// after a byte that selects the sender and a pause. The payload of a truncated frame is shorter
-/// than announced.
+/// Feeds `bytes` to a node. The first byte selects the node's initial state. The rest are frames,
+/// each preceded by a control byte that selects the sender and a pause. If the input ends within a
+/// payload, the node gets the truncated payload.
 ///
 /// # Panics
 /// If the input breaks the node.
@@ -59,8 +59,7 @@ pub(crate) fn exercise(bytes: &[u8]) {
     }
 }
 
-/// A dialer's hello encodes to the bytes it was decoded from. An acceptor's hello may differ in its
-/// version, which is not decoded.
+/// Checks that any hello that can be decoded from `bytes` survives encoding and decoding.
 fn hellos(bytes: &[u8]) {
     if let Some(bytes) = bytes.first_chunk()
         && let Ok(Ok(hello)) = DialerHello::decode(bytes)
@@ -82,7 +81,8 @@ struct Fixture {
 }
 
 impl Fixture {
-    /// A fresh process, a founding follower or an admitted learner.
+    /// Creates a node that is not yet a member, a founding follower or an admitted learner,
+    /// depending on `start_state`.
     fn new(start_state: u8) -> Self {
         let bootstrap = BootstrapSettings {
             slot: SLOT,
@@ -126,7 +126,7 @@ impl Fixture {
         node
     }
 
-    /// Advances the time. Some values also close the link from a peer.
+    /// Advances the time. Some values of `control` also close the link from a peer.
     fn turn(&mut self, control: u8) {
         self.now = self.now.after(PAUSES[usize::from(control >> 1 & 3)]);
         self.engine.handle_timeouts(self.now);

@@ -1,64 +1,69 @@
-//! Limits of the engine, with their units. Operators can change those named `DEFAULT`.
+//! Limits of the engine, with their units. Operators can override the `*_DEFAULT` constants.
 
 use std::time::Duration;
 
-/// Default of `TICKETING_MAX_WAITERS_PER_KEY`: most requests waiting for one key.
+/// Default of `TICKETING_MAX_WAITERS_PER_KEY`: maximum number of requests waiting for one key.
 pub const WAITERS_PER_KEY_DEFAULT: u32 = 65_536;
-/// Default of `TICKETING_MAX_IN_FLIGHT`: most unanswered requests of one connection. Slightly above
-/// the limit on pending requests in the official clients.
+/// Default of `TICKETING_MAX_IN_FLIGHT`: maximum number of unanswered requests of one connection.
+/// Slightly above the limit on pending requests in the official clients.
 pub const IN_FLIGHT_COUNT_DEFAULT: u32 = 16_512;
-/// Most unanswered requests of all connections together. Each takes a few hundred bytes, so the
-/// limits per connection and per key do not bound memory by themselves.
+/// Maximum number of unanswered requests of all connections together. Each takes a few hundred
+/// bytes, so the limits per connection and per key do not bound memory by themselves.
 pub const IN_FLIGHT_TOTAL_COUNT_MAX: u64 = 4_000_000;
 
-/// Time limit from the first byte of a frame to its last. A network that fails for a few seconds
-/// must not cost a client its places in line. Protocol, "What ends a connection".
+/// Time limit from the first byte of a frame to its last. A network outage of a few seconds must
+/// not cost a client its queue positions. See "What ends a connection" in the client protocol.
 pub const FRAME_TIME_MAX: Duration = Duration::from_secs(20);
-/// How long a client may leave replies unread. Protocol, "What ends a connection".
+/// How long a client may leave replies unread. See "What ends a connection" in the client protocol.
 pub const DRAIN_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The server stops reading from a connection with this many unwritten reply bytes, and with any
-/// while memory is short.
+/// The server stops reading from a connection once this many reply bytes are waiting to be written.
+/// While memory is low, it stops as soon as any bytes are waiting.
 pub const UNWRITTEN_SIZE_BYTES_MAX: usize = 16 * 1024;
-/// Most empty buffers kept for reuse by sessions.
+/// Maximum number of empty buffers kept for reuse by sessions.
 pub const POOLED_BUFFER_COUNT_MAX: usize = 128;
-/// Larger buffers are freed instead of kept.
+/// Largest buffer that is kept for reuse. Larger buffers are freed.
 pub const POOLED_BUFFER_SIZE_BYTES_MAX: usize = 8 * 1024;
-/// Most expired deadlines handled while the engine's lock is held once.
+/// Maximum number of expired deadlines to handle before releasing the engine's mutex.
 pub const DUE_COUNT_PER_TURN_MAX: usize = 512;
-/// Most waiters of an ended connection that leave their queues while the engine's lock is held
-/// once. With the largest sets of keys that takes 2 ms.
+/// Maximum number of a closed connection's waiters to dequeue before releasing the engine's mutex.
+/// This takes 2 ms if they all wait for key sets of the maximum size.
 pub const LEAVING_COUNT_PER_TURN_MAX: usize = 512;
 
-/// The clock that orders waiters begins here, 12 days after 0. So a request that was first sent
-/// before the server started has a place too.
+/// Initial value of the clock that orders waiters, about 12 days. Starting above 0 leaves space for
+/// the enqueue times of requests that were first sent before the server started.
 pub const QUEUE_CLOCK_ORIGIN_MICROSECONDS: u64 = 1 << 40;
-/// For this long after an acquire with a note, further notes of its connection do not change how
-/// the client's clock is converted. Protocol, "Keep a place in line".
+/// How long a connection keeps its offset to the client's clock fixed after an acquire with a queue
+/// position hint. See "Keep a place in line" in the client protocol.
 pub const HINT_OFFSET_KEEP_TIME: Duration = Duration::from_secs(1);
 
-/// Pause after connections were ended to free memory, until they have freed it.
+/// Minimum time between two rounds of closing connections to free memory, so that the connections
+/// of the previous round have time to release theirs.
 pub const RELIEF_PAUSE: Duration = Duration::from_millis(10);
 
-/// Tokens for each millisecond of the clock. No server grants that many locks in a millisecond, so
-/// tokens that start at the clock stay behind it.
+/// Fencing tokens per millisecond of wall-clock time. No server grants locks that fast, so a token
+/// sequence that is seeded from the clock never overtakes the clock.
 pub const TOKENS_PER_MILLISECOND: u64 = 1 << 20;
-/// Number of tokens reserved per write to the state directory. At full load that is one write a
-/// minute. After a crash, the next start waits until the clock has passed the block, 64 ms.
+/// Number of fencing tokens reserved per write to the state directory, which means one write a
+/// minute at full load. After a crash, the server waits up to 64 ms for the clock to pass the end
+/// of the reserved block.
 pub const TOKEN_BLOCK_SIZE: u64 = 64 * TOKENS_PER_MILLISECOND;
-/// Tokens at the end of a block that are reserved for requests already waiting. No more can wait.
+/// Number of fencing tokens at the end of a reserved block that are set aside for requests that are
+/// already queued. It exceeds the maximum number of waiters.
 pub const TOKEN_MARGIN: u64 = 4 * TOKENS_PER_MILLISECOND;
-/// How long a lease counts as used after it may have been granted for the last time. The longest
-/// one is recorded in the state directory, so this bounds the number of writes.
+/// How long a lease length still counts as in use after it could last have been granted. The state
+/// directory records the longest lease in use, so this limits how often it is rewritten.
 pub const LEASE_MEMORY_TIME: Duration = Duration::from_secs(60);
-/// Pause between two checks whether a shorter lease can be recorded.
+/// How often the server checks whether it can lower the lease limit in its state directory.
 pub const LEASE_REVIEW_PAUSE: Duration = Duration::from_secs(5);
-/// Most log entries in flight. Requests that arrive in the meantime are batched into the next one.
+/// Maximum number of log entries in flight. Requests that arrive in the meantime are batched into
+/// the next one.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 8;
-/// So many of them may be full batches and follow each other at once. Further entries have to fit
-/// into the same number of bytes, and are spread over the time that a commit takes.
+/// Number of in-flight log entries that may be full batches and be sent back to back. Additional
+/// entries must fit into the same total size, and are spread over the duration of a commit.
 pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
-/// Shortest pause before such a further entry. Near nodes gain more from larger entries.
+/// Minimum pause before proposing an entry beyond [`BATCHES_IN_FLIGHT_MAX`]. With short round
+/// trips, larger entries help more than frequent ones.
 pub(crate) const ENTRY_PAUSE_MIN: Duration = Duration::from_millis(1);
 /// Pending operations are split into log entries of about this size.
 pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
@@ -66,22 +71,24 @@ pub const BATCH_SIZE_BYTES: usize = 256 * 1024;
 pub const PENDING_SIZE_BYTES_MAX: usize = 1024 * 1024;
 /// Number of log entries between two checksums that the nodes compare.
 pub const CHECKSUM_EVERY_ENTRIES: u64 = 256;
-/// Most requests that a node remembers because they may hold a lock without a client. More than it
-/// can have in flight when it loses leadership.
+/// Maximum number of orphans (requests that may hold a lock but have no client) that a node tracks.
+/// This is more than a leader can have in flight when it is deposed.
 pub const ORPHAN_COUNT_MAX: usize = 65_536;
-/// After this time without a leader, a node checks whether a majority is missing. Elections take
-/// less.
+/// After this time without a leader, a node checks whether a majority is missing. A normal election
+/// finishes sooner.
 pub const LEADERLESS_TIME_MAX: Duration = Duration::from_secs(3);
-/// Memory that a further key takes at most, with the longest name and a share of what grows.
+/// Upper bound on the memory for one more key, assuming the longest name and including its share of
+/// the data structures' growth.
 pub const KEY_MEMORY_SIZE_BYTES: usize = 400;
-/// A cluster admits so many keys whatever memory its nodes report. Connections and the log take
-/// memory too, so a node may report none although it has no locks.
+/// A cluster always admits this many keys, regardless of the free memory that its nodes report.
+/// Connections and the log also use memory, so even a node without locks may report none free.
 pub const KEY_COUNT_ALWAYS: usize = 256;
-/// Memory that a lock takes in a snapshot while that is being made.
+/// Memory needed per lock while a snapshot is being built.
 pub const RECORD_MEMORY_SIZE_BYTES: usize = 128;
 /// Interval at which a member reports to the others.
 pub const REPORT_PAUSE: Duration = Duration::from_millis(500);
-/// Requests encoded into a snapshot per tick, so that serving continues. A million take 0.6 s.
+/// Number of requests encoded into a snapshot per tick, so that the node keeps serving in between.
+/// A million requests take 0.6 s.
 pub const SNAPSHOT_SLICE_NODE_COUNT: u32 = 16_384;
 /// Interval at which a process that is not a member sends its status to all slots.
 pub const STATUS_PAUSE: Duration = Duration::from_millis(100);
@@ -93,45 +100,51 @@ pub const DRAIN_REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 pub const PEER_STATUS_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time limit for one round of bootstrapping a cluster.
 pub const BOOTSTRAP_ROUND_TIME_MAX: Duration = Duration::from_secs(2);
-/// A further epoch of an identity begins so many tokens above the newest one that a permit knows,
-/// even if the clocks were set back. A million locks per second take four years to use them up.
+/// A new epoch starts its fencing tokens at least this far above the highest token floor in the
+/// recovery permits, even if the clocks were set back. At a million locks per second, an epoch
+/// would take four years to use this many.
 pub const LIFE_TOKEN_COUNT_MAX: u64 = 1 << 47;
-/// If the log of a single server is lost, its tokens go on so far above the newest one that can be
-/// read. The clock passes as many in 262 s, which is less than the server then waits.
+/// If a single server loses its log, it continues this far above the newest fencing token that it
+/// can still read. The clock catches up in 262 s, before the wait for old leases is over.
 pub const LOST_LOG_TOKEN_COUNT: u64 = 1 << 38;
-/// Below protocol version 5, a member without a leader gives up its log if a majority of the slots
-/// has had permits for this long.
+/// Below protocol version 5, a member without a leader discards its log once a majority of the
+/// slots have had permits to start a new epoch for this long.
 pub const LIFE_OVER_TIME_MIN: Duration = Duration::from_secs(2);
 /// Interval at which a process asks the leader for admission.
 pub const JOIN_REQUEST_PAUSE: Duration = Duration::from_millis(50);
-/// Most earlier processes that a resumed member names. It only counts those before them.
+/// Maximum number of predecessor processes that a resumed member lists by incarnation. Older
+/// predecessors are only counted.
 pub const EARLIER_PROCESS_COUNT_MAX: usize = 64;
-/// A node writes a snapshot when its log file has this size. A start applies that much.
+/// A node writes a snapshot when its log file reaches this size, which limits how much it has to
+/// replay at startup.
 pub const LOG_FILE_SIZE_BYTES: u64 = 16 << 20;
-/// The log file also has to be this many times as large as the last snapshot. So snapshots are at
-/// most a third of what a node writes.
+/// The next snapshot is only written once the log file is this many times as large as the last
+/// snapshot. This keeps snapshots to at most a third of what a node writes.
 pub const LOG_SIZE_PER_STORED_SNAPSHOT: u64 = 2;
-/// A snapshot is written and synced in parts of this size. A record waits for at most one of them.
+/// A snapshot is written and synced in pieces of this size, so that a log record never waits for
+/// more than one piece.
 pub const SNAPSHOT_PIECE_SIZE_BYTES: usize = 1 << 20;
-/// A write to the state directory that takes longer is reported as a fault. A single server then
-/// refuses the requests that need it.
+/// A write to the state directory that takes longer than this is reported as a failure. A single
+/// server then refuses the requests that depend on the write.
 pub const DISK_TIME_MAX: Duration = Duration::from_secs(1);
 /// Pause before a failed write to the state directory is repeated.
 pub const DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Interval at which the server checks that the files in its state directory were not removed. A
-/// node then writes a record, even if it is empty.
+/// How often the server checks that the files in its state directory have not been removed. A node
+/// also appends a log record at each check, even if the record is empty.
 pub const DISK_LOOK_PAUSE: Duration = Duration::from_secs(5);
-/// The same for a node that holds locks. The record has its running time, so a crash takes no more
-/// than this from the time that counts towards the leases.
+/// Replaces [`DISK_LOOK_PAUSE`] while a node holds locks. Each log record stores the node's running
+/// time, so a crash forgets at most this much of the time that the leases have already run.
 pub const DISK_LOOK_PAUSE_WITH_LOCKS: Duration = Duration::from_secs(1);
 /// How long the permit of `ticketing-server cluster begin-again` is valid.
 pub const PERMIT_TIME: Duration = Duration::from_secs(900);
-/// How long a process waits before it takes part in a further epoch, if a node of protocol version
-/// 4 has crashed with its directory. Such a node serves for up to 25 s after it has lost its disk.
+/// How long a process waits before helping to start a new epoch, if its state directory was left by
+/// a crashed node of protocol version 4. That node may still be running on another machine, where
+/// it serves for up to 25 s after losing its disk.
 pub const OTHER_MACHINE_TIME: Duration = Duration::from_secs(30);
 /// Time limit for a planned stop to find a successor.
 pub const HAND_OVER_TIME_MAX: Duration = Duration::from_secs(2);
-/// A hand-over waits this long, and a round trip, for the best successor to have the last entry.
+/// A leadership hand-over waits this long, plus one round trip, for the preferred successor to
+/// acknowledge the last entry.
 pub(crate) const SUCCESSOR_WAIT_TIME_MAX: Duration = Duration::from_millis(100);
 /// For this long, a hand-over avoids the previous leader, which may be about to stop.
 pub(crate) const PREDECESSOR_TIME: Duration = Duration::from_secs(10);
@@ -139,70 +152,76 @@ pub(crate) const PREDECESSOR_TIME: Duration = Duration::from_secs(10);
 pub(crate) const FITNESS_TIME_MAX: Duration = Duration::from_millis(1_200);
 /// A leader steps down if followers redirect clients for this long, and none of them arrives.
 pub(crate) const UNREACHABLE_TIME_MAX: Duration = Duration::from_secs(2);
-/// A commit is clearly slower than another if it takes more than twice as long, and this.
+/// A commit time counts as clearly slower than another if it exceeds twice the other plus this
+/// margin.
 pub(crate) const COMMIT_TIME_MARGIN: Duration = Duration::from_millis(20);
 /// A leader steps down if its commits are clearly slower than a follower's for this long.
 pub(crate) const SLOW_TIME_MAX: Duration = Duration::from_secs(3);
-/// One tick adds at most this to those times, so that a pause of the process does not use them up.
+/// The most that one tick counts towards [`UNREACHABLE_TIME_MAX`] and [`SLOW_TIME_MAX`], so that a
+/// pause of the process does not trigger a step-down.
 pub(crate) const TICK_TIME_MAX: Duration = Duration::from_millis(50);
-/// Pause between two step-downs for being slow, in the whole cluster.
+/// Minimum time between two step-downs of slow leaders, across the whole cluster.
 pub(crate) const SLOW_STEP_DOWN_PAUSE: Duration = Duration::from_secs(60);
 /// For this long after an operator's `step-down`, a node does not take over from a slower leader.
 pub(crate) const OPERATOR_STEP_DOWN_TIME: Duration = Duration::from_secs(3_600);
-/// Clients count as reaching a node if it has this share of the connections of another node.
+/// When two nodes are compared as leaders, a node counts as reachable by clients if it has at least
+/// this percentage of the other node's connections.
 pub(crate) const CONNECTION_PERCENT_MIN: u64 = 90;
-/// A leader that reads more than this from clients between two reports is busy. Its round trips
-/// then include its own queues, which any other leader would have too.
+/// A leader counts as busy if it reads more than this from clients between two reports. Its
+/// measured round trips then include queueing delays that any other leader would have too.
 pub(crate) const BUSY_INPUT_SIZE_BYTES: u64 = 64 * 1024;
-/// The latest syncs show that a disk is slow only if all of them have ended within this time.
+/// A disk only counts as slow if all the syncs in its sample finished at most this long ago.
 pub(crate) const RECENT_SYNC_AGE_MAX: Duration = Duration::from_secs(3);
 
-/// A client is cut off if a follower keeps redirecting it to the same leader for this long. An
-/// election takes less, and so does the step-down of a leader that no client reaches.
+/// A client counts as cut off from the leader if a follower keeps redirecting it to the same leader
+/// for this long. Elections and the step-down of an unreachable leader both finish sooner.
 pub(crate) const REDIRECT_TIME_MAX: Duration = Duration::from_secs(4);
-/// After this time without a redirect, that count begins again.
+/// A connection's streak of redirects is reset after this long without a redirect.
 pub(crate) const REDIRECT_PAUSE_MAX: Duration = Duration::from_secs(10);
-/// The redirects of a connection within this time are one round, however many calls it carries.
+/// All redirects of a connection within this time count as one round, however many requests it
+/// sends.
 pub(crate) const REDIRECT_ROUND_TIME: Duration = Duration::from_secs(1);
-/// A client is cut off only after so many rounds. A healthy one has a round when it starts, and
-/// another if it has to connect to the leader again.
+/// Minimum number of redirect rounds before a client counts as cut off. A healthy client causes one
+/// round at startup, and another if it has to reconnect to the leader.
 pub(crate) const REDIRECT_ROUND_COUNT_MIN: u32 = 3;
-/// How long the status names a client that was cut off.
+/// How long the status keeps warning about a client that was cut off from the leader.
 pub(crate) const CUT_OFF_WARNING_TIME: Duration = Duration::from_secs(60);
 
-/// Requests that are looked at for each new session, to find the former clients that still hold
-/// locks. Of the others, at most two are remembered for so many requests.
+/// Number of lock table requests scanned per new session, to find disconnected clients that still
+/// hold locks. Disconnected clients without locks linger until a scan completes, but there are at
+/// most two of them per this many requests in the table.
 pub const CLIENT_SEARCH_STEP_COUNT: u32 = 64;
 
-/// Shortest silence after which a waiter loses its turn, however short its lease is. A client that
-/// runs sends a probe every second, and replaces a silent connection within 3.5 s.
+/// Minimum silence before a waiter is skipped as frozen, however short its lease is. A live client
+/// sends a probe every second, and replaces a silent connection within 3.5 s.
 pub(crate) const FROZEN_SILENCE_MIN: Duration = Duration::from_secs(5);
-/// The server handles its deadlines at least once a second. After a gap of this length it has stood
-/// still, and may not have read what its clients have sent.
+/// The server normally handles its deadlines at least once a second. A gap this long means that the
+/// server itself was stalled, and may not have read what its clients sent.
 pub(crate) const SERVER_STALL_TIME_MIN: Duration = Duration::from_secs(2);
-/// Most grants that a single server takes back from frozen waiters while the engine's lock is held
-/// once.
+/// Maximum number of grants that a single server revokes from frozen waiters in one step, during
+/// which it holds the engine's mutex.
 pub(crate) const SKIP_COUNT_PER_TURN_MAX: usize = 512;
-/// A connection whose waiters are skipped is logged once in this time.
+/// A frozen connection whose waiters are skipped is logged at most once per period of this length.
 pub(crate) const SKIP_LOG_PERIOD: Duration = Duration::from_secs(60);
-/// Most connections that are logged in that time.
+/// Maximum number of frozen connections logged per [`SKIP_LOG_PERIOD`].
 pub(crate) const SKIP_LOG_COUNT_MAX: usize = 20;
 
-/// The failed acquires of each key are counted for this time, and then logged.
+/// The period over which failed acquires are counted per key, before the busiest keys are logged.
 pub(crate) const BUSY_KEY_PERIOD: Duration = Duration::from_secs(5);
-/// Fewer timeouts of one key in that time are ordinary.
+/// Number of timeouts within [`BUSY_KEY_PERIOD`] that make a key worth logging. Fewer are normal.
 pub(crate) const BUSY_KEY_TIMEOUT_COUNT_MIN: u64 = 5;
-/// Most keys that are counted at once. Each failed acquire is compared with all of them.
+/// Maximum number of busy keys tracked at once. Each failed acquire searches them linearly.
 pub(crate) const BUSY_KEY_COUNT_MAX: usize = 16;
-/// Most of them that are logged in a period.
+/// Maximum number of busy keys logged per [`BUSY_KEY_PERIOD`].
 pub(crate) const BUSY_KEY_LOG_COUNT_MAX: usize = 3;
 
-/// The period for the two limits below.
+/// The period over which the logging of expired locks is rate-limited.
 pub const EXPIRY_LOG_PERIOD: Duration = Duration::from_secs(60);
-/// Most expired locks of each of two kinds that are logged in a period. The rest is counted.
+/// Maximum number of expired locks logged per [`EXPIRY_LOG_PERIOD`]; the rest are only counted.
+/// Long holds and locks with waiters share one quota of this size, and other locks have another.
 pub const EXPIRY_LOG_COUNT_MAX: usize = 100;
-/// Most of them from one connection, so that a program which lets its leases expire on purpose does
-/// not hide those of others.
+/// How much of [`EXPIRY_LOG_COUNT_MAX`] one connection may use, so that a program that lets its
+/// leases expire on purpose does not hide the expiries of other clients.
 pub const EXPIRY_LOG_PER_SESSION_COUNT_MAX: usize = 10;
 
 /// A follower is not ready if it is further behind than this many log entries.

@@ -1,4 +1,4 @@
-//! Assembles a snapshot from the frames of its connection. Cluster protocol, "Frames".
+//! Reassembles a snapshot from its frames. See "Frames" in the cluster protocol.
 
 use super::convert::{read, snapshot_message};
 use super::fault::PeerFault;
@@ -12,15 +12,16 @@ use ticketing_raft_log::{Body, Message, NodeId};
 #[derive(Debug)]
 pub struct Assembly {
     group: u64,
-    /// Complete except for the state.
+    /// The Raft snapshot message, whose data stays empty until [`Self::finish`].
     message: Message,
-    /// Grows as chunks arrive: the announced size is not trusted with memory.
+    /// Grows as chunks arrive instead of being preallocated, because the announced size is
+    /// untrusted.
     data: Vec<u8>,
     size: u64,
 }
 
 impl Assembly {
-    /// Starts with the first frame.
+    /// Starts assembling a snapshot from its first frame, which must be a snapshot head.
     pub fn begin(frame_kind: u8, payload: Bytes) -> Result<Self, PeerFault> {
         if frame_kind != kind::SNAPSHOT_HEAD {
             return Err(PeerFault::Type);

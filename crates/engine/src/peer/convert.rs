@@ -1,4 +1,4 @@
-//! Converts peer messages to frames and back. Decoding any bytes gives a message or a fault.
+//! Converts peer messages to frames and back. Decoding arbitrary bytes gives a message or an error.
 
 use super::fault::PeerFault;
 use super::limits::{
@@ -54,9 +54,9 @@ fn encode_head(frame_kind: u8, size: usize, out: &mut Vec<u8>) {
     out.push(frame_kind);
 }
 
-/// Appends the frame of a message. If that ends with the data of a large entry, these are returned
-/// instead. A Raft snapshot has no frame, because it is sent on its own connection; see
-/// [`snapshot_head`].
+/// Appends the frame for `message` to `out`. If the frame ends with the data of a large entry, that
+/// data is returned instead of being copied, and must be sent next. Writes nothing for a Raft
+/// snapshot, which is sent on its own connection; see [`snapshot_head`].
 #[must_use = "the frame may be incomplete"]
 pub(crate) fn encode(message: PeerMessage, out: &mut Vec<u8>) -> Bytes {
     match message {
@@ -142,7 +142,7 @@ pub(crate) fn node_id(number: u64) -> Result<NodeId, PeerFault> {
     NodeId::from_u64(number).ok_or(PeerFault::Payload)
 }
 
-/// Converts a list with at most one node for each slot.
+/// Decodes a list of node ids. Fails if it is longer than the maximum number of slots.
 pub(crate) fn node_ids(list: &[u64]) -> Result<Vec<NodeId>, PeerFault> {
     if list.len() > SLOT_COUNT_MAX {
         return Err(PeerFault::Payload);
@@ -472,7 +472,7 @@ pub fn snapshot_head(
     }
 }
 
-/// The Raft message that a snapshot connection starts with. The state is still empty.
+/// Converts a snapshot head to a Raft message, whose snapshot data is still empty.
 pub(crate) fn snapshot_message(head: &wire::SnapshotHead) -> Result<Message, PeerFault> {
     let membership = Membership {
         voters: node_ids(&head.voters)?,

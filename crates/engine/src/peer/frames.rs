@@ -1,7 +1,7 @@
-//! The frames that wait for one link.
+//! The queue of encoded frames waiting to be sent to one peer.
 //!
-//! A leader sends each entry to all followers. Large ones stay where the log has them, and the
-//! socket reads them from there.
+//! A leader sends each entry to all followers. To avoid copies, large entries are written to the
+//! socket straight from the log's memory.
 
 use super::convert::encode;
 use super::message::PeerMessage;
@@ -15,7 +15,8 @@ pub struct Frames {
     own: Vec<u8>,
     /// How much of `own` has been read.
     read_size_bytes: usize,
-    /// The unread data of entries, each with the place in `own` where it belongs.
+    /// Unread entry data shared with the log, each with the offset in `own` at which it is spliced
+    /// in.
     shared: VecDeque<(usize, Bytes)>,
     shared_size_bytes: usize,
 }
@@ -37,12 +38,12 @@ impl Frames {
         self.shared_size_bytes = 0;
     }
 
-    /// The memory that is kept for the next frames.
+    /// The allocated capacity, which is reused for later frames.
     pub fn capacity_bytes(&self) -> usize {
         self.own.capacity() + self.shared.capacity() * size_of::<(usize, Bytes)>()
     }
 
-    /// The unread pieces, in their order. None is empty.
+    /// The unread bytes as non-empty slices, in sending order.
     fn pieces(&self) -> impl Iterator<Item = &[u8]> {
         let shared = self.shared.iter().map(|(place, data)| (*place, &data[..]));
         let mut start = self.read_size_bytes;

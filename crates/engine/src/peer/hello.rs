@@ -1,15 +1,15 @@
-//! The handshake messages between nodes. Cluster protocol, "Handshake".
+//! The handshake messages between nodes. See "Handshake" in the cluster protocol.
 
 use std::fmt;
 
 /// Starts the hello of the side that opened the connection.
 const DIALER_MAGIC: [u8; 8] = *b"TCKPEER\0";
-/// Starts the hello of the side that accepted it.
+/// Starts the hello of the side that accepted the connection.
 const ACCEPTOR_MAGIC: [u8; 8] = *b"TCKNODE\0";
 /// The version of the handshake, in the dialer's hello. Nodes refuse any other.
 const HANDSHAKE_VERSION: u16 = 1;
-/// The newest version of the cluster protocol that this program knows. It is in the acceptor's
-/// hello, where version 1 ignores it.
+/// The newest version of the cluster protocol that this program supports. It is sent in the
+/// acceptor's hello, in a field that nodes of version 1 ignore.
 pub const PEER_VERSION: u16 = 5;
 pub const DIALER_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 1 + 8 + 32 + 32;
 pub const ACCEPTOR_HELLO_SIZE_BYTES: usize = 8 + 2 + 1 + 1 + 8 + 32;
@@ -27,7 +27,7 @@ pub struct DialerHello {
     pub purpose: Purpose,
     pub from_slot: u8,
     pub to_slot: u8,
-    /// Random. Distinguishes the processes that run in a slot one after another.
+    /// A random id that distinguishes the successive processes of a slot.
     pub incarnation: u64,
     pub fingerprint: [u8; 32],
     pub nonce: [u8; 32],
@@ -44,9 +44,9 @@ pub struct AcceptorHello {
 /// The process that accepted a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerProcess {
-    /// Random. Distinguishes the processes that run in a slot one after another.
+    /// A random id that distinguishes the successive processes of a slot.
     pub incarnation: u64,
-    /// The newest version of the cluster protocol that it knows.
+    /// The newest version of the cluster protocol that the process supports.
     pub version: u16,
 }
 
@@ -122,7 +122,8 @@ impl DialerHello {
         bytes
     }
 
-    /// The inner error is the verdict with which to answer the hello.
+    /// Decodes a dialer's hello. The outer error means that the bytes are not a hello. The inner
+    /// error is the verdict with which to refuse a hello of an unsupported version.
     pub fn decode(
         bytes: &[u8; DIALER_HELLO_SIZE_BYTES],
     ) -> Result<Result<Self, Verdict>, HelloFault> {

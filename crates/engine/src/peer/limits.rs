@@ -3,7 +3,7 @@
 use crate::limits::EARLIER_PROCESS_COUNT_MAX;
 use ticketing_raft_log::limits::{APPEND_SIZE_BYTES_MAX, ENTRY_SIZE_BYTES_MAX};
 
-/// Size u32 and type u8 before every payload.
+/// Size of a frame's header: the payload size as a `u32`, then the frame type as a `u8`.
 pub const FRAME_HEAD_SIZE_BYTES: usize = 5;
 /// Largest payload of a Raft message or a snapshot chunk. An append message carries entries of up
 /// to [`APPEND_SIZE_BYTES_MAX`] together, or one entry of up to [`ENTRY_SIZE_BYTES_MAX`].
@@ -12,21 +12,23 @@ const _: () = {
     assert!(FRAME_SIZE_BYTES_MAX >= 2 * ENTRY_SIZE_BYTES_MAX);
     assert!(FRAME_SIZE_BYTES_MAX as u64 >= 2 * APPEND_SIZE_BYTES_MAX);
 };
-/// Largest payload of all other messages. They hold a few numbers per slot.
+/// Largest payload of any frame other than a Raft message or a snapshot chunk. Such frames only
+/// hold short lists of numbers.
 pub(crate) const SMALL_FRAME_SIZE_BYTES_MAX: usize = 1 << 10;
-/// Most bytes for one peer that wait for the state directory. Further messages are dropped.
+/// Maximum bytes held back per peer while the node waits for a write to its state directory.
+/// Further messages are dropped.
 pub(crate) const HELD_FRAMES_SIZE_BYTES_MAX: usize = 64 * 1024;
-/// The data of an entry is not copied into a frame from this size on.
+/// Entry data of at least this size can be sent from the log's memory instead of being copied.
 pub(crate) const SHARED_DATA_SIZE_BYTES_MIN: usize = 2 << 10;
-/// Most orphans in one report.
+/// Maximum number of orphans (requests that have lost their client) in one report.
 pub(crate) const ORPHANS_PER_REPORT_MAX: usize = 24;
-// Each takes at most 34 bytes, and the rest of the report less than 100.
+// An orphan takes at most 34 bytes, and the rest of a report with orphans less than 100.
 const _: () = assert!(ORPHANS_PER_REPORT_MAX * 34 + 100 <= SMALL_FRAME_SIZE_BYTES_MAX);
 const _: () = assert!(EARLIER_PROCESS_COUNT_MAX * 8 + 48 <= SMALL_FRAME_SIZE_BYTES_MAX);
 /// Payload size of a snapshot chunk.
 pub const CHUNK_SIZE_BYTES: usize = 256 << 10;
 /// Largest snapshot that a node accepts.
 pub(crate) const SNAPSHOT_SIZE_BYTES_MAX: u64 = 4 << 30;
-/// Most entries of one Raft message. A leader sends fewer, and decoding this many takes little more
-/// memory than the frame itself.
+/// Maximum number of entries in one Raft message. A leader sends fewer, and decoding this many
+/// takes little more memory than the frame itself.
 pub(crate) const ENTRIES_PER_MESSAGE_MAX: usize = 65_536;

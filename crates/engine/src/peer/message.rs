@@ -6,125 +6,140 @@ use ticketing_raft_log::{Message, NodeId};
 /// One message on a link. The handshake has identified the sender's slot and incarnation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PeerMessage {
-    /// Leader to an admitted process: its node id.
+    /// From the leader to a process that it has admitted: assigns the process its node id.
     Admitted {
         /// The group id of the cluster.
         group: u64,
         node: NodeId,
-        /// What its state directory records, before it has any locks. 0 from an earlier version.
+        /// The token floor that the new member records in its state directory, before it has
+        /// received any locks. 0 if the leader's version doesn't send this field.
         token_floor: u64,
     },
-    /// Coordinator or founder to a fresh process: the cluster is bootstrapped with these processes.
+    /// From the coordinator or a founder to a process that is not yet a member: the cluster has
+    /// been bootstrapped with the listed processes.
     Commit {
-        /// The round. It becomes the group id.
+        /// The bootstrap round, which becomes the group id.
         round: u64,
-        /// The process of every slot.
+        /// The incarnation of each founding process, indexed by slot.
         incarnations: Vec<u64>,
         beginning: Beginning,
     },
-    /// Member that was stopped and goes on in a new process: names the earlier ones. The first
-    /// message on a link.
+    /// Announces that the sender has resumed an existing member after a restart. This is its first
+    /// message on each link.
     GoesOn {
         /// The group id of the cluster.
         group: u64,
         node: NodeId,
-        /// There is at least one.
+        /// The processes that ran this member before the sender. Never empty.
         earlier: Lineage,
     },
-    /// Fresh process to leader: asks for admission.
+    /// From a process that is not yet a member to the leader: asks for admission.
     Join,
-    /// Coordinator to a fresh process: proposes to bootstrap the cluster.
+    /// From the coordinator to a process that is not yet a member: proposes a bootstrap round.
     Prepare {
         round: u64,
-        /// The process of every slot.
+        /// The incarnation of each proposed founder, indexed by slot.
         incarnations: Vec<u64>,
         beginning: Beginning,
     },
-    /// Fresh process to coordinator: agrees to this round and gives up all earlier ones.
+    /// The reply to `Prepare`: the sender agrees to this bootstrap round and abandons all earlier
+    /// ones.
     Promise { round: u64 },
     /// A Raft message.
     Raft {
         /// The group id of the cluster. Messages of another group are ignored.
         group: u64,
-        /// The state of a snapshot is sent on its own connection.
+        /// If this is a snapshot, it travels over a separate connection instead of the link.
         message: Message,
     },
-    /// Member to a process that is no longer one: exit.
+    /// Tells a process that it is no longer a member and must exit.
     Removed {
-        /// The node id of that process.
+        /// The node id of the removed process.
         node: NodeId,
     },
-    /// Member to every other one, regularly.
+    /// Sent regularly by each member to all other members.
     Report(MemberReport),
     /// The sender's status.
     Status(PeerStatus),
 }
 
-/// The processes that have spoken for a member, one after another.
+/// The successive processes that have run as one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
-    /// The incarnations of the last ones, oldest first.
+    /// The incarnations of the most recent processes, oldest first. Nodes of protocol version 5
+    /// send a single 0 instead.
     pub(crate) named: Vec<u64>,
-    /// How many came before these.
+    /// How many processes came before those in `named`. Nodes of protocol version 5 send twice
+    /// their number of restarts.
     pub(crate) omitted_count: u64,
 }
 
 /// How well a member would lead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Fitness {
-    /// A sync and the round trip to the nearest majority. `None` if it hears no majority.
+    /// The member's estimated commit time: one disk sync plus the round trip to its nearest
+    /// majority. `None` if it cannot reach a majority.
     pub(crate) commit_microseconds: Option<u32>,
     pub(crate) connection_count: u32,
-    /// Whether it has sent clients away since its last report.
+    /// Whether the member has redirected clients since its last report.
     pub(crate) is_redirecting: bool,
-    /// Whether some wanted to release, renew or withdraw, and so have reached a leader before.
+    /// Whether any redirected request was a release, renewal or withdrawal, which shows that its
+    /// client has reached a leader before.
     pub(crate) redirects_holders: bool,
-    /// Whether it has stepped down because no client reached it, and none has since.
+    /// Whether the member stepped down because no client could reach it, and has had no client
+    /// since.
     pub(crate) is_unreachable: bool,
-    /// Whether it should not take over for speed alone, as after an operator's `step-down`.
+    /// Whether the member declines to take over just because it is faster, as it does after an
+    /// operator's `step-down`.
     pub(crate) declines: bool,
-    /// Whether it has lately stepped down because it was slow.
+    /// Whether the member has recently stepped down because it was slow.
     pub(crate) was_slow: bool,
 }
 
 /// What the other members have to know about a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberReport {
-    /// The group id of the cluster. Reports of another group are ignored.
+    /// The group id of the cluster. A report from another group is only used to decide which of the
+    /// two groups has to give way.
     pub(crate) group: u64,
     pub node: NodeId,
-    /// The floor for tokens with which the sender became a member. 0 below version 5.
+    /// The token floor with which the sender became a member. 0 before protocol version 5.
     pub(crate) token_floor: u64,
     /// The slot of the leader, if known.
     pub(crate) leader_slot: Option<u8>,
     /// The latest checksum of the sender's state.
     pub checksum: Option<Checksum>,
-    /// Requests that may hold a lock without a client. The leader ends them.
+    /// Requests that may hold a lock without a client. The leader revokes or withdraws them.
     pub(crate) orphans: Vec<Orphan>,
-    /// A number to be sent back at once, to measure the round trip. 0 for none.
+    /// A ping value that the receiver immediately echoes in `answer`, to measure the round trip. 0
+    /// for none.
     pub(crate) question: u64,
-    /// The question of an earlier report of the receiver. 0 for none.
+    /// Echoes the `question` of a report that the receiver sent earlier. 0 for none.
     pub(crate) answer: u64,
     /// How much more memory the sender has for locks.
     pub(crate) room_bytes: Option<u64>,
-    /// The size of its table at that time. A key counts once for every request with it.
+    /// The number of keys in the sender's lock table when it measured `room_bytes`. A key counts
+    /// once for each request that holds or waits for it.
     pub(crate) load: Option<u64>,
-    /// Whether the sender cannot write its state directory. Only a report with a question says so.
+    /// Whether the sender cannot write its state directory. Only set in reports with a `question`.
     pub(crate) is_disk_failing: bool,
-    /// Every report with a question has it, except those of release 0.1.2 and earlier ones.
+    /// How well the sender would lead. Present in every report with a `question`, unless the sender
+    /// runs release 0.1.2 or earlier.
     pub(crate) fitness: Option<Fitness>,
-    /// Leader to member: what its state directory has to record.
+    /// From the leader: the lease limit that the receiver must record in its state directory.
     pub(crate) lease_demand: Option<LeaseLimit>,
-    /// Member to leader: how much of that demand is recorded.
+    /// To the leader: the lease limit that the sender confirms in response to `lease_demand`.
     pub(crate) lease_confirmation: Option<LeaseLimit>,
-    /// Every report with a question has it, except those of release 0.1.1 and earlier ones.
-    /// After 0.1.2, so does every answer.
+    /// The sender's drain state. Releases after 0.1.1 include it in every report with a `question`,
+    /// and releases after 0.1.2 also in every report with an `answer`.
     pub(crate) drain: Option<DrainReport>,
-    /// The numbers by which nodes compare their settings. Only in a report with a question.
+    /// One value or hash per setting, so that nodes can detect differing settings. Empty unless the
+    /// report has a `question`.
     pub(crate) settings: Box<[u32]>,
 }
 
-/// What an operator has asked for. The larger of two orders counts.
+/// An operator's order to begin or cancel a drain. Of two orders, the one that compares greater
+/// wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct DrainOrder {
     pub(crate) number: u64,
@@ -132,27 +147,28 @@ pub(crate) struct DrainOrder {
     pub(crate) is_on: bool,
 }
 
-/// The last order that a node knows.
+/// A node's drain state, including the latest drain order that it knows of.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DrainReport {
     pub(crate) order: DrainOrder,
-    /// Whether the node has had no lock and no entry under way at some time since it drains.
+    /// Whether, at some point during this drain, the node had no locks and no pending log entries.
     pub(crate) was_idle: bool,
-    /// The node's term. Release 0.1.2 names none.
+    /// The node's Raft term. `None` if it runs release 0.1.2.
     pub(crate) term: Option<u64>,
-    /// Asks the leader of that term for the order after this one: to drain, or to cancel.
+    /// Asks the leader of `term` to issue the next order: `true` to drain, or `false` to cancel.
     pub(crate) requested: Option<bool>,
 }
 
-/// The longest lease, as a leader demands it of the state directories or a member confirms it.
+/// A maximum lease length that the leader asks members to record in their state directories, or a
+/// member's confirmation of that demand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LeaseLimit {
     pub(crate) term: u64,
-    /// Orders the demands of a term.
+    /// The demand's sequence number within its term.
     pub(crate) number: u64,
     pub(crate) seconds: u8,
-    /// Identifies the processes that have joined. 0 in a demand that may miss leases, and in the
-    /// confirmation of a member whose directory is behind.
+    /// Identifies the set of processes that have joined the cluster. 0 if a demand may not cover
+    /// all leases, or if the confirming member's state directory is out of date.
     pub(crate) joined: u64,
 }
 
@@ -161,32 +177,34 @@ pub(crate) struct LeaseLimit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Orphan {
     pub(crate) owner: Owner,
-    /// The token of its grant. 0 if it is not known whether the request was granted.
+    /// The fencing token of the request's grant. 0 if it is unknown whether the request was
+    /// granted.
     pub(crate) token: u64,
 }
 
 /// A checksum over the effects of all entries up to a log index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checksum {
-    /// Not 0.
+    /// The index of the last log entry covered. Never 0.
     pub(crate) index: u64,
     pub history: u64,
 }
 
-/// How a cluster begins.
+/// The parameters with which a cluster starts an epoch, agreed during the bootstrap.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Beginning {
-    /// Every token will be larger. 0 if the coordinator does not know this field.
+    /// Every fencing token of the epoch will be larger than this. 0 if the coordinator's version
+    /// doesn't send this field.
     pub token_floor: u64,
-    /// The longest lease that the last life of the identity may have granted. 0 in the first one.
+    /// The longest lease that the previous epoch may have granted. 0 in the first epoch.
     pub(crate) old_lease_seconds: u8,
-    /// In the first life: a lease of this length outlasts those that another server or cluster has
-    /// left in the state directories.
+    /// A lease long enough to outlast any that another server or cluster has left in the state
+    /// directories. Only used in the first epoch.
     pub(crate) foreign_lease_seconds: u8,
 }
 
 impl Beginning {
-    /// Whether it is that of the identity's first epoch.
+    /// Whether this starts the cluster identity's first epoch.
     pub(crate) const fn is_first(&self) -> bool {
         self.old_lease_seconds == 0
     }
@@ -195,21 +213,23 @@ impl Beginning {
 /// What a process that is not a member tells the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct FreshStatus {
-    /// Whether it may bootstrap the first life of the identity.
+    /// Whether the process may bootstrap the cluster identity's first epoch.
     pub(crate) may_bootstrap: bool,
-    /// Whether it may bootstrap a further one.
+    /// Whether the process may bootstrap a later epoch, in a forced recovery.
     pub(crate) may_begin_again: bool,
-    /// What its state directory remembers of the cluster, if it does.
+    /// What the process's state directory remembers of the previous epoch, if anything.
     pub record: Option<LifeRecord>,
-    /// What it needs as [`Beginning::foreign_lease_seconds`]. `None` from a process of release
-    /// 0.1.1 or earlier, which would not wait if it led first.
+    /// The minimum that the process requires for [`Beginning::foreign_lease_seconds`]. `None` from
+    /// release 0.1.1 or earlier, which would not wait for those leases if it became the first
+    /// leader.
     pub(crate) foreign_lease_seconds: Option<u8>,
 }
 
-/// What a state directory remembers of the last life in which its slot had a member.
+/// What a state directory remembers of the last epoch in which its slot had a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct LifeRecord {
-    /// Every token granted is at most [`crate::limits::LIFE_TOKEN_COUNT_MAX`] above it. Not 0.
+    /// No token granted in the epoch exceeds this floor by more than
+    /// [`crate::limits::LIFE_TOKEN_COUNT_MAX`]. Never 0.
     pub token_floor: u64,
     pub leases: LeaseRecord,
 }

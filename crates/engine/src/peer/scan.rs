@@ -5,12 +5,13 @@
 
 use super::fault::PeerFault;
 
-/// The field of a Raft message that holds an append.
+/// The protobuf field number of the append in a Raft message.
 const APPEND: u64 = 5;
-/// The field of an append that holds one entry.
+/// The protobuf field number of the entries in an append.
 const ENTRY: u64 = 4;
 
-/// Counts the entries of a Raft message. Repeated append fields are merged, so all count.
+/// Counts the entries of an encoded Raft message. If the append field occurs several times,
+/// protobuf merges the occurrences, so the entries of all of them are counted.
 pub(super) fn entry_count(raft: &[u8]) -> Result<usize, PeerFault> {
     let mut count = 0;
     each_field(raft, APPEND, &mut |append| {
@@ -22,7 +23,7 @@ pub(super) fn entry_count(raft: &[u8]) -> Result<usize, PeerFault> {
     Ok(count)
 }
 
-/// Visits every length-delimited field with this number.
+/// Calls `visit` for every length-delimited field whose number is `wanted`.
 fn each_field(
     mut payload: &[u8],
     wanted: u64,
@@ -38,7 +39,7 @@ fn each_field(
             1 => 8,
             2 => usize::try_from(varint(&mut payload)?).map_err(|_| PeerFault::Payload)?,
             5 => 4,
-            // This protocol has never used groups.
+            // The other wire types are invalid, or protobuf groups, which we have never used.
             _ => return Err(PeerFault::Payload),
         };
 
@@ -51,7 +52,7 @@ fn each_field(
     Ok(())
 }
 
-/// Decodes at most ten bytes of seven bits each, lowest bits first.
+/// Decodes a protobuf varint: at most ten bytes of seven bits each, lowest bits first.
 fn varint(payload: &mut &[u8]) -> Result<u64, PeerFault> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {

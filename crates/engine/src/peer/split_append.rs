@@ -1,5 +1,5 @@
-//! Encodes an append message up to the data of its last entry. Those are its last bytes, so they
-//! can follow without a copy. prost encodes only whole messages.
+//! Encodes an append message without the data of its last entry. That data ends the message, so it
+//! can be sent afterwards without being copied. prost itself can only encode whole messages.
 
 use super::limits::SHARED_DATA_SIZE_BYTES_MIN;
 use super::wire::{Append, Body, Entry, Raft};
@@ -8,10 +8,11 @@ use prost::{Message, encode_length_delimiter, length_delimiter_len};
 
 /// The tags of `Body::Append`, `Append::entries` and `Entry::data`.
 const TAGS: [u8; 3] = [5, 4, 3];
-/// The wire type of a field that begins with its size.
+/// The protobuf wire type of a length-delimited field.
 const LENGTH_DELIMITED: u8 = 2;
 
-/// Each of these parts lacks the next one, which is its last field.
+/// An append message split into its nested layers. Each layer has had its last field moved out into
+/// the next: `raft` lacks `append`, which lacks `entry`, which lacks `data`.
 pub(super) struct SplitAppend {
     raft: Raft,
     append: Append,
@@ -20,7 +21,8 @@ pub(super) struct SplitAppend {
 }
 
 impl SplitAppend {
-    /// Gives the message back unless it ends with the data of a large entry.
+    /// Splits `raft` if it ends with the data of a large entry. Otherwise returns it unchanged as
+    /// `Err`.
     pub(super) fn of(mut raft: Raft) -> Result<Self, Raft> {
         let Some(Body::Append(append)) = &mut raft.body else { return Err(raft) };
         let is_large = |entry: &mut Entry| {
@@ -37,7 +39,7 @@ impl SplitAppend {
         self.raft.encoded_len() + field_size_bytes(self.sizes()[0])
     }
 
-    /// Appends all but the data, and returns them.
+    /// Appends everything except the last entry's data to `out`, and returns that data.
     pub(super) fn encode(self, out: &mut Vec<u8>) -> Bytes {
         let sizes = self.sizes();
         let begin_field = |at: usize, out: &mut Vec<u8>| {
@@ -60,7 +62,7 @@ impl SplitAppend {
     }
 }
 
-/// With the tag and the size before the value.
+/// The encoded size of a length-delimited field, including its tag and length prefix.
 fn field_size_bytes(value_size_bytes: usize) -> usize {
     size_of_val(&TAGS[0]) + length_delimiter_len(value_size_bytes) + value_size_bytes
 }

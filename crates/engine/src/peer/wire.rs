@@ -1,4 +1,5 @@
-//! Protocol Buffers payloads. Cluster protocol, "Frames". Field numbers never change.
+//! Protocol Buffers payloads, whose field numbers must never change. See "Frames" in the cluster
+//! protocol.
 
 use bytes::Bytes;
 
@@ -53,7 +54,8 @@ pub(crate) struct Removed {
     pub(crate) node: u64,
 }
 
-/// A fresh process has node 0. Members that do not know reports ignore that field.
+/// The status of a process. `node` is 0 if the process is not a member. Versions that predate
+/// reports ignore the `report` field.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Status {
     #[prost(bool, tag = "1")]
@@ -64,22 +66,26 @@ pub struct Status {
     pub node: u64,
     #[prost(uint32, optional, tag = "4")]
     pub(crate) leader_slot: Option<u32>,
-    /// The processes from which a stopped member goes on.
+    /// The incarnations of the processes that ran a resumed member before the sender. Nodes of
+    /// protocol version 5 send a single 0 instead, and are ordered by `omitted_count`.
     #[prost(fixed64, repeated, tag = "5")]
     pub(crate) earlier: Vec<u64>,
     #[prost(bool, tag = "6")]
     pub(crate) may_begin_again: bool,
-    /// Of a fresh process with a permit, or of a member in a report. 0 if there is none.
+    /// The token floor of a non-member's recovery permit, or of a reporting member's epoch. 0 if
+    /// there is none.
     #[prost(fixed64, tag = "7")]
     pub token_floor: u64,
     #[prost(message, optional, tag = "8")]
     pub(crate) report: Option<Report>,
-    /// The processes that had joined, and the longest lease of the slot. 0 if not known.
+    /// Identifies the processes that had joined the cluster when the sender's state directory
+    /// recorded `lease_seconds_max`. 0 if the leases are unknown.
     #[prost(fixed64, tag = "9")]
     pub joined: u64,
     #[prost(uint32, tag = "10")]
     pub lease_seconds_max: u32,
-    /// How many processes came before those in `earlier`.
+    /// How many processes came before those in `earlier`. Nodes of protocol version 5 send twice
+    /// their number of restarts.
     #[prost(uint64, tag = "11")]
     pub(crate) omitted_count: u64,
     #[prost(uint32, optional, tag = "12")]
@@ -89,7 +95,7 @@ pub struct Status {
 /// What a member adds to its status for the other members.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Report {
-    /// 0 if there is no checksum.
+    /// The log index of the checksum in `history`, or 0 if there is no checksum.
     #[prost(uint64, tag = "1")]
     pub(crate) index: u64,
     #[prost(fixed64, tag = "2")]
@@ -232,8 +238,8 @@ pub(crate) struct Entry {
     pub(crate) change: Option<Change>,
 }
 
-/// Kinds: 1 add learner `new`, 2 leave the joint configuration, 3 remove learner `old`, 4 replace
-/// `old` by `new`.
+/// A membership change. `kind` is 1 to add learner `new`, 2 to leave the joint configuration, 3 to
+/// remove learner `old`, or 4 to replace `old` with `new`.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Change {
     #[prost(uint32, tag = "1")]
@@ -281,7 +287,7 @@ pub(crate) struct CommitOnly {
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Empty {}
 
-/// Kinds: 1 pre-vote, 2 vote, 3 vote for a leadership transfer.
+/// A vote request. `kind` is 1 for a pre-vote, 2 for a vote, or 3 for a leadership transfer.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Vote {
     #[prost(uint32, tag = "1")]

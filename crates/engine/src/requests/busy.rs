@@ -16,16 +16,16 @@ pub enum BusyLimit {
     Waiters,
 }
 
-/// The counts, by limit.
+/// The number of acquires that were answered `Busy`, for each [`BusyLimit`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BusyCounts([BusyCount; BusyLimit::ALL.len()]);
 
-/// How often a limit was reached, and by which session last.
+/// How often a limit was hit, and which session hit it last.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BusyCount {
     /// Acquires that were answered `Busy`.
     pub count: u64,
-    /// The session of the last one.
+    /// The session that was most recently answered `Busy`.
     pub last: Option<SessionId>,
 }
 
@@ -33,7 +33,7 @@ impl BusyLimit {
     /// All limits.
     pub const ALL: [Self; 4] = [Self::Keys, Self::Memory, Self::Requests, Self::Waiters];
 
-    /// The limit behind a refusal of the lock table, if it was one.
+    /// The limit that made the lock table refuse a request. `None` if the request was malformed.
     #[doc(hidden)]
     pub const fn of(reason: RefusedReason) -> Option<Self> {
         match reason {
@@ -45,7 +45,7 @@ impl BusyLimit {
     }
 }
 
-/// Names the limit and the remedy.
+/// Tells the operator which limit was reached, and what to do about it.
 impl fmt::Display for BusyLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

@@ -1,7 +1,7 @@
 //! Finds the keys whose waiters time out or whose queues refuse acquires, for the server's log.
 //!
-//! A key is noted at the moment of the failure, because the queue of a burst may be empty by the
-//! time anybody looks.
+//! A key is recorded as soon as an acquire fails, because after a burst its queue may be empty
+//! again by the time anybody looks.
 
 use super::clients::ClientInfo;
 use super::holders::Holders;
@@ -15,15 +15,15 @@ use ticketing_wire_codec::limits::{KEY_SIZE_BYTES_MAX, WAIT_SECONDS_MAX};
 /// The failed acquires of one key in one period.
 #[derive(Debug)]
 pub struct BusyKey {
-    /// Waits that have run out.
+    /// Acquires that timed out while waiting.
     pub timeout_count: u64,
     /// Acquires that found the queue full.
     pub refusal_count: u64,
-    /// The longest queue at any of these failures.
+    /// The longest queue seen when an acquire failed.
     pub waiter_count: u32,
-    /// The grant that held the key at that moment.
+    /// The grant that held the key when its queue was longest.
     pub holder: Option<Holder>,
-    /// The client of that grant.
+    /// The client that owns the grant in `holder`.
     pub client: Option<ClientInfo>,
     key: [u8; KEY_SIZE_BYTES_MAX],
     key_size_bytes: usize,
@@ -62,7 +62,8 @@ impl BusyKey {
         }
     }
 
-    /// The queue counts too, so a crowded key outweighs ordinary ones from its first failure on.
+    /// Ranks the key by how busy it is. The queue length is included so that a crowded key outranks
+    /// ordinary keys from its first failure.
     fn weight(&self) -> u64 {
         self.timeout_count + self.refusal_count + u64::from(self.waiter_count)
     }
@@ -72,7 +73,8 @@ impl BusyKey {
 #[derive(Debug)]
 pub(crate) struct BusyKeys {
     keys: Vec<BusyKey>,
-    /// A period begins with a failure, so that a burst on a quiet server takes one line.
+    /// The end of the current counting period. A period only starts after a failure, so that a
+    /// burst on a quiet server produces a single log line.
     period_end: Option<Instant>,
 }
 
@@ -85,7 +87,8 @@ impl Default for BusyKeys {
 impl BusyKeys {
     #[inline(never)]
     pub(super) fn record(&mut self, key: &[u8], contention: Contention) {
-        // The protocol does not mark the rounds of a long wait, but they ask for its longest wait.
+        // Ignore long waits, whose requests routinely time out and are resent. The protocol doesn't
+        // mark those requests, but they ask for the maximum wait.
         if contention.wait_seconds == Some(WAIT_SECONDS_MAX) {
             return;
         }

@@ -1,9 +1,9 @@
-//! The addresses, names and applications of clients, until the last grant of each has ended. Only
-//! the addresses are replicated and stored.
+//! Remembers each client's address, name and application until its last grant has ended. Only the
+//! addresses are replicated and persisted.
 //!
-//! The lock table does not count the grants of a session, because every request would pay for that.
-//! Instead, each new session pays for a few steps of a search through the table. A client that has
-//! left is forgotten when a whole search has not found it.
+//! The lock table does not count grants per session, because that would slow down every request.
+//! Instead, each new session advances an incremental search through the table by a few steps. A
+//! disconnected client is forgotten once a complete search has not found it.
 
 use super::rights::Rights;
 use crate::limits::CLIENT_SEARCH_STEP_COUNT;
@@ -34,7 +34,7 @@ impl Client {
         Self { session, ip: ip.octets(), port }
     }
 
-    /// Reads a client from the beginning of `bytes`. `None` if there are too few.
+    /// Reads a client from the beginning of `bytes`. `None` if `bytes` is too short.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (&session, rest) = bytes.split_first_chunk()?;
         let (&ip, rest) = rest.split_first_chunk()?;
@@ -56,33 +56,35 @@ impl Client {
     }
 }
 
-/// What operators are told about a client. `None` for what this server does not know.
+/// What operators are told about a client. A field is `None` if this server does not know it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientInfo {
-    /// Where its connection comes from.
+    /// The remote address of the client's connection.
     pub address: Option<SocketAddr>,
-    /// What it calls itself. This is only a claim, and may contain any character.
+    /// The name that the client has sent. It is not verified, and may contain any character.
     pub name: Option<Arc<str>>,
-    /// The rights that its token has proved, unless it may do everything.
+    /// The rights of the client's token. `None` if the token is unrestricted.
     pub rights: Option<Arc<Rights>>,
 }
 
 impl ClientInfo {
-    /// The name of its application in the rights file.
+    /// The name of the client's application in the rights file.
     pub fn application(&self) -> Option<&str> {
         self.rights.as_deref().map(Rights::name)
     }
 }
 
-/// All that is kept for a session.
+/// What is remembered about the client of one session.
 #[derive(Clone, Debug)]
 struct Entry {
     client: Client,
     name: Option<Arc<str>>,
-    /// Set when the session closes. Until then they may change, and its login has them.
+    /// Only set when the session closes. Until then its rights can change, so they are read from
+    /// its login.
     rights: Option<Arc<Rights>>,
-    /// The connection that last renewed a long hold of this session, once that has been another
-    /// one. It is a copy, because that session holds nothing and is forgotten when it ends.
+    /// The client that last renewed a long hold of this session. `None` until another session
+    /// renews one. This is a copy, because the renewing session may hold no locks itself, and would
+    /// then be forgotten after it ends.
     renewer: Option<Box<ClientInfo>>,
 }
 
@@ -92,21 +94,22 @@ impl Entry {
     }
 }
 
-/// The clients of a lock table.
+/// Maps the sessions in a lock table to their clients, including clients that have disconnected.
 #[derive(Clone, Debug, Default)]
 pub struct Clients {
-    /// The last session with each index. Only these can get further grants.
+    /// The most recent session for each session index. Only these sessions can get new grants.
     last: Vec<Option<Entry>>,
-    /// Earlier sessions that the search has found, or that have ended since it began.
+    /// Older sessions that the current search has found in the lock table, or that were added since
+    /// it began.
     kept: BTreeMap<SessionId, Entry>,
-    /// Earlier sessions that it has not found yet.
+    /// Older sessions that the current search has not found yet. They are dropped when it ends.
     sought: BTreeMap<SessionId, Entry>,
-    /// Where in the table the search goes on.
+    /// The position in the lock table at which the search continues.
     place: u32,
 }
 
 impl Clients {
-    /// Adds a new session, and goes on with the search.
+    /// Adds a new session, and advances the search for older sessions that still hold locks.
     pub(crate) fn add(&mut self, client: Client, table: &LockTable) {
         self.insert(client);
         if !self.sought.is_empty() {
@@ -120,12 +123,14 @@ impl Clients {
         self.reset_search();
     }
 
-    /// Forgets the last session that had the index of this one, even if it still holds a lock.
+    /// Forgets the previous session with the same index as `session`, even if it still holds a
+    /// lock.
     pub(crate) fn forget_predecessor(&mut self, session: SessionId) {
         self.last.get_mut(session.index() as usize).and_then(Option::take);
     }
 
-    /// Must be called when the requests of the table have changed their places.
+    /// Restarts the search. Must be called whenever the lock table has moved its requests in
+    /// memory.
     pub(crate) const fn reset_search(&mut self) {
         self.place = 0;
     }
@@ -134,34 +139,36 @@ impl Clients {
         self.entry(session).map(|entry| entry.client)
     }
 
-    /// The rights are known only after the session has closed.
+    /// Looks up a session's client. Its `rights` are only filled in once the session has closed.
     pub(crate) fn info(&self, session: SessionId) -> Option<ClientInfo> {
         let Entry { client, name, rights, .. } = self.entry(session)?;
         let address = Some(client.address());
         Some(ClientInfo { address, name: name.clone(), rights: rights.clone() })
     }
 
-    /// Who last renewed a long hold of a session. `None` if no other session ever has.
+    /// The client that last renewed a long hold of `session`. `None` if no other session has ever
+    /// renewed one.
     pub(crate) fn renewer(&self, session: SessionId) -> Option<&ClientInfo> {
         self.entry(session)?.renewer.as_deref()
     }
 
-    /// Only a session's first name counts, so further frames cannot make the server allocate.
+    /// Sets the client's name unless it already has one, so that repeated name frames cannot make
+    /// the server allocate.
     pub(crate) fn set_name(&mut self, session: SessionId, name: &str) {
         if let Some(entry) = self.entry_mut(session) {
             entry.name.get_or_insert_with(|| name.into());
         }
     }
 
-    /// Keeps the rights of a session that closes.
+    /// Saves the rights of a session that is closing.
     pub(crate) fn keep_rights(&mut self, session: SessionId, rights: Option<Arc<Rights>>) {
         if let Some(entry) = self.entry_mut(session) {
             entry.rights = rights;
         }
     }
 
-    /// Notes who has renewed a long hold of `holder`, which may have been a client of another
-    /// node. It allocates at most once for each holder.
+    /// Records who has renewed a long hold of `holder`, which may have been a client of another
+    /// node. Only the first call for a holder allocates.
     pub(crate) fn set_renewer(&mut self, holder: Client, renewer: ClientInfo) {
         match self.entry_mut(holder.session()) {
             Some(entry) => **entry.renewer.get_or_insert_default() = renewer,
@@ -172,7 +179,8 @@ impl Clients {
         }
     }
 
-    /// Returns all clients one after another. The last ones with their indices come last.
+    /// Encodes the session and address of every client. The most recent session of each index comes
+    /// after the older ones, which is how [`Self::decode`] recognises it.
     #[doc(hidden)]
     pub fn encode(&self) -> Vec<u8> {
         let earlier = self.sought.values().chain(self.kept.values());
@@ -181,7 +189,7 @@ impl Clients {
         bytes
     }
 
-    /// Accepts any bytes.
+    /// Decodes the output of [`Self::encode`]. Never fails: an incomplete last record is ignored.
     #[doc(hidden)]
     pub fn decode(bytes: &[u8]) -> Self {
         let mut clients = Self::default();

@@ -5,13 +5,13 @@ use ticketing_lock_core::{Command, Owner, SessionId};
 use ticketing_wire_codec::limits::NONCE_SIZE_BYTES;
 use ticketing_wire_codec::{Keys, Operation, Withdrawal};
 
-/// The nonce in the hello of a session's connection. It begins with the session's id, so that any
-/// node finds the requests that the connection carried.
+/// Builds the nonce for the server's hello. It starts with the session id, so that any node can
+/// find the session's requests when a withdrawal quotes the nonce.
 pub fn nonce(session: SessionId, random: u64) -> [u8; NONCE_SIZE_BYTES] {
     (u128::from(session.get()) << 64 | u128::from(random)).to_be_bytes()
 }
 
-/// The acquire that a release withdraws, if it is a withdrawal.
+/// If `operation` is a withdrawal (which is encoded as a release), returns the acquire it targets.
 #[inline]
 pub(crate) fn withdrawn_by(operation: &Operation<'_>) -> Option<Owner> {
     let Operation::Release { token, keys: Keys::One(key) } = *operation else { return None };
@@ -20,18 +20,19 @@ pub(crate) fn withdrawn_by(operation: &Operation<'_>) -> Option<Owner> {
     Some(Owner { session: SessionId::from_u64(session), request_id: request_id.get() })
 }
 
-/// Whether a client that sends this to a follower lacks a connection to the leader. A release may
-/// be a second attempt beside a slow one, and a probe or cancellation is bound to its connection.
+/// Whether sending `operation` to a follower shows that the client has no connection to the leader.
+/// A release doesn't, as it may be a parallel retry of a slow attempt. Nor does a probe or a
+/// withdrawal within the same session, which is tied to its connection.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn seeks_leader(operation: &Operation<'_>, session: SessionId) -> bool {
     matches!(operation, Operation::Acquire { .. })
         || withdrawn_by(operation).is_some_and(|target| target.session != session)
 }
 
-/// The keys of a request as a slice. Their bytes stay where the request has them.
+/// Scratch space for viewing a request's keys as a slice, without copying their bytes.
 pub(crate) struct KeyList<'a> {
     one: [&'a [u8]; 1],
-    /// Filled only for a set.
+    /// Only initialised for a request with a set of keys.
     set: Option<[&'a [u8]; SET_KEY_COUNT_MAX]>,
 }
 

@@ -1,12 +1,12 @@
-//! Deadlines of sessions. All deadlines of one kind have the same duration, so a list in starting
-//! order is an exact timer with O(1) insertion, removal and expiry.
+//! Deadlines of sessions. All deadlines of one kind have the same duration, so a list ordered by
+//! start time is an exact timer with O(1) insertion, removal and expiry.
 
 use std::time::Duration;
 use ticketing_lock_core::Instant;
 
 const NONE: u32 = u32::MAX;
 
-/// A session's links in one list.
+/// A session's node in the doubly linked list of one [`Deadlines`].
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ListLink {
     previous: u32,
@@ -32,7 +32,7 @@ pub(crate) trait ListLinks {
     fn link(&mut self, index: u32) -> &mut ListLink;
 }
 
-/// The deadlines of one kind.
+/// A linked list of session deadlines that all have the same duration, earliest first.
 #[derive(Debug)]
 pub(crate) struct Deadlines {
     head: u32,

@@ -1,4 +1,4 @@
-//! The names that methods had in the first release.
+//! Deprecated aliases for methods that have been renamed since the first release.
 
 use super::locks::Locks;
 use super::{Engine, Outgoing};

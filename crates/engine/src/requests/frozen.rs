@@ -1,9 +1,9 @@
 //! Finds the waiters of frozen processes, which would each block their key for a whole lease.
 //!
-//! A client that probes counts a lease from its last answered request. So it cannot use a grant if
-//! its connection has been silent for longer than that lease. Such a waiter is *skipped* when its
-//! turn comes: it is answered `NotActive`, and its grant is taken back. That is decided before the
-//! reply is queued, so no client ever sees the token.
+//! A client that sends probes counts its lease from its last answered request, so it cannot use a
+//! grant if its connection has been silent for longer than the lease. Such a waiter is *skipped*
+//! when its turn comes: it is answered `NotActive`, and its grant is revoked. This is decided
+//! before the reply is queued, so no client ever sees the token.
 
 use crate::limits::{
     FROZEN_SILENCE_MIN, SERVER_STALL_TIME_MIN, SKIP_LOG_COUNT_MAX, SKIP_LOG_PERIOD,
@@ -11,17 +11,17 @@ use crate::limits::{
 use std::time::Duration;
 use ticketing_lock_core::{Instant, SessionId};
 
-/// How long a connection has sent nothing, and whether that means anything.
+/// Tracks how long a connection has been silent, and whether its client is expected to send probes.
 #[derive(Debug, Default)]
 pub(crate) struct Silence {
     /// When the server last read from the connection, or last kept it waiting.
     since: Instant,
-    /// Set by the first probe that the server carries out.
+    /// Whether the server has executed a probe from this connection.
     has_probed: bool,
-    /// Set by the client's name. The clients that send one also probe, but only after a wait of a
-    /// second, which a busy key may never cause.
+    /// Whether the client has sent its name. Such clients also send probes, but only after waiting
+    /// for a second, which may never happen even on a busy key.
     has_name: bool,
-    /// When the newest of its expired locks was granted.
+    /// The latest grant time among the connection's expired locks.
     expired_grant_at: Option<Instant>,
 }
 
@@ -39,13 +39,14 @@ impl Silence {
         self.has_name = true;
     }
 
-    /// Notes that a lock of the connection expires now, so long after its grant.
+    /// Records that one of the connection's locks has just expired, `held` after it was granted.
     pub(crate) fn note_expiry(&mut self, held: Duration, now: Instant) {
         let granted_at = now.as_nanos().saturating_sub(held.as_nanos() as u64);
         self.expired_grant_at = self.expired_grant_at.max(Some(Instant::from_nanos(granted_at)));
     }
 
-    /// Returns the length of the silence, if the client could not use a grant with this lease.
+    /// Returns how long the client has been silent if it counts as frozen, meaning that it could
+    /// not use a grant of `lease_seconds`.
     pub(crate) fn frozen_for(
         &self,
         lease_seconds: u8,
@@ -60,7 +61,7 @@ impl Silence {
     }
 }
 
-/// Since when the server has run without a stall.
+/// Tracks how long the server has been running without a stall.
 #[derive(Debug, Default)]
 pub(crate) struct Uptime {
     since: Instant,
@@ -72,18 +73,19 @@ impl Uptime {
         *self = Self { since: self.runs_since(now), ticked_at: now };
     }
 
-    /// After a stall, a grant may come before the first tick.
+    /// When the last stall ended. This also detects a stall that `tick` has not seen yet, because a
+    /// lock may be granted before the next tick.
     fn runs_since(&self, now: Instant) -> Instant {
         if self.ticked_at.until(now) >= SERVER_STALL_TIME_MIN { now } else { self.since }
     }
 }
 
-/// Chooses the skipped connections that are logged.
+/// Rate-limits the logging of frozen connections whose waiters were skipped.
 #[derive(Debug, Default)]
 pub(crate) struct SkipLog {
-    /// Those of this period, each with its silence.
+    /// The sessions skipped in this period, and how long each had been silent.
     skipped: Vec<(SessionId, Duration)>,
-    /// So many of them have been taken.
+    /// How many entries of `skipped` have already been returned by `take`.
     taken_count: usize,
     period_end: Instant,
 }
@@ -96,7 +98,8 @@ impl SkipLog {
         }
     }
 
-    /// Takes what is new, and begins the next period if it is time.
+    /// Returns the sessions recorded since the last call, and starts a new period if this one is
+    /// over.
     pub(crate) fn take(&mut self, now: Instant) -> Vec<(SessionId, Duration)> {
         let new = self.skipped[self.taken_count..].to_vec();
         if now >= self.period_end {

@@ -1,27 +1,27 @@
-//! A histogram of times that is cheap enough for every request: no search, no atomic operation and
-//! no floating-point number.
+//! A histogram of durations that is cheap enough to update on every request: recording needs no
+//! search, atomics or floating-point arithmetic.
 
 use std::ops::{Add, RangeInclusive, Sub};
 use std::time::Duration;
 
-/// The bounds that are shown, as powers of two of nanoseconds: 66 µs to 275 s.
+/// The bucket bounds that are exported, as exponents `n` of 2^n nanoseconds: 66 µs to 275 s.
 const SHOWN: RangeInclusive<usize> = 16..=38;
-/// So many bits after the highest one choose the bucket within a power of two.
+/// How many bits below a value's highest set bit select its bucket within that power of two.
 const PART_BITS: u32 = 2;
 const PART_COUNT: usize = 1 << PART_BITS;
 const BUCKET_COUNT: usize = u64::BITS as usize * PART_COUNT;
 
-/// Numbers of times, in four buckets for each power of two.
+/// A histogram of durations, with four buckets per power of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Histogram {
-    /// The buckets from `4 * n` on divide the times from 2^n nanoseconds up to twice that evenly.
+    /// Buckets `4 * n` to `4 * n + 3` evenly divide the range from 2^n to 2^(n+1) nanoseconds.
     counts: [u64; BUCKET_COUNT],
-    /// A million locks that are held all the time would fill 64 bits in five hours.
+    /// Needs 128 bits, because a million continuously held locks would overflow 64 in five hours.
     sum_nanoseconds: u128,
 }
 
 impl Histogram {
-    /// Adds one time.
+    /// Records one sample.
     #[inline]
     pub fn record(&mut self, nanoseconds: u64) {
         let power = (nanoseconds | 1 << PART_BITS).ilog2();
@@ -30,31 +30,31 @@ impl Histogram {
         self.sum_nanoseconds += u128::from(nanoseconds);
     }
 
-    /// Adds times of zero until there are `count` times.
+    /// Adds samples of zero duration until there are `count` samples in total.
     pub(crate) fn filled_to(mut self, count: u64) -> Self {
         self.counts[0] += count.saturating_sub(self.count());
         self
     }
 
-    /// The number of times.
+    /// The number of samples.
     pub fn count(&self) -> u64 {
         self.counts.iter().sum()
     }
 
-    /// The sum of all times.
+    /// The sum of all samples.
     pub fn sum_seconds(&self) -> f64 {
         self.sum_nanoseconds as f64 / 1e9
     }
 
-    /// Each bound, and the number of times below it.
+    /// Each exported bucket bound, with the number of samples below it.
     pub fn cumulative(&self) -> impl Iterator<Item = (Duration, u64)> {
         SHOWN.map(|power| {
             (Duration::from_nanos(1 << power), self.counts[..power * PART_COUNT].iter().sum())
         })
     }
 
-    /// Estimates the time that this share of all times stays below, to within an eighth. `None` if
-    /// there are none.
+    /// Estimates the quantile `share` (from 0 to 1), with a relative error of at most an eighth.
+    /// `None` if there are no samples.
     pub fn quantile(&self, share: f64) -> Option<Duration> {
         let rank = share * self.count() as f64;
         let mut total = 0;
@@ -66,13 +66,13 @@ impl Histogram {
     }
 }
 
-/// The middle of a bucket. Interpolating could be off by its whole width, because the waits of an
-/// overloaded key all lie just below the callers' limit.
+/// The midpoint of a bucket. Interpolating instead could be off by the bucket's whole width,
+/// because the waits for an overloaded key all cluster just below the callers' timeout.
 fn middle(bucket: usize) -> Duration {
     let start = 1_u64 << (bucket / PART_COUNT);
     let part = (bucket % PART_COUNT) as u64;
     match start >> PART_BITS {
-        // These buckets have the times of zero.
+        // Samples of zero end up in these lowest buckets.
         0 | 1 => Duration::ZERO,
         width => Duration::from_nanos(start + part * width + width / 2),
     }
@@ -95,7 +95,7 @@ impl Add for Histogram {
     }
 }
 
-/// The times since an earlier state.
+/// Subtracting an earlier copy of a histogram leaves the samples recorded since then.
 impl Sub for Histogram {
     type Output = Self;
 

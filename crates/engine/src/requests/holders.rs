@@ -4,7 +4,8 @@ use super::clients::{ClientInfo, Clients};
 use super::sessions::Sessions;
 use ticketing_lock_core::SessionId;
 
-/// Joins what this server knows of its own clients with what the cluster's log knows of all.
+/// Looks up clients, first among this server's own sessions, and then among the sessions recorded
+/// in the cluster's log.
 #[derive(Clone, Copy, Debug)]
 pub struct Holders<'a> {
     sessions: &'a Sessions,
@@ -23,8 +24,8 @@ impl<'a> Holders<'a> {
         ClientInfo { rights: self.sessions.rights(session).cloned().or(info.rights), ..info }
     }
 
-    /// The client that holds a grant of this session. For a long hold that is the one that renews
-    /// it, whose connection may be newer than the grant.
+    /// The client that holds a grant made to `session`. For a long hold, this is the client that
+    /// last renewed it, possibly over a newer connection.
     pub fn of_grant(self, session: SessionId, is_long_hold: bool) -> ClientInfo {
         let renewer = is_long_hold.then(|| self.sessions.clients.renewer(session)).flatten();
         renewer.cloned().unwrap_or_else(|| self.of_session(session))

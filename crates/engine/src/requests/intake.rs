@@ -1,5 +1,6 @@
-//! Decodes a connection's input and executes the requests. The checks follow the order in the
-//! protocol: values, role, rights, capacity. So only the leader's rights decide.
+//! Decodes a connection's input and executes the requests. Checks run in the order that the
+//! protocol specifies: field values, the node's role, the client's rights, capacity. Since the role
+//! comes first, only the rights configured on the leader matter.
 
 use super::busy::BusyLimit;
 use super::command::{seeks_leader, withdrawn_by};
@@ -98,7 +99,8 @@ impl<L: Locks> Engine<L> {
         (used, stop)
     }
 
-    /// Executes the complete frames in `bytes` and returns the size of those that are done.
+    /// Executes the complete frames in `bytes`. Returns the number of bytes consumed, and why it
+    /// stopped.
     fn execute_frames(
         &mut self,
         current: &mut Current<'_>,
@@ -111,7 +113,8 @@ impl<L: Locks> Engine<L> {
             match decode_request(&bytes[used..]) {
                 Ok(Step::Complete { value, size }) => {
                     let rights = rights.as_ref();
-                    // The same call twice, so that each is compiled for its kind of request.
+                    // The first two arms are deliberately separate, so that the compiler
+                    // specialises the inlined call for each kind of request.
                     let is_done = match value.operation {
                         Ok(acquire @ Operation::Acquire { keys: Keys::One(_), .. }) => {
                             self.execute_request(current, value.request_id, acquire, rights, now)
@@ -127,14 +130,16 @@ impl<L: Locks> Engine<L> {
                     used += size;
                 }
                 Ok(Step::Incomplete) => return (used, Stop::Incomplete),
-                // Earlier requests have to be answered first. The fault is found again after that.
+                // Answer the earlier requests before closing. The invalid frame will be decoded
+                // again when the session resumes.
                 Err(_) if self.locks.is_undecided(current.session) => return (used, Stop::Stall),
                 Err(fault) => return (used, Stop::Fault(fault)),
             }
         }
     }
 
-    /// Executes any complete frame. Returns `false` if it has to wait.
+    /// The slow path, which executes a complete frame of any kind. Returns `false` if the frame has
+    /// to be retried later.
     #[inline(never)]
     fn execute_message(
         &mut self,
@@ -152,8 +157,9 @@ impl<L: Locks> Engine<L> {
             Message::Renewal(renewal) => {
                 return self.execute_renewal(current, renewal, rights, now);
             }
-            // These two get `E` 1, whatever the role. Any other answer would overtake replies that
-            // wait for the log, and clients would take it as proof of time.
+            // Queue position hints and names get `BadKey`, whatever the node's role. This reply can
+            // overtake grants that are waiting for the log, and any other reply would then make the
+            // client think that their leases began later than they did.
             Message::Note(note) => {
                 self.sessions.get(session).queue_hints.add(note, &mut self.queue_clock, now);
                 ErrorCode::BadKey
@@ -175,7 +181,7 @@ impl<L: Locks> Engine<L> {
         true
     }
 
-    /// Executes one request. Returns `false` if it has to wait.
+    /// Executes one request. Returns `false` if the session has to stall and retry it later.
     #[cfg_attr(not(debug_assertions), inline(always))]
     fn execute_request(
         &mut self,
@@ -231,7 +237,8 @@ impl<L: Locks> Engine<L> {
             Admission::Never(code) => {
                 self.sessions.unavailable.record(&operation);
                 current.reply(Reply::Refused { request_id, code });
-                // The refusal makes the client forget a draining leader, which it needs to renew.
+                // The refusal makes the client forget who leads, but it still needs a draining
+                // leader for its renewals. So announce the leader again.
                 if let Some(leader) = self.locks.leader_announcement() {
                     current.reply(leader);
                 }

@@ -1,4 +1,4 @@
-//! Collects what the lock table reports about single keys, until the server logs it.
+//! Collects expired locks and busy keys from the lock table, until the server logs them.
 
 use super::busy_keys::BusyKeys;
 use super::expiries::Expiries;
@@ -12,8 +12,8 @@ pub(crate) struct KeyLog {
 }
 
 impl KeyLog {
-    /// Looks up the clients of the holders that were noted. Must be called before another session
-    /// opens, which may cause clients without a grant to be forgotten.
+    /// Looks up the clients of the recorded holders. Must be called before another session opens,
+    /// because that may cause clients without a grant to be forgotten.
     pub(crate) fn identify(&mut self, holders: Holders<'_>) {
         self.expiries.identify(holders);
         self.busy_keys.identify(holders);

@@ -1,5 +1,5 @@
-//! Frees memory by ending the sessions that take most of it: for replies that their clients do not
-//! read, and for requests that those do not complete.
+//! Frees memory by ending the sessions that use the most of it for unread replies and incomplete
+//! requests.
 
 use super::locks::Locks;
 use super::{EndReason, Engine};
@@ -9,19 +9,21 @@ use ticketing_lock_core::{Instant, SessionId};
 
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
 impl<L: Locks> Engine<L> {
-    /// Notes how much more memory the locks may take. Unlimited until the first call.
+    /// Sets how much more memory the locks may use. Unlimited until the first call.
     #[inline]
     pub fn set_memory_left(&mut self, bytes: usize) {
         self.locks.set_memory_left(bytes);
     }
 
-    /// Gives back the memory of locks that have ended, if `bytes_left` is little beside it.
+    /// Frees the memory left over from ended locks, if the lock table is large compared with the
+    /// free memory, `bytes_left`.
     pub fn shrink(&mut self, bytes_left: usize) {
         while self.shrink_step(bytes_left, Instant::from_nanos(0)) {}
     }
 
-    /// Takes a short step of that, also if the memory has only been unused for a few seconds.
-    /// Returns whether it did, and the next one should follow soon.
+    /// Performs one short step of [`Self::shrink`]. Even with plenty of free memory, it frees what
+    /// has been unused for a few seconds. Returns whether it did any work, in which case it should
+    /// be called again soon.
     #[doc(hidden)]
     pub fn shrink_step(&mut self, bytes_left: usize, now: Instant) -> bool {
         let has_moved = self.locks.shrink(bytes_left, now);
@@ -31,8 +33,8 @@ impl<L: Locks> Engine<L> {
         has_moved
     }
 
-    /// Notes whether the session's connection has received a large part of a TLS record. The frames
-    /// in it have begun, so the rest has to arrive in time.
+    /// Records whether the session's connection is buffering a large, incomplete TLS record. That
+    /// counts as an incomplete frame, so the rest must arrive before the frame deadline.
     pub fn set_large_part(&mut self, session: SessionId, has_large_part: bool, now: Instant) {
         let state = self.sessions.get(session);
         state.has_large_part = has_large_part;
@@ -45,7 +47,7 @@ impl<L: Locks> Engine<L> {
     /// Ends the sessions with the most unread replies or incomplete input, until their memory makes
     /// up for `excess_bytes`. Sessions that keep up are not affected.
     pub fn relieve(&mut self, excess_bytes: usize, now: Instant) {
-        // Those that were ended last are still freeing their memory.
+        // The sessions ended in the previous round may still be freeing their memory.
         if now < self.next_shedding_at {
             return;
         }

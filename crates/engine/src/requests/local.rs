@@ -20,15 +20,15 @@ use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 /// What a stopped server leaves to its successor.
 #[derive(Debug)]
 pub struct FinalState {
-    /// The longest lease lately, and the last token.
+    /// The longest recently used lease, and the last fencing token.
     pub persisted: Persisted,
     /// How long the leases of this server's own predecessor may still run.
     pub lease_time_left: Duration,
     /// All grants. There are no waiters any more.
     pub table: LockTable,
-    /// The clients that hold them.
+    /// The clients that hold the grants.
     pub clients: Clients,
-    /// When it stopped, on the clock of the table.
+    /// When the server stopped, on the lock table's clock.
     pub stopped_at: Instant,
 }
 
@@ -47,10 +47,11 @@ pub struct Local {
 }
 
 impl Local {
-    /// Continues with the grants in `table`.
+    /// Creates a single server's lock state, taking over any grants in `table`.
     #[doc(hidden)]
     pub fn new(settings: &EngineSettings, mut table: LockTable) -> Self {
-        // Lower numbers in a release are the request ids of withdrawals.
+        // Tokens start at `TOKEN_MIN`, because a release with a lower number in its token field is
+        // a withdrawal of that request id.
         let floor = settings.token_floor.max(TOKEN_MIN).max(table.token_last());
         let now = Instant::from_nanos(0);
         for command in
@@ -82,7 +83,7 @@ impl Local {
         self.persisted.set_durability(durability);
     }
 
-    /// Whether a state directory tells a successor how long leases may run.
+    /// Whether a state directory records the longest lease, for the next process to wait out.
     pub(crate) fn records_leases(&self) -> bool {
         self.persisted.is_limited()
     }
@@ -92,7 +93,7 @@ impl Local {
         self.persisted.lease_limit(self.grants.token_last)
     }
 
-    /// Takes the grants out. Nothing can be granted or released afterwards.
+    /// Moves the lock state out of a stopped server. Nothing can be granted or released afterwards.
     #[doc(hidden)]
     pub fn take_final_state(&mut self, clients: Clients, now: Instant) -> FinalState {
         assert!(self.is_stopped, "the table must not change any more");
@@ -124,7 +125,7 @@ impl Local {
         table.apply(command, now, &mut Counting(counters, Noting(Some(key_log), replies)));
     }
 
-    /// Whether a request gets its answer at once and no grant.
+    /// Whether `operation` is an acquire that the lock table would refuse or time out immediately.
     fn refuses(&self, operation: &Operation<'_>) -> bool {
         let Operation::Acquire { wait_seconds, keys, .. } = *operation else { return false };
         self.table.refuses(wait_seconds, KeyList::new().of(keys))
@@ -167,7 +168,7 @@ impl Locks for Local {
         if self.is_draining {
             return Admission::Never(ErrorCode::NotActive);
         }
-        // Only a grant needs the disk.
+        // An acquire that will fail anyway doesn't have to wait for higher limits on disk.
         if self.persisted.covers(lease_seconds, self.grants.token_last) || self.refuses(operation) {
             Admission::Now
         } else {
@@ -207,8 +208,9 @@ impl Locks for Local {
         }
     }
 
-    /// Like a grant of that lease. Until this run's record is on the disk, a power cut may bring
-    /// back the saved locks of the run before, with the time that they had left then.
+    /// As with a new grant, the limits on disk must cover the lease. Until this run has written its
+    /// limits, a power cut could restore the previous run's saved locks with their old remaining
+    /// time, which would undo the renewal.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission {
         let Some(Lease { seconds, .. }) = lease else { return Admission::Now };
         if !self.persisted.covers(seconds, self.grants.token_last) {
@@ -217,8 +219,8 @@ impl Locks for Local {
         if !self.table.reserve_long_holds() {
             return Admission::Busy;
         }
-        // The last token tells the saved locks of one run from those of the run before. So a run
-        // that only renews leases uses one too.
+        // Each run's saved locks are identified by its last token, so even a run that only renews
+        // leases must use up a token.
         if !std::mem::replace(&mut self.has_renewed, true) {
             self.grants.token_last += 1;
             let command = Command::RaiseTokenFloor { floor: self.grants.token_last };
@@ -252,13 +254,14 @@ impl Locks for Local {
         token: Option<Token>,
         now: Instant,
     ) {
-        // A single server knows the result of every request.
+        // `None` means that the outcome is unknown, which never happens on a single server.
         let Some(token) = token else { return };
         let command = Command::Reclaim { owner, token: token.get() };
         self.apply(sessions, None, command, now);
     }
 
-    /// Each may skip the next waiter. If some are left, a further turn goes on with them.
+    /// Revoking one grant may skip the next waiter too, so the work per call is bounded. A later
+    /// turn handles the remaining grants.
     fn reclaim_skipped(&mut self, sessions: &mut Sessions, now: Instant) {
         for _ in 0..SKIP_COUNT_PER_TURN_MAX {
             let Some((owner, token)) = self.grants.skipped.pop_front() else { return };
@@ -300,7 +303,8 @@ impl Locks for Local {
     fn stop(&mut self, sessions: &mut Sessions, now: Instant) {
         self.is_stopped = true;
         self.apply(sessions, None, Command::ClearWaiters, now);
-        // Otherwise the next server would keep these grants for a lease.
+        // Revoke the grants of skipped waiters now, or the next process would restore them and
+        // block their keys for a whole lease.
         while !self.grants.skipped.is_empty() {
             self.reclaim_skipped(sessions, now);
         }

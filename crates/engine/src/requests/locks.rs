@@ -13,9 +13,9 @@ use ticketing_wire_codec::{ErrorCode, Operation, Reply, RequestId, Token};
 pub(crate) enum Admission {
     /// Refused for lack of memory.
     Busy,
-    /// Not yet. Its session reads nothing until it is woken.
+    /// The request must be retried later. Its session stops reading until it is woken.
     Later,
-    /// Never. The request is refused.
+    /// The request is refused with this error code.
     Never(ErrorCode),
     Now,
 }
@@ -24,7 +24,7 @@ pub(crate) enum Admission {
 pub(crate) trait Inspect {
     fn table(&self) -> &LockTable;
 
-    /// What has to be logged about keys.
+    /// The expired locks and busy keys that are waiting to be logged.
     fn key_log(&mut self) -> &mut KeyLog;
 
     /// See [`KeyLog::identify`].
@@ -39,13 +39,14 @@ pub(crate) trait Inspect {
 /// The locks behind an engine: local ones take effect at once, replicated ones after a majority has
 /// recorded them.
 pub(crate) trait Locks: Inspect {
-    /// The reply to every request while this server or node does not serve.
+    /// The refusal or redirect that every request gets while this server or node is not serving.
+    /// `None` if it is serving.
     fn refusal(&self, request_id: RequestId, now: Instant) -> Option<Reply>;
 
-    /// Notes that a client which looks for the leader has got this [`Self::refusal`].
+    /// Records that a client looking for the leader was sent a reply from [`Self::refusal`].
     fn note_refusal(&mut self, _: &Sessions, _: SessionId, _: Reply, _: Instant) {}
 
-    /// Notes how much more memory the locks may take.
+    /// Sets how much more memory the locks may use.
     fn set_memory_left(&mut self, _bytes: usize) {}
 
     /// See [`LockTable::shrink_if_sparse`].
@@ -53,14 +54,14 @@ pub(crate) trait Locks: Inspect {
 
     fn admit(&mut self, operation: &Operation<'_>) -> Admission;
 
-    /// The `L` that tells a client which node leads. `None` if no leader is known, and on a single
-    /// server, whose client would close its connection.
+    /// The `L` frame that tells a client which node leads. `None` if no leader is known, and on a
+    /// single server, whose clients would close the connection on receiving it.
     fn leader_announcement(&self) -> Option<Reply> {
         None
     }
 
-    /// Executes a request. The reply goes to `current`, or later to its session. `since` is its
-    /// place in line, or 0 if it cannot wait.
+    /// Executes a request. The reply is written to `current`, or queued for its session later.
+    /// `since` is the request's enqueue time, or 0 if it cannot wait.
     fn execute(
         &mut self,
         sessions: &mut Sessions,
@@ -71,10 +72,11 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
-    /// `lease` is that of the grant, if the table has it.
+    /// Decides whether a renewal may be executed. `lease` is the grant's current lease, or `None`
+    /// if the lock table has no such grant.
     fn admit_renewal(&mut self, lease: Option<Lease>) -> Admission;
 
-    /// Executes the renewal of `owner`. The reply comes like that of a release.
+    /// Executes the renewal request `owner`. The reply is delivered as in [`Self::execute`].
     fn renew(
         &mut self,
         sessions: &mut Sessions,
@@ -84,8 +86,8 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
-    /// Whether the effect of some request of the session is still undecided. This ends in bounded
-    /// time; a session that was stalled because of it is woken then.
+    /// Whether any request of the session is still waiting for the log to decide it. That takes a
+    /// bounded time, after which a session that stalled for this reason is woken.
     fn is_undecided(&self, _session: SessionId) -> bool {
         false
     }
@@ -94,8 +96,8 @@ pub(crate) trait Locks: Inspect {
     /// a single server removes a bounded number at a time.
     fn drop_waiters(&mut self, sessions: &mut Sessions, session: SessionId, now: Instant) -> bool;
 
-    /// Ends a grant whose reply could not be delivered. Without a token, the request may have been
-    /// granted, and the reply that says so could not be delivered.
+    /// Revokes a grant whose reply could not be delivered. `token` is `None` if the undelivered
+    /// reply was `Indeterminate`, so that the request may or may not have been granted.
     fn reclaim(
         &mut self,
         sessions: &mut Sessions,
@@ -104,10 +106,12 @@ pub(crate) trait Locks: Inspect {
         now: Instant,
     );
 
-    /// Takes back a bounded number of the grants of skipped waiters, unless the log does that.
+    /// Revokes a bounded number of the grants made to frozen waiters. Does nothing on a cluster
+    /// node, which revokes them through its log.
     fn reclaim_skipped(&mut self, _sessions: &mut Sessions, _now: Instant) {}
 
-    /// Turns random bits into those that distinguish a new session from others with its index.
+    /// Derives from `random` the part of a new session id that distinguishes it from other sessions
+    /// with the same index.
     fn unique_bits(&self, random: u64) -> u64 {
         random
     }
@@ -127,11 +131,11 @@ pub(crate) trait Locks: Inspect {
     /// Answers all waiters and grants nothing more.
     fn stop(&mut self, _sessions: &mut Sessions, _now: Instant) {}
 
-    /// Whether every request is refused because the server stops.
+    /// Whether every request is refused because the server is stopping.
     fn is_stopped(&self) -> bool {
         false
     }
 
-    /// The counters, except those of sessions.
+    /// The counters for lock table events. The engine fills in the other fields.
     fn counters(&self) -> Counters;
 }

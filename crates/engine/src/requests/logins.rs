@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use ticketing_lock_core::{Instant, SessionId};
 
-/// Tells one token from all others. It is never shown, because it would confirm a guess.
+/// Identifies a client token. It is never displayed, because it could be used to verify a guess of
+/// the token.
 pub type TokenId = [u8; 32];
 
 /// What a connection has authenticated with.
@@ -16,7 +17,7 @@ pub type TokenId = [u8; 32];
 pub struct Login {
     /// The token.
     pub token: TokenId,
-    /// `None` if the token may do everything.
+    /// `None` if the token is unrestricted.
     pub rights: Option<Arc<Rights>>,
 }
 
@@ -26,8 +27,9 @@ impl Login {
         self.rights.as_deref().map(Rights::name)
     }
 
-    /// Whether a session with this login may go on with the one that its token has now. A token
-    /// that has left its application may still be accepted for every key, but only in new sessions.
+    /// Whether an open session may switch from this login to `present`, its token's current login.
+    /// A token that was removed from its application may still be accepted without restrictions,
+    /// but only for new sessions.
     pub const fn may_become(&self, present: &Self) -> bool {
         self.rights.is_none() || present.rights.is_some()
     }
@@ -36,24 +38,24 @@ impl Login {
 /// Why a session is not opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoginRefusal {
-    /// This application has all the connections that it may have.
+    /// This application has reached its connection limit.
     Application(Arc<Rights>),
-    /// The server has all the connections that it may have, or is stopping.
+    /// The server has reached its connection limit, or is stopping.
     Server,
 }
 
 /// The requests that named a key outside their application's prefixes.
 #[derive(Clone, Debug, Default)]
 pub struct ForeignKeys {
-    /// How many there were.
+    /// The number of refused requests.
     pub count: u64,
-    /// The session and the application of the last one.
+    /// The session and application of the most recently refused request.
     pub last: Option<(SessionId, Arc<Rights>)>,
-    /// The key of the last one.
+    /// The offending key of the most recently refused request.
     pub key: Vec<u8>,
 }
 
-/// A token in [`Logins`].
+/// The index of an entry in [`Logins`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LoginIndex(u32);
 
@@ -61,11 +63,11 @@ pub(crate) struct LoginIndex(u32);
 struct InUse {
     login: Login,
     session_count: u32,
-    /// Since when the server does not accept the token.
+    /// When a review first found that the token had been removed. `None` while it is accepted.
     removed_at: Option<Instant>,
 }
 
-/// The logins of the open sessions. Those with the same token and rights share an entry.
+/// The logins of the open sessions. Sessions with the same token and rights share an entry.
 #[derive(Debug, Default)]
 pub(crate) struct Logins {
     in_use: Slab<InUse>,
@@ -73,7 +75,7 @@ pub(crate) struct Logins {
 }
 
 impl Logins {
-    /// Checks the application's limit. Its connections count together, whichever token they have.
+    /// Checks the application's connection limit, which is shared by all of its tokens.
     pub(crate) fn admit(&self, login: &Login) -> Result<(), LoginRefusal> {
         let Some(rights) = &login.rights else { return Ok(()) };
         let Some(count_max) = rights.connection_count_max() else { return Ok(()) };
@@ -85,7 +87,7 @@ impl Logins {
         if count < count_max { Ok(()) } else { Err(LoginRefusal::Application(Arc::clone(rights))) }
     }
 
-    /// Counts a new session. It changes the rights of no other.
+    /// Registers a new session's login, without changing the rights of any other session.
     pub(crate) fn enter(&mut self, login: Login) -> LoginIndex {
         let known = self.in_use.iter_mut().find(|(_, other)| other.login == login);
         let index = match known {
@@ -111,8 +113,9 @@ impl Logins {
         self.in_use[index as usize].login.rights.as_ref()
     }
 
-    /// Gives each token the rights that it has now. A token that was removed, if only from its
-    /// application, keeps those that it had. Returns those removed for at least the grace.
+    /// Updates each login to its token's current rights. A token that was removed, even if only
+    /// from its application, keeps its old rights. Returns the logins whose token has been removed
+    /// for at least `grace`.
     pub(crate) fn review(
         &mut self,
         accepted: &dyn Fn(&TokenId) -> Option<Login>,

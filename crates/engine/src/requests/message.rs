@@ -1,17 +1,17 @@
-//! What a well-formed frame means. The extensions of the protocol look like releases with an
-//! invalid key, so that a server without them refuses the frame and keeps the connection.
+//! Classifies well-formed client frames. Protocol extensions are encoded as releases with an
+//! invalid key, so that an older server refuses the frame but keeps the connection open.
 
 use ticketing_wire_codec::{
     ClientName, ErrorCode, Note, Operation, RequestFrame, RequestId, RequestKind, Restart, Step,
     decode_request,
 };
 
-/// Everything that a client can say.
+/// A decoded client frame, including the protocol's extensions.
 pub(super) enum Message<'a> {
     /// An acquire, a release or a withdrawal.
     Request(Operation<'a>),
     Renewal(Restart<'a>),
-    /// Keeps the next acquire's position in the queue.
+    /// A queue position hint, which lets the next acquire keep its position when it is resent.
     Note(Note),
     /// What the client calls itself.
     Name(&'a str),

@@ -55,15 +55,15 @@ pub use persisted_limits::{Durability, Persisted};
 /// The configuration of an engine.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineSettings {
-    /// Most sessions at once.
+    /// Maximum number of open sessions.
     pub connection_count_max: u32,
-    /// Most waiting requests of one session.
+    /// Maximum number of waiting requests of one session.
     pub in_flight_count_max: u32,
     /// The capacity of the lock table.
     pub table: TableLimits,
-    /// A secret for hashing keys, which clients choose.
+    /// The seed for hashing lock keys. It must be secret, because clients choose the keys.
     pub hash_seed: [u8; 16],
-    /// Every granted token is larger.
+    /// Every fencing token that the engine grants is larger than this.
     pub token_floor: u64,
     /// The limits that the state directory has recorded.
     pub persisted: Persisted,
@@ -71,13 +71,13 @@ pub struct EngineSettings {
     pub active_from: Instant,
 }
 
-/// What a connection does after a turn.
+/// What a connection should do after a call to [`Engine::turn`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum Turn {
     /// Write the replies, then close.
     End(EndReason),
-    /// Write the replies and go on reading.
+    /// Write the replies and keep reading.
     Serve,
     /// Write the replies, and read nothing until the session is woken.
     Stall,
@@ -86,25 +86,24 @@ pub enum Turn {
 /// Why the server ends a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EndReason {
-    /// This node has copied the state of another one. What it had read from the connection may no
-    /// longer be valid.
+    /// This node has caught up by installing a snapshot, so it may have missed the withdrawal of a
+    /// request on this connection.
     Behind,
-    /// The client did not read its replies in time. The rest of them is not written.
+    /// The client did not read its replies in time. The remaining replies are discarded.
     DrainTime,
     /// The client violated the protocol.
     Fault(RequestFault),
-    /// A request was not completed in time.
+    /// The client did not send the rest of a request in time.
     FrameTime,
-    /// The server needs the memory of the replies that the client has not read, or of a request
-    /// that it has not completed. The rest of the replies is not written.
+    /// The server needs the memory taken up by the client's unread replies or incomplete request.
+    /// The remaining replies are discarded.
     Memory,
     /// The server is stopping.
     Shutdown,
-    /// The server is stopping, and the client does not read its replies. The rest of them is not
-    /// written.
+    /// The server is stopping, and the client is not reading. The remaining replies are discarded.
     ShutdownTime,
-    /// The client has withdrawn a request of this connection over another one, or the operator has
-    /// withdrawn its token. The rest of the replies is not written.
+    /// The client has replaced this connection, as shown for example by a withdrawal over another
+    /// connection, or the operator has removed its token. The remaining replies are discarded.
     Withdrawn,
 }
 
@@ -151,8 +150,8 @@ impl fmt::Display for EndReason {
 /// The state of a connection's unwritten replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Backlog {
-    /// There are some, and the socket has just accepted bytes or the first ones were queued. The
-    /// drain deadline restarts.
+    /// Replies are waiting, and either the backlog has just begun or the socket has just accepted
+    /// more bytes. This restarts the deadline for the client to read them.
     Moving,
     /// Everything is written.
     None,
@@ -239,7 +238,7 @@ impl Engine {
         Self::continuing(settings, table, Clients::default())
     }
 
-    /// An engine that goes on with the grants of a stopped one.
+    /// Creates an engine that takes over the grants of a stopped engine.
     pub fn continuing(settings: &EngineSettings, table: LockTable, clients: Clients) -> Self {
         let EngineSettings { connection_count_max, in_flight_count_max, .. } = *settings;
         let locks = Local::new(settings, table);
@@ -248,24 +247,24 @@ impl Engine {
         engine
     }
 
-    /// The limits to record in the state directory next, if the current ones no longer suffice.
+    /// The limits to record in the state directory next, or `None` if no write is needed.
     pub fn wanted(&self) -> Option<Persisted> {
         self.locks.wanted()
     }
 
-    /// Notes the state of the state directory and wakes stalled sessions.
+    /// Reports the outcome of a write to the state directory, and wakes stalled sessions.
     pub fn set_durability(&mut self, durability: Durability) {
         self.locks.set_durability(durability);
         self.sessions.wake_stalled();
     }
 
-    /// How long requests are still answered `NotActive`.
+    /// How much longer requests will be answered `NotActive` after startup.
     pub fn time_to_active(&self, now: Instant) -> Duration {
         self.locks.time_to_active(now)
     }
 
-    /// While the state directory cannot be written: the longest lease that is still granted, or 0
-    /// if none is.
+    /// The longest lease, in seconds, that can still be granted while writes to the state directory
+    /// are failing, or 0 if nothing can be granted. `None` if writes are not failing.
     pub fn lease_limit(&self) -> Option<u8> {
         self.locks.lease_limit()
     }
@@ -276,7 +275,7 @@ impl Engine {
         self.locks.records_leases()
     }
 
-    /// Takes the grants out for a successor.
+    /// Moves the lock state out of the engine, so that it can be saved for the next process.
     ///
     /// # Panics
     /// If [`Self::shut_down`] was not called before.
@@ -287,7 +286,7 @@ impl Engine {
 
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
 impl<L: Locks> Engine<L> {
-    /// An engine with these locks.
+    /// Creates an engine on top of `locks`, which may be local or replicated.
     #[doc(hidden)]
     pub fn over(locks: L, connection_count_max: u32, in_flight_count_max: u32) -> Self {
         Self {
@@ -302,8 +301,8 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Reserves a session for a new connection, whose hello contains its id. `random` distinguishes
-    /// it from all others, also from those of other processes. `None` if there are too many.
+    /// Reserves a session id for a new connection's hello. `random` makes the id unique, even
+    /// across processes. Returns `None` if all session indexes are in use.
     pub fn reserve(&mut self, random: u64) -> Option<SessionId> {
         self.sessions.reserve(self.locks.unique_bits(random))
     }
@@ -313,7 +312,8 @@ impl<L: Locks> Engine<L> {
         self.sessions.cancel(session);
     }
 
-    /// Opens a reserved session, whose connection has authenticated. Returns `false` at the limit.
+    /// Opens a reserved session once its connection has authenticated. Returns `false` if the
+    /// connection limit has been reached.
     pub fn open(&mut self, session: SessionId) -> bool {
         if self.sessions.open_count() >= self.connection_count_max {
             return false;
@@ -326,7 +326,7 @@ impl<L: Locks> Engine<L> {
     /// Like [`Self::open`], and remembers the token and its rights.
     ///
     /// # Errors
-    /// At the limit of the server, or that of the application.
+    /// If the server or the application has reached its connection limit.
     #[doc(hidden)]
     pub fn open_as(&mut self, session: SessionId, login: Login) -> Result<(), LoginRefusal> {
         self.sessions.logins.admit(&login)?;
@@ -337,8 +337,8 @@ impl<L: Locks> Engine<L> {
         Ok(())
     }
 
-    /// Gives open sessions the rights that their tokens have now. With a grace, it ends those whose
-    /// token has not been `accepted` for so long, and returns them.
+    /// Updates open sessions to their tokens' current rights. If `grace` is set, also ends and
+    /// returns the sessions whose token has not been `accepted` for that long.
     #[doc(hidden)]
     pub fn review_logins(
         &mut self,
@@ -352,21 +352,21 @@ impl<L: Locks> Engine<L> {
         ended
     }
 
-    /// The rights of a session that is open here, unless it may do everything.
+    /// The rights of a session. `None` if it is unrestricted, or not open on this server.
     #[doc(hidden)]
     pub fn rights(&self, session: SessionId) -> Option<&Rights> {
         self.sessions.rights(session).map(|rights| &**rights)
     }
 
-    /// The requests that were refused for their keys.
+    /// The requests that were refused for naming a key outside their application's prefixes.
     #[doc(hidden)]
     pub const fn foreign_keys(&self) -> &ForeignKeys {
         &self.sessions.logins.foreign_keys
     }
 
-    /// Processes what the connection has read, which may be nothing. Appends to `out` all replies
-    /// for the session, including those posted since its last turn. They are in the order in which
-    /// they were decided, because clients conclude from it when a lock was granted.
+    /// Processes the connection's `input`, which may be empty. Appends all replies for the session
+    /// to `out`, including those queued since its last turn. Replies keep the order in which they
+    /// were decided, because clients use that order to infer when a lock was granted.
     pub fn turn(
         &mut self,
         session: SessionId,
@@ -384,7 +384,7 @@ impl<L: Locks> Engine<L> {
                     self.sessions.wake(session.index());
                 }
                 if reason == EndReason::Shutdown && self.locks.is_stopped() {
-                    // What has arrived is refused, so that the client knows that it can ask again.
+                    // Refuse the requests that have arrived, so that the client knows it can retry.
                     let _ = self.process_input(session, input, now, out);
                 }
                 Turn::End(reason)
@@ -397,25 +397,25 @@ impl<L: Locks> Engine<L> {
         turn
     }
 
-    /// Notes whether replies are waiting to be written.
+    /// Records whether the session has replies that are waiting to be written.
     pub fn set_backlog(&mut self, session: SessionId, backlog: Backlog, now: Instant) {
         self.sessions.set_backlog(session, backlog, now);
     }
 
-    /// Removes some waiters of a session whose connection has ended. Returns whether there may be
-    /// more. Then other sessions should have their turns before the next call.
+    /// Removes some waiters of a session whose connection has ended. Returns `true` if more may
+    /// remain, in which case other sessions should get a turn before the next call.
     pub fn leave_queues(&mut self, session: SessionId, now: Instant) -> bool {
         self.locks.drop_waiters(&mut self.sessions, session, now)
     }
 
-    /// Closes the session. In the same step its waiters leave their queues, and every grant that
-    /// the socket has not taken completely passes to the next waiter.
+    /// Closes the session and removes its waiters from their queues. Any grant whose reply was not
+    /// completely written to the socket is revoked, and the lock passes to the next waiter.
     pub fn close(&mut self, session: SessionId, outgoing: &Outgoing, now: Instant) {
         while self.locks.drop_waiters(&mut self.sessions, session, now) {}
         let unfetched = self.sessions.close(session);
         let undelivered = outgoing.undelivered().chain(outgoing::undelivered(&unfetched, 0));
         let undelivered: Vec<_> = undelivered.collect();
-        // The lock table finds the newest grants first.
+        // Revoke in reverse order, because the lock table finds the newest grants first.
         for (request_id, token) in undelivered.into_iter().rev() {
             let owner = Owner { session, request_id: request_id.get() };
             self.locks.reclaim(&mut self.sessions, owner, token, now);
@@ -424,7 +424,8 @@ impl<L: Locks> Engine<L> {
         self.sessions.recycle(unfetched);
     }
 
-    /// Handles a bounded number of expired deadlines. If more are left, the next deadline is due.
+    /// Handles a bounded number of expired deadlines. If more remain, [`Self::next_deadline`]
+    /// returns a time that is already due.
     pub fn handle_timeouts(&mut self, now: Instant) {
         self.sessions.uptime.tick(now);
         self.locks.handle_timeouts(&mut self.sessions, now);
@@ -438,8 +439,8 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Restarts the deadlines of incomplete frames and unread replies after the whole process was
-    /// paused, because that delay was not the clients'. Leases and waits are measured in real time
-    /// and are not extended.
+    /// paused, because the clients did not cause that delay. Leases and waits are measured in real
+    /// time and are not extended.
     pub fn restart_deadlines(&mut self, now: Instant) {
         self.sessions.restart_deadlines(now);
     }
@@ -449,8 +450,8 @@ impl<L: Locks> Engine<L> {
         self.locks.next_deadline().into_iter().chain(self.sessions.next_deadline()).min()
     }
 
-    /// Ends every session after its replies. A single server answers all waiters. No new session
-    /// can be opened.
+    /// Tells every session to write its remaining replies and close, and refuses new sessions. A
+    /// single server first answers all waiters.
     pub fn shut_down(&mut self, now: Instant) {
         self.connection_count_max = 0;
         self.locks.stop(&mut self.sessions, now);
@@ -459,16 +460,16 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Ends the sessions whose clients have not read all replies yet. The rest is not written.
-    /// Returns their number.
+    /// Ends the sessions that still have unwritten replies, and discards those replies. Returns the
+    /// number of sessions ended.
     pub fn abandon_unread(&mut self) -> usize {
         let unread = self.sessions.unread();
         unread.iter().for_each(|session| self.sessions.end(*session, EndReason::ShutdownTime));
         unread.len()
     }
 
-    /// The indexes of the sessions whose connections have to be polled. Each is returned once until
-    /// its next turn.
+    /// Takes the indexes of the sessions whose connections have to be polled. A session is not
+    /// returned again until it has had a turn.
     pub fn drain_woken(&mut self) -> std::vec::Drain<'_, u32> {
         self.sessions.drain_woken()
     }
@@ -486,8 +487,8 @@ impl<L: Locks> Engine<L> {
         }
     }
 
-    /// Drops the session's waiters, and wakes its connection to write the replies and close. If it
-    /// has many, the rest of them leave in the turns that follow.
+    /// Drops the session's waiters, and wakes its connection to write the replies and close. If
+    /// there are too many waiters for one step, later turns drop the rest.
     fn end(&mut self, session: SessionId, reason: EndReason, now: Instant) {
         self.locks.drop_waiters(&mut self.sessions, session, now);
         self.sessions.end(session, reason);

@@ -33,23 +33,24 @@ impl<L: Locks> Engine<L> {
     }
 
     /// Takes the busy keys that have to be logged. In a cluster, each is reported by the leader
-    /// whose clients have failed. Must be called regularly.
+    /// that handled the failed acquires. Must be called regularly.
     #[doc(hidden)]
     pub fn take_busy_keys(&mut self, now: Instant) -> Vec<BusyKey> {
         self.locks.identify_holders(&self.sessions);
         self.locks.key_log().busy_keys.take(now)
     }
 
-    /// Takes the frozen clients that have lost a turn and have to be logged, each with the length
-    /// of its silence. Must be called regularly.
+    /// Takes the frozen clients that have to be logged because their waiters were skipped, each
+    /// with how long it had been silent. Must be called regularly.
     #[doc(hidden)]
     pub fn take_skipped(&mut self, now: Instant) -> Vec<(ClientInfo, Duration)> {
         let skipped = self.sessions.skip_log.take(now).into_iter();
         skipped.map(|(session, silence)| (self.holders().of_session(session), silence)).collect()
     }
 
-    /// Notes the address of a new session's client. Those of former clients count as memory of the
-    /// locks, so no further one is kept while `is_memory_short`.
+    /// Records the address of a new session's client. Remembering disconnected clients uses the
+    /// memory budget for locks, so if `is_memory_short`, the previous client with this session
+    /// index is forgotten.
     #[doc(hidden)]
     pub fn note_client(&mut self, session: SessionId, address: SocketAddr, is_memory_short: bool) {
         self.locks.identify_holders(&self.sessions);
@@ -59,7 +60,8 @@ impl<L: Locks> Engine<L> {
         self.sessions.clients.add(Client::new(session, address), self.locks.table());
     }
 
-    /// Begins or cancels a drain: nothing new is granted, while releases and renewals go on.
+    /// Begins or cancels a drain, during which no locks are granted but releases and renewals still
+    /// work.
     #[doc(hidden)]
     pub fn set_draining(&mut self, is_on: bool, now: Instant) {
         self.locks.set_draining(&mut self.sessions, is_on, now);
@@ -70,9 +72,9 @@ impl<L: Locks> Engine<L> {
         self.locks.is_draining()
     }
 
-    /// Ends the grant that holds this key with this token, as if its reply had not reached the
-    /// client. In a cluster it ends once a majority has recorded that. Returns its
-    /// holder, or `None` if there is no such grant.
+    /// Revokes the grant that holds `key` with `token`, as if its reply had not reached the client.
+    /// In a cluster, this takes effect once it is committed. Returns the grant's holder, or `None`
+    /// if there is no such grant.
     #[doc(hidden)]
     pub fn free(&mut self, key: &[u8], token: Token, now: Instant) -> Option<ClientInfo> {
         let holder = self.locks.table().key_state(key, now)?.holder?;

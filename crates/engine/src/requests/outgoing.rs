@@ -4,7 +4,7 @@ use ticketing_wire_codec::{Reply, ReplyRules, RequestId, Step, Token, decode_rep
 
 /// Written frames are removed from the buffer once they exceed this size.
 const COMPACT_SIZE_BYTES: usize = 64 * 1024;
-/// Accepts any slot: the frames were encoded by this server.
+/// Decoding rules that accept any slot number, since this server encoded the frames itself.
 const RULES: ReplyRules = ReplyRules::Cluster { voter_count: 5 };
 
 /// Complete reply frames, and how many of their bytes the socket has taken.
@@ -31,7 +31,7 @@ impl Outgoing {
         self.frames.extend_from_slice(frames);
     }
 
-    /// Notes that the socket has taken `size` more bytes.
+    /// Records that the socket has accepted `size` more bytes.
     pub fn mark_written(&mut self, size: usize) {
         assert!(size <= self.unwritten().len(), "more bytes written than queued");
         self.written += size;
@@ -49,7 +49,7 @@ impl Outgoing {
         }
     }
 
-    /// The grants that the socket has not taken completely.
+    /// The grants whose replies have not been completely written to the socket.
     pub fn undelivered_grants(&self) -> impl Iterator<Item = (RequestId, Token)> + '_ {
         self.undelivered().filter_map(|(request_id, token)| Some((request_id, token?)))
     }
@@ -63,7 +63,8 @@ impl Outgoing {
 /// Appends a reply.
 #[cfg_attr(not(debug_assertions), inline(always))]
 pub(crate) fn append(frames: &mut Vec<u8>, reply: Reply) {
-    /// Compiled for each closure. If that has one kind of reply, its bytes are stored directly.
+    /// Monomorphised per closure, so that a closure with a fixed `Reply` variant gets an encoder
+    /// specialised for that variant.
     #[inline(never)]
     fn append_with(frames: &mut Vec<u8>, make: impl FnOnce() -> Reply) {
         frames.extend_from_slice(make().encode().as_bytes());
@@ -80,8 +81,8 @@ pub(crate) fn append(frames: &mut Vec<u8>, reply: Reply) {
     }
 }
 
-/// The requests that may hold a lock, and whose replies end after the first `written` bytes. The
-/// token is `None` if the reply says that the result is unknown.
+/// The requests that may hold a lock, and whose replies are not fully within the first `written`
+/// bytes. The token is `None` if the reply is `Indeterminate`.
 pub(crate) fn undelivered(
     bytes: &[u8],
     written: usize,

@@ -1,14 +1,16 @@
-//! What the state directory has recorded about this run's grants, and when that has to change.
+//! Tracks the limits on leases and fencing tokens that a single server has recorded in its state
+//! directory, and decides when to write new ones.
 //!
-//! The longest lease is raised before a longer one is granted, and lowered when it was not used for
-//! a while. Tokens are reserved in blocks.
+//! The lease limit is raised before a longer lease is granted, and lowered when no lease that long
+//! has been used for a while. Tokens are reserved in blocks.
 
 use super::locks::Admission;
 use crate::limits::{LEASE_MEMORY_TIME, LEASE_REVIEW_PAUSE, TOKEN_BLOCK_SIZE, TOKEN_MARGIN};
 use ticketing_lock_core::Instant;
 use ticketing_wire_codec::ErrorCode;
 
-/// Limits recorded in the state directory. They hold for a successor after a crash.
+/// Limits recorded in the state directory. After a crash, the next process can rely on no surviving
+/// grant exceeding them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Persisted {
     /// The longest lease that may be granted.
@@ -32,24 +34,26 @@ impl Persisted {
     pub const UNLIMITED: Self = Self { lease_seconds_max: u8::MAX, token_ceiling: u64::MAX };
 }
 
-/// The recorded limits, and what is known about the need for them.
+/// The limits recorded in the state directory, and the recent usage that decides when to change
+/// them.
 #[derive(Debug)]
 pub(crate) struct PersistedLimits {
-    /// No grant exceeds these limits. The directory has the same or wider ones.
+    /// No grant exceeds these limits. The limits on disk are at least as high.
     persisted: Persisted,
     is_writing_failing: bool,
-    /// The longest lease that a request has waited for since the last review.
+    /// The longest lease requested since the last review that the recorded limits did not cover.
     lease_seconds_wanted: u8,
-    /// Whether the directory has a longer lease than necessary.
+    /// Whether the lease limit has been lowered in memory, but not yet on disk.
     is_lowered: bool,
-    /// For each lease, until when it counts as used: while a request may still be granted, and a
-    /// while longer.
+    /// Until when each lease length, indexed by seconds, counts as in use: [`LEASE_MEMORY_TIME`]
+    /// after a request for it could last be granted.
     used_until: Box<[Instant; 256]>,
     next_review: Instant,
 }
 
 impl PersistedLimits {
-    /// The first review is at `active_from`, because leases of the predecessor may run until then.
+    /// The lease limit is not lowered before `active_from`, because leases granted by the previous
+    /// process may run until then.
     pub(crate) fn new(persisted: Persisted, active_from: Instant) -> Self {
         Self {
             persisted,
@@ -72,7 +76,8 @@ impl PersistedLimits {
         lease_seconds <= self.persisted.lease_seconds_max && self.has_tokens(token_last)
     }
 
-    /// Decides about a request that the recorded limits do not cover.
+    /// Asks for higher limits for a request that the recorded ones do not cover. The request has to
+    /// wait for the write, or is refused if writes are failing.
     pub(crate) fn want(&mut self, lease_seconds: u8) -> Admission {
         // The limit is raised even if this request is refused, so that later ones succeed.
         self.lease_seconds_wanted = self.lease_seconds_wanted.max(lease_seconds);
@@ -83,7 +88,7 @@ impl PersistedLimits {
         }
     }
 
-    /// The limits to record next, if the current ones no longer fit.
+    /// The limits to record in the state directory next, or `None` if no write is needed.
     pub(crate) fn wanted(&self, token_last: u64) -> Option<Persisted> {
         let Persisted { lease_seconds_max, token_ceiling } = self.persisted;
         let is_token_short = token_last >= token_ceiling.saturating_sub(TOKEN_BLOCK_SIZE / 2);
@@ -105,7 +110,8 @@ impl PersistedLimits {
         }
     }
 
-    /// While writing fails: the longest lease that is still granted, or 0 if none is.
+    /// The longest lease, in seconds, that can still be granted while writes are failing, or 0 if
+    /// nothing can be granted. `None` if writes are not failing.
     pub(crate) fn lease_limit(&self, token_last: u64) -> Option<u8> {
         let has_tokens = self.has_tokens(token_last);
         let limit = if has_tokens { self.persisted.lease_seconds_max } else { 0 };
@@ -117,7 +123,7 @@ impl PersistedLimits {
         Persisted { token_ceiling: token_last, ..self.persisted }
     }
 
-    /// Notes a request that was granted or waits.
+    /// Marks the lease length of a granted or queued request as in use.
     #[inline]
     pub(crate) fn record_use(&mut self, wait_seconds: u8, lease_seconds: u8, now: Instant) {
         let until = now.after_seconds(wait_seconds).after(LEASE_MEMORY_TIME);
@@ -125,20 +131,21 @@ impl PersistedLimits {
         *used_until = until.max(*used_until);
     }
 
-    /// The longest lease that still counts as used.
+    /// The longest lease, in seconds, that still counts as recently used.
     pub(crate) fn used_lately(&self, now: Instant) -> u8 {
         self.used_until.iter().rposition(|until| *until > now).unwrap_or(0) as u8
     }
 
-    /// Lowers the longest lease if it was not used lately. `longest_lease` is that of all grants.
-    /// Longer leases have to wait for the disk from now on, so the write may come later.
+    /// Lowers the lease limit if no lease that long was used recently. `longest_lease` returns the
+    /// longest lease among the current grants. The lower limit is enforced at once, so it is safe
+    /// to write it to disk later.
     pub(crate) fn review(&mut self, longest_lease: impl FnOnce() -> u8, now: Instant) {
         let is_waited_for = self.lease_seconds_wanted > self.persisted.lease_seconds_max;
         if now < self.next_review || !self.is_limited() || is_waited_for {
             return;
         }
         self.next_review = now.after(LEASE_REVIEW_PAUSE);
-        // A request that has waited for the disk may not have been executed yet.
+        // Keep covering requests that have waited for the disk, as they may not have run yet.
         let wanted = std::mem::take(&mut self.lease_seconds_wanted);
         let needed = longest_lease().max(self.used_lately(now)).max(wanted);
         if needed < self.persisted.lease_seconds_max {

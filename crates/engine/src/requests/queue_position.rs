@@ -1,5 +1,5 @@
-//! The place of each acquire in line: its *since*, from the clock and the notes of its session.
-//! Protocol, "Keep a place in line".
+//! Computes each acquire's enqueue time (the protocol's `since`) from the clock and the session's
+//! queue position hints. See "Keep a place in line" in the client protocol.
 
 use crate::limits::{HINT_OFFSET_KEEP_TIME, QUEUE_CLOCK_ORIGIN_MICROSECONDS};
 use std::num::NonZeroU64;
@@ -8,8 +8,8 @@ use ticketing_wire_codec::{Note, RequestId};
 
 const MICROSECOND_NANOSECONDS: u64 = 1_000;
 
-/// The engine's time in microseconds, from an origin before any wait began. It never goes back,
-/// although threads read their time before they take the engine's lock.
+/// The clock for enqueue times, in microseconds from an origin before any wait began. It never goes
+/// backwards, even if a caller passes an older `now`.
 #[derive(Debug, Default)]
 pub(crate) struct QueueClock {
     latest: Instant,
@@ -23,18 +23,19 @@ impl QueueClock {
     }
 }
 
-/// What the notes of one session have said.
+/// A session's latest queue position hint, and the offset between its client's clock and ours.
 #[derive(Debug, Default)]
 pub(crate) struct QueueHints {
-    /// The id of the acquire that the last note is about, until that acquire is done.
+    /// The id of the acquire that the latest hint applies to. `None` once the hint has been used.
     request_id: Option<RequestId>,
-    /// When that acquire was first sent, on the client's clock.
+    /// When the hinted acquire was first sent, in microseconds on the client's clock.
     first: u64,
-    /// The queue clock and the client's clock at the same moment, but for the delay of a note.
+    /// The queue clock's time when a hint sent at `client_time` arrived. The difference between the
+    /// two is the clock offset, plus the hint's network delay.
     queue_time: u64,
     client_time: u64,
-    /// Until then, notes leave those two alone. Otherwise calls of one client would swap whenever
-    /// their notes had different delays.
+    /// Until this time, new hints don't update the clock offset. Otherwise a client's requests
+    /// could swap queue positions because their hints had different delays.
     kept_until: Instant,
 }
 
@@ -48,19 +49,20 @@ impl QueueHints {
         }
     }
 
-    /// Returns when the acquire with this id was first sent, if the last note says so, and forgets
-    /// that.
+    /// Consumes the latest hint if it applies to `request_id`, and returns when that acquire was
+    /// first sent, on the client's clock.
     #[inline]
     pub(crate) fn take(&mut self, request_id: RequestId) -> Option<NonZeroU64> {
         self.request_id.take_if(|hinted| *hinted == request_id).and(NonZeroU64::new(self.first))
     }
 
-    /// Undoes [`Self::take`] for an acquire that has to wait until it is executed.
+    /// Undoes [`Self::take`] for an acquire that has stalled and will be retried.
     pub(crate) const fn put_back(&mut self, request_id: RequestId) {
         self.request_id = Some(request_id);
     }
 
-    /// Returns the since of a noted acquire that is executed now.
+    /// Converts `first`, the client's time of first sending an acquire, to the queue clock. Also
+    /// keeps the clock offset fixed for [`HINT_OFFSET_KEEP_TIME`].
     pub(crate) fn enqueue_time(
         &mut self,
         first: NonZeroU64,

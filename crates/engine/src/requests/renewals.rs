@@ -1,5 +1,6 @@
-//! Executes the renewals of long holds. The checks follow the order in the protocol: role,
-//! setting, rights, and whether the renewal can be recorded.
+//! Executes the renewals of long holds. Checks run in the order that the protocol specifies: the
+//! node's role, whether long holds are enabled, the client's rights, and whether the renewal can be
+//! recorded.
 
 use super::Engine;
 use super::clients::Client;
@@ -12,13 +13,14 @@ use ticketing_wire_codec::{ErrorCode, Keys, Reply, Restart};
 
 #[expect(private_bounds, reason = "`Locks` is internal to this crate")]
 impl<L: Locks> Engine<L> {
-    /// Decides whether grants may become long holds. Those that are go on in any case.
+    /// Sets whether grants may become long holds. Existing long holds can still be renewed either
+    /// way.
     #[doc(hidden)]
     pub const fn allow_long_holds(&mut self, is_allowed: bool) {
         self.allows_long_holds = is_allowed;
     }
 
-    /// Returns `false` if the renewal has to wait.
+    /// Executes a renewal. Returns `false` if the session has to stall and retry it later.
     pub(super) fn execute_renewal(
         &mut self,
         current: &mut Current<'_>,
@@ -43,7 +45,7 @@ impl<L: Locks> Engine<L> {
             return true;
         }
 
-        // One key stands for all of a set.
+        // Naming one key renews its whole set, so check the rights for every key of the grant.
         let keys = || [key].into_iter().chain(self.locks.table().keys_of_grant(token.get(), key));
         if let Some(rights) = rights
             && let Some(key) = keys().find_map(|key| rights.foreign(Keys::One(key)))
@@ -54,7 +56,7 @@ impl<L: Locks> Engine<L> {
         }
 
         let refusal = match self.locks.admit_renewal(lease) {
-            // A renewal has no `B`.
+            // The protocol doesn't allow `Busy` as the reply to a renewal.
             Admission::Busy => refused(ErrorCode::NotActive),
             Admission::Later => return false,
             Admission::Never(code) => refused(code),
@@ -78,7 +80,8 @@ impl<L: Locks> Engine<L> {
         true
     }
 
-    /// Names are not replicated. So a renewal is how a new leader learns who has a long hold.
+    /// Records which client renews the long holds of `holder`. Client names are not replicated, so
+    /// this is how a new leader learns who has a long hold.
     fn record_renewer(&mut self, holder: SessionId, renewer: SessionId) {
         if holder == renewer && self.sessions.clients.renewer(holder).is_none() {
             return;

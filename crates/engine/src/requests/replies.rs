@@ -14,7 +14,7 @@ use ticketing_wire_codec::{ErrorCode, Reply, RequestId, Token};
 pub(crate) enum Cause {
     Acquire,
     ClearWaiters,
-    /// No request, but a deadline or the end of a session.
+    /// Anything else, such as a renewal, a withdrawal, a deadline or the end of a session.
     Other,
     Release,
     ReleaseSet,
@@ -26,15 +26,15 @@ pub(crate) struct Current<'a> {
     pub(crate) out: &'a mut Vec<u8>,
 }
 
-/// What a single server keeps of its grants outside the lock table.
+/// The state about grants that a single server keeps outside the lock table.
 #[derive(Debug)]
 pub(crate) struct Grants {
     pub(crate) token_last: u64,
-    /// The grants of skipped waiters with their tokens, until they are taken back.
+    /// The owners and tokens of grants that went to frozen waiters, and have yet to be revoked.
     pub(crate) skipped: VecDeque<(Owner, u64)>,
 }
 
-/// Receives the events of one command.
+/// An event sink that turns the events of one command into replies.
 pub(crate) struct Replies<'a, 'o> {
     sessions: &'a mut Sessions,
     grants: &'a mut Grants,
@@ -83,7 +83,8 @@ impl<'a, 'o> Replies<'a, 'o> {
         }
     }
 
-    /// Notes that a request no longer waits, unless it is the acquire being executed.
+    /// Decrements the session's count of waiters, unless the event answers the acquire being
+    /// executed, which was never queued.
     #[inline]
     fn leave_queue(&mut self, session: SessionId) {
         if self.cause != Cause::Acquire {
@@ -93,7 +94,7 @@ impl<'a, 'o> Replies<'a, 'o> {
 }
 
 impl EventSink for Replies<'_, '_> {
-    // Every caller knows its event, so only one case is left.
+    // Each call site passes a fixed variant, so inlining leaves only one match arm.
     #[inline(always)]
     fn event(&mut self, event: Event) {
         match event {
@@ -117,7 +118,7 @@ impl EventSink for Replies<'_, '_> {
             Event::TimedOut { owner, .. } => self.leave_queue(owner.session),
             Event::WaiterDropped { owner } => {
                 self.leave_queue(owner.session);
-                // The server stops or drains. The client asks again.
+                // The server is stopping or draining. `NotActive` tells the client to retry.
                 if self.cause == Cause::ClearWaiters {
                     self.reply(owner.session, refused(owner, ErrorCode::NotActive));
                 }
@@ -136,7 +137,8 @@ impl EventSink for Replies<'_, '_> {
 }
 
 /// The reply that an event causes, and the request that it answers.
-// A call would cost 2 % of a request, and the compiler's own choice changes with other code.
+// Inlining is forced, because a call would add 2 % to the cost of a request, and the compiler's own
+// decision varies with unrelated changes.
 #[inline(always)]
 pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
     let (owner, reply) = match event {
@@ -161,7 +163,7 @@ pub(crate) fn reply(cause: Cause, event: Event) -> Option<(Owner, Reply)> {
             owner,
             reason: RefusedReason::Capacity | RefusedReason::Memory | RefusedReason::Waiters,
         } => (owner, Reply::Busy { request_id: request_id(owner) }),
-        // The codec checks the same rules first.
+        // Not expected, because the codec has already rejected malformed requests.
         Event::Refused { owner, reason: RefusedReason::Malformed } => {
             (owner, refused(owner, ErrorCode::BadKey))
         }

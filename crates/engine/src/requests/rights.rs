@@ -6,16 +6,16 @@ use ticketing_wire_codec::Keys;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Rights {
     name: Box<str>,
-    /// Sorted, and none begins with another. So only one can fit a key.
+    /// The allowed key prefixes, sorted. None starts with another, so at most one matches a key.
     prefixes: Vec<Box<[u8]>>,
-    /// Those that are short, which are all of most applications, in the same order.
+    /// The prefixes that fit into a `u128`, also sorted. Most applications have no longer ones.
     short: Vec<ShortPrefix>,
     connection_count_max: Option<u32>,
 }
 
 const SHORT_PREFIX_SIZE_BYTES_MAX: usize = size_of::<u128>();
 
-/// A short prefix as a number, which is compared without a call of `memcmp`.
+/// A short prefix packed into an integer, so that it can be compared without calling `memcmp`.
 #[derive(Debug, PartialEq, Eq)]
 struct ShortPrefix {
     value: u128,
@@ -31,7 +31,8 @@ impl ShortPrefix {
     }
 }
 
-/// The first bytes of a text as a number. A short one is filled with a byte that UTF-8 lacks.
+/// The first 16 bytes of `text` as a big-endian integer. Shorter input is padded with `0xFF`, which
+/// never occurs in UTF-8.
 #[inline]
 fn head(text: &[u8]) -> u128 {
     let filled = || {
@@ -43,7 +44,7 @@ fn head(text: &[u8]) -> u128 {
 }
 
 impl Rights {
-    /// The empty prefix allows every key.
+    /// Creates an application's rights. An empty prefix allows every key.
     pub fn new<'a>(
         name: &str,
         prefixes: impl IntoIterator<Item = &'a str>,
@@ -62,12 +63,12 @@ impl Rights {
         &self.name
     }
 
-    /// Most connections of the application to this server, if it has a limit of its own.
+    /// The application's own limit on connections to this server, if it has one.
     pub const fn connection_count_max(&self) -> Option<u32> {
         self.connection_count_max
     }
 
-    /// The prefixes, without those that begin with another.
+    /// The allowed key prefixes, omitting any that a shorter prefix already covers.
     pub fn prefixes(&self) -> impl Iterator<Item = &[u8]> {
         self.prefixes.iter().map(|prefix| &**prefix)
     }

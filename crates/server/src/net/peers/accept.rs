@@ -58,7 +58,7 @@ async fn accept_one(
     match authenticated {
         Ok((stream, hello)) => {
             refusal_log.forget(address);
-            // A new task frees the memory of the handshake.
+            // Continue in a new task, so that this task's handshake state is freed.
             tokio::spawn(async move { serve(&peers, stream, hello).await });
         }
         Err(Refusal::Io(error)) => debug!(%address, %error, "peer handshake failed"),
@@ -71,8 +71,8 @@ async fn accept_one(
     }
 }
 
-/// The refusals that were logged, by address. A refused node retries ten times a second, and other
-/// hosts can cause refusals at will.
+/// Remembers the logged refusals by address, to avoid flooding the log. A refused node retries ten
+/// times a second, and other hosts can cause refusals at will.
 struct RefusalLog(Mutex<LoggedRefusals>);
 
 struct LoggedRefusals {
@@ -85,8 +85,8 @@ impl RefusalLog {
         Self(Mutex::new(LoggedRefusals { since: now, refusals: BTreeSet::new() }))
     }
 
-    /// Whether a refusal should be logged: once per period, and at most
-    /// [`LOGGED_REFUSAL_COUNT_MAX`] in total.
+    /// Whether to log a refusal. Each combination of address and reason is logged once per period,
+    /// up to [`LOGGED_REFUSAL_COUNT_MAX`] combinations.
     fn should_log(&self, address: IpAddr, refusal: &str, now: Instant) -> bool {
         let mut logged = self.lock();
         if logged.since.until(now) >= LOGGED_REFUSAL_TIME {
@@ -115,7 +115,8 @@ async fn authenticate(
         None => Box::new(stream),
         Some(config) => {
             let mut socket = Socket::new(stream)?;
-            // Certificates of peers may be large. rustls limits them, and the places are few.
+            // Lift the limit on unauthenticated input, because peer certificates may be large.
+            // rustls still limits their size, and only a few handshakes can run at once.
             socket.lift_allowance();
             Box::new(tls::accept(config.server(), socket, &peers.threads, place, 1).await?)
         }

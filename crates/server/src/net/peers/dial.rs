@@ -51,7 +51,8 @@ pub(super) async fn maintain_link(peers: Arc<Peers>, slot: u8) {
 }
 
 /// Connects to a peer and authenticates. During a token rotation the peer may know only one of this
-/// node's tokens, so each one is tried, and then their cleaned forms.
+/// node's tokens, so each is tried in turn: first as written, and then without the stray characters
+/// that editors and env files leave around a token.
 pub(super) async fn open(
     peers: &Peers,
     slot: u8,
@@ -71,7 +72,8 @@ pub(super) async fn open(
     }
 }
 
-/// Proves one of the tokens, within the time limit.
+/// Performs the TLS handshake, if configured, and authenticates with the token at index `token`.
+/// Times out after [`PEER_HANDSHAKE_TIME_MAX`].
 async fn authenticate(
     peers: &Peers,
     slot: u8,
@@ -140,7 +142,8 @@ async fn write(peers: &Peers, slot: u8, mut writer: WriteHalf<Box<dyn PeerStream
     }
 }
 
-/// The acceptor sends nothing on a link, so any result of a read ends it.
+/// Waits for the link to end. The acceptor never sends on a link, so even receiving data is an
+/// error.
 async fn wait_for_end(mut reader: ReadHalf<Box<dyn PeerStream>>) -> io::Error {
     let mut byte = [0];
     match reader.read(&mut byte).await {

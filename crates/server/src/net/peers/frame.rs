@@ -7,7 +7,7 @@ use ticketing_engine::peer::convert::decode_head;
 use ticketing_engine::peer::limits::FRAME_HEAD_SIZE_BYTES;
 use tokio::io::AsyncReadExt;
 
-/// A message that no correct node sends.
+/// Wraps a peer's protocol violation in an I/O error.
 pub(super) fn violation(fault: &dyn fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, fault.to_string())
 }

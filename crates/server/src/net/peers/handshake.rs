@@ -1,4 +1,4 @@
-//! Both sides of the handshake between nodes. Cluster protocol, "Handshake".
+//! Both sides of the handshake between nodes. See "Handshake" in the cluster protocol.
 
 use super::{PeerStream, Peers};
 use crate::net::transport::peer_tls::certificate_fault;
@@ -12,7 +12,8 @@ use ticketing_engine::peer::hello::{
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// The peer has closed the connection, for example because only one side uses TLS.
+/// The errors which mean that the peer closed the connection, for example because only one side
+/// uses TLS.
 const DISCONNECT_KINDS: [io::ErrorKind; 2] =
     [io::ErrorKind::ConnectionReset, io::ErrorKind::UnexpectedEof];
 
@@ -23,7 +24,7 @@ pub(super) enum Refusal {
     Certificate(String),
     /// The connection failed, or the other side is not a cluster node.
     Io(io::Error),
-    /// The other side did not prove a known token.
+    /// The other side did not prove that it knows one of this node's peer tokens.
     Proof,
     /// The acceptor refused the connection.
     Verdict(Verdict),
@@ -52,7 +53,8 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// Authenticates an outgoing connection with one of the tokens. Returns the process at its end.
+/// Authenticates an outgoing connection with the token at index `token`. Returns the peer's
+/// incarnation and protocol version.
 pub(super) async fn dial(
     peers: &Peers,
     to_slot: u8,
@@ -141,7 +143,7 @@ pub(super) async fn accept(
     };
 
     stream.write_u8(Verdict::Accepted.byte()).await?;
-    // Prove the same token: the dialer may not know any other.
+    // Answer with a proof for the token that the dialer used, as it may not know any other.
     stream.write_all(&tokens.prove(token, PeerSide::Acceptor, &hellos)).await?;
     stream.flush().await?;
     Ok(theirs)

@@ -4,27 +4,26 @@ use crate::limits::DESCRIPTOR_RESERVE_COUNT;
 use std::time::Duration;
 use ticketing_raft_log::limits::{APPEND_SIZE_BYTES_MAX, APPENDS_IN_FLIGHT_MAX};
 
-/// Largest buffer of sent frames that a link keeps for the next ones. Only a peer that catches up
-/// needs more.
+/// Largest send buffer that a link keeps for reuse. Only a peer that is catching up needs more.
 pub(super) const SPARE_FRAMES_SIZE_BYTES_MAX: usize = 128 * 1024;
-/// Most bytes that wait to be sent to one peer. Beyond it the link is closed, and Raft continues
-/// from what the peer has.
+/// Maximum bytes queued for one peer. Beyond this the link is closed, and Raft later resends the
+/// entries that the peer is missing.
 pub(super) const QUEUED_SIZE_BYTES_MAX: usize = 32 << 20;
-// A peer that catches up gets this much at once.
+// The queue must fit all the appends that can be in flight to a peer that is catching up.
 const _: () = assert!(
     QUEUED_SIZE_BYTES_MAX as u64 >= 2 * APPENDS_IN_FLIGHT_MAX as u64 * APPEND_SIZE_BYTES_MAX
 );
 
-/// Most polls of the sockets whose requests a leader gathers for one entry.
+/// Maximum number of times that a leader polls the sockets to gather requests for one log entry.
 pub(super) const GATHER_POLL_COUNT_MAX: usize = 5;
-/// After this time of gathering, it begins no further poll.
+/// A leader stops polling for more requests once it has been gathering an entry for this long.
 pub(super) const GATHER_TIME_MAX: Duration = Duration::from_millis(1);
 
 /// Time limit for the lookup of a peer's name. The resolver asks the next name server after 5 s.
 pub(super) const LOOKUP_TIME_MAX: Duration = Duration::from_secs(30);
-/// Most addresses of a name that are tried.
+/// Maximum number of resolved addresses to try for one peer.
 pub(super) const ADDRESS_COUNT_MAX: usize = 16;
-/// Time after which the next address of a name is tried beside the earlier ones.
+/// Delay before a peer's next address is tried, in parallel with the attempts still in progress.
 pub(super) const NEXT_ADDRESS_PAUSE: Duration = Duration::from_millis(250);
 /// Time limit for the TCP connect to one address.
 pub(super) const PEER_CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
@@ -36,19 +35,22 @@ pub(super) const REDIAL_PAUSE: Duration = Duration::from_millis(100);
 pub(super) const SNAPSHOT_SILENCE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time limit for the receiver to decode and confirm a complete snapshot.
 pub(super) const SNAPSHOT_TAKEN_TIME_MAX: Duration = Duration::from_secs(60);
-/// A link is closed after unacknowledged bytes or probes of this age. Its host is gone.
+/// A link is closed if data or keepalive probes stay unacknowledged for this long, on the
+/// assumption that the peer's host is gone.
 #[cfg(target_os = "linux")]
 pub(super) const PEER_UNACKNOWLEDGED_TIME_MAX: Duration = Duration::from_secs(4);
 /// Idle time before the kernel probes the other host, and between two probes. An acceptor sends
 /// nothing on a link and would not notice a lost host otherwise.
 pub(super) const PEER_PROBE_PAUSE: Duration = Duration::from_secs(2);
-/// Unanswered probes that close a link without unacknowledged bytes.
+/// Number of unanswered TCP keepalive probes after which an idle link is closed.
 pub(super) const PEER_PROBE_COUNT: u32 = 3;
-/// Unauthenticated connections on the peer port. A new one displaces the oldest.
+/// Maximum number of unauthenticated connections on the peer port. At the limit, a new connection
+/// displaces one from the address that has the most.
 pub(super) const UNAUTHENTICATED_PEER_COUNT_MAX: usize = 64;
-// The reserve also covers links, snapshot connections and what every server needs.
+// The reserve of file descriptors must also cover links, snapshot connections and the server's
+// basic needs.
 const _: () = assert!(UNAUTHENTICATED_PEER_COUNT_MAX as u64 + 64 <= DESCRIPTOR_RESERVE_COUNT);
-/// Most refusals logged per [`LOGGED_REFUSAL_TIME`].
+/// Maximum number of refusals logged per [`LOGGED_REFUSAL_TIME`].
 pub(super) const LOGGED_REFUSAL_COUNT_MAX: usize = 64;
-/// Each refusal is logged once in this time.
+/// The period in which a refusal is logged only once per address and reason.
 pub(super) const LOGGED_REFUSAL_TIME: Duration = Duration::from_secs(600);

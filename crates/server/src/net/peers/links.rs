@@ -14,7 +14,7 @@ impl Links {
         *self.lock().entry((slot, incarnation)).or_default() += 1;
     }
 
-    /// Returns whether this was the last link of the process.
+    /// Records that a link has closed. Returns whether it was the last link from that process.
     pub(super) fn closed(&self, slot: u8, incarnation: u64) -> bool {
         let mut links = self.lock();
         let count = links.get_mut(&(slot, incarnation)).expect("opened before");

@@ -45,18 +45,18 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> PeerStream for T {}
 /// Interval at which the node's state is checked for changes to log.
 const REPORT_PAUSE: Duration = Duration::from_millis(500);
 
-/// Shared by all tasks for peers.
+/// The state shared by all tasks that communicate with other nodes.
 pub(crate) struct Peers {
     shared: Arc<Shared>,
     config: ClusterConfig,
     incarnation: u64,
     credentials: PeerCredentials,
-    /// Compute the TLS handshakes, apart from those of clients.
+    /// The threads for TLS handshakes with peers, separate from the threads for clients.
     threads: Background,
     links: Links,
-    /// The way to each slot.
+    /// Resolves each peer's address, indexed by slot.
     routes: Vec<Route>,
-    /// For the warning about protocol violations, which a faulty peer repeats.
+    /// Rate-limits warnings about protocol violations, which a faulty peer would keep triggering.
     violation_warning: WarningLimit,
 }
 
@@ -119,7 +119,8 @@ impl Peers {
     }
 }
 
-/// Keeps the numbers up to date by which the other nodes compare their settings.
+/// Regularly refreshes the values and hashes that this node reports for its settings, so that other
+/// nodes can compare them with their own.
 async fn publish_settings(peers: Arc<Peers>, mut own: OwnSettings) {
     loop {
         let numbers = own.numbers(&peers.credentials.tokens());
@@ -181,7 +182,7 @@ async fn report(peers: Arc<Peers>) {
     }
 }
 
-/// How urgent the node's state is for its operator.
+/// The log level at which to report the node's state.
 fn level(status: &NodeStatus) -> Level {
     let cannot_join = status.waiting.as_ref().is_some_and(WaitReason::is_final);
     if cannot_join || status.no_leader.is_some() || !status.differing.is_empty() {

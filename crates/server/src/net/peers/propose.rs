@@ -1,8 +1,8 @@
-//! Decides when a leader turns its requests into an entry.
+//! Decides when a leader proposes its pending requests as a log entry.
 //!
-//! An entry costs the leader a write and a read for each follower, whatever its size. So it first
-//! takes all requests that have arrived. It never waits for one. It needs a timer only between
-//! distant nodes, where the engine spreads its entries over a round trip.
+//! Every entry costs the leader a write and a read per follower, whatever its size. The leader
+//! therefore first gathers the requests that have already arrived, but never waits for more. A
+//! timer is only needed between distant nodes, where the engine spreads entries over a round trip.
 
 use super::limits::{GATHER_POLL_COUNT_MAX, GATHER_TIME_MAX};
 use crate::net::shared::Shared;
@@ -28,11 +28,12 @@ pub(crate) async fn propose(shared: Arc<Shared>) {
     }
 }
 
-/// Lets other tasks run until a poll of the sockets has brought no more work, or up to the limits.
+/// Yields to other tasks until polling the sockets brings no more work, or until
+/// [`GATHER_POLL_COUNT_MAX`] or [`GATHER_TIME_MAX`] is reached.
 async fn gather(work: &Notify, now: impl Fn() -> Instant) {
     let start = now();
     for _ in 0..GATHER_POLL_COUNT_MAX {
-        // tokio runs the tasks that are ready, and those that a poll of the sockets then wakes.
+        // Yielding makes tokio run the ready tasks, poll the sockets, and run the tasks this wakes.
         tokio::task::yield_now().await;
         let has_more = pin!(work.notified()).enable();
         if !has_more || start.until(now()) >= GATHER_TIME_MAX {

@@ -1,4 +1,4 @@
-//! Reaches a peer by its name: looks the name up, and tries its addresses side by side.
+//! Connects to a peer by host name: resolves the name, and tries its addresses concurrently.
 
 use super::limits::{
     ADDRESS_COUNT_MAX, LOOKUP_TIME_MAX, NEXT_ADDRESS_PAUSE, PEER_CONNECT_TIME_MAX,
@@ -13,16 +13,16 @@ use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
 type Found = io::Result<Vec<SocketAddr>>;
-/// Looks a `host:port` up, and blocks its thread meanwhile.
+/// A blocking function that resolves a `host:port`.
 type Resolver = Arc<dyn Fn(&str) -> Found + Send + Sync>;
 
-/// The way to one peer.
+/// Resolves the configured address of one peer.
 pub(super) struct Route {
     address: String,
     resolver: Resolver,
     lookup_time_max: Duration,
-    /// A lookup cannot be cancelled. After its time limit, the next attempt waits for the same one,
-    /// so that a resolver that hangs takes only one thread.
+    /// The lookup in progress. It cannot be cancelled, so after a timeout the next attempt waits
+    /// for it again. This way, a hanging resolver ties up only one thread.
     lookup: Mutex<Option<JoinHandle<Found>>>,
 }
 
@@ -60,7 +60,7 @@ impl Route {
 }
 
 /// Returns the first connection that succeeds. The next address is tried after a pause, or as soon
-/// as one has failed, so an address that drops packets hides no other.
+/// as an attempt fails, so an address that drops packets does not block the others.
 pub(super) async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
     let mut untried = addresses.iter().copied().take(ADDRESS_COUNT_MAX);
     // Dropping the set closes the other connections.
@@ -86,7 +86,7 @@ pub(super) async fn connect(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
 }
 
 fn summary(mut failures: Vec<(SocketAddr, io::Error)>) -> io::Error {
-    // The same text for any order, because only a change of it is logged.
+    // Sort to keep the message stable, because it is logged again whenever it changes.
     failures.sort_by_key(|(address, _)| *address);
     let named = |(address, error): &(SocketAddr, io::Error)| format!("{address}: {error}");
     match failures.len() {

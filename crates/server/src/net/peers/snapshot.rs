@@ -116,7 +116,7 @@ pub(super) async fn receive(
     }
 }
 
-/// Fails if the step makes no progress in time.
+/// Fails with `TimedOut` if `step` takes longer than [`SNAPSHOT_SILENCE_TIME_MAX`].
 async fn with_silence_limit<T>(step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     within(SNAPSHOT_SILENCE_TIME_MAX, step).await
 }
